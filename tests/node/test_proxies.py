@@ -14,7 +14,7 @@ from priomon_node.client import Client, ClientError
 from priomon_node.network.keys import Key, write_key
 from priomon_node.web.tokens import Right, token_of
 from tests.node.authority import Authority
-from tests.node.test_page import Start, answers, free_port, start
+from tests.node.test_page import Start, free_port, start
 from tests.until import until
 from tests.visitor import Visitor
 
@@ -48,7 +48,16 @@ def caddy(folder: Path, port: int, block: str, tls: Authority | None) -> list[st
 
 def traefik(folder: Path, port: int, block: str, _: Authority | None) -> list[str]:
     (folder / "priomon.yaml").write_text(block)
-    return ["traefik", f"--entryPoints.web.address=127.0.0.1:{port}", f"--providers.file.filename={folder}/priomon.yaml"]
+    offline = "--global.checkNewVersion=false"
+    return ["traefik", offline, f"--entryPoints.web.address=127.0.0.1:{port}", f"--providers.file.filename={folder}/priomon.yaml"]
+
+
+def names(client: Client) -> list[str]:
+    """The machines that an agent knows; none until it is reached. A proxy may listen before it has read its routes, as Traefik does."""
+    try:
+        return [node["name"] for node in client.ask("GET", "/v1/nodes", "nodes")["nodes"]]
+    except ClientError:
+        return []
 
 
 @pytest.mark.parametrize(
@@ -76,15 +85,14 @@ def test_the_page_works_through_a_proxy(
     agent = ("-m", "priomon_node", "run", "--key-file", str(tmp_path / "key"), "--seeds", f"127.0.0.1:{gossip}", "--name")
     start(*agent, "a", "--bind", f"127.0.0.1:{gossip}", "--http", f"127.0.0.1:{http}")
     start("-c", START, program, *words)
-    until(lambda: answers("127.0.0.1", http) and answers("127.0.0.1", port))
     visitor.site = f"{scheme}://127.0.0.1:{port}"
 
     password = token_of(key, Right.READ)
     site, trusted = visitor.site + path, authority and authority.certificate
     with closing(Client(site, None, trusted)) as stranger, closing(Client(site, password, trusted)) as reader:
+        assert until(lambda: names(reader)) == ["a"]
         with pytest.raises(ClientError, match="a valid token is needed"):  # though the proxy asks from the agent's machine
             stranger.ask("GET", "/v1/nodes", "nodes")
-        assert reader.ask("GET", "/v1/nodes", "nodes")["nodes"][0]["name"] == "a"
 
     visitor.open(path)
     visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
