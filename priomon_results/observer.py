@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from priomon_core.metrics import Metric
 from priomon_results.detection import Verdicts
-from priomon_results.pairs import Publications, Versions, lags_by_observer, measure
+from priomon_results.pairs import Publications, Versions, count_known, measure
 from priomon_results.quantiles import median, or_none
 from priomon_results.queries import Query
 from priomon_results.spread import SHARES, Arrivals, SpreadTracker, crossings
@@ -127,10 +127,11 @@ class Observer:
         measured.lag = self.spread.take_lags() or measured.lag
         absent = 0 if self.verdicts is None else self.verdicts.lost(look.now)
         self.stretches.add(Stretch(look.now, measured, traffic, absent))
-        known = np.count_nonzero(look.versions, axis=1).tolist()
+        known = count_known(look.versions).tolist()
         lags = np.full(len(known), np.nan)
-        lags[look.live] = lags_by_observer(among.versions, among.publications, look.now)
+        lags[look.live] = measured.by_observer
         columns = (
+            [t] * len(known),
             range(len(known)),
             traffic.bytes_sent,
             traffic.datagrams_sent,
@@ -138,7 +139,7 @@ class Observer:
             known,
             map(or_none, lags.tolist()),
         )
-        self._writer.add("node_sample", [(t, *row) for row in zip(*columns, strict=True)])
+        self._writer.add("node_sample", zip(*columns, strict=True))
         self._writer.add(
             "metric_sample",
             [

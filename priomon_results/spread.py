@@ -48,7 +48,9 @@ class SpreadTracker:
         self.lags: Histogram | None = None
         self._looked = 0  # when the last look was (ns)
         self._live: NDArray[np.bool_] = np.ones(nodes, np.bool_)  # at that time
-        self._held: dict[int, NDArray[np.int64]] = {}  # what nodes held then of each origin
+        self._watched: NDArray[np.int64] = np.zeros(0, np.int64)  # the origins that were followed then
+        self._held: NDArray[np.int64] = np.zeros((0, nodes), np.int64)  # what live nodes held of each, sorted
+        self._own: NDArray[np.int64] = np.zeros(0, np.int64)  # what each held of itself, if it is among them
 
     def look(
         self,
@@ -71,20 +73,23 @@ class SpreadTracker:
             self._followed[origin] = newest[origin]
         if newest[self._first]:
             self.first_contact[self._first] = 0.0  # who publishes holds it at once
+        held = versions.take(origins, axis=1).astype(np.int64)
+        ordered = np.sort(held.T.take(observers, axis=1))
         if arrivals is not None:
+            arrivals = arrivals.compress(self._live[arrivals[:, 1]] & (arrivals[:, 1] != arrivals[:, 2]), axis=0)
             self._hear(arrivals)
-            self._count_lags(arrivals, versions, newest, times, now)
-            self._live, self._held = live, {origin: versions[:, origin].astype(np.int64) for origin in self.origins}
+            self._count_lags(arrivals, held, newest, times, now)
+            self._live, self._watched, self._held = live, origins, ordered
+            self._own = np.where(live[origins], versions[origins, origins], 0)
         self._looked = now
         if not len(origins) or not len(observers):
             return
-        held = versions.take(origins, axis=1)[observers]
         if origins[0] == self._first and newest[self._first]:
-            reached = observers[(held[:, 0] > 0) & np.isnan(self.first_contact[observers])]
+            reached = observers[(held[observers, 0] > 0) & np.isnan(self.first_contact[observers])]
             self.first_contact[reached] = (now - int(times[self._first, 1])) / 1e9
         others = len(observers) - live[origins]  # an origin is no observer of itself
         lacking = others - _most(others)  # so many may still hold less
-        levels = np.where(others, np.sort(held, axis=0)[lacking, range(len(origins))], 0)
+        levels = np.where(others, ordered[range(len(origins)), lacking], 0)
         for index, at in np.argwhere(levels > self._reached[:, origins]).tolist():
             self._reach(index, self.origins[at], int(levels[index, at]), now)
 
@@ -96,47 +101,58 @@ class SpreadTracker:
 
     def _hear(self, arrivals: Arrivals) -> None:
         """Find out at which of these arrivals a share of the nodes came to hold an update."""
-        arrivals = arrivals[self._live[arrivals[:, 1]] & (arrivals[:, 1] != arrivals[:, 2]) & (arrivals[:, 4] > arrivals[:, 3])]
-        for origin in self._held.keys() & {*arrivals[:, 2].tolist()}:
-            at, observers, _, before, after = arrivals[arrivals[:, 2] == origin].T
-            if origin == self._first:
-                new = (before == 0) & np.isnan(self.first_contact[observers])
-                self.first_contact[observers[new]] = (at[new] - self._spreads[origin][0].published_at) / 1e9
-            gained = after - before  # who goes from version 3 to 5 comes to hold 4 and 5
-            versions = np.repeat(after, gained) - (np.repeat(gained.cumsum(), gained) - np.arange(gained.sum()) - 1)
-            order = np.argsort(versions, kind="stable")
-            moments = np.repeat(at, gained)[order]
-            distinct, first, count = np.unique(versions[order], return_index=True, return_counts=True)
-            others = self._live.copy()
-            others[origin] = False
-            held = np.sort(self._held[origin][others])
-            had = len(held) - np.searchsorted(held, distinct)  # who held each version, or a newer one, before
-            for index, needed in enumerate(_most(len(held))):
-                for place in np.flatnonzero((had < needed) & (needed <= had + count)).tolist():
-                    self._reach(index, origin, int(distinct[place]), int(moments[first[place] + needed - had[place] - 1]))
+        places = self._places(self._watched)[arrivals[:, 2]]
+        useful = (places >= 0) & (arrivals[:, 4] > arrivals[:, 3])
+        if not useful.any():
+            return
+        at, observers, origins, before, after = arrivals.compress(useful, axis=0).T
+        new = (origins == self._first) & (before == 0) & np.isnan(self.first_contact[observers])
+        if new.any():
+            self.first_contact[observers[new]] = (at[new] - self._spreads[self._first][0].published_at) / 1e9
+        depth = max(after.max(), self._held.max()) + 1  # an update is one number: its origin's place times this, and its version
+        gained = after - before  # who goes from version 3 to 5 comes to hold 4 and 5
+        updates = np.repeat(places[useful] * depth + after - gained.cumsum(), gained) + np.arange(gained.sum()) + 1
+        order = _order(updates)
+        updates, moments = updates[order], np.repeat(at, gained)[order]
+        first = np.flatnonzero(np.diff(updates, prepend=-1))
+        count = np.diff(first, append=len(updates))
+        places, versions = np.divmod(updates[first], depth)
+        origins, living = self._watched[places], self._held.shape[1]
+        held = (self._held + depth * np.arange(len(self._held))[:, None]).ravel()
+        had = (places + 1) * living - np.searchsorted(held, updates[first]) - (self._own[places] >= versions)  # it, or a newer one
+        lacked = _most(living - self._live[origins]) - had
+        for index, update in np.argwhere((lacked > 0) & (lacked <= count)).tolist():
+            self._reach(index, int(origins[update]), int(versions[update]), int(moments[first[update] + lacked[index, update] - 1]))
+
+    def _places(self, origins: NDArray[np.int64]) -> NDArray[np.int64]:
+        """The place of each node among some origins, -1 if it has none."""
+        places = np.full(len(self._live), -1)
+        places[origins] = np.arange(len(origins))
+        return places
 
     def _count_lags(self, arrivals: Arrivals, versions: Versions, newest: NDArray[np.int64], times: NDArray[np.int64], now: int) -> None:
         """Count for how long since the last look each live node lagged how far behind each live origin.
 
-        From one arrival to the next, a node holds one version, and its lag grows from the publication of the next one on.
+        From one arrival to the next, a node holds one version, and its lag grows from the publication of the next one on. `versions` has a
+        column for each origin that is followed.
         """
         if len(self.origins) < len(self._spreads):
             self.lags = None  # the others would not stand for all
             return
         origins = np.array(self.origins)
-        arrivals = arrivals[self._live[arrivals[:, 1]] & self._live[arrivals[:, 2]] & (arrivals[:, 1] != arrivals[:, 2])]
-        arrivals = arrivals[np.lexsort((arrivals[:, 2], arrivals[:, 1]))]  # by pair, and of each by time
-        ends, observers, origin, held = arrivals[:, :4].T
+        arrivals = arrivals.compress(self._live[arrivals[:, 2]], axis=0)
+        pair = arrivals[:, 1] * len(origins) + self._places(origins)[arrivals[:, 2]]
+        order = _order(pair)  # and of each pair by time
+        pair, ends, origin, held = pair[order], arrivals[:, 0][order], arrivals[:, 2][order], arrivals[:, 3][order]
         begins = np.full(len(ends), self._looked)
-        again = (observers[1:] == observers[:-1]) & (origin[1:] == origin[:-1])
+        again = pair[1:] == pair[:-1]
         begins[1:][again] = ends[:-1][again]
-        since = np.full((len(newest), len(origins)), self._looked)  # when each pair came to hold what it holds at the end
-        since[observers, np.searchsorted(origins, origin)] = ends
-        lacks = (versions[:, origins] < newest[origins]) & self._live[:, None] & self._live[origins]
-        late, place = np.nonzero(lacks)
-        origin = np.concatenate([origin, origins[place]])
-        held = np.concatenate([held, versions[late, origins[place]].astype(np.int64)])
-        begins = np.concatenate([begins, since[lacks]])
+        since = np.full(versions.size, self._looked)  # when each pair came to hold what it holds at the end
+        since[pair] = ends
+        late = np.flatnonzero((versions < newest[origins]) & self._live[:, None] & self._live[origins])
+        origin = np.concatenate([origin, origins[late % len(origins)]])
+        held = np.concatenate([held, versions.take(late)])
+        begins = np.concatenate([begins, since[late]])
         ends = np.concatenate([ends, np.full(len(late), now)])
         behind = held < newest[origin]
         published = times[origin[behind], held[behind] + 1]
@@ -175,6 +191,11 @@ class SpreadTracker:
         """One time per update; nan for those still under way."""
         index = SHARES.index(share)
         return np.array([spread.reached[index] for spread in self.all(since)])
+
+
+def _order(numbers: NDArray[np.int64]) -> NDArray[np.intp]:
+    """The order that sorts numbers from 0 on, equal ones as they stand. numpy sorts those of 16 bits ten times as fast."""
+    return np.argsort(numbers.astype(np.min_scalar_type(numbers.max(initial=0))), kind="stable")
 
 
 def _most(others: int | NDArray[np.int64]) -> NDArray[np.int64]:

@@ -12,8 +12,8 @@ import platform
 import shlex
 import subprocess
 import time
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from functools import cache, partial
 from hashlib import blake2b
 from importlib.metadata import version
@@ -48,6 +48,19 @@ class InterruptedRunError(PriomonError):
     """Ctrl-C ended a run; what it had computed is stored and marked as interrupted."""
 
 
+@contextmanager
+def without_collector() -> Iterator[None]:
+    """Let the collector of cycles rest. A world makes none until it ends, and looking through it would take a third of the time."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
+@without_collector()
 def run_all(
     scenarios: Sequence[Scenario], baselines: Sequence[Scenario], folder: Path, watch: Watch, command: Sequence[str]
 ) -> list[Summary]:
@@ -81,6 +94,7 @@ def _watched(
         return execute(scenario, store, progress, baseline, begun=begun, witness=Witness())
 
 
+@without_collector()
 def execute(
     scenario: Scenario,
     store: Store,
@@ -98,6 +112,7 @@ def execute(
     later. Raises `PriomonError` if it cannot be built or stored, and `InterruptedRunError`.
     """
     began = time.perf_counter()
+    gc.collect(1)  # what the run before has left is young; looking at everything takes longer than a short run
     world = build(scenario, series)
     if witness is not None:
         witness.attach(world)
@@ -115,6 +130,7 @@ def execute(
         return writer.run, _finish("complete", world, observer, writer, began, baseline, witness)
 
 
+@without_collector()
 def record(scenario: Scenario, progress: Progress) -> bytes:
     """Run a scenario for its recording alone. Raises `PriomonError` if it cannot be built."""
     witness = Witness()
@@ -144,13 +160,9 @@ def describe(scenario: Scenario, mode: Literal["sim", "live"], notes: Sequence[s
 
 
 def run_to(world: World, horizon: int) -> None:
-    """Move time to `horizon` (ns). The collector of cycles rests: events make none, and it would take a third of the time."""
-    gc.collect(1)  # what the run before has left is young; looking at everything takes longer than a short run
-    gc.disable()
-    try:
+    """Move time to `horizon` (ns)."""
+    with without_collector():
         world.driver.clock.run_to(horizon)
-    finally:
-        gc.enable()
 
 
 def _finish(

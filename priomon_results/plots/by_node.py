@@ -77,7 +77,7 @@ def lag_by_node(run: RunRows) -> Chart:
 
 
 def _rates(run: RunRows) -> Floats:
-    rows = grown(run, "node_sample", "t", "bytes_sent")
+    rows = grown(run, run.rows("node_sample", "t", "bytes_sent", "lag"), "t", "bytes_sent")  # the columns that `traffic` has read
     return np.asarray(rows["bytes_sent"] / np.maximum(rows["t"], 1e-9))
 
 

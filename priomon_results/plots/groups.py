@@ -58,9 +58,8 @@ def after_start(run: RunRows, table: str, time: str = "t") -> Rows:
     return {name: column[rows[time] >= _start(run)] for name, column in rows.items()}
 
 
-def grown(run: RunRows, table: str, *counters: str) -> Rows:
+def grown(run: RunRows, rows: Rows, *counters: str) -> Rows:
     """The last rows of a table of samples, whose `counters` begin after the start of the run."""
-    rows = run.rows(table)
     last, first = ({name: column[rows["t"] == t] for name, column in rows.items()} for t in (rows["t"].max(initial=0.0), _start(run)))
     return last | {name: last[name] - first[name] for name in counters if len(first[name])}
 

@@ -47,7 +47,7 @@ def traffic_by_strategy(groups: Groups) -> Chart:
 def published_filtered(run: RunRows) -> Chart:
     """Samples of each metric, split into published and filtered."""
     title = "Samples published, and samples filtered as close enough"
-    rows = grown(run, "metric_sample", "published", "filtered")
+    rows = grown(run, run.rows("metric_sample"), "published", "filtered")
     counts = {name: (int(a), int(b)) for name, a, b in zip(*(rows[key] for key in ("metric", "published", "filtered")), strict=True)}
     most = max(map(sum, counts.values()), default=0)
     if not most:
@@ -121,7 +121,7 @@ def published_over_time(run: RunRows) -> Chart:
     names = list(dict.fromkeys(rows["metric"].tolist()))
     if not names:
         return chart_of(title, {"": [run]}, reason="No samples of the filter were stored.")
-    after = grown(run, "metric_sample", "published", "filtered")
+    after = grown(run, run.rows("metric_sample"), "published", "filtered")
     panels = []
     for name in names[:LARGEST_GRID]:
         settled = after["metric"] == name

@@ -5,6 +5,8 @@ Verbs import what they need when they are called, so that `--help` answers at on
 
 from __future__ import annotations
 
+import atexit
+import gc
 import json
 import os
 import sys
@@ -99,6 +101,7 @@ def main(debug: bool) -> None:
 
     A first word that is no verb is a scenario to run. Exit codes: 0 done, 1 failed, 2 usage or a bad scenario, 130 interrupted.
     """
+    atexit.register(gc.freeze)  # else Python takes a large world apart before it ends, which takes seconds
 
 
 @main.command()

@@ -127,9 +127,12 @@ def test_holders_are_counted_alike_in_any_chunk(cluster: Cluster, chunk: int) ->
         expected[origin, newest[origin] - cluster.versions[observer, origin]] += observer != origin
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(pairs, "CHUNK", chunk)
-        counts = count_holders(cluster.versions, newest)
+        counts, lags = count_holders(cluster.versions, cluster.publications, NOW)
     assert (counts == expected[:, : counts.shape[1]]).all()
     assert not expected[:, counts.shape[1] :].any()
+    times = cluster.publications.times
+    waited = [sum(NOW - times[origin, v + 1] for origin, v in enumerate(held) if v < newest[origin]) for held in cluster.versions.tolist()]
+    assert lags * 1e9 * max(1, len(newest) - 1) == pytest.approx(waited)
 
 
 @given(clusters())
