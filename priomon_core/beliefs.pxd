@@ -11,13 +11,13 @@ cdef class Belief:
     cdef public int returns
 
 cdef class Membership:
+    cdef readonly bint gone, is_troubled
     cdef readonly Replica replica
     cdef readonly object settings
     cdef readonly long long period
     cdef public long long incarnation, deadline
     cdef readonly Claims claims
     cdef readonly list events, accused
-    cdef readonly bint gone
     cdef readonly dict departed, refused
     cdef dict _beliefs, _suspects, _strangers
     cdef bint _untidy

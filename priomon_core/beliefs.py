@@ -93,6 +93,9 @@ class Membership:
     `incarnation` is the node's own, and `gone` whether it has left. `claims` is what it passes on, `events` what it noticed, for the
     driver to drain. `accused` are the nodes that others have just begun to suspect. `departed` maps the keys of dead and left nodes to the
     end of their tombstones; `refused` has those of forgotten nodes. `deadline` is when the next suspicion becomes a verdict, or earlier.
+
+    Unless the node `is_troubled`, nobody is accused, departed or refused, and there are no claims. In calm times this one flag
+    spares every message a look at each.
     """
 
     def __init__(self, replica: Replica, settings: DetectionSettings, period: int) -> None:
@@ -104,6 +107,7 @@ class Membership:
         self.events: list[Event] = []
         self.deadline = NEVER
         self.gone = False
+        self.is_troubled = False
         self.departed: dict[int, int] = {}
         self.accused: list[int] = []
         self._beliefs: dict[int, Belief] = {}
@@ -127,11 +131,11 @@ class Membership:
 
     def is_calm(self) -> bool:
         """Whether there is nothing to tell of anybody."""
-        return not (self.departed or self.is_restless())
+        return not (self.is_troubled and (self.departed or self.is_restless()))
 
     def is_restless(self) -> bool:
         """Whether anybody is suspected, or there is news that not all nodes have heard yet."""
-        return bool(self._suspects or self.claims.count)
+        return self.is_troubled and bool(self._suspects or self.claims.count)
 
     @property
     def doubts(self) -> bool:
@@ -201,6 +205,7 @@ class Membership:
 
     def _tell(self, claim: Claim) -> Claim | None:
         """Pass a claim on and return it, unless it accuses a node while this one doubts itself."""
+        self.is_troubled = True
         if claim.accuser and self._sure_at:
             return None
         self.claims.add(claim)
@@ -237,9 +242,7 @@ class Membership:
                 self.claims.drop_accusations()
                 self.postpone(DOUBT * self.period)
             self.events.append(Refuted(now, claim.key, self.name(claim.key), self.incarnation, claim.state >= State.DEAD))
-        refutation = Claim(claim.key, State.ALIVE, self.incarnation)
-        self.claims.add(refutation)
-        return refutation
+        return self._tell(Claim(claim.key, State.ALIVE, self.incarnation))
 
     def superseded(self, key: int, younger: int, now: int) -> None:
         """A younger generation of a node is known: drop all beliefs about the older one."""
@@ -333,6 +336,7 @@ class Membership:
         if self.refused:
             for key in _expired(((key, refusal.until) for key, refusal in self.refused.items()), now):
                 self.spoke(key)
+        self.is_troubled = self.is_troubled and bool(self.refused or self.accused or not self.is_calm())
 
     def _sees_majority(self, now: int) -> bool:
         """Whether more than half of all nodes are neither suspected nor have departed lately."""

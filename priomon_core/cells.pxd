@@ -32,12 +32,15 @@ cdef inline int count_known(int* held, Py_ssize_t begin, Py_ssize_t end) noexcep
         known += held[i] > 0
     return known
 
-cdef inline bint is_any_between(int* stamps, int after, int upto, Py_ssize_t begin, Py_ssize_t end) noexcept:
-    cdef int inside = 0
-    cdef Py_ssize_t i
-    for i in range(begin, end):
-        inside |= (stamps[i] > after) & (stamps[i] <= upto)
-    return inside != 0
+cdef inline Py_ssize_t first_above(int* cells, Py_ssize_t count, wide number) noexcept:
+    cdef Py_ssize_t low = 0, high = count, middle
+    while low < high:
+        middle = (low + high) >> 1
+        if cells[middle] > number:
+            high = middle
+        else:
+            low = middle + 1
+    return low
 
 cdef inline void* memory_of(object memory) except NULL:
     cdef Py_buffer view

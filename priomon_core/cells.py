@@ -1,9 +1,10 @@
-"""What table.py and filter.py need of C, where nothing is compiled. cells.pxd has the same functions in C."""
+"""What the loops over rows need of C, where nothing is compiled. cells.pxd has the same functions in C."""
 
 from __future__ import annotations
 
 import math
 from array import array
+from bisect import bisect_right
 from typing import Any
 
 
@@ -55,9 +56,9 @@ def count_known(held: Any, begin: int, end: int) -> int:
     return sum(map(bool, held[begin:end]))
 
 
-def is_any_between(stamps: Any, after: int, upto: int, begin: int, end: int) -> bool:
-    """Whether any of some cells is above `after`, and at most `upto`."""
-    return any(after < stamp <= upto for stamp in stamps[begin:end])
+def first_above(cells: Any, count: int, number: int) -> int:
+    """The place of the first of `count` rising cells that exceeds a number; `count` if none does."""
+    return bisect_right(cells, number, 0, count)
 
 
 def lowest(bits: int) -> int:

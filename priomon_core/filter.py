@@ -20,7 +20,6 @@ from types import SimpleNamespace
 from priomon_core.config import FILTERS, NEVER, SECOND
 from priomon_core.errors import SampleError
 from priomon_core.metrics import ABSENT, STEPS_PER_BOUND, Metric
-from priomon_core.table import LongRow, long_row_of
 
 try:
     import cython
@@ -58,12 +57,24 @@ class Bounded(Filter):
         return abs(position - held) >= 1.0
 
 
+class Foreign(Filter):
+    """Asks a filter that is not built in, and need not derive from `Filter`."""
+
+    def __init__(self, inner: Filter) -> None:
+        self._inner = inner
+
+    def worth(self, position: float, held: float, now: int) -> bool:
+        """See `Filter.worth`."""
+        return self._inner.worth(position, held, now)
+
+
 class Rule:
     """One metric with all that can be computed in advance; shared by all nodes that measure it."""
 
     def __init__(self, metric: Metric) -> None:
         self.metric = metric
         self.filter: Callable[[Metric], Filter] = FILTERS.load(metric.filter)
+        self.shared = self.filter(metric) if self.filter in (Filter, Bounded) else None  # these remember nothing
         self.silence = round(metric.longest_silence * 1e9)
         self.alarm = inf if metric.alarm is None else metric.alarm
         self.alarm_level = metric.alarm_level
@@ -93,32 +104,85 @@ def _rules(metrics: tuple[Metric, ...]) -> tuple[Rule, ...]:
     return tuple(Rule(metric) for metric in metrics)
 
 
+class Gate:
+    """Decides what one node publishes of one metric, and counts it; see `Publisher`."""
+
+    def __init__(self, rule: Rule, phase: float) -> None:
+        self.rule = rule
+        self.held = NEVER  # the level published last
+        self.position = nan  # of the sample at hand
+        self.published = self.filtered = self.missing = 0
+        self._filter = rule.shared or Foreign(rule.filter(rule.metric))
+        self._phase = phase
+        self._lost = NEVER  # since when samples lack a value that they had before
+        self._due = 0  # when the longest silence will have passed
+        self._soon = 0  # when three quarters of it will have
+
+    def level(self, value: float, now: int, early: bool) -> int:
+        """The level to publish for the sample at hand, `NEVER` if none."""
+        rule = self.rule
+        if self.position != self.position:  # NaN
+            self.missing += 1
+            level = self._miss(now, value == inf)
+        elif self._is_worth(value, now, early):
+            self.published += 1
+            level = rule.metric.level(value) if rule.alarm < inf else nearest(self.position * STEPS_PER_BOUND)  # equal, but faster
+        else:
+            self.filtered += 1
+            level = NEVER
+        if level != NEVER:
+            silence = rule.silence if self.held != NEVER else nearest(rule.silence * (1.0 - self._phase))
+            self.held, self._due, self._soon = level, now + silence, now + silence * 3 // 4
+        return level
+
+    def _is_worth(self, value: float, now: int, early: bool) -> bool:
+        self._lost = NEVER
+        if self.held >= ABSENT:  # not measured until now, or never published
+            self._filter.worth(self.position, inf, now)
+            return True
+        if self._filter.worth(self.position, self.held / STEPS_PER_BOUND, now) or now >= (self._soon if early else self._due):
+            return True
+        return (value >= self.rule.alarm) != (self.held >= self.rule.alarm_level)
+
+    def _miss(self, now: int, should_be: bool) -> int:
+        """The level to publish for a sample without a value, `NEVER` if none. At first, only one that `should_be` there is missed."""
+        if self._lost == NEVER:
+            self._lost = now if should_be or self.held != NEVER else NEVER
+            return NEVER
+        if now - self._lost < HICCUP or (ABSENT <= self.held < NEVER and now < self._due):
+            return NEVER
+        return ABSENT + (now - self._lost) // SECOND
+
+
 class Publisher:
     """Decides what a node publishes of its samples, and counts it.
 
     `phase` (0 to 1) shortens the first silence of every metric by that share. The driver draws it, because nodes that start together would
     otherwise end their silences together, again and again.
-
-    `published[i]` and `filtered[i]` count the samples of metric i that were and were not worth publishing, `missing[i]` those that
-    had no finite value.
     """
 
     def __init__(self, metrics: Sequence[Metric], phase: float = 0.0) -> None:
-        count = len(metrics)
-        self._phase = phase
-        self._rules = _rules(tuple(metrics))
-        self._filters = [rule.filter(rule.metric) for rule in self._rules]
-        self._held = long_row_of([NEVER] * count)  # the levels published last
-        self._lost = long_row_of([NEVER] * count)  # since when samples lack a value that they had before
-        self._due = LongRow(count)  # when the longest silences will have passed
-        self._soon = LongRow(count)  # when three quarters of them will have
-        self.published = [0] * count
-        self.filtered = [0] * count
-        self.missing = [0] * count
+        self.gates = tuple([Gate(rule, phase) for rule in _rules(tuple(metrics))])
+
+    @property
+    def published(self) -> list[int]:
+        """How many samples of each metric were worth publishing."""
+        return [gate.published for gate in self.gates]
+
+    @property
+    def filtered(self) -> list[int]:
+        """How many were not."""
+        return [gate.filtered for gate in self.gates]
+
+    @property
+    def missing(self) -> list[int]:
+        """How many had no finite value."""
+        return [gate.missing for gate in self.gates]
 
     def forget(self) -> None:
         """Publish the next sample of every metric, as if none had been published before."""
-        self._held = long_row_of([NEVER] * len(self._held))
+        for gate in self.gates:
+            gate.held = NEVER
 
     def select(self, values: Sequence[float], now: int, early: bool = False) -> list[Change]:
         """The changes to publish of one sample: `values[i]` in the unit of metric i, taken at `now` (ns).
@@ -130,57 +194,13 @@ class Publisher:
         Raises `SampleError`, before anything is counted or remembered, for a wrong number of values or a value that the metric's scale
         cannot express.
         """
-        rules, count = self._rules, len(self._rules)
-        if len(values) != count:
-            raise SampleError(f"expected {count} values, one per metric, found {len(values)}")
-        for index in range(count):
-            rule = rules[index]
-            rule.locate(values[index])
+        if len(values) != len(self.gates):
+            raise SampleError(f"expected {len(self.gates)} values, one per metric, found {len(values)}")
+        for index, gate in enumerate(self.gates):
+            gate.position = gate.rule.locate(values[index])
         changes: list[Change] = []
-        for index in range(count):
-            rule, value = rules[index], values[index]
-            position = rule.locate(value)
-            if position != position:  # NaN
-                self.missing[index] += 1
-                level = self._miss(index, now, value == inf)
-                if level == NEVER:
-                    continue
-            elif self._is_worth(index, rule, value, position, now, early):
-                self.published[index] += 1
-                level = rule.metric.level(value) if rule.alarm < inf else nearest(position * STEPS_PER_BOUND)  # equal, but faster
-            else:
-                self.filtered[index] += 1
-                continue
-            self._hold(index, rule, level, now)
-            changes.append((index, level))
+        for index, gate in enumerate(self.gates):
+            level = gate.level(values[index], now, early)
+            if level != NEVER:
+                changes.append((index, level))
         return changes
-
-    def _is_worth(self, index: int, rule: Rule, value: float, position: float, now: int, early: bool) -> bool:
-        """Whether to publish a sample."""
-        held: int = self._held.cells[index]
-        self._lost.cells[index] = NEVER
-        if held >= ABSENT:  # not measured until now, or never published
-            self._filters[index].worth(position, inf, now)
-            return True
-        due: int = (self._soon if early else self._due).cells[index]
-        if self._filters[index].worth(position, held / STEPS_PER_BOUND, now) or now >= due:
-            return True
-        return (value >= rule.alarm) != (held >= rule.alarm_level)
-
-    def _miss(self, index: int, now: int, should_be: bool) -> int:
-        """The level to publish for a sample without a value, `NEVER` if none. At first, only one that `should_be` there is missed."""
-        held, lost = self._held.cells[index], self._lost.cells[index]
-        if lost == NEVER:
-            self._lost.cells[index] = now if should_be or held != NEVER else NEVER
-            return NEVER
-        if now - lost < HICCUP or (ABSENT <= held < NEVER and now < self._due.cells[index]):
-            return NEVER
-        since: int = (now - lost) // SECOND
-        return ABSENT + since
-
-    def _hold(self, index: int, rule: Rule, level: int, now: int) -> None:
-        """Remember what is published."""
-        silence = rule.silence if self._held.cells[index] != NEVER else round(rule.silence * (1.0 - self._phase))
-        self._due.cells[index] = now + silence
-        self._soon.cells[index] = now + silence * 3 // 4
-        self._held.cells[index] = level

@@ -2,31 +2,29 @@
 
 cimport cython
 
-from priomon_core cimport table
+from priomon_core cimport news
 from priomon_core.messages cimport Delta, Pulse, Push, age_code, age_of, telling
 from priomon_core.pace cimport Allowance, Retry
 from priomon_core.replica cimport Replica
-from priomon_core.table cimport Audience, Entries, Row, blank, entries, snapshot, varint_size
+from priomon_core.news cimport Audience, Entries, entries
+from priomon_core.table cimport blank, varint_size
 
 cdef class Flow:
     cdef readonly Replica replica
     cdef readonly Audience parent, children
     cdef public long long number
-    cdef Entries _nothing
     cdef long long _budget, _burst, _ageing
-    @cython.locals(replica=Replica, listed=Entries, classes=Row, size=cython.longlong, parts=list, part=Entries)
+    @cython.locals(parts=list, part=Entries)
     cpdef list pending(self, Audience audience, int worst, long long now, bint keyed, long long ageing=*)
-    @cython.locals(replica=Replica, listed=Entries, size=cython.longlong, parts=list, part=Entries)
-    cpdef list later(self, Audience audience, long long after, long long upto, bint keyed)
-    @cython.locals(parts=list, part=Entries, budget=cython.longlong, known=int, room=cython.longlong, begin=int, classes=Row)
-    cdef list _parts(self, Entries listed, long long size, Audience audience, long long now, long long ageing)
-    @cython.locals(pushes=list, part=Entries, rest=Entries, push=Push)
+    @cython.locals(parts=list, part=Entries)
+    cpdef list again(self, Audience audience, long long acked, long long after, long long upto, bint keyed)
+    @cython.locals(parts=list, part=Entries, budget=cython.longlong, known=int, room=cython.longlong, begin=int)
+    cdef list _parts(self, Entries listed, long long now, long long ageing)
+    @cython.locals(pushes=list, part=Entries, rest=Entries, last=Entries)
     cpdef list pushes(self, list parts, int link, long long since)
     @cython.locals(push=Push)
-    cdef Push _telling(self, Entries told)
+    cdef Push _push(self, Entries told, long long number, long long since)
     cpdef Push empty(self, long long number, long long since)
-    cdef Push _number(self, Push push, long long number, long long since)
-    @cython.locals(part=Entries)
     cpdef mark_told(self, list parts, Audience audience)
     cpdef Audience begin_children(self)
     cpdef end_children(self)
@@ -34,10 +32,7 @@ cdef class Flow:
     @cython.locals(audience=Audience)
     cpdef note_source(self, Delta delta, int link, Audience teller)
 
-cdef list _scratch
-@cython.locals(listed=Entries)
-cdef Entries _listed(Py_ssize_t length)
-
+cdef Entries _NOTHING
 cdef int PUSH_HEADER, MOST_AHEAD, PATIENCE, SLACK, MOST_SLACK, YOUNG, _MOST_MISSING, _REST, _EXPIRY, _FULL
 
 cdef class Link:
@@ -45,9 +40,8 @@ cdef class Link:
     cdef readonly object peer
     cdef readonly long long key
     cdef public long long sent, sent_at, heard_at, asked_at, gap_at, acked, latest, wary_until, begun_at, round_trip
-    cdef public long long got
-    cdef public object checksum
-    cdef public bint compared, asks, owes
+    cdef public long long got, checksum
+    cdef public bint compared, asks, owes, has_gap
     cdef public long long pace, alarm, told_at, probed_at
     cdef public Audience apart
     cdef readonly Retry retry

@@ -1,9 +1,7 @@
 """The links of a broadcast tree: what goes over them, as numbered pushes, and the pulses of the root, as one node feels them.
 
 *Pushes.* Each says "this is everything after push m, up to push n". So its receiver notices a gap by itself, and tells which numbers are
-missing. The sender then repeats what these pushes told and no later one did. No push has to be kept for that. An entry carries what has
-changed since a version that its receivers have for certain, so it applies whatever was lost in between. Beside its row of versions a node
-keeps some for each `Audience`: what that was told, and over which link each version came. A `Link` keeps track of both directions.
+missing. The sender then tells the origins of these pushes again, as they are now (see news.py). A `Link` keeps track of both directions.
 
 *Pulses.* The root is the known node with the smallest key. Every node begins as a root, and follows a smaller one as soon as it hears of
 it. A root that has news sends a pulse in every round, and one that has none now and then. So a node knows when the next pulse is due, and
@@ -14,15 +12,16 @@ from __future__ import annotations
 
 from collections.abc import Container
 
-from priomon_core import table
+from priomon_core import news
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.identity import KEY_BYTES
 from priomon_core.messages import PUSH_HEADER, Delta, Pulse, Push, age_code, age_of, telling
 from priomon_core.metrics import Priority
+from priomon_core.news import Audience, Entries, entries
 from priomon_core.pace import ALARMS, Allowance, Retry
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
-from priomon_core.table import Audience, Entries, blank, entries, snapshot, varint_size
+from priomon_core.table import blank, varint_size
 
 LARGEST_PULSE = KEY_BYTES + 5 + 2  # bytes, with a number below 2^35
 NUMBERS = 4 * 5  # bytes of a push's numbers, with room for the largest
@@ -30,6 +29,7 @@ LARGEST_COUNT = 2  # bytes of the number of entries
 MOST_AHEAD = 64  # pushes kept track of after a gap
 MOST_MISSING = 35  # pushes after the last complete one that can be named as missing: a varint of 5 bytes
 _MOST_MISSING = MOST_MISSING  # a C integer, once compiled
+_NOTHING = entries(0)
 
 
 class Flow:
@@ -39,9 +39,8 @@ class Flow:
         self.replica = replica
         self._burst, self._ageing = settings.burst, settings.ageing
         self.parent: Audience | None = None
-        self.children: Audience | None = replica.audience(several=True)
+        self.children: Audience | None = None
         self.number = 1
-        self._nothing = entries(0)
         self._budget = settings.datagram_limit - PUSH_HEADER - NUMBERS - LARGEST_PULSE - LARGEST_COUNT
 
     def pending(self, audience: Audience, worst: Priority, now: int, keyed: bool, ageing: int = 0) -> list[Entries]:
@@ -49,48 +48,42 @@ class Flow:
 
         `ageing` takes the place of the setting, if it is given.
         """
-        replica, ageing = self.replica, ageing or self._ageing
-        listed = _listed(replica.versions.length)
-        size = table.pending(replica.present(), audience, worst, now, ageing, replica.values, keyed, listed)
-        parts = self._parts(listed, size, audience, now, ageing)
+        if not audience.untold.count:
+            return []
+        ageing = ageing or self._ageing
+        parts = self._parts(audience.pending(self.replica.withheld, worst, now, ageing, keyed), now, ageing)
         for part in parts:
             self.number += 1
             part.number = self.number
         return parts
 
-    def later(self, audience: Audience, after: int, upto: int, keyed: bool) -> list[Entries]:
-        """What an audience was told last in the pushes after `after` up to `upto`, as far as it fits in a burst of datagrams.
+    def again(self, audience: Audience, acked: int, after: int, upto: int, keyed: bool) -> list[Entries]:
+        """What `Audience.again` lists, as far as it fits in a burst of datagrams.
 
         It may take more room than it did, and so need several parts. Only the last one then closes the gap.
         """
-        replica = self.replica
-        listed = _listed(replica.versions.length)
-        size = table.later(replica.present(), audience, after, upto, replica.values, keyed, listed)
-        parts = self._parts(listed, size, None, 0, 0)
+        parts = self._parts(audience.again(self.replica.withheld, acked, after, upto, keyed), 0, 0)
         for part in parts:
             part.number = after
         if parts:
             parts[-1].number = upto
         return parts
 
-    def _parts(self, listed: Entries, size: int, audience: Audience | None, now: int, ageing: int) -> list[Entries]:
-        """A list in parts that fit a datagram each. What exceeds a burst is left out, the least urgent for an `audience` first."""
+    def _parts(self, listed: Entries, now: int, ageing: int) -> list[Entries]:
+        """A list in parts that fit a datagram each. What exceeds a burst is left out, the least urgent first if there is `ageing`."""
         parts: list[Entries] = []
         if not listed.count:
             return parts
         budget, known = self._budget, self.replica.roster[0]
         if not listed.keyed:
-            table.rank(listed, self.replica.present(), known)
-            budget -= table.leaps(known)
+            news.rank(listed, self.replica.present(), known)
+            budget -= news.leaps(known)
         room = self._burst * budget
-        if size > room:
-            classes = blank(listed.count)
-            if audience is not None:
-                table.classify(listed, audience, now, ageing, self.replica.values, classes)
-            table.fit(listed, classes, room)
+        if listed.size > room:
+            news.fit(listed, news.classify(listed, self.replica.values, now, ageing) if ageing else blank(listed.count), room)
         begin = 0
         while begin < listed.count:
-            part = table.cut(listed, begin, budget)
+            part = news.cut(listed, begin, budget)
             parts.append(part)
             begin += part.count
         return parts
@@ -98,89 +91,71 @@ class Flow:
     def pushes(self, parts: list[Entries], link: int, since: int) -> list[Push]:
         """The pushes that tell one link of `parts`, without what came over it; there may be none. The first one follows push `since`."""
         pushes: list[Push] = []
+        last = None
         for part in parts:
             rest = part.without(link)
             if rest.count:
-                pushes.append(self._telling(rest))
-        if pushes:
-            pushes[-1].number = parts[-1].number
-        for push in pushes:
-            since = self._number(push, push.number, since).number
+                if last is not None:
+                    pushes.append(self._push(last, last.number, since))
+                    since = last.number
+                last = rest
+        if last is not None:
+            pushes.append(self._push(last, part.number, since))  # it also stands for later parts that the link is spared
         return pushes
-
-    def _telling(self, told: Entries) -> Push:
-        """The push with a list of entries."""
-        push = telling(self.replica.key, self.replica.roster[1], told)
-        push.number = told.number
-        return push
 
     def empty(self, number: int, since: int) -> Push:
         """A push that tells nothing."""
-        return self._number(telling(self.replica.key, self.replica.roster[1], self._nothing), number, since)
+        return self._push(_NOTHING, number, since)
 
-    def _number(self, push: Push, number: int, since: int) -> Push:
-        """Give a push its numbers, and add the header to its size."""
+    def _push(self, told: Entries, number: int, since: int) -> Push:
+        push = telling(self.replica.key, self.replica.roster[1], told)
         push.number, push.since = number, since
         push.size += PUSH_HEADER + varint_size(number) + varint_size(number - since) + varint_size(push.told.count)
         return push
 
     def mark_told(self, parts: list[Entries], audience: Audience | None) -> None:
         """Note that an audience was told of `parts`. Without an audience there are none."""
-        if audience is not None:
-            for part in parts:
-                table.mark_told(part, audience, part.number)
+        if parts and audience is not None:
+            audience.mark_told(parts)
 
     def mark_all_told(self) -> None:
         """Note that everything known was told."""
         for audience in self.replica.audiences:
-            snapshot(self.replica.versions, audience.told)
-            snapshot(self.replica.versions, audience.had)
+            audience.has_all()
 
     def begin_children(self) -> Audience:
         """There are children, or may soon be. They compare what was before, so they have to be told only what is new from here on."""
         if self.children is None:
-            self.children = self.replica.audience(several=True)
-            snapshot(self.replica.versions, self.children.told)
+            self.children = self.replica.audience()
         return self.children
 
     def end_children(self) -> None:
-        """There are no children. Most nodes of a tree have none, and need no memory for what they were told."""
+        """There are no children. Most nodes of a tree have none, and need not log what their parent tells them."""
         if self.children is not None:
-            self.replica.dismiss(self.children)
+            self.replica.audiences.remove(self.children)
             self.children = None
 
     def raise_child(self, link: int) -> None:
         """The peer of a link becomes the parent."""
         self.parent = self.parent or self.replica.audience()
         if self.children is None:  # both sides are comparing what was before
-            snapshot(self.replica.versions, self.parent.told)
+            self.parent.has_all()
         else:
-            self.parent.succeed(self.children, self.replica.versions, link)
+            self.parent.succeed(self.children, link)
 
     def note_source(self, delta: Delta, link: int, teller: Audience | None) -> None:
         """Note over which link the news of a delta came, and from which audience of one."""
         for audience in self.replica.audiences:
-            if audience is teller or audience.sources is not None:
-                audience.note_source(self.replica.versions, delta.row, delta.start, link)
-
-
-_scratch = [entries(0)]
-
-
-def _listed(length: int) -> Entries:
-    """A list to write to, which may hold old entries. All nodes share it, so it stays in the processor's cache."""
-    listed = _scratch[0]
-    if listed.room < length:
-        listed = _scratch[0] = entries(length)
-    return listed
+            audience.note_source(delta.row, delta.start, link, audience is teller)
 
 
 class Link:
-    """One link of a tree, and how far pushes have gone over it each way. `index` is its number in the row `sources` of an `Audience`.
+    """One link of a tree, and how far pushes have gone over it each way. `index` names it as a source of news.
 
-    Received: `got` is 1 more than the push up to which all has come, 0 before the first. `ahead` holds the pushes that came after a gap, by
-    their `since`. What is missing since `gap_at` may be late or lost. If the peer asks for an answer meanwhile, this node `owes` another
-    one when all has come. `latest` is the last push of all, `heard_at` when something came last, `checksum` that of the peer's roster.
+    Received: `got` is 1 more than the push up to which all has come, 0 before the first. If the link `has_gap`, `ahead` holds the pushes
+    that came after it, by their `since`. What is missing since `gap_at` may be late or lost. If the peer asks for an answer meanwhile, this
+    node `owes` another one when all has come. `latest` is the last push of all, `heard_at` when something came last, `checksum` that of the
+    peer's roster.
 
     Sent: `sent` is the last push, `sent_at` its time, and `asks` whether it wants an answer; the peer has everything up to `acked`.
     `asked_at` is when the peer was last told of a gap.
@@ -210,8 +185,9 @@ class Link:
         self.owes = False
         self.latest = 0
         self.wary_until = 0
-        self.checksum: int | None = None
+        self.checksum = -1  # until a push has come
         self.compared = False
+        self.has_gap = False
         self.ahead: dict[int, int] = {}
         self.pace = 0
         self.apart: Audience | None = None
@@ -238,6 +214,7 @@ class Link:
         """Count from push `number` on."""
         self.got = number + 1
         self.ahead.clear()
+        self.has_gap = False
         self.compared = False  # what came meanwhile was not told here
 
     def take(self, since: int, number: int, now: int) -> bool:
@@ -245,13 +222,14 @@ class Link:
         if not self.got:
             return False
         if since >= self.got:
-            self.gap_at = self.gap_at if self.ahead else now
+            self.gap_at, self.has_gap = self.gap_at if self.has_gap else now, True
             if len(self.ahead) < MOST_AHEAD:
                 self.ahead[since] = max(number, self.ahead.get(since, 0))
             return False
         self.got = max(self.got, number + 1)
-        while self.ahead and (first := min(self.ahead)) < self.got:
+        while self.has_gap and (first := min(self.ahead)) < self.got:
             self.got = max(self.got, self.ahead.pop(first) + 1)
+            self.has_gap = bool(self.ahead)
         return True
 
 

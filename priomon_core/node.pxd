@@ -8,6 +8,8 @@ from priomon_core.messages cimport Message
 from priomon_core.replica cimport Replica
 from priomon_core.strategy cimport Receiver, Strategy
 
+cdef dict HANDLERS
+
 cdef class GossipNode(Receiver):
     cdef public Replica replica
     cdef public Publisher publisher
@@ -19,7 +21,6 @@ cdef class GossipNode(Receiver):
     cdef public Strategy strategy
     cdef public list outbox
     cdef public Watch watch
-    cdef dict _handlers
     @cython.locals(watch=Watch, handler=Receiver)
     cpdef receive(self, Message message, object source, long long now)
     cpdef sample(self, object values, long long now)
@@ -27,6 +28,6 @@ cdef class GossipNode(Receiver):
     cdef long long _next_sample(self) except -1
     @cython.locals(watch=Watch, late=cython.longlong, strategy=Strategy, before=cython.Py_ssize_t)
     cpdef wake(self, long long now)
-    @cython.locals(before=cython.Py_ssize_t)
+    @cython.locals(before=cython.Py_ssize_t, watch=Watch)
     cdef _round(self, long long now)
     cdef _choose(self)

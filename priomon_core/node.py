@@ -23,6 +23,9 @@ from priomon_core.watch import Watch
 
 StrategyFactory = Callable[[Replica, GossipSettings], Strategy]
 
+HANDLERS: dict[type[Message], str] = {Call: "watch", Query: "reads", Answer: "reads", Notes: "notes"}
+"""Which part of a node takes each kind of message. The strategy takes all others, and those for a part that the node lacks."""
+
 
 class GossipNode(Receiver):
     """A node that gossips with `peers`, which its driver may change at any time. The constructor wires all its parts.
@@ -76,11 +79,10 @@ class GossipNode(Receiver):
         self.notes = Notebook(replica, self.outbox, self._others, gossip)
         self.reads: Reads | None = None
         self.watch: Watch | None = None
-        self._handlers: dict[type[Message], Receiver] = {Notes: self.notes}  # all other messages are for the strategy
         if reads:
-            self.reads = self._handlers[Query] = self._handlers[Answer] = Reads(replica, self.outbox, directory, stream("reads"))
+            self.reads = Reads(replica, self.outbox, directory, stream("reads"))
         if detection.detector != "none":
-            self.watch = self._handlers[Call] = Watch(replica, self.strategy, directory, gossip, detection, stream("watch"))
+            self.watch = Watch(replica, self.strategy, directory, gossip, detection, stream("watch"))
             self.strategy.departed = self.watch.membership.departed
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
@@ -91,7 +93,10 @@ class GossipNode(Receiver):
                 return
             if message.claims:
                 watch.membership.meet(message.sender, now)
-        handler = self._handlers.get(type(message), self.strategy)
+        part = HANDLERS.get(type(message))
+        handler: Receiver | None = None if part is None else getattr(self, part)
+        if handler is None:
+            handler = self.strategy
         handler.receive(message, source, now)
         if watch is not None:
             watch.heed(message, source, now)
@@ -154,7 +159,7 @@ class GossipNode(Receiver):
             self.strategy.round(partners, now)
         if watch is not None:
             watch.begun(self.outbox[before : before + len(partners)], now)
-            for key in (*self.strategy.silent, *watch.relays.due(now)):
+            for key in self.strategy.silent + watch.relays.due(now):
                 watch.probe(key, now)
             self.strategy.silent.clear()
         if self.notes.entries or self.notes.young:

@@ -50,6 +50,7 @@ from priomon_core.messages import (
     Selection,
     Summary,
     buckets_size,
+    delta_of,
     selection_size,
 )
 from priomon_core.replica import Replica
@@ -80,12 +81,12 @@ class Scuttlebutt(Strategy):
 
     def watch_roster(self) -> None:
         """Count the rounds for which the roster has been stable, and note whether origins came or went when it changed."""
-        before, roster = self._stable_roster, self.replica.roster
-        if roster == before:
+        known, checksum = self.replica.roster
+        if known == self._stable_roster[0] and checksum == self._stable_roster[1]:
             self._stable_rounds += 1
         else:
-            self._shrank = roster[0] < before[0]
-            self._stable_roster, self._stable_rounds = roster, 0
+            self._shrank = known < self._stable_roster[0]
+            self._stable_roster, self._stable_rounds = self.replica.roster, 0
 
     def is_stable(self) -> bool:
         """Whether the roster has been stable for long enough that its order may name origins."""
@@ -93,7 +94,7 @@ class Scuttlebutt(Strategy):
 
     def send_digest(self, peers: Sequence[Peer]) -> None:
         """Tell each peer which versions are known."""
-        digest = self._digest(0, len(self.replica.versions), self.is_stable())
+        digest = self._digest(0, self.replica.versions.length, self.is_stable())
         digests = (digest,) if digest.size <= self._limit else self._parts(digest)
         for digest in digests:
             for peer in peers:
@@ -107,8 +108,7 @@ class Scuttlebutt(Strategy):
         if isinstance(message, Digest):
             self._answer(message, source, now)
         elif isinstance(message, Delta):
-            if message.recipient == self.replica.key:
-                self._take(message, source, now)
+            self._take(message, source, now)
         else:
             self.send_digest((source,))
 
@@ -119,18 +119,18 @@ class Scuttlebutt(Strategy):
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
         """See `Strategy.request`: send a delta that says nothing but which versions are held."""
         replica = self.replica
-        row = blank(len(replica.versions))
+        row = blank(replica.versions.length)
         requests = size = 0
         for slot in slots:
             row[slot] = replica.versions[slot] | ASK
             requests += 1
             size += varint_size(replica.versions[slot])
-        self.send(Delta(replica.key, key, 0, len(row), row, row, 0, 0, requests, size), peer, now)
+        self.send(delta_of(replica.key, key, 0, len(row), row, row, 0, 0, requests, size), peer, now)
 
     def _digest(self, start: int, count: int, positional: bool) -> Digest:
         """What the node knows of an interval, in one message, even if it exceeds a datagram."""
         replica = self.replica
-        whole = count == len(replica.versions)
+        whole = count == replica.versions.length
         row = blank(count)
         known, size = snapshot(replica.present() if whole else replica.present_in(start, count), row)
         size += DIGEST_HEADER + varint_size(known) + (KEY_BYTES if positional else KEY_BYTES * known) + (0 if whole else INTERVAL)
@@ -142,7 +142,7 @@ class Scuttlebutt(Strategy):
         positional = digest.roster is not None
         budget = self._limit - DIGEST_HEADER - COUNT - INTERVAL - (KEY_BYTES if positional else 0)
         start, stop = digest.start, digest.start + digest.count
-        whole = digest.count == len(self.replica.versions)
+        whole = digest.count == self.replica.versions.length
         begin = at = self._cursor if whole and self._cursor < stop else start
         versions = self.replica.present()
         parts: list[Digest] = []
@@ -160,7 +160,7 @@ class Scuttlebutt(Strategy):
     def _answer(self, digest: Digest, source: Peer, now: int) -> None:
         replica = self.replica
         start, count, theirs = digest.start, digest.count, digest.versions
-        whole = count == len(replica.versions)
+        whole = count == replica.versions.length
         if digest.roster is not None and digest.roster != (replica.roster if whole else replica.roster_of(start, count)):
             theirs = None
         if theirs is None:
@@ -171,11 +171,13 @@ class Scuttlebutt(Strategy):
         news, introductions, requests, size = answer(replica.interval(start, count), theirs, row)
         if news or requests:
             news -= introductions
-            draft = Delta(replica.key, digest.sender, start, count, row, theirs, introductions, news, requests, size)
+            draft = delta_of(replica.key, digest.sender, start, count, row, theirs, introductions, news, requests, size)
             self.send(draft, source, now)
 
     def _take(self, delta: Delta, source: Peer, now: int) -> None:
         replica = self.replica
+        if delta.recipient != replica.key:
+            return
         if delta.introductions or delta.news:
             replica.learn(delta, now)
         if not delta.requests:
@@ -185,7 +187,7 @@ class Scuttlebutt(Strategy):
         news, introductions, size = fulfil(replica.interval(start, count), delta.row, row)
         if news:
             news -= introductions
-            draft = Delta(replica.key, delta.sender, start, count, row, delta.row, introductions, news, 0, size)
+            draft = delta_of(replica.key, delta.sender, start, count, row, delta.row, introductions, news, 0, size)
             self.send(draft, source, now)
 
     def send(self, draft: Delta, peer: Peer, now: int) -> None:
@@ -195,7 +197,8 @@ class Scuttlebutt(Strategy):
         uniform = self.replica.values.uniform
         if uniform is not None:
             introductions, news, requests = draft.introductions, draft.news, draft.requests
-            draft.size += (introductions + news) * (KEY_BYTES + uniform[0]) + introductions * uniform[1] + requests * KEY_BYTES
+            changes, excess = uniform
+            draft.size += (introductions + news) * (KEY_BYTES + changes) + introductions * excess + requests * KEY_BYTES
             draft.size += _delta_header(introductions, news, requests)
             if draft.size <= self._limit:
                 self.outbox.append((peer, draft))
@@ -219,7 +222,7 @@ class Scuttlebutt(Strategy):
                 row, since = row.part(begin, end - begin), since.part(begin, end - begin)
             size += _delta_header(introductions, news, requests)
             start, count = draft.start + begin, end - begin
-            parts.append(Delta(draft.sender, draft.recipient, start, count, row, since, introductions, news, requests, size))
+            parts.append(delta_of(draft.sender, draft.recipient, start, count, row, since, introductions, news, requests, size))
             begin = end
         return parts
 
@@ -249,6 +252,7 @@ class Repair(Scuttlebutt):
         super().__init__(replica, settings)
         self.firm = True  # whether the last comparison that was due has to take place in any case
         self._transfer = Transfer(replica, settings.burst, settings.period)
+        self._fetches = False  # whether it has anything to do
         self.every = settings.repair  # rounds between two such comparisons
         self._quiet = 0  # rounds in a row in which nothing changed
         self._rounds = 0  # since all was compared
@@ -278,7 +282,7 @@ class Repair(Scuttlebutt):
 
     def exchange(self, peer: Peer) -> None:
         """Compare with a peer that knows other origins: hashes would only tell that."""
-        count = len(self.replica.versions)
+        count = self.replica.versions.length
         digest = self._digest(0, count, self.replica.roster[0] < self._transfer.portion)
         self.outbox += [(peer, part) for part in ((digest,) if digest.size <= self._limit else self._parts(digest))]
 
@@ -299,12 +303,16 @@ class Repair(Scuttlebutt):
         """See `Scuttlebutt.send`. Requests for many unknown origins leave in portions."""
         if draft.requests > self._transfer.portion:
             self._transfer.postpone(draft, peer, now)
+            self._fetches = True
             self.fetch(0, now)
         Scuttlebutt.send(self, draft, peer, now)
 
     def fetch(self, came: int, now: int) -> None:
         """Ask for the next portion of what a peer knows and this node lacks, if it is time for that."""
+        if not self._fetches:
+            return
         slots = self._transfer.next(came, now)
+        self._fetches = bool(self._transfer.lacking)
         if slots:
             self.request(slots, self._transfer.peer, self._transfer.key, now)
 
@@ -336,11 +344,11 @@ class Repair(Scuttlebutt):
         """Send the versions known in the buckets that differ."""
         replica, bits = self.replica, theirs.bits
         if replica.roster[0] < 2 << bits:  # the peer knows more than twice as many: fetch them
-            self.outbox.append((peer, self._digest(0, len(replica.versions), True)))
+            self.outbox.append((peer, self._digest(0, replica.versions.length, True)))
             return
         marks = blank(1 << bits)
         differing = table.differ(self._sums(bits), theirs.sums, marks)
-        row = blank(len(replica.versions))
+        row = blank(replica.versions.length)
         known, size = table.covered(replica.present(), replica.values.keys, KEY_BITS - bits, marks, row)
         positional = self.is_stable()
         size = selection_size(bits, known, size, positional)
@@ -353,7 +361,7 @@ class Repair(Scuttlebutt):
     def _match(self, selection: Selection, peer: Peer, now: int) -> None:
         """Answer a selection like a digest in which everything outside its buckets is equal."""
         replica, row = self.replica, selection.row
-        count = len(replica.versions)
+        count = replica.versions.length
         if row is None or (selection.roster is not None and selection.roster != replica.roster):
             self._answer(Digest(selection.sender, 0, count, None, selection.roster, selection.size), peer, now)
             return
@@ -378,7 +386,7 @@ class Transfer:
         self.portion = PORTION * burst
         self._period = period
         self._patience = period // PATIENCE
-        self._lacking: dict[int, int] = {}
+        self.lacking: dict[int, int] = {}
         self._due = 0  # introductions until the next portion is asked for
         self._asked_at = 0
         self._came_at = 0
@@ -391,29 +399,29 @@ class Transfer:
         draft.size -= count  # each names version 0, which takes a byte
         if peer != self.peer:
             self.peer, self.key, self._due = peer, draft.recipient, 0
-            self._lacking.clear()
+            self.lacking.clear()
         self._came_at = now
         keys, long_ago = self._replica.values.keys, now - self._patience
         for i in taken.part(0, count):
-            self._lacking.setdefault(keys[draft.start + i], long_ago)
+            self.lacking.setdefault(keys[draft.start + i], long_ago)
 
     def next(self, came: int, now: int) -> list[int]:
         """The slots to ask for now that so many introductions more have come; none while enough are under way."""
         self._due -= came
         self._came_at = now if came else self._came_at
-        if not self._lacking:
+        if not self.lacking:
             return []
         if now - self._came_at > END * self._period:
-            self._lacking.clear()
-        if not self._lacking or (self._due > 0 and now - self._asked_at < self._patience):
+            self.lacking.clear()
+        if not self.lacking or (self._due > 0 and now - self._asked_at < self._patience):
             return []
         return self._portion(now)
 
     def _portion(self, now: int) -> list[int]:
         find, versions = self._replica.values.find, self._replica.versions
-        slots = {key: slot for key in self._lacking if (slot := find(key)) is not None and not versions[slot]}
-        self._lacking = {key: self._lacking[key] for key in slots}
-        asked = list(islice((key for key, at in self._lacking.items() if now - at >= self._patience), self.portion))
-        self._lacking |= dict.fromkeys(asked, now)
+        slots = {key: slot for key in self.lacking if (slot := find(key)) is not None and not versions[slot]}
+        self.lacking = {key: self.lacking[key] for key in slots}
+        asked = list(islice((key for key, at in self.lacking.items() if now - at >= self._patience), self.portion))
+        self.lacking |= dict.fromkeys(asked, now)
         self._due, self._asked_at = len(asked) // 2, now
         return sorted(slots[key] for key in asked)

@@ -2,21 +2,23 @@
 
 cimport cython
 
-from priomon_core cimport table
+from priomon_core cimport news, table
 from priomon_core.messages cimport Delta, Push
-from priomon_core.table cimport Audience, Entries, Row, Values, blank
+from priomon_core.news cimport Audience, Entries
+from priomon_core.table cimport Row, Values, blank
 
 cdef class Replica:
     cdef public Values values
     cdef public Row versions, withheld, barred
     cdef public Py_ssize_t own
     cdef public long long key, delivered, useful, passed_over
-    cdef public tuple roster
+    cdef public (int, long long) roster
     cdef readonly int metered
+    cdef public bint has_notes
     cdef public list companions, audiences
     cdef public object superseded, arrived, displaced
     cdef long long _checksum
-    cdef Py_ssize_t _renewals
+    cpdef known(self, long long key)
     cpdef long long checksum(self) except -1
     cpdef long long pace(self, long long key) except -1
     cpdef bint is_spared(self, long long key) except -1
@@ -28,13 +30,12 @@ cdef class Replica:
     @cython.locals(versions=Row, out=Row)
     cpdef Row present_in(self, Py_ssize_t start, Py_ssize_t count)
     cpdef Row companion(self)
-    @cython.locals(audience=Audience)
-    cpdef _renew_news(self)
+    cdef _sift(self)
     cpdef survey(self)
-    cpdef tuple roster_of(self, Py_ssize_t start, Py_ssize_t count)
+    cpdef (int, long long) roster_of(self, Py_ssize_t start, Py_ssize_t count)
     @cython.locals(before=cython.longlong, version=cython.longlong, audience=Audience)
     cpdef publish(self, object changes, long long now)
-    @cython.locals(own=Row)
+    @cython.locals(own=Row, audience=Audience, useful=int, discovered=int)
     cpdef learn(self, Delta delta, long long now)
     @cython.locals(told=Entries, j=int, useful=int, discovered=int, gaps=int, audience=Audience)
     cpdef Row take(self, Push push, int link, long long now, Audience teller=*)

@@ -15,15 +15,16 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from priomon_core import table
+from priomon_core import news, table
 from priomon_core.config import SECOND
 from priomon_core.errors import VersionOverflowError
 from priomon_core.filter import Change
 from priomon_core.identity import KEY_BITS, OLDER, Address, Identity, describe, home_of
 from priomon_core.messages import Delta, Push, Update, age_of, introduction_excess
 from priomon_core.metrics import Metric
+from priomon_core.news import Audience
 from priomon_core.pace import pace_of
-from priomon_core.table import LARGEST_VERSION, Audience, LongRow, Row, Values, blank, level_size
+from priomon_core.table import LARGEST_VERSION, LongRow, Row, Values, blank, level_size
 
 MOST_NOTES = 4096  # notes kept for the watch about nodes that came, restarted or moved
 
@@ -37,7 +38,7 @@ class Replica:
 
     The replica takes notes for the watch, which clears them. `superseded` has (key, key of the younger generation) of origins that were
     dropped for a younger generation. Only an agent's replica fills the others: `arrived` has the origins that were introduced, `displaced`
-    the keys of those whose address another origin now has.
+    the keys of those whose address another origin now has. Unless it `has_notes`, all three are empty.
     """
 
     def __init__(self, values: Values, versions: Row, own: int) -> None:
@@ -52,19 +53,19 @@ class Replica:
         self.useful = 0
         self.companions: list[Row] = []
         self.audiences: list[Audience] = []
+        self.has_notes = False
         self.superseded: deque[tuple[int, int]] = deque(maxlen=MOST_NOTES)
         self.arrived: deque[Identity] = deque(maxlen=MOST_NOTES)
         self.displaced: deque[int] = deque(maxlen=MOST_NOTES)
         self.withheld: Row | None = None  # by slot: 1 for an origin that has departed; None until one does
         self.barred: Row | None = None  # by slot: 1 for an origin that was forgotten or superseded
         self._checksum = -1  # of what is known, -1 while nobody knows it
-        self._renewals = 0  # entries that may be taken until it is cheaper to compute it when it is wanted
         self.survey()
 
     def known(self, key: int) -> int | None:
         """The slot of an origin of which something is known, None if nothing is."""
         slot = self.values.find(key)
-        return slot if slot is not None and self.versions[slot] else None
+        return slot if slot is not None and self.versions.cells[slot] else None
 
     def format_with(self, key: int | None) -> int:
         """The highest format that this node and the one with a key speak, 0 if they share none. While the other is unknown, it is 1."""
@@ -85,6 +86,8 @@ class Replica:
 
     def rank(self, key: int) -> int:
         """The lower, the better an origin suits as the root of a tree. One that is not known yet counts as no poorer than this node."""
+        if not self.values.has_budgets:
+            return key
         judged = self.key if self.known(key) is None else key
         return (self.values.poverty(judged) << KEY_BITS) + key
 
@@ -105,10 +108,12 @@ class Replica:
         self.versions[slot] = 0
         for row in self.companions:
             row[slot] = 0
+        for audience in self.audiences:
+            audience.vacate(slot, 0)
 
     def _bar(self, slot: int) -> None:
         if self.barred is None:
-            self.barred = blank(len(self.versions))
+            self.barred = blank(self.versions.length)
         self.barred[slot] = 1
 
     def admit(self, key: int) -> None:
@@ -125,7 +130,6 @@ class Replica:
                 self.withheld = self.companion()
             self.withheld[slot] = departed
             self.survey()
-            self._renew_news()
 
     def drop_withheld(self, delta: Delta) -> bool:
         """Remove introductions of departed origins from a delta. Returns whether anything is left.
@@ -140,11 +144,11 @@ class Replica:
 
     def interval(self, start: int, count: int) -> Row:
         """The versions of `count` origins from slot `start` on, writable in place."""
-        return self.versions if count == len(self.versions) else self.versions.part(start, count)
+        return self.versions if count == self.versions.length else self.versions.part(start, count)
 
     def present(self) -> Row:
         """The versions that nodes compare, read only: 0 for departed origins, because newcomers do not know them."""
-        return self.versions if self.withheld is None else self.present_in(0, len(self.versions))
+        return self.versions if self.withheld is None else self.present_in(0, self.versions.length)
 
     def present_in(self, start: int, count: int) -> Row:
         """`present` for an interval."""
@@ -157,38 +161,26 @@ class Replica:
 
     def companion(self) -> Row:
         """A new row of zeros that keeps a number beside each version, also where origins come and go."""
-        row = blank(len(self.versions))
+        row = blank(self.versions.length)
         self.companions.append(row)
         return row
 
-    def audience(self, several: bool = False) -> Audience:
-        """A new audience of one neighbour or `several`, which was told nothing."""
-        audience = Audience(self.companion(), self.companion(), self.companion(), self.companion() if several else None)
+    def audience(self) -> Audience:
+        """A new audience, which has to be told what the node learns until it is removed from `audiences`."""
+        audience = Audience(self.versions, self.values)
         self.audiences.append(audience)
         return audience
 
-    def dismiss(self, audience: Audience) -> None:
-        """Forget what an audience was told."""
-        self.audiences.remove(audience)
-        for row in (audience.told, audience.stamps, audience.had, audience.sources):
-            if row is not None:
-                self.companions.remove(row)
-
-    def _renew_news(self) -> None:
-        """Let all audiences be told of whatever they do not know."""
-        for audience in self.audiences:
-            audience.look_at_all()
-
     def survey(self) -> None:
         """Update `roster` after origins came or went."""
-        self.roster = self.roster_of(0, len(self.versions))
+        self.roster = self.roster_of(0, self.versions.length)
         self.metered = table.both(self.present(), self.values.budget) if self.values.has_budgets else 0
         self._checksum = -1
 
     def checksum(self) -> int:
         """32 bits that differ where two nodes know different things, but for a chance of 2^-32."""
         if self._checksum < 0:
-            self._checksum, self._renewals = table.checksum(self.present(), self.values.keys), len(self.versions) // 4
+            self._checksum = table.checksum(self.present(), self.values.keys)
         return self._checksum
 
     def roster_of(self, start: int, count: int) -> tuple[int, int]:
@@ -203,7 +195,7 @@ class Replica:
         self.versions.cells[self.own] = version
         self._checksum = -1
         for audience in self.audiences:
-            audience.look_at(self.own)
+            audience.lacks(self.own, before)
         if not before:
             self.survey()
         return version
@@ -218,12 +210,13 @@ class Replica:
             for slot, update in delta.updates.items():
                 if update.version > self.versions[slot]:
                     self.values.store(slot, update, now)
+        for audience in self.audiences:
+            audience.lacks_newer(delta.row, delta.start)
         useful, discovered = table.merge(own, delta.row)
         self.delivered += delta.introductions + delta.news
         self.useful += useful
         if useful:
             self._checksum = -1
-            self._renew_news()
         if discovered:
             self._sift()
             self.survey()
@@ -236,7 +229,7 @@ class Replica:
         Returns the slots of the entries that would leave a gap, None if there are none.
         """
         told = push.told
-        useful, discovered, gaps = table.take(self.versions, told)
+        useful, discovered, gaps = news.take(self.versions, told)
         if push.updates is not None:
             for j in range(told.count):
                 if told.before[j] >= 0:
@@ -245,20 +238,16 @@ class Replica:
         self.delivered += told.count
         self.useful += useful
         if teller is not None:
-            teller.learn_from(told)
+            teller.has(told)
         if useful:
             for audience in self.audiences:
                 if audience is not teller:
-                    audience.look_at_each(told, link)
-            self._renewals -= told.count
-            if self._renewals < 0 or self.withheld is not None:
-                self._checksum = -1
-            elif self._checksum >= 0:
-                self._checksum = table.renew_checksum(self._checksum, self.values.keys, told)
+                    audience.lacks_taken(told, link)
+            self._checksum = -1
         if discovered:
             self._sift()
             self.survey()
-        return table.gaps_in(told, gaps) if gaps else None
+        return news.gaps_in(told, gaps) if gaps else None
 
     def _sift(self) -> None:
         """Drop forgotten origins and older generations that a delta has just brought back."""
@@ -275,6 +264,7 @@ class Replica:
                 self._drop(slot)
                 self._bar(slot)
                 self.superseded.append((values.keys[slot], values.keys[heir]))
+                self.has_notes = True
 
 
 QUESTIONS = 5  # to an origin whose identity is contested, as datagrams get lost, and liars answer for others
@@ -486,11 +476,15 @@ class AgentReplica(Replica):
 
     def _insert(self, key: int) -> int:
         slot = self.holdings.insert(key)
-        for row in (self.versions, *self.companions):
-            row.resize(slot, 1)
-        self._renew_news()
+        self._resize(slot, 1)
         self.own += slot <= self.own
         return slot
+
+    def _resize(self, slot: int, by: int) -> None:
+        for row in (self.versions, *self.companions):
+            row.resize(slot, by)
+        for audience in self.audiences:
+            audience.vacate(slot, by)
 
     def introduce(self, identity: Identity) -> int | None:
         """Take an introduction; returns the slot of the origin.
@@ -538,7 +532,8 @@ class AgentReplica(Replica):
             self.contested.setdefault(key, QUESTIONS)
 
     def _supersede(self, identity: Identity) -> None:
-        """Drop the older generations of an identity."""
+        """Drop the older generations of an identity, which is about to be introduced."""
+        self.has_notes = True
         for older in self.holdings.like(identity):
             if older.key not in (identity.key, self.key) and self._remove(older.key):
                 self.superseded.append((older.key, identity.key))
@@ -595,9 +590,7 @@ class AgentReplica(Replica):
         known = self.versions[slot] > 0
         self.contested.pop(key, None)
         self.holdings.remove(slot)
-        for row in (self.versions, *self.companions):
-            row.resize(slot, -1)
-        self._renew_news()
+        self._resize(slot, -1)
         self.own -= slot < self.own
         self.holdings.restore(self.identity)
         if known:

@@ -2,6 +2,8 @@
 
 cimport cython
 
+cdef long long NEVER
+
 cdef class Awareness:
     cdef public int score
     cpdef improve(self)

@@ -143,7 +143,7 @@ class Swim:
 
     def heard(self, key: int, now: int) -> None:
         """See `Detector.heard`."""
-        if self._open:
+        if self.deadline != NEVER:  # else no probe is open
             if self._open.pop(key, None) is not None:
                 self._means.awareness.improve()
                 if not self._open:

@@ -2,11 +2,9 @@
 
 cimport cython
 
-from priomon_core.cells cimport (
-    copy_ints, copy_longs, count_known, from_cell, ints, ints_of, is_any_between, longs, longs_of, lowest, release, scratch, wide
-)
+from priomon_core.cells cimport copy_ints, copy_longs, from_cell, ints, ints_of, longs, longs_of, release, wide
 
-cdef int _KEY, _AGE, _INTRODUCED, _REQUEST, _OLD, _GAP, _BLOCK, _CLASSES
+cdef int _KEY, _AGE, _REQUEST, _CLASSES
 cdef unsigned int _WORD, _STEP, _FIRST, _SECOND
 
 @cython.final
@@ -23,6 +21,7 @@ cdef class Row:
     cpdef resize(self, Py_ssize_t at, Py_ssize_t by)
 
 @cython.final
+@cython.no_gc
 cdef class LongRow:
     cdef readonly Py_ssize_t length
     cdef wide* cells
@@ -86,6 +85,8 @@ cdef class Values:
     cdef public LongRow keys, published, budget
     cdef public Row priority, introduction, changed, width, recent, crossed, younger, older
     cdef public tuple uniform
+    cdef public object workspace
+    cpdef find(self, long long key)
     @cython.locals(steps=int, at=cython.Py_ssize_t, line=cython.Py_ssize_t, metric=cython.Py_ssize_t, changed="int*", width="int*", size=int, last=int)
     cpdef int size_of_changes(self, Py_ssize_t slot, int since, int version) noexcept
     @cython.locals(at=cython.Py_ssize_t, steps=int)
@@ -103,91 +104,6 @@ cdef class Values:
     @cython.locals(told="int*", known="int*", introduction="int*", ask=int, i=cython.Py_ssize_t, j=cython.Py_ssize_t, rank=int, d=int, v=int, base=int, entry=cython.longlong, left=cython.longlong, allowance=cython.longlong, time=cython.longlong, urgency=int, size=int)
     cpdef long long shed(self, Row delta, Row since, Py_ssize_t start, Py_ssize_t offset, long long budget, long long now, long long ageing)
 
-@cython.final
-@cython.freelist(64)
-cdef class Entries:
-    cdef readonly int room
-    cdef int* slots
-    cdef int* ranks
-    cdef int* versions
-    cdef int* bases
-    cdef int* sizes
-    cdef int* sources
-    cdef int* before
-    cdef public int count
-    cdef public long long size, number
-    cdef public bint keyed
-    cpdef make(self, int room)
-    @cython.locals(n=int)
-    cpdef void put(self, int slot, int rank, int version, int base, int size=*, int source=*) noexcept
-    cdef void put_from(self, Entries other, int j) noexcept
-    @cython.locals(j=int, size=cython.longlong, previous=int)
-    cdef void measure(self) noexcept
-    @cython.locals(column=int, part=Entries)
-    cpdef Entries part(self, int begin, int count)
-    @cython.locals(n=int, j=int, rest=Entries)
-    cpdef Entries without(self, int link)
-
-@cython.locals(listed=Entries)
-cpdef Entries entries(int room)
-
-cdef class Audience:
-    cdef readonly Row told, stamps, had, sources
-    cdef readonly LongRow news
-    cdef public long long acked
-    @cython.locals(count=cython.longlong, word=cython.longlong, one=cython.longlong)
-    cpdef look_at_all(self)
-    @cython.locals(one=cython.longlong)
-    cpdef look_at(self, int slot)
-    @cython.locals(news="long long*", one=cython.longlong, i=int, j=int)
-    cpdef look_at_each(self, Entries told, int link)
-    @cython.locals(j=int, i=int)
-    cpdef learn_from(self, Entries told)
-    @cython.locals(i=cython.Py_ssize_t)
-    cpdef note_source(self, Row versions, Row delta, Py_ssize_t start, int link)
-    @cython.locals(i=cython.Py_ssize_t, sources=Row, is_known=bint)
-    cpdef succeed(self, Audience others, Row versions, int link)
-
-@cython.locals(version=int)
-cpdef int certain(Audience audience, Py_ssize_t i) noexcept
-
-@cython.locals(held="int*", told="int*", sources=Row, news="long long*", word=cython.Py_ssize_t, left=cython.longlong, one=cython.longlong, i=cython.Py_ssize_t, v=int, base=int, urgency=int, size=int, total=cython.longlong, time=cython.longlong)
-cpdef long long pending(
-    Row versions, Audience audience, int worst, long long now, long long ageing, Values values, bint keyed, Entries out
-)
-
-@cython.locals(j=int, place=int, counted=int)
-cpdef rank(Entries listed, Row versions, int known)
-
-@cython.locals(j=int, i=int, urgency=int, time=cython.longlong)
-cpdef classify(Entries listed, Audience audience, long long now, long long ageing, Values values, Row classes)
-
-cpdef int leaps(int known) noexcept
-
-@cython.locals(steps=int, size=int)
-cdef int _name(Values values, int slot, int base, int version, bint keyed) noexcept
-
-@cython.locals(j=int, wanted=int, count=int, left=cython.longlong)
-cpdef fit(Entries listed, Row classes, long long budget)
-
-@cython.locals(end=int, total=cython.longlong)
-cpdef Entries cut(Entries listed, int begin, long long budget)
-
-@cython.locals(held="int*", stamps="int*", sources=Row, begin=cython.Py_ssize_t, end=cython.Py_ssize_t, i=cython.Py_ssize_t, base=int, size=int, total=cython.longlong)
-cpdef long long later(Row versions, Audience audience, long long after, long long upto, Values values, bint keyed, Entries out)
-
-@cython.locals(j=int, i=int, one=cython.longlong)
-cpdef mark_told(Entries listed, Audience audience, int number)
-
-@cython.locals(j=int, i=int, o=int, v=int, useful=int, discovered=int, gaps=int)
-cpdef (int, int, int) take(Row own, Entries told)
-
-@cython.locals(j=int, n=int, slots=Row)
-cpdef Row gaps_in(Entries told, int gaps)
-
-@cython.locals(j=cython.Py_ssize_t, line=cython.Py_ssize_t)
-cpdef bint has_alarm(Entries told, Values values) except -1
-
 @cython.locals(i=cython.Py_ssize_t, n=int)
 cpdef int differ(Row sums, Row others, Row marks)
 
@@ -197,13 +113,10 @@ cpdef int take_requests(Row delta, Row out)
 @cython.locals(h=cython.uint)
 cpdef unsigned int mix(unsigned int key, unsigned int version) noexcept
 
-@cython.locals(held="int*", names="long long*", i=cython.Py_ssize_t, total=cython.ulonglong)
+@cython.locals(held="int*", names="long long*", i=cython.Py_ssize_t, total=cython.uint)
 cpdef unsigned long long checksum(Row versions, LongRow keys)
 
-@cython.locals(j=int)
-cpdef unsigned long long renew_checksum(unsigned long long total, LongRow keys, Entries told)
-
-@cython.locals(i=cython.Py_ssize_t, bucket=cython.longlong)
+@cython.locals(held="int*", names="long long*", i=cython.Py_ssize_t, bucket=cython.longlong, total=cython.uint)
 cpdef buckets(Row versions, LongRow keys, int shift, Row out)
 
 @cython.locals(i=cython.Py_ssize_t, v=int, known=int, size=int)

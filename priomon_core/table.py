@@ -10,10 +10,6 @@ version (news that travel with their values), or a version with the bit `ASK` (a
 (`Holdings`), in a simulation for all observers (`Ledger`). Both keep tables with one line per publication, `slot * depth + version *
 step`: an agent has only the newest publication of each origin (depth 1, step 0), the ledger all of them (step 1).
 
-*Pushes* are short lists of *entries* rather than rows of all origins: slots in rising order, and beside each its *rank*, its place among
-the known origins, which names it where sender and receiver know the same ones. What is newer than what an `Audience` was told is
-*pending*.
-
 *Hashes.* The hash of an origin at a version is 32 bits of a multiplicative mix. Hashes are added, so that the hash of a row does not
 depend on the order.
 """
@@ -25,7 +21,6 @@ from collections.abc import Iterable, Iterator, Sequence
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
-from priomon_core.config import NO_LIMIT
 from priomon_core.identity import KEY_BYTES, Identity
 
 try:
@@ -34,20 +29,7 @@ except ImportError:
     cython = SimpleNamespace(compiled=False)
 
 if not cython.compiled:
-    from priomon_core.cells import (
-        copy_ints,
-        copy_longs,
-        count_known,
-        from_cell,
-        ints,
-        ints_of,
-        is_any_between,
-        longs,
-        longs_of,
-        lowest,
-        release,
-        scratch,
-    )
+    from priomon_core.cells import copy_ints, copy_longs, from_cell, ints, ints_of, longs, longs_of, release
 
 if TYPE_CHECKING:
     from priomon_core.filter import Change
@@ -56,10 +38,7 @@ if TYPE_CHECKING:
 ASK = 1 << 30
 LARGEST_VERSION = ASK - 1  # one publication a second for 34 years
 AGE_BYTES = 1
-INTRODUCED = -1  # in place of the base of an entry that also says who the origin is
-OLD, GAP = -1, -2  # what became of an entry that was not taken
-_KEY, _AGE, _INTRODUCED, _REQUEST, _OLD, _GAP = KEY_BYTES, AGE_BYTES, INTRODUCED, ASK, OLD, GAP  # C integers, once compiled
-_BLOCK = 16  # origins that a loop passes over at once
+_KEY, _AGE, _REQUEST = KEY_BYTES, AGE_BYTES, ASK  # C integers, once compiled
 _CLASSES = 4  # of priority
 _WORD = 0xFFFFFFFF
 _STEP, _FIRST, _SECOND = 0x9E3779B1, 0x7FEB352D, 0x846CA68B
@@ -367,7 +346,7 @@ class Values:
     `older` that of the one before, -1 if there is none.
 
     `layout` changes whenever slots do. `uniform` is (`size_of_changes` of any news, bytes by which an introduction exceeds it) as long as
-    all publications agree in both, else None.
+    all publications agree in both, else None. `workspace` is kept here for news.py.
     """
 
     def __init__(self, metrics: int, depth: int, step: int) -> None:
@@ -389,6 +368,7 @@ class Values:
         self.younger: Row | None = None
         self.older: Row | None = None
         self.uniform: tuple[int, int] | None = None
+        self.workspace: Any = None
 
     def find(self, key: int) -> int | None:
         """The slot of an origin, None if there is none."""
@@ -554,349 +534,6 @@ class Values:
         return budget - left
 
 
-class Entries:
-    """A list of `count` origins that somebody is told of, in the order of their slots, and the bytes it takes in a push (`size`).
-
-    Each has a line in these columns: its slot and its rank, its version and the base of that, the most bytes it takes, and over which link
-    the version came. `number` is that of the push. Entries are `keyed` unless all neighbours know the same origins: then ranks name them.
-
-    Who takes them notes in a column of its own what it held `before`: a version, `OLD` if the entry is no news to it, or `GAP`.
-    """
-
-    def __init__(self, room: int) -> None:
-        self.make(room)
-
-    def make(self, room: int) -> None:
-        """Make an empty list with room for so many."""
-        self.room = room
-        self.slots = scratch(7 * room)
-        self.ranks, self.versions = from_cell(self.slots, room), from_cell(self.slots, 2 * room)
-        self.bases, self.sizes = from_cell(self.slots, 3 * room), from_cell(self.slots, 4 * room)
-        self.sources, self.before = from_cell(self.slots, 5 * room), from_cell(self.slots, 6 * room)
-        self.count = self.size = self.number = 0
-        self.keyed = False
-
-    def __dealloc__(self) -> None:  # called by compiled code only
-        release(self.slots)
-
-    def __iter__(self) -> Iterator[tuple[int, int, int, int, int, int]]:
-        lines = [(self.slots[j], self.ranks[j], self.versions[j], self.bases[j], self.sizes[j], self.sources[j]) for j in range(self.count)]
-        return iter(lines)
-
-    def put(self, slot: int, rank: int, version: int, base: int, size: int = 0, source: int = 0) -> None:
-        """Add one."""
-        n = self.count
-        self.slots[n] = slot
-        self.ranks[n] = rank
-        self.versions[n] = version
-        self.bases[n] = base
-        self.sizes[n] = size
-        self.sources[n] = source
-        self.count = n + 1
-
-    def put_from(self, other: Entries, j: int) -> None:
-        """Add one of another list."""
-        self.put(other.slots[j], other.ranks[j], other.versions[j], other.bases[j], other.sizes[j], other.sources[j])
-
-    def measure(self) -> None:
-        """Work `size` out. The distance between two ranks may take more than the byte that was counted."""
-        size = 0
-        previous = -1
-        for j in range(self.count):
-            size += self.sizes[j]
-            if not self.keyed and self.ranks[j] - previous > 64:
-                size += varint_size((self.ranks[j] - previous - 1) * 2) - 1
-            previous = self.ranks[j]
-        self.size = size
-
-    def part(self, begin: int, count: int) -> Entries:
-        """Some of the lines, as a list of their own."""
-        part = entries(count)
-        part.count, part.keyed = count, self.keyed
-        for column in range(6):
-            copy_ints(self.slots, column * self.room + begin, count, part.slots, column * count)
-        part.measure()
-        return part
-
-    def without(self, link: int) -> Entries:
-        """The entries that did not come over a link, which are all of them in most cases."""
-        n = 0
-        for j in range(self.count):
-            n += self.sources[j] != link
-        if n == self.count:
-            return self
-        rest = entries(n)
-        rest.number, rest.keyed = self.number, self.keyed
-        for j in range(self.count):
-            if self.sources[j] != link:
-                rest.put_from(self, j)
-        rest.measure()
-        return rest
-
-
-def entries(room: int) -> Entries:
-    """An empty list. Compiled it takes a fifth of the time of `Entries(room)`."""
-    listed = Entries.__new__(Entries)
-    listed.make(room)
-    return listed
-
-
-class Audience:
-    """Neighbours that are told the same, in rows beside that of the versions.
-
-    `told` is the version of each origin that they were told of, `stamps` the push that did so, and `had` the version that they had for
-    certain before it. All of them have everything up to push `acked`. `news` has a bit for each origin, 32 in a number, which says whether
-    there may be a newer version than they were told. So nobody has to look at all.
-
-    Of several neighbours one need not be told what it has told itself: `sources` says over which link each version came, 0 for none. An
-    audience of one has none, because what it tells counts as told.
-    """
-
-    def __init__(self, told: Row, stamps: Row, had: Row, sources: Row | None = None) -> None:
-        self.told = told
-        self.stamps = stamps
-        self.had = had
-        self.sources = sources
-        self.acked = NO_LIMIT
-        self.look_at_all()
-
-    def look_at_all(self) -> None:
-        """There may be news of any origin."""
-        count, one = self.told.length, 1
-        self.news = LongRow((count + 31) >> 5)
-        for word in range(self.news.length):
-            self.news.cells[word] = (one << min(32, count - (word << 5))) - 1
-
-    def look_at(self, slot: int) -> None:
-        """There are news of an origin that nobody has told."""
-        one = 1
-        self.news.cells[slot >> 5] |= one << (slot & 31)
-        if self.sources is not None:
-            self.sources.cells[slot] = 0
-
-    def look_at_each(self, told: Entries, link: int) -> None:
-        """There are news of the origins that were just taken from a push over a link."""
-        news, one = self.news.cells, 1
-        for j in range(told.count):
-            if told.before[j] >= 0:
-                i = told.slots[j]
-                news[i >> 5] |= one << (i & 31)
-                if self.sources is not None:
-                    self.sources.cells[i] = link
-
-    def learn_from(self, told: Entries) -> None:
-        """An audience of one has told this node of some origins."""
-        for j in range(told.count):
-            i = told.slots[j]
-            self.told.cells[i] = max(self.told.cells[i], told.versions[j])
-
-    def note_source(self, versions: Row, delta: Row, start: int, link: int) -> None:
-        """A delta that was taken came over a link, 0 for none: note that of those versions held now which it brought."""
-        for i in range(delta.length):
-            if 0 < delta.cells[i] == versions.cells[start + i]:
-                if self.sources is None:
-                    self.told.cells[start + i] = delta.cells[i]
-                else:
-                    self.sources.cells[start + i] = link
-
-    def succeed(self, others: Audience, versions: Row, link: int) -> None:
-        """One neighbour of an audience becomes an audience of its own, and was told the same."""
-        sources = others.sources
-        for i in range(versions.length):
-            is_known = sources is not None and sources.cells[i] == link
-            self.told.cells[i] = versions.cells[i] if is_known else others.told.cells[i]
-            self.stamps.cells[i], self.had.cells[i] = others.stamps.cells[i], others.had.cells[i]
-        self.look_at_all()
-
-
-def certain(audience: Audience, i: int) -> int:
-    """The version of an origin that an audience has for certain, 0 if none."""
-    version: int = audience.told.cells[i] if audience.stamps.cells[i] <= audience.acked else audience.had.cells[i]
-    return version
-
-
-def pending(
-    versions: Row,
-    audience: Audience,
-    worst: int,
-    now: int,
-    ageing: int,
-    values: Values,
-    keyed: bool,
-    out: Entries,
-) -> int:
-    """List the pending origins of class `worst` or better (see `Values.weigh`). Returns the bytes they take at most.
-
-    Entries carry what changed after the version that the audience has for certain, their base, or all values if there is none.
-    """
-    held, told, news, sources = versions.cells, audience.told.cells, audience.news.cells, audience.sources
-    time = values.time(now)
-    total = 0
-    one = 1
-    out.count, out.keyed = 0, keyed
-    for word in range(audience.news.length):
-        left = news[word]
-        while left:
-            i = (word << 5) + lowest(left)
-            left &= left - 1
-            v = held[i]
-            if v <= told[i]:
-                news[word] &= ~(one << (i & 31))
-                continue
-            if worst < _CLASSES - 1 and told[i]:
-                urgency, _ = values.weigh(i, told[i], v, time, ageing)
-                if urgency > worst:
-                    continue
-            base = certain(audience, i)
-            size = values.size_of_changes(i, base, v) + _name(values, i, base, v, keyed)
-            out.put(i, 0, v, _INTRODUCED if keyed and base == 0 else base, size, 0 if sources is None else sources.cells[i])
-            total += size
-    return total
-
-
-def rank(listed: Entries, versions: Row, known: int) -> None:
-    """Write the ranks of a list. Of the origins in `versions` so many are known."""
-    place = counted = 0
-    for j in range(listed.count):
-        if known == versions.length:
-            listed.ranks[j] = listed.slots[j]
-        else:
-            place += count_known(versions.cells, counted, listed.slots[j])
-            counted = listed.slots[j]
-            listed.ranks[j] = place
-
-
-def classify(listed: Entries, audience: Audience, now: int, ageing: int, values: Values, classes: Row) -> None:
-    """Write the class of each entry of a list by `pending` to `classes`. An origin that the audience does not know is most urgent."""
-    time = values.time(now)
-    for j in range(listed.count):
-        i = listed.slots[j]
-        urgency, _ = values.weigh(i, audience.told.cells[i], listed.versions[j], time, ageing)
-        classes.cells[j] = urgency if audience.told.cells[i] else 0
-
-
-def _name(values: Values, slot: int, base: int, version: int, keyed: bool) -> int:
-    """The most bytes that an entry takes beside what changed: those of the version and of the origin.
-
-    Where `keyed`, it names its origin by the key, or introduces it if there is no base. Else it names it by the distance from the rank
-    before, of which one byte is counted here; see `leaps`. The number of versions since the base is left out where ranks stand for one
-    version.
-    """
-    steps = version - base if base else 0
-    size = varint_size(version)
-    size += _KEY + (0 if base else values.introduction.cells[slot]) if keyed else 1
-    return size + (varint_size(steps) if keyed or steps != 1 else 0)
-
-
-def leaps(known: int) -> int:
-    """The most bytes by which the ranks in a push exceed one byte per entry, among so many known origins.
-
-    Distances between ranks add up to less than that number, so only few of them can be long.
-    """
-    return known // 64 + known // 8192
-
-
-def fit(listed: Entries, classes: Row, budget: int) -> None:
-    """Keep of a list by `pending` what fits in `budget` bytes, the most urgent classes first."""
-    left, count = budget, listed.count
-    for wanted in range(_CLASSES):
-        for j in range(count):
-            if classes.cells[j] == wanted:
-                if listed.sizes[j] <= left:
-                    left -= listed.sizes[j]
-                else:
-                    classes.cells[j] = _CLASSES
-    listed.count = 0
-    for j in range(count):
-        if classes.cells[j] < _CLASSES:
-            listed.put_from(listed, j)
-
-
-def cut(listed: Entries, begin: int, budget: int) -> Entries:
-    """The longest part of a list from entry `begin` on that fits in `budget` bytes; the first entry always fits."""
-    total, end = listed.sizes[begin], begin + 1
-    while end < listed.count and total + listed.sizes[end] <= budget:
-        total += listed.sizes[end]
-        end += 1
-    return listed.part(begin, end - begin)
-
-
-def later(versions: Row, audience: Audience, after: int, upto: int, values: Values, keyed: bool, out: Entries) -> int:
-    """List the origins that an audience was told of last in the pushes after `after` up to `upto`, as `pending` does.
-
-    Origins that were dropped since, as forgotten or for a younger generation, are not listed.
-    """
-    held, stamps, sources = versions.cells, audience.stamps.cells, audience.sources
-    total = begin = 0
-    out.count, out.keyed = 0, keyed
-    while begin < versions.length:
-        end = min(begin + _BLOCK, versions.length)
-        if is_any_between(stamps, after, upto, begin, end):  # which wide instructions find out
-            for i in range(begin, end):
-                if after < stamps[i] <= upto and held[i] > 0:
-                    base = audience.had.cells[i]
-                    size = values.size_of_changes(i, base, held[i]) + _name(values, i, base, held[i], keyed)
-                    out.put(i, 0, held[i], _INTRODUCED if keyed and base == 0 else base, size, 0 if sources is None else sources.cells[i])
-                    total += size
-        begin = end
-    return total
-
-
-def mark_told(listed: Entries, audience: Audience, number: int) -> None:
-    """Note that an audience was told of what a node knows of the origins of a list, at the latest by push `number`."""
-    one = 1
-    for j in range(listed.count):
-        i = listed.slots[j]
-        audience.had.cells[i] = max(listed.bases[j], 0)
-        audience.told.cells[i] = listed.versions[j]
-        audience.stamps.cells[i] = number
-        audience.news.cells[i >> 5] &= ~(one << (i & 31))
-
-
-def take(own: Row, told: Entries) -> tuple[int, int, int]:
-    """Take the entries of a push that are newer and leave no gap.
-
-    An entry leaves no gap if it introduces its origin, or if the node holds its base or a newer version; base 0 stands for all values of a
-    known origin. Returns (entries taken, origins not known before, gaps).
-    """
-    useful = discovered = gaps = 0
-    for j in range(told.count):
-        i = told.slots[j]
-        o = own.cells[i]
-        v = told.versions[j]
-        if v <= o:
-            told.before[j] = _OLD
-        elif told.bases[j] <= o and (o > 0 or told.bases[j] == _INTRODUCED):
-            told.before[j] = o
-            own.cells[i] = v
-            useful += 1
-            discovered += o == 0
-        else:
-            told.before[j] = _GAP
-            gaps += 1
-    return useful, discovered, gaps
-
-
-def gaps_in(told: Entries, gaps: int) -> Row:
-    """The slots of the entries that were not taken because they would leave a gap, of which there are `gaps`."""
-    slots = blank(gaps)
-    n = 0
-    for j in range(told.count):
-        if told.before[j] == _GAP:
-            slots.cells[n] = told.slots[j]
-            n += 1
-    return slots
-
-
-def has_alarm(told: Entries, values: Values) -> bool:
-    """Whether an entry of a push says that a value has crossed its alarm."""
-    for j in range(told.count if values.has_crossed else 0):
-        line = told.slots[j] * values.depth + told.versions[j] * values.step
-        if values.crossed.cells[line] > max(told.bases[j], 0):
-            return True
-    return False
-
-
 def differ(sums: Row, others: Row, marks: Row) -> int:
     """Mark the cells in which two rows differ (1, else 0); returns how many."""
     n = 0
@@ -930,26 +567,19 @@ def checksum(versions: Row, keys: LongRow) -> int:
     held, names = versions.cells, keys.cells
     total = 0
     for i in range(versions.length):
-        if held[i] > 0:
-            total += mix(names[i], held[i])
-    return total & _WORD
-
-
-def renew_checksum(total: int, keys: LongRow, told: Entries) -> int:
-    """The `checksum` of a row that had another one before it took the entries of a push."""
-    for j in range(told.count):
-        if told.before[j] >= 0:
-            total += mix(keys.cells[told.slots[j]], told.versions[j])
-            total -= mix(keys.cells[told.slots[j]], told.before[j]) if told.before[j] else 0
+        total += mix(names[i], held[i]) * (held[i] > 0)
     return total & _WORD
 
 
 def buckets(versions: Row, keys: LongRow, shift: int, out: Row) -> None:
-    """Add the hash of each origin to its bucket of the key space (`key >> shift`) in `out`, modulo 2^16."""
+    """Write the hash of each bucket of the key space (`key >> shift`) to `out`, a row of zeros, modulo 2^16."""
+    held, names = versions.cells, keys.cells
+    bucket = total = 0
     for i in range(versions.length):
-        if versions.cells[i] > 0:
-            bucket = keys.cells[i] >> shift
-            out.cells[bucket] = (out.cells[bucket] + mix(keys.cells[i], versions.cells[i])) & 0xFFFF
+        total *= names[i] >> shift == bucket  # keys are in order, so one bucket follows the other
+        total += mix(names[i], held[i]) * (held[i] > 0)
+        bucket = names[i] >> shift
+        out.cells[bucket] = total & 0xFFFF
 
 
 def covered(versions: Row, keys: LongRow, shift: int, marks: Row, out: Row) -> tuple[int, int]:

@@ -2,14 +2,14 @@
 
 cimport cython
 
-from priomon_core cimport table
 from priomon_core.links cimport Flow, Heartbeat, Link
 from priomon_core.messages cimport Delta, Digest, Message, Pulse, Push, Selection, Summary
 from priomon_core.pace cimport Allowance, Haste, Retry
 from priomon_core.repair cimport Repair
 from priomon_core.replica cimport Replica
 from priomon_core.strategy cimport Strategy
-from priomon_core.table cimport Audience, Entries, Row, snapshot, varint_size
+from priomon_core.news cimport Audience, has_alarm
+from priomon_core.table cimport Row, varint_size
 
 cdef int KEEP_UP, WARY, HURRIES, ALARMS, EXPLORE, FEWEST, HASTE, REST, EXPIRY, FULL, MOST_MISSING, _LOW, _CRITICAL
 cdef long long NEVER, NO_LIMIT
@@ -33,6 +33,19 @@ cdef class Tree(Strategy):
     cdef _schedule(self, long long now)
     @cython.locals(link=Link, known=int, is_new=bint)
     cpdef receive(self, Message message, object source, long long now)
+    @cython.locals(link=Link)
+    cpdef round(self, object peers, long long now)
+    @cython.locals(link=Link)
+    cpdef flush(self, long long now)
+    cdef _keep_time(self)
+    cdef _drop(self, Link link)
+    cdef _prune(self, Link link)
+    cdef _tell_urgent(self, long long now)
+    @cython.locals(link=Link)
+    cdef Link _link(self, object peer, long long key, long long now, long long got=*)
+    cdef Link _admit(self, Push push, object peer, Link known, long long now)
+    cdef _begin(self, Link link, long long now)
+    cdef _refuse(self, object peer, long long got=*)
     cdef _heed_alarm(self, Push push)
     cdef _compare(self, Message message, object source, Link link, long long now)
     @cython.locals(firm=bint)
@@ -82,12 +95,14 @@ cdef class Paces:
     cdef readonly bint is_leaf
     cdef Replica _replica
     cdef long long _period
-    cdef tuple _roster
+    cdef long long _checksum
     cdef Retry _seeking
     cdef Allowance _alarms
-    cpdef bint renew(self, object links) except -1
+    cpdef bint renew(self, dict links) except -1
     cpdef begin(self, Link link)
     cpdef end(self, Link link)
     cdef long long _of(self, long long key) except -1
+    cdef bint may_seek(self, long long now) except -1
     cpdef bint is_due(self, Link link, long long now) except -1
+    @cython.locals(own=cython.Py_ssize_t, version=int)
     cpdef bint is_alarm(self, long long now) except -1

@@ -28,16 +28,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from priomon_core import table
 from priomon_core.config import NEVER, NO_LIMIT, GossipSettings
 from priomon_core.links import EXPIRY, FULL, MOST_MISSING, REST, Flow, Heartbeat, Link
 from priomon_core.messages import Delta, Digest, Message, Pulse, Push, Selection, Summary
 from priomon_core.metrics import Priority
+from priomon_core.news import INTRODUCED, Audience, Entries, has_alarm
 from priomon_core.pace import OWN_ALARMS, Allowance, Haste, Retry
 from priomon_core.repair import Repair
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import INTRODUCED, Audience, Entries, snapshot, varint_size
+from priomon_core.table import varint_size
 
 KEEP_UP = 2  # periods between two pushes to a parent while there are news; else REST
 WARY = 30  # periods for which a link is watched closely after a loss
@@ -67,7 +67,6 @@ class Tree(Strategy):
         self._step = settings.period // 4  # between two looks at a lossy link; an answer that takes longer counts as lost
         self.deadline = 0
         self._next_link = 1
-        self._flow.end_children()
         self._beaten = 0  # how much had changed when the node sent the last pulse of its own
         self._spoke_at = 0  # when the parent was told what was new
         self._changed_at = 0  # when the parent was another one
@@ -90,7 +89,7 @@ class Tree(Strategy):
         """Send a new pulse if this is the root, compare with each peer or tell it the pulse, and look after the links."""
         self._hurries.renew(2 if self._paces.own else HURRIES)
         self._alarms.renew(ALARMS)
-        if self._paces.renew(self.links.values()):
+        if self._paces.renew(self.links):
             self._repair.every = self.settings.repair * max(1, self._paces.own // self._period)
         self._keep_time()
         led = self._heart.is_own()
@@ -192,7 +191,7 @@ class Tree(Strategy):
             self._tell_alarms(now)
 
     def _heed_alarm(self, push: Push) -> None:
-        if table.has_alarm(push.told, self.replica.values):
+        if has_alarm(push.told, self.replica.values):
             self._alarmed = True
 
     def _compare(self, message: Message, source: Peer, link: Link | None, now: int) -> None:
@@ -343,13 +342,14 @@ class Tree(Strategy):
 
     def _prune(self, link: Link) -> None:
         self._drop(link)
-        self._refuse(link)
+        self._refuse(link.peer, link.got)
 
-    def _refuse(self, link: Link) -> None:
+    def _refuse(self, peer: Peer, got: int = 0) -> None:
         """Ask a peer to drop its link, with a push without entries or number."""
         push = self._flow.empty(0, 0)
-        push.prune = True
-        self._dispatch(push, link)
+        push.prune, push.got = True, got
+        push.size += varint_size(got)
+        self.outbox.append((peer, push))
 
     def _drop(self, link: Link) -> None:
         self.links.pop(link.peer, None)
@@ -400,8 +400,8 @@ class Tree(Strategy):
             self._repair.request(gaps, peer, push.sender, now)
             link.compared = False  # until the answer arrives
         is_served = not self._paces.own and link.pace > 0 and link is not self._parent and now - link.told_at >= link.pace * 3 // 4
-        asks = push.asks or (link.owes and not link.ahead)
-        link.owes = asks and len(link.ahead) > 0
+        asks = push.asks or (link.owes and not link.has_gap)
+        link.owes = asks and link.has_gap
         self._answer(push, link, asks and not is_served, now)
         if is_served:  # a leaf with a data budget speaks when it can afford an answer
             self._tell_apart(link, True, now)
@@ -411,13 +411,13 @@ class Tree(Strategy):
         elif link is not self._parent:
             if has_news and not link.pace and self._repair.is_stable():
                 self._heart.told(now)
-        elif has_news and (push.pulse is not None if latest else not link.ahead):  # else more will follow at once, or is missing
+        elif has_news and (push.pulse is not None if latest else not link.has_gap):  # else more will follow at once, or is missing
             self._tell_children(self._pending(_LOW, now), False, now)
 
     def _admit(self, push: Push, peer: Peer, known: Link | None, now: int) -> Link | None:
         """Accept a peer that grafts a link, if there is room. Any other peer is asked to drop its link, and None is returned."""
         if not push.grafts() or (known is None and self._free() <= 0 and not self.guests):
-            self._refuse(Link(0, peer, push.sender, 0, now))
+            self._refuse(peer)
             return None
         link = self._link(peer, push.sender, now, push.number + 1)
         self._parent = link if known is not None and known is self._parent else self._parent
@@ -428,7 +428,7 @@ class Tree(Strategy):
 
     def _positional(self, link: Link) -> bool:
         """Whether a link's peer knows the same origins, as far as this node can tell."""
-        return self._repair.is_stable() if link.checksum is None else link.checksum == self.replica.roster[1]
+        return self._repair.is_stable() if link.checksum < 0 else link.checksum == self.replica.roster[1]
 
     def _alone(self, link: Link | None) -> Audience | None:
         """The audience that consists of a link's peer alone, None if it is one of several, or no neighbour."""
@@ -440,13 +440,13 @@ class Tree(Strategy):
         for link in self.links.values():
             if link is not self._parent and not link.pace and link.got:
                 count += 1
-                acked = min(acked, link.acked)
+                acked = min(acked, link.acked if link.acked < link.sent else NO_LIMIT)
                 keyed = keyed or not self._positional(link)
         if not count:
             self._flow.end_children()
             return []
         children = self._flow.begin_children()
-        children.acked = acked
+        children.confirm(acked)
         return self._flow.pending(children, worst, now, keyed)
 
     def _tell_children(self, parts: list[Entries], always: bool, now: int) -> None:
@@ -467,7 +467,7 @@ class Tree(Strategy):
         if link.pace or flow.parent is None:
             self._tell_apart(link, worst == _LOW, now)
             return
-        flow.parent.acked = link.acked
+        flow.parent.confirm(link.acked)
         parts = flow.pending(flow.parent, worst, now, not self._positional(link))
         usual = KEEP_UP if self._heart.pulse.busy else REST
         silent = 2 * (now - link.sent_at) > (2 * usual - 1) * self._period
@@ -482,7 +482,8 @@ class Tree(Strategy):
         flow, audience, may_hurry = self._flow, link.apart, link.alarms.left(link.pace, now)
         if audience is None or not (due or always or may_hurry):
             return
-        audience.acked, keyed = link.acked, not self._positional(link)
+        audience.confirm(link.acked)
+        keyed = not self._positional(link)
         critical = parts = flow.pending(audience, _CRITICAL, now, keyed, NEVER) if may_hurry else []
         if due and (self._heart.pulse.number + (link is self._parent)) % self.thrift == 0:  # for all nodes with the same pulse
             parts = flow.pending(audience, _LOW, now, keyed, NEVER)
@@ -511,7 +512,7 @@ class Tree(Strategy):
         """Send pushes over a link, and say which of the peer's are missing; `always` sends an empty one if there is nothing to tell."""
         is_wary = now < link.wary_until
         is_late = now - link.gap_at <= 2 * (link.round_trip or self._step)  # so what is missing may still come
-        is_lost = link.ahead and (is_wary or not is_late)
+        is_lost = link.has_gap and (is_wary or not is_late)
         missing = link.missing() if is_lost and now - link.asked_at >= self._step else 0
         if not pushes and (missing or always):
             pushes = [self._flow.empty(link.sent, link.sent)]
@@ -546,7 +547,7 @@ class Tree(Strategy):
         """Repeat what a link was told in the pushes after `after` up to `upto`, as far as it fits in a burst of datagrams."""
         link.sent_at, link.wary_until = now, 0 if link.pace else now + WARY * self._period
         audience = self._alone(link) or self._flow.begin_children()
-        parts = self._flow.later(audience, after, upto, not self._positional(link))
+        parts = self._flow.again(audience, link.acked, after, upto, not self._positional(link))
         pushes = self._flow.pushes(parts, link.index, after) or [self._flow.empty(upto, after)]
         for push in pushes:
             push.asks = link.acked < link.alarm
@@ -554,7 +555,7 @@ class Tree(Strategy):
 
     def _answer(self, push: Push, link: Link, asks: bool, now: int) -> None:
         """Say what is missing, and repeat what the peer has not got."""
-        if asks or (link.ahead and now < link.wary_until):  # else what is missing may just be late
+        if asks or (link.has_gap and now < link.wary_until):  # else what is missing may just be late
             self._tell(link, [], asks, now)
         if not push.got:
             return
@@ -582,18 +583,18 @@ class Paces:
         self.is_leaf = False
         self._replica = replica
         self._period = period
-        self._roster: tuple[int, int] | None = None  # for which the paces were worked out
+        self._checksum = -1  # of the roster for which the paces were worked out
         self._seeking = Retry(period)
         self._alarms = Allowance(OWN_ALARMS)
 
-    def renew(self, links: Iterable[Link]) -> bool:
+    def renew(self, links: dict[Peer, Link]) -> bool:
         """Work the paces out again if nodes have come or gone. Returns whether there may be others now."""
-        if self._roster == self._replica.roster:
+        if self._checksum == self._replica.roster[1]:
             return False
-        self._roster = self._replica.roster
+        self._checksum = self._replica.roster[1]
         self.own = self._of(self._replica.key)
-        self.is_leaf = self.own > 0 and self._replica.metered < self._roster[0]
-        for link in links:
+        self.is_leaf = self.own > 0 and self._replica.metered < self._replica.roster[0]
+        for link in links.values():
             self.begin(link)
         return True
 
@@ -602,7 +603,6 @@ class Paces:
         link.pace = max(self.own, self._of(link.key)) if self._replica.metered else 0
         if link.pace and link.apart is None:
             link.apart, link.compared = self._replica.audience(), False
-            snapshot(self._replica.versions, link.apart.told)
         elif link.apart is not None and not link.pace:
             self.end(link)
             link.compared = False
@@ -610,7 +610,7 @@ class Paces:
     def end(self, link: Link) -> None:
         """Forget what a link that is dropped was told."""
         if link.apart is not None:
-            self._replica.dismiss(link.apart)
+            self._replica.audiences.remove(link.apart)
             link.apart = None
 
     def _of(self, key: int) -> int:
@@ -628,7 +628,7 @@ class Paces:
     def is_alarm(self, now: int) -> bool:
         """Whether what the node has just published must leave at once. A value that crosses its alarm again and again soon waits."""
         values, own = self._replica.values, self._replica.own
-        version = self._replica.versions[own]
-        if values.crossed[own * values.depth + version * values.step] != version:
+        version = self._replica.versions.cells[own]
+        if values.crossed.cells[own * values.depth + version * values.step] != version:
             return False
         return not self.own or self._alarms.take(self.own, now)

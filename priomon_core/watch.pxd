@@ -8,7 +8,7 @@ from priomon_core.pace cimport Allowance
 from priomon_core.replica cimport Replica
 from priomon_core.strategy cimport Receiver, Strategy
 from priomon_core.swim cimport Awareness, Swim
-from priomon_core.table cimport LongRow, Row
+from priomon_core.table cimport Row
 
 cdef int _LATEST, _PING, _ACK, _PING_REQUEST, _INDIRECT_ACK, _ALIVE
 
@@ -19,16 +19,12 @@ cdef class Rotation:
     cdef _begin(self)
 
 cdef class Watch(Receiver):
-    cdef readonly Membership membership
     cdef readonly Awareness awareness
     cdef readonly object relays
     cdef public object detector
     cdef readonly dict indirect
     cdef dict _direct
-    cdef LongRow _latest
-    cdef Py_ssize_t _waiting
     cdef readonly list outbox
-    cdef readonly Replica replica
     cdef Strategy _strategy
     cdef object _directory, _random, _peers, _heard
     cdef Rotation _rotation
@@ -37,11 +33,17 @@ cdef class Watch(Receiver):
     cdef double _retry_share
     cdef dict _contested
     cdef tuple _owed
-    cdef Swim _swim
     cdef Call _ack
+    cdef readonly Membership membership
+    cdef readonly Replica replica
+    cdef Swim _swim
+    cdef Py_ssize_t _waiting
+    cdef long long[32] _latest
+    cpdef bint is_restless(self, long long now) except -1
+    cpdef list partners(self, object peers, Py_ssize_t count)
     @cython.locals(deadline=cython.longlong)
     cpdef long long due(self) except -1
-    @cython.locals(direct=dict, latest=LongRow, j=int)
+    @cython.locals(direct=dict, latest="long long*", j=int)
     cdef _note_latest(self)
     cpdef wake(self, long long now)
     @cython.locals(message=Message)

@@ -27,7 +27,7 @@ from priomon_core.relays import Directory, Relays
 from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
 from priomon_core.swim import Awareness, Detector, Swim
-from priomon_core.table import ASK, LongRow, Row
+from priomon_core.table import ASK, Row
 
 
 class Rotation:
@@ -68,7 +68,7 @@ class Rotation:
 
 
 MOST_CONTACTS = 256  # nodes whose last contact is remembered, for `why`
-_LATEST = 16  # nodes that are noted there at once, because a dict that is not in the processor's cache is slow
+_LATEST = 16  # nodes that are noted there at once, because a dict that is not in the processor's cache is slow; see also watch.pxd
 SILENT, LONGEST_SILENT = 600 * SECOND, 24 * 3600 * SECOND  # without news, after which a node is probed though it is not its turn
 MOST_RETRIES = 8  # dead nodes that a node tries in one round
 AFTER_RETURN = 32  # nodes that it tries in one of the first rounds after it was cut off itself, the suspects included
@@ -98,7 +98,7 @@ class Watch(Receiver):
         self.membership = Membership(replica, settings, gossip.period)
         self.awareness = Awareness()
         self._direct: dict[int, int] = {}
-        self._latest = LongRow(2 * _LATEST)  # who spoke lately, and when, which is not in `_direct` yet
+        self._latest = [0 for _ in range(2 * _LATEST)]  # who spoke lately, and when, which is not in `_direct` yet
         self._waiting = 0
         self.indirect: dict[int, tuple[int, int]] = {}
         self.relays = Relays(replica, directory)
@@ -137,7 +137,7 @@ class Watch(Receiver):
     def _note_latest(self) -> None:
         direct, latest = self._direct, self._latest
         for j in range(self._waiting):
-            direct[latest.cells[2 * j]] = latest.cells[2 * j + 1]
+            direct[latest[2 * j]] = latest[2 * j + 1]
             if len(direct) > MOST_CONTACTS:
                 del direct[next(iter(direct))]
         self._waiting = 0
@@ -152,22 +152,20 @@ class Watch(Receiver):
     def partners(self, peers: Sequence[Peer], count: int) -> list[Peer]:
         """Whom to contact next: each peer in turn, except those that have departed, cannot be reached straight, or are spared."""
         self._peers = peers
-        departed, key_at, relays, replica = self.membership.departed, self._directory.key_at, self.relays, self.replica
+        is_choosy = self.membership.departed or self.relays.some or self.replica.metered
+        return self._rotation.next(peers, count, self._is_passed_over if is_choosy else None)
 
-        def is_passed_over(peer: Peer) -> bool:
-            key = key_at(peer)
-            return key is not None and (key in departed or replica.is_spared(key) or (relays.some and relays.is_far(key)))
-
-        return self._rotation.next(peers, count, is_passed_over if departed or relays.some or replica.metered else None)
+    def _is_passed_over(self, peer: Peer) -> bool:
+        key, relays = self._directory.key_at(peer), self.relays
+        return key is not None and (key in self.membership.departed or self.replica.is_spared(key) or (relays.some and relays.is_far(key)))
 
     def begun(self, messages: Outbox, now: int) -> None:
         """A round has begun, with one of these messages to each partner."""
-        key_at, detector = self._directory.key_at, self.detector
         for peer, message in messages:
-            message.probe = detector.probes
-            key = key_at(peer)
+            message.probe = self.detector.probes
+            key = self._directory.key_at(peer)
             if key is not None:
-                detector.contacted(key, now)
+                self.detector.contacted(key, now)
         if self.relays.some or self.replica.metered:
             self._look_for_ghosts(now)
         if self.membership.is_calm():
@@ -228,7 +226,7 @@ class Watch(Receiver):
         membership = self.membership
         if sender == self.replica.key or membership.gone:
             return False
-        latest, at = self._latest.cells, 0
+        latest, at = self._latest, 0
         while at < self._waiting and latest[2 * at] != sender:
             at += 1
         latest[2 * at], latest[2 * at + 1] = sender, now
@@ -240,7 +238,7 @@ class Watch(Receiver):
             self._swim.heard(sender, now)
         else:
             self._heard(sender, now)
-        if membership.refused:
+        if membership.is_troubled:
             membership.spoke(sender)
         return True
 
@@ -256,6 +254,8 @@ class Watch(Receiver):
         membership, replica = self.membership, self.replica
         if message.probe and not self.outbox:
             self.outbox.append((source, self._ack))
+        if not (membership.is_troubled or replica.has_notes or message.claims):
+            return
         if membership.departed:
             self._contest(message)
         if replica.superseded or replica.arrived:
@@ -268,6 +268,7 @@ class Watch(Receiver):
                 self.probe(key, now)
         while replica.displaced:
             self.accuse(replica.displaced.pop(), now, "another node has its address")
+        replica.has_notes = False
         self.spread()
 
     def wake(self, now: int) -> None:
@@ -431,7 +432,7 @@ class Watch(Receiver):
         """Let all messages in the outbox carry claims, once they are complete."""
         membership, outbox = self.membership, self.outbox
         owed, self._owed = self._owed, None
-        if not outbox or membership.is_calm():
+        if membership.is_calm() or not outbox:
             return
         owed_to, answers = owed or (None, ())
         for i in range(len(outbox)):

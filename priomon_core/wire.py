@@ -18,6 +18,7 @@ from priomon_core.identity import KEY_BITS, KEY_BYTES, Identity
 from priomon_core.imports import missing
 from priomon_core.messages import BUSY, Ask, Message, Pulse, Update, age_code
 from priomon_core.metrics import MAX_METRICS
+from priomon_core.news import INTRODUCED, Entries
 from priomon_core.notes import Note, flaw
 from priomon_core.octets import (
     CLAIMS,
@@ -32,7 +33,7 @@ from priomon_core.octets import (
     put_versions,
 )
 from priomon_core.replica import AgentReplica, Replica
-from priomon_core.table import ASK, INTRODUCED, LARGEST_VERSION, Entries, Row, Values, covered, row_of
+from priomon_core.table import ASK, LARGEST_VERSION, Row, Values, covered, row_of
 
 SEALED = 0xE1  # the first byte of a datagram that is encrypted, which no plain one has
 KEY_END = 1 << KEY_BITS

@@ -24,6 +24,8 @@ from setuptools import Distribution, Extension
 from setuptools.command.build_ext import build_ext
 from setuptools.errors import PlatformError
 
+LOOPS = ("table", "news")  # only these modules gain from more than -O1
+
 
 def extensions() -> list[Extension]:
     """The modules to compile, of the packages in this folder."""
@@ -32,7 +34,7 @@ def extensions() -> list[Extension]:
         Extension(
             ".".join(types.with_suffix("").parts),
             [str(types.with_suffix(".py"))],
-            extra_compile_args=["-O3" if types.stem == "table" else "-O1", "-g0", "-w"],  # only loops gain from more than -O1
+            extra_compile_args=["-O3" if types.stem in LOOPS else "-O1", "-g0", "-w"],
         )
         for types in typed
     ]
@@ -52,7 +54,13 @@ class Compile(build_ext):  # type: ignore[misc]
             if not find_spec("ziglang"):
                 raise PlatformError("there is no C compiler (Debian, Ubuntu: apt install gcc; anywhere: pip install ziglang)")
             os.environ["CC"] = f"{sys.executable} -m ziglang cc"
-        directives = {"language_level": 3, "annotation_typing": False, "binding": False, "auto_pickle": False}
+        directives = {
+            "language_level": 3,
+            "annotation_typing": False,
+            "optimize.unpack_method_calls": False,
+            "binding": False,
+            "auto_pickle": False,
+        }
         folder = f"{self.build_temp}/c"
         written = cythonize(self.extensions, build_dir=folder, compiler_directives=directives, nthreads=self.parallel, quiet=True)  # type: ignore[no-untyped-call]
         sources = {extension.name: extension.sources for extension in written}

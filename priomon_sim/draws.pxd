@@ -4,7 +4,7 @@ cimport cython
 
 from priomon_core.cells cimport exponential, whole
 
-cdef int _CONSTANT, _UNIFORM, _NORMAL, _LOGNORMAL
+cdef int _CONSTANT, _UNIFORM, _NORMAL, _LOGNORMAL, _LOSS, _LATENCY
 cdef unsigned long long _WORD, _GOLDEN, _FIRST, _SECOND
 
 @cython.locals(z=cython.ulonglong)

@@ -37,6 +37,7 @@ LOSS, LATENCY, COPY, DUPLICATE, REORDER, BURST, STREAM = range(7)
 BURSTS, ROUTES = 1 << 40, 1 << 41  # in place of a link, below the seed: when there are bursts; which of several shortest paths a link takes
 
 _CONSTANT, _UNIFORM, _NORMAL, _LOGNORMAL = CONSTANT, UNIFORM, NORMAL, LOGNORMAL  # C integers, once compiled
+_LOSS, _LATENCY = LOSS, LATENCY
 _WORD = 0xFFFFFFFFFFFFFFFF
 _GOLDEN, _FIRST, _SECOND = 0x9E3779B97F4A7C15, 0xBF58476D1CE4E5B9, 0x94D049BB133111EB
 
@@ -56,7 +57,7 @@ def uniform(state: int, index: int) -> float:
 
 def path(state: int, hops: int, loss: float, row: Sequence[float], first: int = 0) -> int:
     """Nanoseconds that a datagram takes over `hops` hops from the `first` on, each with its own luck; -1 if one of them loses it."""
-    losses, delays = child(state, LOSS), child(state, LATENCY)
+    losses, delays = child(state, _LOSS), child(state, _LATENCY)
     total = 0
     for hop in range(first, first + hops):
         if uniform(losses, hop) < loss:

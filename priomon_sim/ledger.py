@@ -58,7 +58,7 @@ class Ledger(Values):
         self.last_change: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.levels: Any = np.zeros((count, 0, self.metrics), np.int64)
         self._crossings: Any = np.zeros((count, 0), np.int32)
-        self._alarmed = {index: metric for index, metric in enumerate(metrics) if metric.alarm is not None}
+        self._alarmed = [None if metric.alarm is None else metric for metric in metrics]
         self._widths: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.recent = Row(16 * count)
         self._deepen(FIRST_DEPTH)
@@ -86,7 +86,8 @@ class Ledger(Values):
         self.crossed.cells[line] = self.crossed.cells[line - 1]
         for metric, level in changes:
             size = level_size(level)
-            if metric in self._alarmed and self._alarmed[metric].is_above(levels[at + metric]) != self._alarmed[metric].is_above(level):
+            alarmed = self._alarmed[metric]
+            if alarmed is not None and alarmed.is_above(levels[at + metric]) != alarmed.is_above(level):
                 self.crossed.cells[line], self.has_crossed = version, True
             changed[at + metric] = version
             width[at + metric] = size

@@ -22,10 +22,10 @@ from priomon_results.store import RunWriter
 from priomon_results.summary import Ending, Summary, summarise
 from priomon_sim import topology
 from priomon_sim.driver import Driver
-from priomon_sim.ears import Log
 from priomon_sim.faults.actions import Freezes, Starts, Stops, Thaws
 from priomon_sim.lives import identities
 from priomon_sim.scenario.document import Scenario
+from priomon_sim.traffic import Deliveries
 from priomon_sim.world import World
 
 MILLISECOND = 1_000_000  # ns
@@ -46,9 +46,9 @@ class Watch:
         self._tracks = [driver.lives.slots[origin][0] for origin in self.observer.spread.origins]
         self._held: NDArray[np.int32] = np.zeros((world.scenario.nodes, len(self._tracks)), np.int32)
         self._heard: list[NDArray[np.int64]] = []
-        self._log = Log(self._hear)
+        self._log = Deliveries(self._tracks, self._held, self._hear)
         self._follow(look(world))
-        driver.listen(self._tracks, self._held, self._log)
+        driver.logs.append(self._log)
         for when, action in actions:
             if isinstance(action, Stops | Starts | Freezes | Thaws):  # after them, others are to hold an update
                 driver.clock.call_at(when, lambda _: self._follow(look(world)))
@@ -61,7 +61,7 @@ class Watch:
         self._follow(seen)
         _tell(world, self.observer)
         world.driver.traffic.hash()  # it takes the trace in, which would else grow with every delivery
-        self.observer.probe(replace(seen, believed=believed(world.driver)), truth(world.driver), _traffic(world))
+        self.observer.probe(replace(seen, believed=believed(world.driver)), world.driver.truth(), _traffic(world))
         self._progress()
 
     def _count(self) -> None:
@@ -147,12 +147,6 @@ def look(world: World) -> Look:
     return Look(driver.now, driver.versions[np.ix_(slots, slots)], publications.of(slots), driver.awake(), slots)
 
 
-def truth(driver: Driver) -> NDArray[np.float64]:
-    """The newest sample of every node, float64 [nodes, metrics]; NaN before the first."""
-    nothing = np.full(driver.ledger.metrics, np.nan)
-    return np.array([s[(taken - 1) % len(s)] if taken else nothing for s, taken in zip(driver.series, driver.samples, strict=True)])
-
-
 def believed(driver: Driver) -> NDArray[np.int64] | None:
     """How many nodes each node considers alive, including itself; None without failure detection."""
     live = [node.watch.membership.live for node in driver.nodes if node.watch is not None]
@@ -175,7 +169,8 @@ def _traffic(world: World) -> Traffic:
     driver = world.driver
     totals = driver.sampled().sum(axis=0).tolist()
     samples = {metric.name: (published, filtered) for metric, (published, filtered) in zip(world.plan.metrics, totals, strict=True)}
-    left = [sent - driver.links.unsent(node, driver.now) for node, sent in enumerate(driver.traffic.bytes_sent)]
+    now, unsent = driver.now, driver.links.unsent
+    left = [sent - unsent(node, now) for node, sent in enumerate(driver.traffic.bytes_sent)]
     return Traffic(
         left,
         driver.traffic.datagrams_sent,

@@ -1,6 +1,10 @@
 # Types for traffic.py, once it is compiled.
 
-from priomon_core.table cimport LongRow
+cimport cython
+
+from priomon_core.table cimport LongRow, Row
+
+cdef int TRACE, LOGGED
 
 cdef class Traffic:
     cdef readonly list budgets
@@ -13,3 +17,11 @@ cdef class Traffic:
     cpdef receive(self, int node, long long size)
     cpdef trace(self, long long now, long long source, long long target, long long size)
     cdef _take_trace(self)
+
+cdef class Deliveries:
+    cdef object _take, _memory
+    cdef Row _tracks, _held
+    cdef LongRow _lines
+    cdef int _count
+    @cython.locals(first=cython.Py_ssize_t, track=cython.Py_ssize_t, at=cython.Py_ssize_t)
+    cdef note(self, long long now, int observer, int source, Row versions)

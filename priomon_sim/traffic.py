@@ -1,15 +1,19 @@
-"""What the nodes of a simulation send and receive: bytes, datagrams, data budgets, and a hash of every delivery."""
+"""What the nodes of a simulation send and receive: bytes, datagrams, data budgets, a hash of every delivery, and what it taught."""
 
 from __future__ import annotations
 
 from array import array
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from hashlib import blake2b
 
+import numpy as np
+from numpy.typing import NDArray
+
 from priomon_core.pace import ETHERNET, MONTH, thrift
-from priomon_core.table import LongRow
+from priomon_core.table import LongRow, Row, row_of
 
 TRACE = 1 << 12  # numbers of the trace that are hashed at once
+LOGGED = 1 << 14  # lines of `Deliveries` that are handed over at once
 
 
 class Traffic:
@@ -93,3 +97,38 @@ class Traffic:
     def thrift(self, node: int, now: int) -> int:
         """See `priomon_core.pace.thrift`."""
         return thrift(self.spent(node), self.share(node, now), self.budgets[node])
+
+
+class Deliveries:
+    """Logs which message taught a node what of the lives in the slots `tracks`. `held` int32 [nodes, tracks] is what they have learned.
+
+    `take` gets rows of (at, observer, source, version, track, version before) in the order of time, when the log is full or emptied.
+    """
+
+    def __init__(self, tracks: Sequence[int], held: NDArray[np.int32], take: Callable[[NDArray[np.int64]], None]) -> None:
+        self._tracks = row_of(tracks)
+        self._held = Row(held.size, held)
+        self._take = take
+        self._memory = np.zeros((LOGGED, 6), np.int64)
+        self._lines = LongRow(self._memory.size, self._memory)
+        self._count = 0
+
+    def note(self, now: int, observer: int, source: int, versions: Row) -> None:
+        """A node holds these versions after a message from `source`."""
+        tracks, held, lines = self._tracks.cells, self._held.cells, self._lines.cells
+        first = observer * self._tracks.length
+        for track in range(self._tracks.length):
+            version, before = versions.cells[tracks[track]], held[first + track]
+            if version != before:
+                if self._count == LOGGED:
+                    self.empty()
+                at = 6 * self._count
+                lines[at], lines[at + 1], lines[at + 2] = now, observer, source
+                lines[at + 3], lines[at + 4], lines[at + 5] = version, track, before
+                self._count += 1
+                held[first + track] = version
+
+    def empty(self) -> None:
+        """Hand all over."""
+        self._take(self._memory[: self._count])
+        self._count = 0

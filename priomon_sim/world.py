@@ -140,7 +140,6 @@ def build(scenario: Scenario, series: Series | None = None) -> World:
         if unknown := [metric.name for metric in plan.metrics if metric.name not in usual.metrics]:
             raise SettingError(f"{scenario.name}: there is no built-in model of {listed(unknown)}; give workload: to simulate it")
         measured, _ = true_values(scenario, usual, plan.metrics, plan.sample_every)
-        plan = replace(plan, series=measured)
     needed, left = plan.memory, memory_left()
     if needed > left:
         lives = sum(plan.timeline.generations)
@@ -183,7 +182,7 @@ def build(scenario: Scenario, series: Series | None = None) -> World:
     lately = longest_suspicion(driver.detection, scenario.nodes, plan.gossip.period)
     chronicle = Chronicle(plan.timeline.actions, driver.lives, lately)
     queries = None if scenario.queries is None else QueryLoad(driver, scenario.queries, scenario.seed, scenario.duration)
-    return World(scenario, plan, driver, chronicle, queries)
+    return World(scenario, replace(plan, series=driver.series), driver, chronicle, queries)
 
 
 def inject(driver: Driver, timeline: Timeline) -> None:

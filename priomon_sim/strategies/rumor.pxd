@@ -2,7 +2,8 @@
 
 cimport cython
 
-from priomon_core.table cimport Entries, Row
+from priomon_core.news cimport Entries, entries
+from priomon_core.table cimport Row
 
 @cython.locals(j=cython.Py_ssize_t, known=int, n=int)
 cpdef int mark_known(Row own, Entries told, Row out)
@@ -11,4 +12,4 @@ cpdef int mark_known(Row own, Entries told, Row out)
 cpdef start_count(Entries told, Row counters, Row out)
 
 @cython.locals(j=cython.Py_ssize_t, i=int)
-cpdef judge(Row own, Row settled, Entries told, Row before, Row marks, int hot, Row counters)
+cpdef Entries judge(Row own, Entries told, Row before, Row marks, int hot, Row counters)

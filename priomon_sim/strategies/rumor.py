@@ -19,10 +19,11 @@ from priomon_core.config import GossipSettings
 from priomon_core.links import Flow
 from priomon_core.messages import Feedback, Message, Push, Summary
 from priomon_core.metrics import Priority
+from priomon_core.news import Entries, entries
 from priomon_core.repair import Repair
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import Entries, Row
+from priomon_core.table import Row
 
 MOST_UNANSWERED = 16  # pushes whose feedback is awaited
 NO_LINK = -1
@@ -129,7 +130,7 @@ class Rumor(Strategy):
         push, before = self._awaiting.pop(feedback.number, (None, None))
         if push is None or before is None or feedback.count != push.told.count:
             return
-        judge(self.replica.versions, self._peers.told, push.told, before, feedback.marks, self.settings.hot, self._counters)
+        self._peers.has(judge(self.replica.versions, push.told, before, feedback.marks, self.settings.hot, self._counters))
 
 
 def mark_known(own: Row, told: Entries, out: Row) -> int:
@@ -150,15 +151,17 @@ def start_count(told: Entries, counters: Row, out: Row) -> None:
         counters.cells[i] = 0
 
 
-def judge(own: Row, settled: Row, told: Entries, before: Row, marks: Row, hot: int, counters: Row) -> None:
-    """Take feedback on a push. An entry that was no news counts one more than `before`; at `hot` it is `settled`: told no more.
+def judge(own: Row, told: Entries, before: Row, marks: Row, hot: int, counters: Row) -> Entries:
+    """Take feedback on a push. An entry that was no news counts one more than `before`. Returns those that have reached `hot`.
 
     Entries of which the node has published or learnt a newer version since stay as they are.
     """
+    cold = entries(told.count)
     for j in range(told.count):
         i = told.slots[j]
         if marks.cells[j] and own.cells[i] == told.versions[j]:
             counters.cells[i] = before.cells[j] + 1
             if counters.cells[i] >= hot:
-                settled.cells[i] = own.cells[i]
+                cold.put(i, 0, told.versions[j], 0)
                 counters.cells[i] = 0
+    return cold

@@ -7,8 +7,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from priomon_core.filter import Change
 from priomon_core.identity import Identity
 from priomon_core.messages import Delta, Digest, Update, age_of
+from priomon_core.news import Entries
 from priomon_core.replica import Replica
-from priomon_core.table import ASK, Entries, LongRow, Row, Values, long_row_of, row_of
+from priomon_core.table import ASK, LongRow, Row, Values, long_row_of, row_of
 from priomon_core.wire import KEY_END, Codec
 
 CODEC = Codec("test")

@@ -12,10 +12,11 @@ from priomon_core.config import STRATEGIES, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.messages import Digest, Feedback, Pulse, Push, Summary
 from priomon_core.metrics import BUILT_IN
+from priomon_core.news import Entries
 from priomon_core.replica import Replica
 from priomon_core.strategy import Strategy, create
 from priomon_core.strategy import strategies_that_send as sent_by
-from priomon_core.table import Entries, Row
+from priomon_core.table import Row
 from tests.core.flock import Bird, Factory, Flock
 
 

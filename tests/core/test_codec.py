@@ -38,11 +38,12 @@ from priomon_core.messages import (
     introduction_excess,
 )
 from priomon_core.metrics import ABSENT, BUILT_IN, LARGEST_LEVEL, Metric
+from priomon_core.news import INTRODUCED
 from priomon_core.notes import LARGEST_COUNTER, LONGEST_LIFE, Note
 from priomon_core.octets import Reader, put_identity, put_integer, put_varint
 from priomon_core.reads import NUMBER_END
 from priomon_core.replica import AgentReplica
-from priomon_core.table import ASK, INTRODUCED, LARGEST_VERSION, Row, level_size, row_of, varint_size
+from priomon_core.table import ASK, LARGEST_VERSION, Row, level_size, row_of, varint_size
 from priomon_core.wire import KEY_END, Codec, cluster_tag
 from tests.core.statements import Updates, delta, speaker, told
 

@@ -169,7 +169,7 @@ def test_news_of_strangers_and_of_the_node_itself_are_left_out() -> None:
 def test_a_push_means_the_same_though_a_node_has_departed_before_it_is_sent() -> None:
     at = replica(2, [3, 4])
     flow = Flow(at, GossipSettings())
-    flow.mark_all_told()
+    flow.begin_children()
     at.learn(hear_delta(delta(KEYS[2], news={KEYS[4]: Update(2, 0, ((1, 21),))}), at), 0)
     (push,) = flow.pushes(flow.pending(flow.children, Priority.LOW, 0, False), 7, flow.number)
     at.withhold(KEYS[3], True)

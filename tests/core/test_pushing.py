@@ -163,14 +163,14 @@ def stocked(metrics: Sequence[Metric], gossip: GossipSettings, changes: Callable
     replica = AgentReplica(Identity("n", 1, Address("10.0.0.1", 7946)), metrics)
     flow = Flow(replica, gossip)
     for version in (1, 2):
-        flow.mark_all_told()
         for number in range(40):
             slot = replica.introduce(Identity(f"n{number}", 1, Address("10.0.0.2", 7946), replica.identity.about))
             assert slot is not None
             replica.versions[slot] = version
             replica.holdings.publish(slot, version, changes(number, version), 0)
         replica.survey()
-    flow.children.look_at_all()
+    for slot in {*range(41)} - {replica.own}:
+        flow.begin_children().lacks(slot, 1)
     return flow
 
 
@@ -198,18 +198,18 @@ def test_only_what_was_lost_is_repeated() -> None:
     for slot in (3, 5, 3, 7, 3):  # each time one more version, told in a push of its own
         flow.mark_all_told()
         flow.replica.versions[slot] += 1
-        flow.children.look_at(slot)
+        flow.children.lacks(slot, flow.replica.versions[slot] - 1)
         (part,) = flow.pending(flow.children, Priority.LOW, 0, keyed=False)
         flow.mark_told([part], flow.children)
         numbers[part.number] = slot
     first = min(numbers)
 
     def repeated(after: int, upto: int) -> set[int]:
-        return {slot for part in flow.later(flow.children, after, upto, keyed=False) for slot, *_ in part}
+        return {slot for part in flow.again(flow.children, 0, after, upto, keyed=False) for slot, *_ in part}
 
     assert repeated(first, first + 1) == {5}
-    assert repeated(first + 1, first + 2) == set(), "a later push tells all of it again"
-    assert repeated(first + 1, first + 3) == {7}
+    assert repeated(first + 1, first + 2) == {3}, "though a later push tells it too: that may be lost as well"
+    assert repeated(first + 1, first + 3) == {3, 7}
 
 
 def test_a_link_knows_which_pushes_are_missing() -> None:

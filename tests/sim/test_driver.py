@@ -16,7 +16,6 @@ from priomon_core.metrics import CPU, MEMORY
 from priomon_core.repair import Scuttlebutt
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
-from priomon_sim import probes
 from priomon_sim.clock import Clock
 from priomon_sim.driver import Arrival, Driver, StrategyFactory
 from priomon_sim.links import MOST_NODES, LinkModel, Links, Loss
@@ -154,10 +153,10 @@ def test_samples_may_come_more_often_than_rounds() -> None:
 
 def test_truth_is_the_newest_sample_and_the_series_starts_again() -> None:
     it = driver(together=True)
-    assert np.isnan(probes.truth(it)).all()
+    assert np.isnan(it.truth()).all()
     for second in range(1, 8):
         it.clock.run_to(second * SECOND)
-        assert (probes.truth(it) == SERIES[(second - 1) % 3]).all()
+        assert (it.truth() == SERIES[(second - 1) % 3]).all()
 
 
 def test_what_is_sampled_is_published_as_the_filter_says() -> None:

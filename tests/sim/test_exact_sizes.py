@@ -56,7 +56,8 @@ def test_sixty_nodes(filter_name: str, warm: bool) -> None:
 def test_publications_that_are_all_alike() -> None:
     """The ledger then spares the look at every value: see `Values.uniform`."""
     run = driver(60, GossipSettings(datagram_limit=600), "none", Links(60, 1, LINK))
-    run.series[:] = [np.array([[10, 10, 1e5, 10, 1], [11, 9, 2e5, 12, 2]])] * 60
+    for series in run.series:
+        series[:] = [[10, 10, 1e5, 10, 1], [11, 9, 2e5, 12, 2]] * 4
     run.clock.run_to(10 * SECOND)
     assert run.ledger.uniform is not None
     found = counts(run)

@@ -12,7 +12,7 @@ from priomon_core.beliefs import Died
 from priomon_core.config import SECOND
 from priomon_core.links import Flow
 from priomon_core.messages import Ask, Call, Delta, Digest, Message
-from priomon_core.metrics import BUILT_IN
+from priomon_core.metrics import BUILT_IN, Priority
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
 from priomon_core.table import Row, row_of
@@ -183,11 +183,14 @@ def test_what_was_told_of_a_former_life_is_not_told_again(scenario: Callable[...
     fault = "faults=[{kind: crash, at: 6 s, nodes: node0, back_after: 1 s}]"
     driver = build(scenario("gossip.strategy=tree", "duration=12 s", fault)).driver
     former, _ = driver.lives.slots[driver.lives.names.index("node0")]
-    driver.clock.run_to(12 * SECOND)
+    driver.clock.run_to(6 * SECOND)
     flow = Flow(driver.nodes[-1].replica, driver.settings)
-    count = len(flow.children.stamps)
-    for slot in range(count):
-        flow.children.stamps[slot] = 1
-    listed = [slot for part in flow.later(flow.children, 0, 1, keyed=False) for slot, *_ in part]
+    children, count = flow.begin_children(), len(driver.nodes)
+    for slot in driver.slots:
+        children.lacks(slot, 0)
+    flow.mark_told(flow.pending(children, Priority.LOW, driver.now, keyed=False), children)
+    assert children.unconfirmed.count == count
+    driver.clock.run_to(12 * SECOND)
+    listed = [slot for part in flow.again(children, 0, 0, flow.number, keyed=False) for slot, *_ in part]
     assert driver.versions[driver.slots[-1], former] == 0
     assert former not in listed and len(listed) == count - 1

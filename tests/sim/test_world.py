@@ -12,7 +12,6 @@ import pytest
 from priomon_core.config import SEAL_OVERHEAD, SECOND
 from priomon_core.errors import SettingError
 from priomon_core.tree import Tree
-from priomon_sim import probes
 from priomon_sim.links import Links, Loss
 from priomon_sim.lives import identities
 from priomon_sim.scenario.document import Scenario
@@ -52,9 +51,12 @@ def test_the_strategy_is_the_scenarios(world: Callable[..., World]) -> None:
 
 def test_a_run_that_does_not_fit_in_memory_is_refused_before_it_begins(scenario: MakeScenario, monkeypatch: pytest.MonkeyPatch) -> None:
     it, half = build(scenario("nodes=200")), build(scenario("nodes=100"))
-    it.driver.clock.run_to(SECOND // 10)  # while the tree grows, nodes take most
-    rows = 1 + sum(len(node.replica.companions) for node in it.driver.nodes) / 200
-    assert 4 * rows < PAIR < 6 * rows  # or runs that fit would be refused
+    most = 0
+    for tenth in range(1, 30):  # while they learn of each other, nodes take most
+        it.driver.clock.run_to(tenth * SECOND // 10)
+        logs = [log for node in it.driver.nodes for audience in node.replica.audiences for log in (audience.untold, audience.unconfirmed)]
+        most = max(most, it.driver.versions.nbytes + 16 * sum(log.room for log in logs))
+    assert most < PAIR * 200**2 < 3 * most  # or runs that fit would be refused
     monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=half.plan.memory))
     monkeypatch.setattr("psutil.swap_memory", lambda: SimpleNamespace(free=0))
     with pytest.raises(SettingError, match=r"^small: 200 nodes take 0.0 GB of memory.*enough for 100$"):
@@ -184,7 +186,7 @@ def test_series_measured_elsewhere_replace_the_workload(scenario: MakeScenario) 
         assert all((replayed == measured).all() for replayed, measured in zip(twin.driver.series, series, strict=True))
         assert twin.plan.notes == ["Nodes replay what live nodes measured, at least 3 samples each, instead of a workload."]
         twin.driver.clock.run_to(5 * SECOND // 2)  # so far each has taken three samples
-        assert (probes.truth(twin.driver) == [measured[-1] for measured in series]).all()
+        assert (twin.driver.truth() == [measured[-1] for measured in series]).all()
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,6 @@ from numpy.typing import NDArray
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.repair import Scuttlebutt
-from priomon_sim import probes
 from priomon_sim.clock import Clock
 from priomon_sim.driver import Driver
 from priomon_sim.links import LinkModel, Links, Loss
@@ -59,7 +58,7 @@ def worst_error(metrics: list[Metric], series: list[NDArray[np.float64]], loss: 
     pairs = 0
     for probe in range(1, 4 * SAMPLES):
         driver.clock.run_to(probe * SECOND // 4)
-        truth = probes.truth(driver)
+        truth = driver.truth()
         for observer, origin in np.argwhere((driver.versions == driver.ledger.newest) & (driver.versions > 0)):
             pairs += observer != origin
             for index, level in driver.ledger.changes(origin, 0, int(driver.versions[observer, origin])):

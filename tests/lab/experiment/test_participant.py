@@ -30,7 +30,6 @@ from priomon_sim.faults.actions import Action, Freezes, Planned, Skews, Stops, T
 from priomon_sim.faults.timeline import Timeline
 from priomon_sim.links import LinkModel, Links, Loss
 from priomon_sim.lives import Lives, identities
-from priomon_sim.probes import truth
 from priomon_sim.scenario.faults import Faults
 from priomon_sim.world import inject
 from tests.delays import constant, uniform
@@ -203,7 +202,7 @@ def test_agents_do_what_the_simulator_does(
         assert 0.99 * twin.delivered() <= delivered <= twin.delivered()
     assert {cause: sum(ending["lost"][cause] for ending in endings) for cause in twin.links.lost} == twin.links.lost
     assert (twin.links.lost["loss"] > 0) == (model is POOR)
-    assert [ending["truth"] for ending in endings] == truth(twin).tolist()
+    assert [ending["truth"] for ending in endings] == twin.truth().tolist()
     for node, (participant, ending, publisher) in enumerate(zip(played, endings, [node.publisher for node in twin.nodes], strict=True)):
         assert dict(zip(ending["held"][::2], ending["held"][1::2], strict=True)) == dict(
             zip(twin.ledger.keys, twin.versions[node].tolist(), strict=True)

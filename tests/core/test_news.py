@@ -1,10 +1,12 @@
-"""The loops of strategies that push: what each one promises."""
+"""Logs of news, and the loops of strategies that push: what each one promises."""
 
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core import table
-from priomon_core.table import Row, Values, entries, long_row_of, row_of, varint_size
+from priomon_core import news, table
+from priomon_core.config import NEVER
+from priomon_core.news import INTRODUCED, Audience, entries
+from priomon_core.table import Row, Values, long_row_of, row_of, varint_size
 from priomon_sim.strategies.rumor import judge, mark_known, start_count
 from tests.core.statements import told
 
@@ -40,16 +42,40 @@ def entry(versions: list[int], i: int, base: int, name: int | None) -> int:
     return size + (varint_size(name) if name is not None else 4 if base else 4 + EXCESS)
 
 
+def lacking(versions: list[int], had: list[int], sources: list[int]) -> Audience:
+    """The audience of a node that has taken `versions` over the links `sources`, the last slot first."""
+    held = row_of(map(min, versions, had))
+    audience = Audience(held, tables(versions))
+    for i in reversed(range(len(versions))):
+        news.take(held, pushed := told([(i, i, versions[i], INTRODUCED)]))
+        audience.lacks_taken(pushed, sources[i])
+    return audience
+
+
+def untold(audience: Audience, withheld: Row | None = None) -> dict[int, tuple[int, int]]:
+    """Base and source of what is pending, by slot."""
+    return {slot: (base, source) for slot, _, _, base, _, source in audience.pending(withheld, 3, 0, NEVER, False)}
+
+
+def tell(audience: Audience, number: int, budget: int = 1 << 20) -> news.Entries:
+    """Tell as much as fits, in one push."""
+    listed = audience.pending(None, 3, 0, NEVER, False)
+    news.fit(listed, Row(listed.count), budget)
+    part = listed.part(0, listed.count)
+    part.number = number
+    audience.mark_told([part])
+    return part
+
+
 @given(COLUMNS, st.integers(0, 3), st.integers(1, 500), st.integers(0, 10**6), st.booleans())
 def test_pending_lists_what_is_new_with_its_class_and_size(columns: Columns, worst: int, ageing: int, late: int, keyed: bool) -> None:
     versions, told, sources, _ = columns
     now = 1000 * max(versions) + late
-    listed, classes = entries(len(versions)), Row(len(versions))
-    audience = table.Audience(row_of(told), Row(len(versions)), Row(len(versions)), row_of(sources))
-    news = row_of(versions), audience, worst, now, ageing, tables(versions), keyed, listed
-    total = table.pending(*news)
-    table.rank(listed, row_of(versions), sum(v > 0 for v in versions))
-    table.classify(listed, audience, now, ageing, tables(versions), classes)
+    audience = lacking(versions, told, sources)
+    listed = audience.pending(None, worst, now, ageing, keyed)
+    total = listed.size
+    news.rank(listed, row_of(versions), sum(v > 0 for v in versions))
+    classes = news.classify(listed, tables(versions), now, ageing)
     expected = []
     for i, (v, base) in enumerate(zip(versions, told, strict=True)):
         new = [m for m in range(METRICS) if v > base and v - m > base]
@@ -57,10 +83,10 @@ def test_pending_lists_what_is_new_with_its_class_and_size(columns: Columns, wor
         if v > base and urgency <= worst:
             rank = sum(version > 0 for version in versions[: i + 1]) - 1
             size = entry(versions, i, base, None if keyed else rank * 2)
-            expected.append(((i, rank, v, base or (table.INTRODUCED if keyed else 0), size, sources[i]), urgency))
+            expected.append(((i, rank, v, base or (INTRODUCED if keyed else 0), size, sources[i]), urgency))
     assert [*zip(listed, classes, strict=False)] == expected
     assert total == sum(line[4] for line, _ in expected)
-    assert table.pending(*news) == total, "what was listed and not told is listed again"
+    assert audience.pending(None, worst, now, ageing, keyed).size == total, "what was listed and not told is listed again"
 
 
 @given(st.lists(st.tuples(st.integers(1, 30), st.integers(0, 3)), max_size=40), st.integers(0, 300))
@@ -70,7 +96,7 @@ def test_fit_keeps_the_urgent_within_the_budget(given: list[tuple[int, int]], bu
     listed = entries(n)
     for i, size in enumerate(sizes):
         listed.put(i, i, 2, 1, size, 0)
-    table.fit(listed, row_of(classes), budget)
+    news.fit(listed, row_of(classes), budget)
     chosen = [slot for slot, *_ in listed]
     assert chosen == sorted(chosen)
     assert [*listed] == [(i, i, 2, 1, sizes[i], 0) for i in chosen]
@@ -87,7 +113,7 @@ def test_cut_takes_what_fits_and_at_least_one(sizes: list[int], budget: int) -> 
     listed = entries(len(sizes))
     for i, size in enumerate(sizes):
         listed.put(i, i, 2, 1, size, 0)
-    part = table.cut(listed, begin, budget)
+    part = news.cut(listed, begin, budget)
     end = begin + part.count
     assert [*part] == [*listed][begin:end]
     assert end == begin + 1 or sum(sizes[begin:end]) <= budget
@@ -102,7 +128,7 @@ def test_a_neighbour_is_not_told_what_came_from_there(columns: Columns, link: in
     listed.keyed = keyed
     for i, base in enumerate(bases):
         listed.put(i, i, versions[i], base, entry(versions, i, base, None if keyed else i * 2), source[i])
-    part = table.cut(listed, 0, 1 << 20)
+    part = news.cut(listed, 0, 1 << 20)
     part.number = 7
     rest = part.without(link)
     chosen = [i for i in range(n) if source[i] != link]
@@ -114,18 +140,17 @@ def test_a_neighbour_is_not_told_what_came_from_there(columns: Columns, link: in
 @given(COLUMNS)
 def test_take_leaves_no_gap(columns: Columns) -> None:
     own, versions, bases, n = [v % 5 for v in columns[0]], [v % 6 + 1 for v in columns[1]], [v % 6 - 1 for v in columns[3]], len(columns[0])
-    held, keys, pushed = row_of(own), long_row_of(KEYS[:n]), told(zip(range(n), range(n), versions, bases, strict=True))
-    checksum, lacking, taken = table.checksum(held, keys), [], []
-    useful, discovered, gaps = table.take(held, pushed)
+    held, pushed = row_of(own), told(zip(range(n), range(n), versions, bases, strict=True))
+    lacking, taken = [], []
+    useful, discovered, gaps = news.take(held, pushed)
     for i in range(n):
-        applies = versions[i] > own[i] and (bases[i] == table.INTRODUCED or own[i] > 0) and bases[i] <= own[i]
+        applies = versions[i] > own[i] and (bases[i] == INTRODUCED or own[i] > 0) and bases[i] <= own[i]
         assert held[i] == (versions[i] if applies else own[i])
         taken += [i] if applies else []
         lacking += [i] if versions[i] > own[i] and not applies else []
-    assert gaps == len(lacking) and [*table.gaps_in(pushed, gaps)] == lacking
+    assert gaps == len(lacking) and [*news.gaps_in(pushed, gaps)] == lacking
     assert useful == len(taken)
     assert discovered == sum(a == 0 < b for a, b in zip(own, held, strict=True))
-    assert table.renew_checksum(checksum, keys, pushed) == table.checksum(held, keys)
 
 
 @given(st.lists(st.integers(0, 300), min_size=1, max_size=40), st.lists(st.integers(0, 300), min_size=40, max_size=40), st.integers(1, 6))
@@ -153,40 +178,86 @@ def test_a_selection_covers_its_buckets_and_is_completed_elsewhere(versions: lis
 
 @given(COLUMNS, st.integers(1, 3))
 def test_feedback_cools_what_was_pushed_in_vain_often_enough(columns: Columns, hot: int) -> None:
-    own, held, before, last = columns
+    own, _, before, last = columns
     n = len(own)
     pushed = [v + (mark == 0) for v, mark in zip(own, last, strict=True)]  # some have changed since
-    entries, counters, moved, after = told(zip(range(n), range(n), pushed, pushed, strict=True)), row_of(before), Row(n), row_of(held)
+    entries, counters, moved = told(zip(range(n), range(n), pushed, pushed, strict=True)), row_of(before), Row(n)
     start_count(entries, counters, moved)
     assert list(moved) == before and not any(counters)
-    judge(row_of(own), after, entries, moved, row_of(mark % 2 for mark in last), hot, counters)
+    cooled = {line[0]: line[2] for line in judge(row_of(own), entries, moved, row_of(mark % 2 for mark in last), hot, counters)}
     for i in range(n):
         vain = last[i] % 2 and own[i] == pushed[i]
         cold = vain and before[i] + 1 >= hot
-        assert after[i] == (own[i] if cold else held[i])
+        assert cooled.get(i) == (own[i] if cold else None)
         assert counters[i] == (before[i] + 1 if vain and not cold else 0)
 
 
-@given(COLUMNS)
-def test_what_was_told_is_noted_and_found_again(columns: Columns) -> None:
-    versions, told, stamps, had = columns
-    n = len(versions)
-    had = [min(pair) for pair in zip(told, had, strict=True)]
-    own, audience, listed = row_of(versions), table.Audience(row_of(told), row_of(stamps), row_of(had)), entries(n)
-    audience.acked = 2
-    for i in range(0, n, 2):
-        listed.put(i, i, versions[i], table.certain(audience, i) or table.INTRODUCED, 1, 0)
-    table.mark_told(listed, audience, 9)
-    assert [i for i in range(n) if audience.news[i // 32] >> i % 32 & 1] == [*range(1, n, 2)], "what was told needs no second look"
-    assert list(audience.told) == [told[i] if i % 2 else versions[i] for i in range(n)]
-    assert list(audience.stamps) == [stamps[i] if i % 2 else 9 for i in range(n)]
-    assert list(audience.had) == [had[i] if i % 2 or stamps[i] > 2 else told[i] for i in range(n)]
-    total = table.later(own, audience, 1, 8, tables(versions), True, listed)
-    table.rank(listed, own, sum(v > 0 for v in versions))
-    found, ranks, _, _, sizes, _ = ([line[column] for line in listed] for column in range(6))
-    assert found == [i for i in range(1, n, 2) if versions[i] and 1 < stamps[i] <= 8]
-    assert ranks == [sum(v > 0 for v in versions[:i]) for i in found]
-    assert sizes == [entry(versions, i, had[i], None) for i in found] and total == sum(sizes)
+STEPS = st.lists(st.tuples(st.lists(st.integers(0, 39), max_size=30), st.integers(0, 300), st.booleans(), st.booleans()), max_size=25)
+
+
+@given(STEPS)
+def test_whatever_is_lost_no_entry_leaves_a_gap_and_repeats_bring_all(steps: list[tuple[list[int], int, bool, bool]]) -> None:
+    own, theirs = row_of([1] * 40), row_of([1] * 40)
+    audience, lost = Audience(own, tables([1] * 40)), []
+
+    def repeat() -> None:
+        number = lost.pop(0)
+        assert news.take(theirs, audience.again(None, number - 1, number - 1, number, False))[2] == 0
+
+    for number, (published, budget, arrives, repeats) in enumerate([*steps, ([], 1 << 20, True, False)], 1):
+        for slot in published:
+            own[slot] += 1
+            audience.lacks(slot, own[slot] - 1)
+        part = tell(audience, number, budget)
+        if arrives:
+            assert news.take(theirs, part)[2] == 0
+        else:
+            lost.append(number)
+        if repeats and lost:
+            repeat()
+        audience.confirm(lost[0] - 1 if lost else number)
+    while lost:
+        repeat()
+    assert [*theirs] == [*own]
+    audience.confirm(number)
+    assert audience.untold.count == audience.unconfirmed.count == 0
+
+
+def test_a_base_is_the_newest_version_that_was_confirmed() -> None:
+    own = row_of([1])
+    audience, bases = Audience(own, tables([1])), []
+    for number in range(1, 6):  # confirmations are always two pushes late
+        own[0] += 1
+        audience.lacks(0, own[0] - 1)
+        audience.confirm(number - 3)
+        bases += [base for _, _, _, base, _, _ in tell(audience, number)]
+    assert bases == [1, 1, 1, 2, 3]
+
+
+def test_logs_stay_short_for_neighbours_that_are_never_told_or_never_confirm() -> None:
+    own = row_of([1, 1])
+    ignored, deaf = Audience(own, tables([1, 1])), Audience(own, tables([1, 1]))
+    for number in range(1, 1000):
+        own[1] += 1
+        for audience in (ignored, deaf):
+            audience.lacks(1, own[1] - 1)
+        deaf.confirm(0)
+        tell(deaf, number)
+    assert ignored.untold.room < 20 and deaf.unconfirmed.room < 200
+    assert untold(ignored) == {1: (1, 0)}
+
+
+def test_news_of_a_departed_origin_wait_for_its_return() -> None:
+    audience = lacking([5, 5], [2, 3], [0, 0])
+    assert untold(audience, row_of([1, 0])) == {1: (3, 0)}
+    assert untold(audience) == {0: (2, 0), 1: (3, 0)}
+
+
+def test_lines_follow_their_origins_when_slots_move() -> None:
+    audience = lacking([9] * 5, [1, 2, 3, 9, 9], [0] * 5)
+    for slot, by, bases in [(1, 1, {0: 1, 2: 2, 3: 3}), (0, -1, {1: 2, 2: 3}), (1, 0, {2: 3})]:
+        audience.vacate(slot, by)
+        assert {slot: base for slot, (base, _) in untold(audience).items()} == bases
 
 
 @given(COLUMNS)
@@ -201,37 +272,29 @@ def test_what_came_is_compared_with_what_is_held(columns: Columns) -> None:
 @given(COLUMNS)
 def test_what_a_neighbour_tells_it_need_not_be_told(columns: Columns) -> None:
     own, theirs, sources, before = columns
-    n = len(own)
-    one, several = table.Audience(row_of(before), Row(n), Row(n)), table.Audience(Row(n), Row(n), Row(n), row_of(sources))
-    pushed = told(zip(range(n), range(n), theirs, theirs, strict=True))
-    table.take(held := row_of(own), pushed)
-    one.learn_from(pushed)
-    several.look_at_each(pushed, 5)
-    took = [now > v for now, v in zip(held, own, strict=True)]
-    assert [*one.told] == [*map(max, before, theirs)]
-    assert [*several.sources] == [5 if new else source for new, source in zip(took, sources, strict=True)]
-    several.look_at(0)
-    assert several.sources[0] == 0, "nobody told what this node publishes itself"
+    audience = lacking(own, before, sources)
+    audience.has(told((i, i, theirs[i], 0) for i in range(1, len(own), 2)))
+    had = [max(v, theirs[i]) if i % 2 else v for i, v in enumerate(before)]
+    assert untold(audience) == {i: (v, sources[i]) for i, v in enumerate(had) if v < own[i]}
 
 
-@given(COLUMNS)
-def test_what_a_delta_brought_is_noted(columns: Columns) -> None:
-    versions, theirs, sources, before = columns
-    n = len(versions)
-    one, several = (table.Audience(row_of([0, *before]), Row(n + 1), Row(n + 1), links) for links in (None, row_of([0, *sources])))
-    for audience in (one, several):
-        audience.note_source(row_of([0, *versions]), row_of(theirs), 1, 5)
-    came = [0 < news == v for news, v in zip(theirs, versions, strict=True)]
-    assert [*one.told] == [0, *(v if new else former for new, v, former in zip(came, versions, before, strict=True))]
-    assert [*several.sources] == [0, *(5 if new else source for new, source in zip(came, sources, strict=True))]
+@given(COLUMNS, st.booleans())
+def test_what_a_delta_brought_is_told_to_all_but_its_sender(columns: Columns, is_teller: bool) -> None:
+    versions, theirs, asks, _ = columns
+    own, delta = row_of([7, *versions]), row_of(v if ask else v | table.ASK for v, ask in zip(theirs, asks, strict=True))
+    audience = Audience(own, tables([*own]))
+    audience.lacks(0, 6)
+    audience.lacks_newer(delta, 1)
+    table.merge(own.part(1, len(delta)), delta)
+    audience.note_source(delta, 1, 5, is_teller)
+    assert untold(audience) == {0: (6, 0)} | {i: (v, 5) for i, v in enumerate(versions, 1) if own[i] > v and not is_teller}
 
 
 @given(COLUMNS, st.integers(0, 3))
 def test_who_leaves_an_audience_was_told_the_same_and_knows_what_it_told(columns: Columns, link: int) -> None:
-    before, stamps, sources, had = columns
-    n = len(before)
-    versions = [v + 1 for v in before]
-    one, several = table.Audience(Row(n), Row(n), Row(n)), table.Audience(*map(row_of, (before, stamps, had, sources)))
-    one.succeed(several, row_of(versions), link)
-    assert [*one.told] == [v if source == link else former for v, source, former in zip(versions, sources, before, strict=True)]
-    assert [*one.stamps] == stamps and [*one.had] == had
+    versions, before, sources, _ = columns
+    one, several = Audience(row_of(versions), tables(versions)), lacking(versions, before, sources)
+    part = tell(several, 1, 30)
+    one.succeed(several, link)
+    assert untold(one) == {i: line for i, line in untold(several).items() if sources[i] != link}
+    assert [*one.again(None, 0, 0, 1, False)] == [*part.without(link)]

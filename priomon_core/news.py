@@ -1,0 +1,480 @@
+"""What a node has to tell its neighbours: a log of news, and the lists of entries that pushes make of it.
+
+*Logs.* An `Audience` holds all that the node holds, except what stands in two logs. Whenever the node takes a newer version, it appends a
+line to `untold`. A push moves lines to `unconfirmed`, where they stay until the audience has acknowledged it. So work and memory grow with
+the news, not with the number of origins, and a node without news has nothing to look at.
+
+*Entries.* A push tells a list of `Entries`: slots in rising order, and beside each its *rank*, its place among the known origins, which
+names it where sender and receiver know the same ones. An entry carries what changed after its *base*, the version that the audience has for
+certain. So it applies whatever was lost in between. `take` alone decides which entries a node may take.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from types import SimpleNamespace
+from typing import Any
+
+from priomon_core.identity import KEY_BYTES
+from priomon_core.metrics import Priority
+from priomon_core.table import ASK, LongRow, Row, Values, blank, varint_size
+
+try:
+    import cython
+except ImportError:
+    cython = SimpleNamespace(compiled=False)
+
+if not cython.compiled:
+    from priomon_core.cells import copy_ints, count_known, first_above, from_cell, lowest, release, scratch
+
+INTRODUCED = -1  # in place of the base of an entry that also says who the origin is
+_OLD, _GAP = -1, -2  # what became of an entry that was not taken
+_INTRODUCED, _CLASSES = INTRODUCED, len(Priority)  # C integers, once compiled
+_SMALL = 64  # lines: a log with no more room than this is not worth shrinking
+_UNCONFIRMED = 16  # lines per origin that are kept for an audience that acknowledges nothing; repair.py finds what it lacks beyond
+
+
+class Log:
+    """`count` lines, the oldest first. Each says that there is news of an origin.
+
+    Columns: the origin's slot, the version that the audience `had` before, the link that the news came over (0: none), and the number of
+    the push that told it (0: none yet).
+    """
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._use(scratch(0), 0)
+
+    def _use(self, cells: Any, room: int) -> None:
+        self.room, self.slots = room, cells
+        self.had, self.sources, self.numbers = from_cell(cells, room), from_cell(cells, 2 * room), from_cell(cells, 3 * room)
+
+    def __dealloc__(self) -> None:  # called by compiled code only
+        release(self.slots)
+
+    def _move(self, begin: int, more: int) -> None:
+        """Move the lines from `begin` on to new memory, which has room for `more`."""
+        self.count -= begin
+        room = (self.count + more) * 3 // 2 + 3
+        cells = scratch(4 * room)
+        for column in range(4):
+            copy_ints(self.slots, column * self.room + begin, self.count, cells, column * room)
+        release(self.slots)
+        self._use(cells, room)
+
+    def reserve(self, more: int) -> None:
+        """Make room for so many more lines at once."""
+        if self.count + more > self.room:
+            self._move(0, more)
+
+    def append(self, slot: int, had: int, source: int, number: int) -> None:
+        """Add a line."""
+        n = self.count
+        if n == self.room:
+            self._move(0, 1)
+        self.slots[n], self.had[n], self.sources[n], self.numbers[n] = slot, had, source, number
+        self.count = n + 1
+
+    def append_from(self, other: Log, j: int) -> None:
+        """Add a line of a log, which may be a later one of this log."""
+        self.append(other.slots[j], other.had[j], other.sources[j], other.numbers[j])
+
+    def drop_first(self, count: int) -> None:
+        """Drop the oldest lines, and give their memory back."""
+        if count == self.count and self.room <= _SMALL:
+            self.count = 0
+        else:
+            self._move(count, 0)
+
+    def after(self, number: int) -> int:
+        """The first line that a push after this one told."""
+        return first_above(self.numbers, self.count, number)
+
+    def vacate(self, slot: int, by: int) -> None:
+        """See `Audience.vacate`."""
+        count, self.count = self.count, 0
+        for j in range(count):
+            if self.slots[j] != slot or by > 0:
+                self.slots[j] += by if self.slots[j] >= slot else 0
+                self.append_from(self, j)
+
+
+class Workspace:
+    """Memory for the work on logs of up to `room` origins. Simulated nodes share one, so it stays in the processor's cache."""
+
+    def __init__(self, room: int) -> None:
+        self.room = room
+        self.listed = entries(room)
+        self.repeated = Log()
+        self.bases = blank(room)
+        self._sources = blank(room)
+        self._marks = LongRow((room + 31) >> 5)  # a bit for each origin, 32 in a number; all 0 between two calls
+
+    def note_bases(self, log: Log, begin: int, end: int) -> None:
+        """Write to `bases`, by slot, what the audience had before the oldest of some lines."""
+        bases, slots, had = self.bases.cells, log.slots, log.had
+        for j in range(end - 1, begin - 1, -1):
+            bases[slots[j]] = had[j]
+
+    def condense(self, log: Log, begin: int, end: int, out: Log) -> None:
+        """Replace the lines of `out` by some of a log, which may be the same: one for each origin, in the order of the slots."""
+        marks, sources, one = self._marks.cells, self._sources.cells, 1
+        self.note_bases(log, begin, end)
+        for j in range(begin, end):
+            i = log.slots[j]
+            marks[i >> 5] |= one << (i & 31)
+            sources[i] = log.sources[j]
+        out.count = 0
+        for word in range(self._marks.length):
+            while marks[word]:
+                i = (word << 5) + lowest(marks[word])
+                marks[word] &= marks[word] - 1
+                out.append(i, self.bases.cells[i], sources[i], 0)
+
+
+class Audience:
+    """Neighbours that are told the same by the node that holds `versions`. A new audience lacks nothing; see the top of this file."""
+
+    def __init__(self, versions: Row, values: Values) -> None:
+        self.untold = Log()
+        self.unconfirmed = Log()
+        self._versions = versions
+        self._values = values
+
+    def _workspace(self) -> Workspace:
+        workspace: Workspace | None = self._values.workspace
+        if workspace is None or workspace.room < self._versions.length:
+            workspace = self._values.workspace = Workspace(self._versions.length)
+        return workspace
+
+    def _expect(self, lines: int) -> Log:
+        """The log of what is untold, with room for more. It stays short even if the audience is never told."""
+        log = self.untold
+        if log.count > 2 * self._versions.length:
+            self._workspace().condense(log, 0, log.count, log)
+        log.reserve(lines)
+        return log
+
+    # What the node learns
+
+    def lacks(self, slot: int, had: int) -> None:
+        """The node has published the version after `had`."""
+        self._expect(1).append(slot, had, 0, 0)
+
+    def lacks_taken(self, told: Entries, link: int) -> None:
+        """The node has just taken entries of a push that came over a link."""
+        log = self._expect(told.count)
+        for j in range(told.count):
+            if told.before[j] >= 0:
+                log.append(told.slots[j], told.before[j], link, 0)
+
+    def lacks_newer(self, delta: Row, start: int) -> None:
+        """The node is about to take the news of a delta, whose row begins at slot `start`."""
+        log, told, held = self._expect(0), delta.cells, self._versions.cells
+        for i in range(delta.length):
+            if told[i] and held[start + i] < told[i] < ASK:
+                log.append(start + i, held[start + i], 0, 0)
+
+    def note_source(self, delta: Row, start: int, link: int, is_teller: bool) -> None:
+        """A delta that was taken came over a link. If the audience consists of that neighbour, it has what it told."""
+        log = self.untold
+        for j in range(log.count):
+            i = log.slots[j] - start
+            if 0 <= i < delta.length and delta.cells[i] == self._versions.cells[start + i]:
+                log.sources[j] = link
+                log.had[j] = delta.cells[i] if is_teller else log.had[j]
+
+    def vacate(self, slot: int, by: int) -> None:
+        """Nothing is known of the origin of a slot: it was inserted (`by` 1), dropped (0), or removed with its slot (-1)."""
+        self.untold.vacate(slot, by)
+        self.unconfirmed.vacate(slot, by)
+
+    # What the audience learns
+
+    def has(self, told: Entries) -> None:
+        """All of the audience hold the versions of these entries."""
+        log = self.untold
+        for j in range(log.count):
+            at = first_above(told.slots, told.count, log.slots[j]) - 1
+            if at >= 0 and told.slots[at] == log.slots[j]:
+                log.had[j] = max(log.had[j], told.versions[at])
+
+    def has_all(self) -> None:
+        """The audience needs to be told of nothing that the node holds now."""
+        self.untold.drop_first(self.untold.count)
+
+    def confirm(self, number: int) -> None:
+        """All of the audience have the pushes up to this one."""
+        log = self.unconfirmed
+        count = max(log.after(number), log.count - _UNCONFIRMED * self._versions.length - _SMALL)
+        if count:
+            log.drop_first(count)
+
+    def succeed(self, others: Audience, link: int) -> None:
+        """This audience becomes one of the neighbours of another, that at `link`."""
+        self._workspace().condense(others.untold, 0, others.untold.count, others.untold)
+        for mine, theirs in ((self.untold, others.untold), (self.unconfirmed, others.unconfirmed)):
+            mine.count = 0
+            for j in range(theirs.count):
+                if theirs.sources[j] != link:
+                    mine.append_from(theirs, j)
+
+    # What pushes tell. The lists are valid until the next one is made.
+
+    def pending(self, withheld: Row | None, worst: int, now: int, ageing: int, keyed: bool) -> Entries:
+        """What the audience was not told yet, of class `worst` or better (see `Values.weigh`). Origins that are `withheld` wait."""
+        workspace, log, held = self._workspace(), self.untold, self._versions.cells
+        workspace.condense(log, 0, log.count, log)
+        workspace.note_bases(self.unconfirmed, 0, self.unconfirmed.count)
+        listed, time = workspace.listed, self._values.time(now)
+        listed.clear(keyed)
+        count, log.count = log.count, 0
+        for j in range(count):
+            i, had = log.slots[j], log.had[j]
+            if held[i] <= had:
+                continue
+            log.append_from(log, j)
+            is_due = worst == _CLASSES - 1 or _urgency(self._values, i, had, held[i], time, ageing) <= worst
+            if is_due and (withheld is None or not withheld.cells[i]):
+                listed.before[listed.count] = had
+                _put(listed, self._values, i, workspace.bases.cells[i], held[i], log.sources[j])
+        return listed
+
+    def mark_told(self, parts: list[Entries]) -> None:
+        """The audience was told these parts of what `pending` listed last."""
+        log = self.untold
+        count, log.count, j = log.count, 0, 0
+        for part in parts:
+            self.unconfirmed.reserve(part.count)
+            for at in range(part.count):
+                while log.slots[j] != part.slots[at]:
+                    log.append_from(log, j)
+                    j += 1
+                self.unconfirmed.append(log.slots[j], log.had[j], log.sources[j], part.number)
+                j += 1
+        for at in range(j, count):
+            log.append_from(log, at)
+        if not log.count:
+            log.drop_first(0)
+
+    def again(self, withheld: Row | None, acked: int, after: int, upto: int, keyed: bool) -> Entries:
+        """The origins of the pushes after `after` up to `upto`, as they are now, for a neighbour that has all pushes up to `acked`."""
+        workspace, log, held = self._workspace(), self.unconfirmed, self._versions.cells
+        lines, listed, begin = workspace.repeated, workspace.listed, log.after(after)
+        workspace.condense(log, begin, log.after(upto), lines)
+        workspace.note_bases(log, log.after(acked), begin)
+        listed.clear(keyed)
+        for j in range(lines.count):
+            i = lines.slots[j]
+            if withheld is None or not withheld.cells[i]:
+                _put(listed, self._values, i, workspace.bases.cells[i], held[i], lines.sources[j])
+        return listed
+
+
+class Entries:
+    """A list of `count` origins that somebody is told of, in the order of their slots, and the bytes it takes in a push (`size`).
+
+    Each has a line in these columns: its slot and its rank, its version and the base of that, the most bytes it takes, and over which link
+    the version came. `number` is that of the push. Entries are `keyed` unless all neighbours know the same origins: then ranks name them.
+
+    One more column says what the other side held `before`. `take` writes `_OLD` there if the entry is no news, or `_GAP`.
+    """
+
+    def __init__(self, room: int) -> None:
+        self.make(room)
+
+    def make(self, room: int) -> None:
+        """Make an empty list with room for so many."""
+        self.room = room
+        self.slots = scratch(7 * room)
+        self.ranks, self.versions = from_cell(self.slots, room), from_cell(self.slots, 2 * room)
+        self.bases, self.sizes = from_cell(self.slots, 3 * room), from_cell(self.slots, 4 * room)
+        self.sources, self.before = from_cell(self.slots, 5 * room), from_cell(self.slots, 6 * room)
+        self.clear(False)
+
+    def clear(self, keyed: bool) -> None:
+        """Empty the list."""
+        self.count = self.size = self.number = 0
+        self.keyed = keyed
+
+    def __dealloc__(self) -> None:  # called by compiled code only
+        release(self.slots)
+
+    def __iter__(self) -> Iterator[tuple[int, int, int, int, int, int]]:
+        lines = [(self.slots[j], self.ranks[j], self.versions[j], self.bases[j], self.sizes[j], self.sources[j]) for j in range(self.count)]
+        return iter(lines)
+
+    def put(self, slot: int, rank: int, version: int, base: int, size: int = 0, source: int = 0) -> None:
+        """Add one."""
+        n = self.count
+        self.slots[n] = slot
+        self.ranks[n] = rank
+        self.versions[n] = version
+        self.bases[n] = base
+        self.sizes[n] = size
+        self.sources[n] = source
+        self.count = n + 1
+
+    def put_from(self, other: Entries, j: int) -> None:
+        """Add one of another list."""
+        self.put(other.slots[j], other.ranks[j], other.versions[j], other.bases[j], other.sizes[j], other.sources[j])
+
+    def measure(self) -> None:
+        """Work `size` out. The distance between two ranks may take more than the byte that was counted."""
+        size = 0
+        previous = -1
+        for j in range(self.count):
+            size += self.sizes[j]
+            if not self.keyed and self.ranks[j] - previous > 64:
+                size += varint_size((self.ranks[j] - previous - 1) * 2) - 1
+            previous = self.ranks[j]
+        self.size = size
+
+    def part(self, begin: int, count: int) -> Entries:
+        """Some of the lines, as a list of their own."""
+        part = entries(count)
+        part.count, part.keyed = count, self.keyed
+        for column in range(6):
+            copy_ints(self.slots, column * self.room + begin, count, part.slots, column * count)
+        part.measure()
+        return part
+
+    def without(self, link: int) -> Entries:
+        """The entries that did not come over a link, which are all of them in most cases."""
+        n = 0
+        for j in range(self.count):
+            n += self.sources[j] != link
+        if n == self.count:
+            return self
+        rest = entries(n)
+        rest.number, rest.keyed = self.number, self.keyed
+        for j in range(self.count):
+            if self.sources[j] != link:
+                rest.put_from(self, j)
+        rest.measure()
+        return rest
+
+
+def entries(room: int) -> Entries:
+    """An empty list. Compiled it takes a fifth of the time of `Entries(room)`."""
+    listed = Entries.__new__(Entries)
+    listed.make(room)
+    return listed
+
+
+def _put(listed: Entries, values: Values, slot: int, base: int, version: int, source: int) -> None:
+    """Add an entry to a list, with the most bytes that it takes. Without a base it carries all values.
+
+    A keyed entry names its origin by the key, or introduces it if there is no base. Any other names it by the distance from the rank
+    before, of which one byte is counted here; see `leaps`. It leaves the number of versions since the base out if that is 1.
+    """
+    steps = version - base if base else 0
+    size = values.size_of_changes(slot, base, version) + varint_size(version)
+    if listed.keyed:
+        size += KEY_BYTES + varint_size(steps) + (0 if base else values.introduction.cells[slot])
+    else:
+        size += 1 if steps == 1 else 1 + varint_size(steps)
+    listed.put(slot, 0, version, _INTRODUCED if listed.keyed and not base else base, size, source)
+    listed.size += size
+
+
+def _urgency(values: Values, slot: int, had: int, version: int, time: int, ageing: int) -> int:
+    """The class of news. An origin that the audience does not know is most urgent."""
+    return values.weigh(slot, had, version, time, ageing)[0] if had else 0
+
+
+def classify(listed: Entries, values: Values, now: int, ageing: int) -> Row:
+    """The class of each entry of a list by `Audience.pending`."""
+    classes, time = blank(listed.count), values.time(now)
+    for j in range(listed.count):
+        classes.cells[j] = _urgency(values, listed.slots[j], listed.before[j], listed.versions[j], time, ageing)
+    return classes
+
+
+def rank(listed: Entries, versions: Row, known: int) -> None:
+    """Write the ranks of a list. Of the origins in `versions` so many are known."""
+    place = counted = 0
+    for j in range(listed.count):
+        if known == versions.length:
+            listed.ranks[j] = listed.slots[j]
+        else:
+            place += count_known(versions.cells, counted, listed.slots[j])
+            counted = listed.slots[j]
+            listed.ranks[j] = place
+
+
+def leaps(known: int) -> int:
+    """The most bytes by which the ranks in a push exceed one byte per entry, among so many known origins.
+
+    Distances between ranks add up to less than that number, so only few of them can be long.
+    """
+    return known // 64 + known // 8192
+
+
+def fit(listed: Entries, classes: Row, budget: int) -> None:
+    """Keep of a list what fits in `budget` bytes, the most urgent classes first."""
+    left, count = budget, listed.count
+    for wanted in range(_CLASSES):
+        for j in range(count):
+            if classes.cells[j] == wanted:
+                if listed.sizes[j] <= left:
+                    left -= listed.sizes[j]
+                else:
+                    classes.cells[j] = _CLASSES
+    listed.count = 0
+    for j in range(count):
+        if classes.cells[j] < _CLASSES:
+            listed.put_from(listed, j)
+
+
+def cut(listed: Entries, begin: int, budget: int) -> Entries:
+    """The longest part of a list from entry `begin` on that fits in `budget` bytes; the first entry always fits."""
+    total, end = listed.sizes[begin], begin + 1
+    while end < listed.count and total + listed.sizes[end] <= budget:
+        total += listed.sizes[end]
+        end += 1
+    return listed.part(begin, end - begin)
+
+
+def take(own: Row, told: Entries) -> tuple[int, int, int]:
+    """Take the entries of a push that are newer and leave no gap.
+
+    An entry leaves no gap if it introduces its origin, or if the node holds its base or a newer version; base 0 stands for all values of a
+    known origin. Returns (entries taken, origins not known before, gaps).
+    """
+    useful = discovered = gaps = 0
+    for j in range(told.count):
+        i = told.slots[j]
+        o = own.cells[i]
+        v = told.versions[j]
+        if v <= o:
+            told.before[j] = _OLD
+        elif told.bases[j] <= o and (o > 0 or told.bases[j] == _INTRODUCED):
+            told.before[j] = o
+            own.cells[i] = v
+            useful += 1
+            discovered += o == 0
+        else:
+            told.before[j] = _GAP
+            gaps += 1
+    return useful, discovered, gaps
+
+
+def gaps_in(told: Entries, gaps: int) -> Row:
+    """The slots of the entries that were not taken because they would leave a gap, of which there are `gaps`."""
+    slots = blank(gaps)
+    n = 0
+    for j in range(told.count):
+        if told.before[j] == _GAP:
+            slots.cells[n] = told.slots[j]
+            n += 1
+    return slots
+
+
+def has_alarm(told: Entries, values: Values) -> bool:
+    """Whether an entry of a push says that a value has crossed its alarm."""
+    for j in range(told.count if values.has_crossed else 0):
+        line = told.slots[j] * values.depth + told.versions[j] * values.step
+        if values.crossed.cells[line] > max(told.bases[j], 0):
+            return True
+    return False
