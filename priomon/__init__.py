@@ -10,7 +10,22 @@
 Programs ask the agent on their machine, which knows all others. The command `priomon` does the same for people.
 """
 
-from priomon_core.errors import PriomonError
-from priomon_node.cluster import Event, Node, NoMatchError, events, nodes, pick
+TYPE_CHECKING = False  # importing `typing` would delay the moment from which commands handle Ctrl-C
+if TYPE_CHECKING:
+    from priomon_core.errors import PriomonError
+    from priomon_node.cluster import Event, Node, NoMatchError, events, nodes, pick
 
 __all__ = ["Event", "NoMatchError", "Node", "PriomonError", "events", "nodes", "pick"]
+
+
+def __getattr__(name: str) -> object:
+    """Load the library when it is first used: commands start without it."""
+    if name in __all__:
+        from priomon_node import cluster
+
+        return getattr(cluster, name)
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+
+def __dir__() -> list[str]:
+    return [*globals(), *__all__]

@@ -1,7 +1,9 @@
 """The node's command line as a whole; the verbs have tests of their own."""
 
+import signal
 import subprocess
 import sys
+from configparser import ConfigParser
 from io import StringIO
 from pathlib import Path
 
@@ -55,3 +57,20 @@ def test_the_tab_key_completes(shell: str) -> None:
     assert "_PRIOMON_COMPLETE" in script
     typed = {"_PRIOMON_COMPLETE": f"{shell}_complete", "COMP_WORDS": "priomon in", "COMP_CWORD": "1" if shell != "fish" else "in"}
     assert "invite" in CliRunner(env=typed).invoke(main, prog_name="priomon").stdout
+
+
+@pytest.mark.parametrize("loading", ["click", "priomon_core.errors"])
+@pytest.mark.parametrize("command", ["priomon", "priomon-node", "priomon-sim", "-m priomon", "-m priomon_node"])
+def test_ctrl_c_while_a_command_loads_prints_nothing(command: str, loading: str) -> None:
+    setup = ConfigParser()
+    setup.read(Path(__file__).parents[2] / "setup.cfg")
+    scripts = dict(line.split(" = ") for line in setup["options.entry_points"]["console_scripts"].strip().splitlines())
+    start = (
+        f"pkgutil.resolve_name({scripts[command]!r})()" if command in scripts else f"runpy.run_module({command[3:]!r}, {{}}, '__main__')"
+    )
+    program = f"""if True:
+        import pkgutil, runpy, signal, sys
+        sys.addaudithook(lambda event, about: event == "import" and about[0] == {loading!r} and signal.raise_signal(signal.SIGINT))
+        {start}"""
+    done = subprocess.run([sys.executable, "-c", program, "--help"], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (-signal.SIGINT, "")
