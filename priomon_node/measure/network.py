@@ -73,16 +73,16 @@ def _is_card(interface: Path) -> bool:
 
 def _routes(proc: Path) -> tuple[set[str], set[str]]:
     """The interfaces of default routes, and those of any route of IPv4."""
-    fourth = dict(parsed(word(proc / "route").splitlines()[1:], _route))
-    sixth = parsed(word(proc / "ipv6_route").splitlines(), _sixth_route)
-    return {name for name, leads_out in (*fourth.items(), *sixth) if leads_out}, {*fourth}
+    ipv4 = list(parsed(word(proc / "route").splitlines()[1:], _ipv4_route))
+    ipv6 = parsed(word(proc / "ipv6_route").splitlines(), _ipv6_route)
+    return {name for name, leads_out in (*ipv4, *ipv6) if leads_out}, {name for name, _ in ipv4}
 
 
-def _route(line: str) -> tuple[str, int]:
+def _ipv4_route(line: str) -> tuple[str, int]:
     name, target, *_, mask, _, _, _ = line.split()
     return name, int(target, 16) == int(mask, 16) == 0
 
 
-def _sixth_route(line: str) -> tuple[str, int]:
+def _ipv6_route(line: str) -> tuple[str, int]:
     target, length, *_, flags, name = line.split()
     return name, int(target, 16) == int(length, 16) == 0 and not int(flags, 16) & REJECT

@@ -52,6 +52,7 @@ def test_without_cards_the_default_routes_count(tmp_path: Path) -> None:
         "eth0 000011AC 00000000 0001 0 0 0 0000FFFF 0 0 0",
         "a line that makes no sense",
         "eth1 00000000 010011AC 0003 0 0 0 00000000 0 0 0",
+        "eth1 000012AC 00000000 0001 0 0 0 0000FFFF 0 0 0",  # the kernel lists the default route first
     ]
     (network.proc / "route").write_text(HEADER + "\n".join(routes))
     nowhere = "0" * 32
