@@ -330,6 +330,12 @@ def test_who_is_told_of_what_is_set_on_the_page(visitor: Visitor, start: Start, 
         visitor.emulate(colours)
         visitor.until_legible()
         visitor.keep(f"alerting-{colours}")
+    edges = "return [...document.querySelectorAll(arguments[0])].map((each) => Math.round(each.getBoundingClientRect().left))"
+    for width in (600, 700, 800, 900):
+        visitor.emulate("light", **PHONE | {"width": width, "deviceScaleFactor": 1})
+        visitor.keep(f"alerting-{width}")
+        assert len({*visitor.driver.execute_script(edges, "#alerting li span")}) == 1
+        assert len({*visitor.driver.execute_script(edges, "#alerting label > *")}) <= 4  # fields stand in columns
     visitor.emulate("light", **PHONE)
     assert visitor.driver.execute_script("return document.documentElement.scrollWidth") == PHONE["width"]
     visitor.keep("alerting-phone")
