@@ -12,6 +12,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
+from priomon_node.network.keys import VARIABLES
+
 URL = "http://127.0.0.1:7947"
 
 
@@ -47,6 +49,12 @@ class Home(NamedTuple):
     def cluster_file(self) -> Path:
         """The cluster that this machine joined."""
         return self.config / "cluster.json"
+
+    def key_file_in(self, environment: Mapping[str, str]) -> Path | None:
+        """The key file that the variables name, else this one; None if they hold the keys themselves."""
+        if named := environment.get("PRIOMON_KEY_FILE"):
+            return Path(named)
+        return None if any(name in environment for name in VARIABLES) else self.key_file
 
     def joined(self) -> dict[str, str]:
         """The settings `cluster` and `seeds` of the cluster that this machine joined; empty if it joined none.

@@ -23,7 +23,7 @@ import click
 from priomon_core.errors import PriomonError
 from priomon_node.cli import examples
 from priomon_node.home import Home, home
-from priomon_node.network.keys import VARIABLES
+from priomon_node.network.keys import VARIABLES, Key, Keyring, write_key
 from priomon_node.settings import former
 from priomon_node.settings.agent import FILE_ONLY, SEVERAL, AgentSettings, load, show
 from priomon_node.settings.values import GOSSIP_PORT, HTTP_PORT, SettingsError, heed, truth
@@ -260,8 +260,6 @@ def keygen(file: Path | None, as_json: bool) -> None:
 
     A key is 32 random bytes as base64. Give the same one to every node; its id, which is no secret, tells keys apart.
     """
-    from priomon_node.network.keys import Key, write_key
-
     key = Key.generate()
     if file is not None:
         write_key(file, key)
@@ -284,9 +282,7 @@ def keys(file: Path | None, as_json: bool) -> None:
     The first key seals what this node sends, and all of them open what it receives. To replace a key: add the new one last on every node,
     then move it first on every node, then remove the old one. Send SIGHUP after each step, so that the agents read their keys again.
     """
-    from priomon_node.network.keys import VARIABLES, Keyring
-
-    if file is None and not any(name in os.environ for name in VARIABLES) and (usual := home(os.environ).key_file).exists():
+    if file is None and (usual := home(os.environ).key_file_in(os.environ)) and usual.exists():
         file = usual
     ring = Keyring.load(file, os.environ)
     if ring is None:

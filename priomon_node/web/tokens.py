@@ -127,9 +127,9 @@ def find_token(environment: Mapping[str, str], right: Right, file: Path | None =
 
 def own_keys(environment: Mapping[str, str]) -> Sequence[Key]:
     """The keys that this machine's agent should use; none if this user may not read them."""
-    file = Path(environment.get("PRIOMON_KEY_FILE") or home(environment).key_file)
+    file = home(environment).key_file_in(environment)
     with suppress(KeyringError, OSError):
-        ring = Keyring.load(file if file.exists() else None, environment)
+        ring = Keyring.load(file if file and file.exists() else None, environment)
         return ring.keys if ring else ()
     return ()
 

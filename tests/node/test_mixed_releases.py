@@ -34,7 +34,8 @@ class Machines:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.agents: dict[str, Running] = {}
-        self.environment = {"PRIOMON_KEY": Key.generate().text}
+        home = {"CONFIGURATION_DIRECTORY": str(folder), "STATE_DIRECTORY": str(folder)}  # the last release trips over a key in /etc
+        self.environment = {"PRIOMON_KEY": Key.generate().text, **home}
         (folder / "queue").write_text("17\n")
         (folder / "note.sh").write_text(f"cat >> '{folder}/messages'; echo >> '{folder}/messages'\n")
         (folder / "agent.yaml").write_text(SETTINGS.format(folder))

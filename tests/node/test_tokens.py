@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from priomon_node.network.keys import Key, Keyring, KeyringError
-from priomon_node.web.tokens import Right, Tokens, read_token, token_of
+from priomon_node.network.keys import Key, Keyring, KeyringError, write_key
+from priomon_node.web.tokens import Right, Tokens, find_token, read_token, token_of
 
 
 def written(folder: Path, content: str | bytes, name: str = "token", mode: int = 0o600) -> Path:
@@ -99,3 +99,11 @@ def test_a_file_that_everybody_can_change_is_refused(tmp_path: Path) -> None:
 def test_a_missing_file_is_named(tmp_path: Path) -> None:
     with pytest.raises(KeyringError, match=f"cannot read the token file {tmp_path / 'none'}: No such file"):
         read_token(tmp_path / "none")
+
+
+@pytest.mark.parametrize("variable", ["PRIOMON_KEY", "PRIOMON_KEYS"])
+def test_a_key_in_a_variable_counts_before_that_of_the_machine(tmp_path: Path, variable: str) -> None:
+    key = Key.generate()
+    write_key(tmp_path / "cluster.key", Key.generate())
+    environment = {"CONFIGURATION_DIRECTORY": str(tmp_path), "STATE_DIRECTORY": str(tmp_path), variable: key.text}
+    assert find_token(environment, Right.COMMAND) == token_of(key, Right.COMMAND)
