@@ -55,7 +55,7 @@ TOGETHER = 60.0  # seconds within which the same happens to several nodes at onc
 MOST_TOLD = 2000  # events of all nodes in an answer
 SEVERAL = {kind.past: kind.several for kind in EVENTS.values() if kind.several} | {"started": UP.several}  # what happened to several nodes
 STARTS = ("started", "joined", "restarted", "returned")  # what a node notes of its start, and what others do
-ARRIVING = 60 * SECOND  # after the start, in which the agent gets to know nodes that were there before
+ARRIVING = 60 * SECOND  # after it met the first node, in which the agent gets to know those that were there before
 
 Json = dict[str, Any]
 Result = TypeVar("Result")
@@ -219,6 +219,7 @@ class History:
         self._worker = Worker()
         self._turn = asyncio.Lock()
         self._noted: list[Happening] = []  # events that are not on disk, with their times by the clock of the agent
+        self._first_met: int | None = None  # when the agent met the first other node (ns); its network may come late
         self._recorder: Recorder
         self._agent: Agent
 
@@ -351,10 +352,16 @@ class History:
             self._note(fields["name"], past, how.one if is_known else sentence(kind, fields))
 
     def _was_there(self, node: str) -> bool:
-        """Whether a node that this agent has just met was there before it. Generations are the times of starts."""
-        known = self._agent.replica.holdings.current(node)
-        is_younger = known is not None and known.generation > self._agent.identity.generation
-        return self._agent.now_ns() - self._agent.started_ns < ARRIVING and not is_younger
+        """Whether a node that this agent has just met was there before it.
+
+        Generations are the times of starts (Unix ms). One in the future says only that a clock is wrong.
+        """
+        agent, now = self._agent, self._agent.now_ns()
+        if self._first_met is None:
+            self._first_met = now
+        known, started = agent.replica.holdings.current(node), self.now() - (now - agent.started_ns) / SECOND
+        is_younger = known is not None and started < known.generation / 1000 <= self.now() + APART
+        return now - self._first_met < ARRIVING and not is_younger
 
     def _note(self, node: str, kind: str, text: str) -> None:
         if len(self._noted) < MOST_EVENTS:

@@ -112,12 +112,22 @@ def test_a_peer_gets_what_is_not_on_disk_yet(story: Story) -> None:
     assert story.cpu(0, 300, 3) == [50, 10, 10]  # it goes on
 
 
-def test_a_machine_that_started_later_has_come(story: Story) -> None:
-    for name, generation in (("older", 4), ("younger", 6)):
-        story.agent.hear(replace(OTHER, name=name, generation=generation), 1, ())
+@pytest.mark.parametrize("offline", [5, 600])
+@pytest.mark.parametrize(
+    ("at_start", "at_meeting", "up"),
+    [(0, 0, ["me", "younger"]), (50_000, 0, ["me", "younger"]), (-50_000, 0, ["me", "younger"]), (50_000, 50_000, ["me"])],
+)
+def test_only_a_machine_that_started_later_has_come(story: Story, offline: int, at_start: int, at_meeting: int, up: list[str]) -> None:
+    """The clock is behind by some seconds `at_start` and `at_meeting`, which is after some seconds `offline`."""
+    story.wrong = at_start
+    story.begin()
+    story.agent.identity = replace(story.agent.identity, generation=(START - at_start) * 1000)
+    story.wait(offline)
+    story.wrong = at_meeting
+    for name, started in (("older", START - 3600), ("younger", START + 2)):
+        story.agent.hear(replace(OTHER, name=name, generation=started * 1000), 1, ())
         story.report("node joined", name=name)
-    story.wait(10)
-    assert [event["nodes"] for event in asyncio.run(story.history.events(START - 1, START + 9))["events"]] == [["me", "younger"]]
+    assert [name for event in asyncio.run(story.history.events(0, 2 * START))["events"] for name in event["nodes"]] == up
 
 
 def test_what_happened_to_a_node(story: Story) -> None:
