@@ -3,6 +3,9 @@
 The budget counts all datagrams in a calendar month, both ways, as a network interface counts them, and across restarts. An agent that is
 ahead of its share tells its neighbours less (see priomon_core/pace.py), so that the month ends within the budget. HTTP is not counted: an
 agent sends nothing by itself there, apart from messages to people.
+
+A clock that jumps to another month may be wrong before the jump or after it. So the month that it leaves is remembered, and goes on if the
+clock comes back. A jump backwards keeps the count.
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
 from resource import getpagesize
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.pace import budget_for, thrift
@@ -25,8 +28,26 @@ if TYPE_CHECKING:
 
 SAVE = 60  # seconds between two times that it is remembered
 OLDEST = 15 * 60 * SECOND  # ns; a budget under which values get older is called too small
+JUMP = 3600  # seconds between two looks from which the clock may have been set
+MOST_MONTHS = 4  # that are remembered
 
-FILE = Stored("data.json", lambda kept: (str(kept["month"]), float(kept["since"]), int(kept["spent_bytes"])), (unchanged,))
+
+class Month(NamedTuple):
+    """A month, such as 2026-06, in which bytes have been counted `since` a time (Unix seconds)."""
+
+    month: str
+    since: float
+    spent_bytes: int
+
+
+def _months(content: Any) -> list[Month]:
+    months = [Month(str(each["month"]), float(each["since"]), int(each["spent_bytes"])) for each in (content, *content.get("left", ()))]
+    for each in months:
+        _bounds(each.month)  # raises ValueError if it is no month
+    return months
+
+
+FILE = Stored("data.json", _months, (unchanged,))
 
 
 class Spending:
@@ -37,9 +58,8 @@ class Spending:
         self._agent = agent
         self._report = report
         self._clock = clock
-        self._month = _month(clock())
-        self._since = clock()
-        self._before = 0  # spent this month by earlier starts, less what this one had spent when the month began
+        self._looked: float | None = None  # when, by the clock
+        self._months = [Month(_month(clock()), clock(), 0)]  # this one, then those that the clock left; each without `agent.octets`
         self._warned = False
 
     def use(self, budget: int) -> None:
@@ -49,7 +69,7 @@ class Spending:
     @property
     def spent(self) -> int:
         """Bytes spent this month."""
-        return self._before + self._agent.octets
+        return self._months[0].spent_bytes + self._agent.octets
 
     @property
     def smallest(self) -> int | None:
@@ -62,26 +82,43 @@ class Spending:
         """{spent_bytes, budget_bytes, smallest_bytes}: of this month; the others are null without a budget, or if it is large enough."""
         return {"spent_bytes": self.spent, "budget_bytes": self.budget or None, "smallest_bytes": self.smallest}
 
-    def restore(self, saved: tuple[str, float, int] | None) -> None:
+    def restore(self, saved: list[Month] | None) -> None:
         """Go on counting where the last start ended."""
-        month, since, spent = saved or ("", 0.0, 0)
-        if month >= self._month:  # a clock that went back does not make the month begin again
-            self._month, self._since, self._before = month, since, self._before + spent
+        self._months = saved or self._months
+        self._follow_clock(self._clock())
 
     @property
     def kept(self) -> Kept:
         """What the next start needs."""
-        return Kept(FILE, lambda: {"month": self._month, "since": self._since, "spent_bytes": self.spent}, lambda: self._clock() // SAVE)
+        return Kept(FILE, self._content, lambda: self._clock() // SAVE)
+
+    def _content(self) -> dict[str, Any]:
+        this, *left = (each._replace(spent_bytes=each.spent_bytes + self._agent.octets)._asdict() for each in self._months)
+        return this | {"left": left}
+
+    def _follow_clock(self, now: float) -> None:
+        """Go to the month that the clock shows."""
+        this, looked, self._looked = self._months[0], self._looked, now
+        begin, end = _bounds(this.month)
+        if begin <= now < end:
+            if now < this.since:
+                self._months[0] = this._replace(since=now)
+            return
+        name = _month(now)
+        new = Month(name, now, -self._agent.octets) if now >= end else Month(name, _bounds(name)[0], this.spent_bytes)
+        if looked is not None and 0 < now - looked < JUMP:
+            self._months = [new]
+        else:
+            self._months = [each for each in self._months if each.month == name] or [new, *self._months][:MOST_MONTHS]
 
     def look(self) -> None:
         """Begin a new month if it has come, and slow down or go on as usual; to be called once a second."""
-        now, (begin, end) = self._clock(), _bounds(self._month)
-        if now >= end:
-            self._month, self._since, self._before = _month(now), now, -self._agent.octets
-            begin, end = _bounds(self._month)
+        self._follow_clock(now := self._clock())
         if not self.budget:
             return
-        share = self.budget * (now - max(begin, min(self._since, now))) / (end - begin)
+        month, since, _ = self._months[0]
+        begin, end = _bounds(month)
+        share = self.budget * (now - max(begin, since)) / (end - begin)
         self._agent.node.strategy.thrift = thrift(self.spent, share, self.budget)
         if (smallest := self.smallest) is None:
             self._warned = False

@@ -82,7 +82,7 @@ class Stored(Generic[Content]):
             for migrate in self.migrations[version:]:
                 content = migrate(content)
             return self.parse(content)
-        except (ValueError, TypeError, LookupError, RecursionError) as error:
+        except (ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError) as error:
             raise StoredError(str(error) or type(error).__name__) from None
 
     def write(self, content: Any) -> str:

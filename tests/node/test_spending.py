@@ -77,8 +77,35 @@ def test_a_clock_that_goes_back_begins_no_month(tmp_path: Path) -> None:
     assert Story(tmp_path, 0.0).live().spending.spent == 3 * MB
 
 
-def test_a_spoilt_file_costs_only_the_count(tmp_path: Path) -> None:
-    (tmp_path / "data.json").write_text('{"month": 3}')
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("wrong", [[200], [30], [-200], [-20_000, -200], [200, -200]])
+def test_the_month_goes_on_once_a_wrong_clock_is_right(tmp_path: Path, wrong: list[int], restarts: bool) -> None:
+    story = Story(tmp_path, JUNE).live(10 * DAY, 3 * MB)
+    for days in wrong:
+        story = Story(tmp_path, JUNE + (10 + days) * DAY).live(60, 1000)
+    story = Story(tmp_path, JUNE + 11 * DAY).live() if restarts else story
+    story.now = JUNE + 11 * DAY
+    story.spending.look()
+    assert (story.spending.spent, story.agent.node.strategy.thrift) == (3 * MB + 1000 * len(wrong), 1)
+    story.now = JUNE + 31 * DAY
+    story.spending.look()
+    assert story.spending.spent == 0
+
+
+@pytest.mark.parametrize("ahead", [20, 40, 200])
+def test_a_first_start_with_the_clock_ahead_slows_nothing_down(tmp_path: Path, ahead: int) -> None:
+    Story(tmp_path, JUNE + ahead * DAY).live(60, 1000)
+    story = Story(tmp_path, JUNE).live(10 * DAY, 3 * MB)
+    assert story.agent.node.strategy.thrift == 1
+    for second in (-1, 1):
+        story.now = JUNE + 30 * DAY + second
+        story.spending.look()
+    assert story.spending.spent == 0
+
+
+@pytest.mark.parametrize("text", ['{"month": 3}', '{"month": "soon", "since": 0, "spent_bytes": 5}'])
+def test_a_spoilt_file_costs_only_the_count(tmp_path: Path, text: str) -> None:
+    (tmp_path / "data.json").write_text(text)
     assert Story(tmp_path, JUNE).live(DAY, MB).spending.spent == MB
 
 
