@@ -164,7 +164,10 @@ def find(named: Container[str] = (), machine: Machine | None = None) -> list[Fou
     names = [metric.name for metric in USUAL]
     names += sorted(found.keys() - {*names} - {metric.name for metric in BUILT_IN})
     return [
-        *(Found(replace(STORAGE, name=name)) for name in sorted({*further(machine.disks), *machine.storage.expected})),
+        *(
+            Found(replace(STORAGE, name=name))
+            for name in sorted({*further(machine.disks), *machine.storage.expected, *machine.storage.broken})
+        ),
         *(found[name] for name in names if name in found),
     ]
 
@@ -201,6 +204,7 @@ class Samples:
         self._log = log
         self.machine = this_machine(settings.scope, settings.interfaces or ())
         self._there = {*self.machine.look()}
+        self._broken = self.machine.storage.broken
         self._worker = Worker()
         self._due = 0
         self._custom: dict[str, Value] = {}
@@ -232,13 +236,14 @@ class Samples:
         return self._settings
 
     async def look(self) -> AgentSettings | None:
-        """The settings with the metrics of devices whose drivers came after the agent, None if there are none."""
-        there = {*self.machine.look()}
-        if there <= self._there:
+        """The settings with the metrics of devices that came late and of disks that broke or were repaired; None if there are none."""
+        there, broken = {*self.machine.look()}, self.machine.storage.broken
+        disks_changed = broken != self._broken
+        if there <= self._there and not disks_changed:
             return None
-        self._there = there
         now = await Worker().call(partial(equip, self._settings))
-        return now if {*now.declared} - {*self._settings.declared} else None
+        self._there, self._broken = there, broken
+        return now if disks_changed or {*now.declared} - {*self._settings.declared} else None
 
     def __call__(self, now: int) -> list[float]:
         """A sample. It starts to read what may take long, and has the last values of that, so nothing is delayed."""

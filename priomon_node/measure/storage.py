@@ -3,6 +3,9 @@
 These are the writable ones on devices, and the root whatever it is. Left out are file systems in memory, images such as squashfs, and
 network mounts, because a question about a server that is gone would hang. A failing disk may hang too, so a thread asks, and the others are
 measured all the same.
+
+One that the kernel made read-only after an error gets a metric of its own, which is not measured. So people are told of it, and `storage`
+goes on with the others.
 """
 
 from __future__ import annotations
@@ -42,7 +45,7 @@ class FileSystem:
 
 def called(path: str) -> str:
     """The name of the metric of a file system, such as storage_home."""
-    return ONE_STORAGE + "".join(each if f"_{each}".isidentifier() else "_" for each in path.strip("/")[:40])
+    return ONE_STORAGE + "".join(each if f"_{each}".isidentifier() else "_" for each in path.strip("/")[:40] or "rootfs")
 
 
 def further(systems: Iterable[FileSystem]) -> list[str]:
@@ -71,7 +74,10 @@ class Storage(Collector):
 
     def prepare(self) -> None:
         self._patient = Patient()
-        self._mounts, self._found, self._broken = "", [["/"]], ""
+        self._mounts, self._found = "", [["/"]]
+        self.broken: Mapping[str, str] = {}
+        """Where those are mounted that have been read-only since an error, by the names of their metrics."""
+        self._undeclared = set[str]()  # those of them that got no metric
         self._there = set[str]()  # the metrics of all folders at which something is mounted, whatever it is
         self.systems: Sequence[FileSystem] = ()
         """What was read last, in the order of the mounts."""
@@ -80,8 +86,9 @@ class Storage(Collector):
 
     def expect(self, names: Container[str]) -> None:
         """Expect what is mounted now, or was expected before, as far as it has one of these metrics."""
-        known = {**self.expected, **{called(each.path): each.path for each in self.systems}}
+        known = {**self.expected, **{called(each.path): each.path for each in self.systems if each.path not in self.broken.values()}}
         self.expected = {name: path for name, path in known.items() if name in names}
+        self._undeclared = {name for name in self.broken if name not in names}
 
     def read(self, now: int) -> Mapping[str, Value]:
         """See `Collector.read`. Beside the fullest file system it has each one, by the name of its metric."""
@@ -106,8 +113,10 @@ class Storage(Collector):
             refused |= reasons
         self.systems = systems
         fullest: Value = max((each.percent for each in systems), default=0.0)
-        if self._broken:
-            fullest = f"{_shown(self._broken)} has been read-only since an error, which the kernel's log names; save its data"
+        for name, path in self.broken.items():
+            refused[name] = f"{_shown(path)} has been read-only since an error, which the kernel's log names; save its data"
+            if name in self._undeclared or not systems:
+                fullest = refused[name]
         by_name = {called(each.path): each.percent for each in sorted(systems, key=lambda each: each.percent)}  # some share a name
         for name in self.expected.keys() - self._there:
             refused[name] = (
@@ -119,7 +128,7 @@ class Storage(Collector):
         mounts = word(self._root / "proc/self/mountinfo", "latin-1")  # bytes, because names of folders may be in any encoding
         if mounts != self._mounts:
             self._mounts, self._found = mounts, mounted(mounts, word(self._root / "proc/filesystems"))
-            self._broken = broken(mounts)
+            self.broken = broken(mounts)
             self._there = {called(path) for path, _ in parsed(mounts.split("\n"), _mount)}
         return self._found
 
@@ -139,19 +148,20 @@ def mounted(mounts: str, kinds: str) -> list[list[str]]:
     return [*found.values()]
 
 
-def broken(mounts: str) -> str:
-    """Where a file system is mounted that the kernel made read-only after an error; empty if there is none."""
-    return next((path for path, is_broken in parsed(mounts.split("\n"), _state) if is_broken), "")
+def broken(mounts: str) -> dict[str, str]:
+    """The first mount point of each file system that the kernel made read-only after an error, by the name of its metric."""
+    found = {device: path for device, path, is_broken in parsed(reversed(mounts.split("\n")), _state) if is_broken}
+    return {called(path): path for path in found.values()}
 
 
-def _state(line: str) -> tuple[str, bool]:
-    """A mount point, and whether its file system is broken.
+def _state(line: str) -> tuple[str, str, bool]:
+    """A device, its mount point, and whether its file system is broken.
 
     Who mounts one read-only says so of the mount as well. Since Linux 6.15 the kernel names it `emergency_ro`.
     """
-    path, (_, kind, options) = _mount(line)
+    path, (device, kind, options) = _mount(line)
     is_writable, of_system = line.split(" ")[5].startswith("rw"), options.split(",")
-    return path, "emergency_ro" in of_system or (is_writable and "ro" in of_system and kind.startswith(WRITABLE))
+    return device, path, "emergency_ro" in of_system or (is_writable and "ro" in of_system and kind.startswith(WRITABLE))
 
 
 def _mount(line: str) -> tuple[str, tuple[str, str, str]]:

@@ -31,7 +31,7 @@ class Machine:
     def __init__(self) -> None:
         self.said = dict(USUAL)
         self.read_at: list[int] = []
-        self.storage = SimpleNamespace(expect=lambda names: None)
+        self.storage = SimpleNamespace(expect=lambda names: None, broken={})
 
     def read(self, now: int, wanted: object, quick: bool | None = None) -> None:
         self.read_at += [] if quick else [now]

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
+import math
 import os
 from collections.abc import Mapping
 from pathlib import Path
@@ -11,8 +13,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from priomon_node.measure import Closed, storage
+from priomon_node.logs import Log
+from priomon_node.measure import Closed, samples, storage
 from priomon_node.measure.storage import FileSystem, Storage, mounted
+from priomon_node.settings.agent import AgentSettings
 from priomon_node.waiting import Patient
 from tests.node.measure.conftest import Put
 from tests.until import until
@@ -70,13 +74,47 @@ def test_each_device_counts_once_if_it_can_fill_up(mounts: str, places: list[lis
         ("rw,relatime", "squashfs", "ro", False),
     ],
 )
-def test_storage_is_not_measured_once_an_error_made_a_disk_read_only(
+def test_a_disk_is_not_measured_once_an_error_made_it_read_only(
     machine: Put, monkeypatch: pytest.MonkeyPatch, of_mount: str, kind: str, of_system: str, is_broken: bool
 ) -> None:
     mounts = f"22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 8:2 / /srv/my\\040data {of_mount} - {kind} /dev/sdb1 {of_system}\n"
-    found = Disks(monkeypatch, machine, mounts, {"/": 30, "/srv/my data": 40}).storage.read(0)["storage"]
+    found = Disks(monkeypatch, machine, mounts, {"/": 30, "/srv/my data": 40}).storage.read(0).get("storage_srv_my_data")
     assert isinstance(found, str) == is_broken
     assert not is_broken or str(found).startswith("/srv/my data has been read-only since an error")
+
+
+@pytest.mark.parametrize(("path", "name"), [("/", "storage_rootfs"), ("/media/usb", "storage_media_usb")])
+@pytest.mark.parametrize("options", ["ro", "rw,emergency_ro"])
+def test_a_read_only_disk_gets_a_metric_and_hides_no_full_one(
+    machine: Put, monkeypatch: pytest.MonkeyPatch, path: str, name: str, options: str
+) -> None:
+    mounts = f"22 1 8:1 / /boot rw - ext4 /dev/sda1 rw\n23 22 8:2 / {path} rw - ext4 /dev/sdb1 "
+    Disks(monkeypatch, machine, mounts + "rw", {"/boot": 99, path: 40})
+    measured = samples.Machine(root=machine({}))
+    monkeypatch.setattr(samples, "this_machine", lambda *_: measured)
+    taking = samples.Samples(samples.equip(AgentSettings()), Log("text", "error"))
+
+    async def after(options: str) -> dict[str, float]:
+        machine({"proc/self/mountinfo": mounts + options})
+        measured.read(0, ["storage"])
+        assert measured.found["storage"] == 99
+        settings = await taking.look()
+        assert settings is not None
+        taking.use(settings)
+        found = dict(zip(settings.declared, taking(0), strict=True))
+        await asyncio.gather(*taking._tasks.values())
+        return {metric.name: value for metric, value in found.items() if metric.name.startswith("storage")}
+
+    assert asyncio.run(after(options)) == {"storage": 99, name: math.inf}
+    assert asyncio.run(after("rw")) == {"storage": 99}
+
+
+def test_a_read_only_disk_that_gets_no_metric_is_told_by_storage(machine: Put, monkeypatch: pytest.MonkeyPatch) -> None:
+    mounts = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 8:2 / /srv rw - ext4 /dev/sdb1 ro\n"
+    disks = Disks(monkeypatch, machine, mounts, {"/": 30}).storage
+    disks.read(0)
+    disks.expect(["storage"])
+    assert str(disks.read(0)["storage"]).startswith("/srv has been read-only")
 
 
 def volume(blocks: int, free: int, available: int, files: int = 0, free_files: int = 0) -> SimpleNamespace:
@@ -113,7 +151,7 @@ class Disks:
 def test_a_dead_disk_is_named_and_hides_no_other(monkeypatch: pytest.MonkeyPatch, machine: Put) -> None:
     dead = OSError(errno.EIO, "Input/output error")
     disks = Disks(monkeypatch, machine, SERVER, {"/": 20.0, "/var": dead, "/media/my disk": 98.0})
-    assert disks.storage.read(0) == {"storage_": 20, "/var": "Input/output error", "storage_media_my_disk": 98, "storage": 98}
+    assert disks.storage.read(0) == {"storage_rootfs": 20, "/var": "Input/output error", "storage_media_my_disk": 98, "storage": 98}
     assert [each.path for each in disks.storage.systems] == ["/", "/media/my disk"]
 
 
@@ -142,7 +180,7 @@ def test_without_a_list_of_mounts_the_root_counts(monkeypatch: pytest.MonkeyPatc
     root = Storage(tmp_path)
     assert root.read(0) == {"storage": 0}
     monkeypatch.setattr(os, "statvfs", lambda path: volume(10, 9, 9))
-    assert root.read(0) == {"storage": 10, "storage_": 10}
+    assert root.read(0) == {"storage": 10, "storage_rootfs": 10}
 
 
 def test_one_that_hangs_is_waited_for_once(monkeypatch: pytest.MonkeyPatch, machine: Put) -> None:
@@ -162,4 +200,4 @@ def test_one_that_hangs_is_waited_for_once(monkeypatch: pytest.MonkeyPatch, mach
     assert asked == ["/", "/var", "/var"]
     repaired.set()
     until(lambda: "/" not in disks.storage.read(0))
-    assert disks.storage.read(0) == {"storage_": 20, "storage_var": 30, "storage": 30}
+    assert disks.storage.read(0) == {"storage_rootfs": 20, "storage_var": 30, "storage": 30}
