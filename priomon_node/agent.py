@@ -295,6 +295,8 @@ class Agent(asyncio.DatagramProtocol):
             self._refuse(error, data, payload, source, now)
             return
         self.last_heard = now
+        if self.troubles.noted:
+            self.troubles.end(UNREAD, str(source))
         announced = self.replica.peer_of(message.sender)
         peer = self._ways.heard(announced, source) if is_straight else announced
         if peer is None:
@@ -487,6 +489,8 @@ class Agent(asyncio.DatagramProtocol):
                 failure = failure or error
             else:
                 self.octets += size_on_line(data, place.host)
+                if self.troubles.noted:
+                    self.troubles.end(UNSENT, str(peer))
                 return len(data)
         if failure is not None:
             self.counters[f"unsent_{name_of(failure)}"] += 1

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.words import listed
+from priomon_node.network import Latest
 from priomon_node.network.other_releases import TOO_OLD, advice
 from priomon_node.waiting import beat
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 RECENT = 60 * SECOND  # an error that old is over
 FEW = 3  # errors that are no problem yet, such as a stray datagram
+MOST_PEERS = 64  # that are remembered for each error
 
 UNSENT = "datagrams cannot be sent"
 RETURNED = "datagrams come back"
@@ -63,20 +65,35 @@ class Troubles:
     """Counts errors with datagrams by kind and cause. There are few of both, whatever peers send."""
 
     def __init__(self) -> None:
-        self._noted: dict[tuple[str, str], tuple[int, int, str]] = {}  # how often lately, when last (ns), and with which peer
+        self.noted: dict[tuple[str, str], tuple[int, int, Latest[str, None]]] = {}
+        """How often each happened lately, when last (ns), and with which peers."""
 
     def note(self, what: str, cause: str, peer: str, now: int) -> None:
         """Count an error with a datagram to or from `peer`."""
-        count, last, _ = self._noted.get((what, cause), (0, now, peer))
-        self._noted[what, cause] = 1 if now - last > RECENT else count + 1, now, peer
+        self._expire(now)
+        count, _, peers = self.noted.get((what, cause)) or (0, now, Latest[str, None](MOST_PEERS))
+        peers[peer] = None
+        self.noted[what, cause] = count + 1, now, peers
+
+    def end(self, what: str, peer: str) -> None:
+        """A datagram to or from `peer` did not have this error. Sending fails on this machine, so that ends for all peers at once."""
+        for (kind, cause), (_, _, peers) in [*self.noted.items()]:
+            if kind == what and peer in peers:
+                del peers[peer]
+                if what == UNSENT or not peers:
+                    del self.noted[kind, cause]
 
     def recent(self, now: int) -> list[Problem]:
         """The errors that keep happening and whose likely reason is known."""
+        self._expire(now)
         return [
-            Problem(what, cause, peer, LIKELY[cause])
-            for (what, cause), (count, last, peer) in self._noted.items()
-            if cause in LIKELY and count > FEW and now - last <= RECENT
+            Problem(what, cause, next(reversed(peers)), LIKELY[cause])
+            for (what, cause), (count, _, peers) in self.noted.items()
+            if cause in LIKELY and count > FEW
         ]
+
+    def _expire(self, now: int) -> None:
+        self.noted = {key: (count, last, peers) for key, (count, last, peers) in self.noted.items() if now - last <= RECENT}
 
 
 MISSED = 5  # periods without a round or an answer until something is wrong

@@ -102,3 +102,11 @@ def test_an_agent_that_rests_has_no_problems() -> None:
     agent = Lonely(3600)
     agent.last_round = None
     assert problems(agent) == []
+
+
+def test_a_problem_with_one_peer_stays_while_others_work() -> None:
+    agent = Lonely(10, *times(4, UNSENT, "EACCES"), *times(4, UNREAD, "plain"))
+    agent.troubles.note(UNREAD, "plain", "10.0.0.3:7946", agent.now)
+    for what in (UNSENT, UNREAD):
+        agent.troubles.end(what, "10.0.0.3:7946")
+    assert [(problem.what, problem.peer) for problem in problems(agent)] == [(UNSENT, str(PEER)), (UNREAD, str(PEER))]
