@@ -5,7 +5,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
 from typing import Any
 
 from priomon_core.beliefs import Membership
@@ -18,8 +19,8 @@ from priomon_core.words import listed, time_in_words
 Reasons = dict[str, Any]
 
 
-def why(watch: Watch, name: str, now: int) -> Reasons:
-    """Everything that a node knows about the state of another, at `now` (ns).
+def why(watch: Watch, name: str, now: int, former: Mapping[int, str] = MappingProxyType({})) -> Reasons:
+    """Everything that a node knows about the state of another, at `now` (ns). For `former` see `name_of`.
 
     `state` is one of self, alive, suspect, dead, left, forgotten and unknown. All but the last two come with `incarnation` and
     `generation`, forgotten with `refused_for_seconds`. Where there is something to tell: `rule` and `for_seconds` (why and for how long),
@@ -39,8 +40,14 @@ def why(watch: Watch, name: str, now: int) -> Reasons:
     reasons: Reasons = {"name": name, "generation": membership.replica.values.identity(slot).generation}
     if key == membership.replica.key:
         return reasons | {"state": "self", "incarnation": membership.incarnation}
-    reasons |= {"state": membership.state(key).name.lower(), "incarnation": 0, "contacts": _contacts(watch, key, now)}
-    return reasons | _held(membership, key, now)
+    reasons |= {"state": membership.state(key).name.lower(), "incarnation": 0, "contacts": _contacts(watch, key, now, former)}
+    return reasons | _held(membership, key, now, former)
+
+
+def name_of(replica: Replica, key: int, former: Mapping[int, str]) -> str:
+    """What to call the node with this key. `former` has the names of keys whose nodes have restarted or were forgotten."""
+    slot = replica.own if key == replica.key else replica.known(key)
+    return former.get(key, "another machine") if slot is None else replica.values.identity(slot).name
 
 
 def _newest(replica: Replica, name: str) -> int | None:
@@ -50,26 +57,28 @@ def _newest(replica: Replica, name: str) -> int | None:
     return max(named, key=lambda identity: identity.generation).key if named else None
 
 
-def _contacts(watch: Watch, key: int, now: int) -> list[Reasons]:
+def _contacts(watch: Watch, key: int, now: int, former: Mapping[int, str]) -> list[Reasons]:
     contacts = []
     if key in watch.direct:
         contacts.append({"path": "direct", "seconds_ago": (now - watch.direct[key]) / SECOND})
     if key in watch.indirect:
         helper, at = watch.indirect[key]
-        contacts.append({"path": watch.membership.name(helper), "seconds_ago": (now - at) / SECOND})
+        contacts.append({"path": name_of(watch.membership.replica, helper, former), "seconds_ago": (now - at) / SECOND})
     return contacts
 
 
-def _held(membership: Membership, key: int, now: int) -> Reasons:
+def _held(membership: Membership, key: int, now: int, former: Mapping[int, str]) -> Reasons:
     """What a node is accused of, or was until it refuted."""
     belief = membership.belief(key)
     if belief is None:
         return {}
-    held: Reasons = {"incarnation": belief.incarnation, "rule": belief.rule, "for_seconds": (now - belief.since) / SECOND}
+    rule = belief.rule.replace(f"{belief.accuser:08x}", name_of(membership.replica, belief.accuser, former))  # if it was not known then
+    held: Reasons = {"incarnation": belief.incarnation, "rule": rule, "for_seconds": (now - belief.since) / SECOND}
     if (returns := belief.relapses(now)) > 0:
         held["returns"] = returns
     if (suspicion := belief.suspicion) is not None:
-        held["accusers"] = [{"name": membership.name(by), "seconds_ago": (now - at) / SECOND} for by, at in suspicion.accusers.items()]
+        accusers = {name_of(membership.replica, by, former): at for by, at in suspicion.accusers.items()}
+        held["accusers"] = [{"name": name, "seconds_ago": (now - at) / SECOND} for name, at in accusers.items()]
         held["confirmations"] = {"found": suspicion.confirmations, "needed": suspicion.needed}
         if belief.state == State.SUSPECT:
             held["dead_in_seconds"] = (suspicion.deadline - now) / SECOND

@@ -19,7 +19,7 @@ from ipaddress import ip_address
 from random import Random
 from typing import TYPE_CHECKING, Any, cast
 
-from priomon_core.beliefs import Event, Joined, Refuted, Restarted
+from priomon_core.beliefs import Event, Forgotten, Joined, Refuted, Restarted
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
 from priomon_core.errors import QueryError, VersionOverflowError, WireError
 from priomon_core.filter import Publisher
@@ -53,6 +53,7 @@ UNANSWERED = 3  # or until so many tries in a row were not answered,
 ANSWER = 3 * SECOND  # each within this time
 MOST_REFUSED = 256  # such machines that are remembered
 MOST_STRANGERS = 1024  # peers of other strategies that are remembered
+MOST_FORMER = 2048  # names of former keys that are remembered
 Report = Callable[..., None]  # (kind, **fields): what happened, for the log and for those who watch
 
 
@@ -115,6 +116,8 @@ class Agent(asyncio.DatagramProtocol):
         self.caught: Callable[[str, Exception], None] = raise_error
         """Told of an error that nobody expected, and of the part that had it."""
         self.troubles = Troubles()
+        self.former_names = Latest[int, str](MOST_FORMER)
+        """By the keys that nodes had before they restarted or were forgotten."""
         self.answer_stranger: Callable[[bytes, Address], bytes | None] = lambda data, source: None
         """Answers a datagram that is no gossip, if that is wanted."""
         self.sightings = Sightings(self.replica.peer_of, lambda peer, said: self.send_anew(self._encrypted(said), peer))
@@ -199,6 +202,7 @@ class Agent(asyncio.DatagramProtocol):
         self.metrics = tuple(metrics)
         self.node.publisher = Publisher(metrics)
         if about != self.identity.about:  # others take it for the next generation of the node
+            self.former_names[self.identity.key] = self.identity.name
             self._renewal.describe(about, self.now_ns())
             self._report("description changed", generation=self.identity.generation)
 
@@ -387,6 +391,7 @@ class Agent(asyncio.DatagramProtocol):
         before, late = self.identity, self._renewal.late
         reason = self._renewal.renew(now)
         if reason is not None:
+            self.former_names[before.key] = before.name
             self.book.move(before.address, self.identity.address)
             kind, fields = renewed(before, self.identity, self.namesake, reason)
             self.counters["name_conflicts"] += kind == CONFLICT
@@ -459,6 +464,8 @@ class Agent(asyncio.DatagramProtocol):
 
     def _notice(self, event: Event) -> None:
         self.counters[f"noticed_{kind_of(event)}"] += 1
+        if isinstance(event, Restarted | Forgotten):
+            self.former_names[event.before if isinstance(event, Restarted) else event.key] = event.name
         known = self.replica.holdings.current(event.name)
         if known is not None and isinstance(event, Joined | Restarted | Refuted):
             self._refused.pop(str(known.address), None)  # an agent runs there again, so if it dies that may be the machine

@@ -185,7 +185,7 @@ def _alert(found: dict[str, Any]) -> str:
     if found["ended_seconds"] is not None:
         line = f"resolved {time_in_words(found['ended_seconds'])} ago: {found['text']}"
     if told := found["told"]:
-        how = f"{told['by']} told people" if told["by"] else "people were told"  # by an agent that has restarted since, or is gone
+        how = f"{told['by']} told people" if told["by"] else "people were told"  # by an agent that this one never met
         return f"{line} ({how} {time_in_words(told['seconds'])} ago)"
     return f"{line} (silenced)" if found["silenced"] else line
 

@@ -318,7 +318,7 @@ class Api:
         """
         agent, alerts = self._agent, self._program.alerts
         now, notes = agent.now_ns(), agent.node.notes
-        quiet, names = silences(notes, now), {each.key: each.name for each in agent.replica.holdings.identities()}
+        quiet, names = silences(notes, now), agent.former_names | {each.key: each.name for each in agent.replica.holdings.identities()}
         told = {incident: note for incident, note in announced(notes, now).items() if read(note)[0] == Known.FIRING}
         shown = [
             {

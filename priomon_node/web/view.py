@@ -24,7 +24,7 @@ from priomon_core.incidents import CUT_OFF, is_missed
 from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STEPS_PER_BOUND, Metric
 from priomon_core.reads import Outcome
-from priomon_core.why import Reasons
+from priomon_core.why import Reasons, name_of
 from priomon_core.why import why as reasons
 from priomon_node.health import problems
 from priomon_node.measure.system import Room
@@ -282,7 +282,7 @@ def why(agent: Agent, name: str) -> Reasons | None:
         return None
     now, absent = agent.now_ns(), {member.name: member for member in agent.roll.absent()}
     if (member := absent.get(name)) is None:
-        found, known = reasons(agent.watch, name, now), agent.replica.holdings.current(name)
+        found, known = reasons(agent.watch, name, now, agent.former_names), agent.replica.holdings.current(name)
         answers = found["state"] == "dead" and known is not None and agent.refusing(str(known.address))
         return found | {"answers": True} if answers else found
     state, rule = agent.roll.state(member, now), "it said goodbye" if member.away else "it has not come back"
@@ -308,8 +308,7 @@ def answer(agent: Agent, name: str, outcome: Outcome) -> Json:
     held = [Reading(own[i], level, result.times[i]) for i, level in result.levels if i < len(own)]
 
     def called(key: int) -> str:
-        slot = replica.known(key)
-        return f"{key:08x}" if slot is None else replica.values.identity(slot).name
+        return name_of(replica, key, agent.former_names)
 
     def age(sampled_at: int) -> float:
         return (outcome.ended - sampled_at) / SECOND

@@ -50,6 +50,7 @@ class StillAgent:
         self.publisher = Publisher(metrics)
         self.watch: Watch | None = None
         self.notes = Notebook(self.replica, [], lambda count: (), GossipSettings())
+        self.former_names: dict[int, str] = {}
         self.troubles = Troubles()
         self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
         self.book = SimpleNamespace(unresolved=[], list=[Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)])

@@ -327,3 +327,36 @@ def test_nobody_misses_the_name_that_a_machine_had_while_another_one_used_its_ow
     cluster.wait(10)
     for agent in (elder, *cluster.agents.values()):
         assert sorted(node["name"] for node in view.nodes(agent)) == [f"n{i}" for i in range(6)]
+
+
+def test_accusers_keep_their_names_when_they_restart(cluster: Cluster) -> None:
+    def named() -> list[str]:
+        found: Any = view.why(cluster.agents["n0"], "n3")
+        return [each["name"] for each in found["accusers"]] + [each["path"] for each in found["contacts"]]
+
+    cluster.crash("n3")
+    cluster.until(lambda: cluster.all_hold("n3", "dead"), 20 * ROUND + SUSPICION)
+    before = named()
+    for name in ("n1", "n2", "n4", "n5"):
+        cluster.crash(name)
+        cluster.start(name, generation=100)
+        cluster.wait(20 * ROUND)
+    assert named() == before
+    watch, now = cluster.agents["n0"].watch, cluster.agents["n0"].now_ns()
+    assert watch is not None
+    assert {each["name"] for each in reasons(watch, "n3", now)["accusers"]} - {"n0"} == {"another machine"}  # without former names
+
+
+def test_datagrams_can_be_sent_as_soon_as_the_network_is_back(cluster: Cluster) -> None:
+    agent = cluster.agents["n2"]
+    cluster.unroutable = {cluster.place(name) for name in cluster.agents}
+    cluster.until(lambda: [problem.what for problem in problems(agent)] == ["datagrams cannot be sent"], 10)
+    cluster.unroutable = set()
+    cluster.until(lambda: not problems(agent), 5 * ROUND)
+
+
+def test_datagrams_can_be_read_as_soon_as_their_sender_is_put_right(cluster: Cluster) -> None:
+    cluster.agents["n2"].enter("other")
+    cluster.until(lambda: bool(problems(cluster.agents["n0"])), 30)
+    cluster.agents["n2"].enter("test")
+    cluster.until(lambda: not problems(cluster.agents["n0"]), 10)
