@@ -204,11 +204,15 @@ class Disks(Collector):
         return {DISK.name: self._counters.rate(moved, now) if moved else math.nan}
 
     def _moved(self) -> dict[str, int]:
-        """Bytes since boot, by disk. Partitions, what is made of disks, and the single paths to one would count twice."""
+        """Bytes since boot, by disk. Partitions and what is made of disks would count twice.
+
+        An NVMe disk such as nvme0n1 may have paths such as nvme0c1n1. These count then, because some kernels leave the disk at 0.
+        """
         disks = dict(parsed(word(self._root / "proc/diskstats").splitlines(), _octets))
         if disks.keys() != self._names:
             block, self._names = self._root / "sys/block", disks.keys()
-            self._counting = {name for name in disks if (block / name / "device").exists() and word(block / name / "hidden") != "1"}
+            real = {name for name in disks if (block / name / "device").exists()}
+            self._counting = real - {path[1] + path[2] for name in real if (path := re.fullmatch(r"(nvme\d+)c\d+(n\d+)", name))}
         return {name: moved for name, moved in disks.items() if name in self._counting}
 
 

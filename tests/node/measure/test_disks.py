@@ -3,6 +3,8 @@
 import math
 from pathlib import Path
 
+import pytest
+
 from priomon_core.config import SECOND
 from priomon_core.metrics import DISK
 from priomon_node.measure.storage import Disks
@@ -24,6 +26,17 @@ def test_real_disks_count_from_one_reading_to_the_next(machine: Put) -> None:
     machine({"proc/diskstats": LINES.format(110, 230, 60)})
     assert disks.read(6 * SECOND) == {"disk": 50 * 512 / 5}
     assert math.isnan(disks.read(6 * SECOND)["disk"])  # no time has passed
+
+
+@pytest.mark.parametrize("of_disk", [0, 30])  # older kernels count the paths only
+def test_a_disk_with_two_paths_counts_once(machine: Put, of_disk: int) -> None:
+    lines = "0 0 nvme0c0n1 1 0 {} 0 0 0 0\n0 0 nvme0c1n1 1 0 {} 0 0 0 0\n259 0 nvme0n1 1 0 {} 0 0 0 0"
+    for name, hidden in (("nvme0c0n1", 1), ("nvme0c1n1", 1), ("nvme0n1", 0)):
+        machine({f"sys/block/{name}/device/model": "x", f"sys/block/{name}/hidden": hidden})
+    disks = Disks(machine({"proc/diskstats": lines.format(0, 0, 0)}))
+    disks.read(0)
+    machine({"proc/diskstats": lines.format(10, 20, of_disk)})
+    assert disks.read(SECOND) == {"disk": 30 * 512}
 
 
 def test_a_machine_without_disks_has_no_such_metric(tmp_path: Path) -> None:
