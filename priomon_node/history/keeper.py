@@ -35,7 +35,21 @@ from priomon_core.identity import Address, Identity
 from priomon_core.metrics import ABSENT
 from priomon_node.agent import Agent
 from priomon_node.history.archive import ADVICE, Archive, RepairedError
-from priomon_node.history.blocks import EXACT, TICK, TIERS, Block, Course, Happening, Span, Tier, TrackError, chart, declare, stretches
+from priomon_node.history.blocks import (
+    EXACT,
+    TICK,
+    TIERS,
+    Block,
+    Course,
+    Happening,
+    Span,
+    Tier,
+    TrackError,
+    chart,
+    declare,
+    read_track,
+    stretches,
+)
 from priomon_node.logs import EVENTS, UP, Log, sentence, told
 from priomon_node.network.peers import Neighbours, neighbours
 from priomon_node.waiting import Worker, beat
@@ -79,7 +93,7 @@ class Recorder:
         self._start = clock() // SPAN * SPAN
         self._ahead = clock() - agent.now_ns()
         self.times_set = 0
-        """How often somebody has set the clock. What was in memory then is dropped, and peers have it."""
+        """How often somebody has set the clock. The open blocks move along; peers have the time before them."""
         self.finished: list[Block] = []
         """Blocks that will not change any more; their reader removes them."""
         holdings = agent.replica.holdings
@@ -107,20 +121,39 @@ class Recorder:
         """Finish the blocks if their time is over; what is known goes on in new ones."""
         now = self._clock()
         before, self._ahead = self._ahead, now - self._agent.now_ns()
-        was_set = abs(self._ahead - before) > APART * SECOND
-        if 0 <= now - self._start < SPAN and not was_set:
-            return
+        if abs(self._ahead - before) > APART * SECOND:
+            self._move(self._ahead - before)
+        if not 0 <= now - self._start < SPAN:
+            self._begin(now // SPAN * SPAN)
+
+    def _begin(self, start: int) -> None:
+        """Finish the blocks, and begin those of the span at `start` (Unix ns)."""
         former = self._tracks
         self._finish()
-        if was_set:
-            self.times_set += 1
-            self.finished = []
-        self._start = now // SPAN * SPAN
+        self._start = start
         for node, track in former.items():
             if (identity := self._heard(node)) is not None:
                 self._tracks[node] = begun = Course(identity.metrics)
                 for metric, channel in enumerate(track.channels(identity.metrics)):
-                    begun.put(self._now() if was_set else 0, metric, None if channel is None else track.levels[channel])
+                    begun.put(0, metric, None if channel is None else track.levels[channel])
+
+    def _move(self, jump: int) -> None:
+        """Note the open blocks again after the clock has jumped (ns). They may lie in two spans now."""
+        self.times_set += 1
+        span, offset = divmod(self._start + jump, SPAN)
+        self._start, self.finished = span * SPAN, []
+        is_over = self._clock() >= self._start + SPAN
+        for node, track in self._tracks.items():
+            first, second = Course(track.metrics), Course(track.metrics)
+            for at, channel, level in read_track(bytes(track.data), len(track.levels), EXACT.ticks):
+                if (moved := at + offset // TICK) < EXACT.ticks:
+                    first.put(moved, channel, level)
+                second.put(moved - EXACT.ticks, channel, level)
+            if is_over and first.data:
+                self.finished.append(self._block(node, first, first.data))
+            self._tracks[node] = second if is_over else first
+        if is_over:
+            self._start += SPAN
 
     def close(self) -> None:
         """Finish all blocks: nothing more will be known."""
@@ -339,6 +372,7 @@ class History:
 
     def _newest(self, node: str) -> list[Block]:
         """What is not on disk yet."""
+        self._recorder.turn()
         return [block for block in self._recorder.finished if block.node == node] + self._recorder.open(node)
 
     def _hear(self, kind: str, /, **fields: Any) -> None:

@@ -190,7 +190,7 @@ def test_what_happened_before_the_clock_was_right_is_told_at_its_time(story: Sto
     story.wait(10)
     story.hear(200)
     assert [event["unix_seconds"] for event in asyncio.run(story.history.events(0, 2 * START))["events"]] == [START, START + 10]
-    assert story.cpu(0, 40, 4) == [None, None, None, 100]
+    assert story.cpu(0, 40, 4) == [None, 50, 50, 100]
 
 
 def test_what_a_peer_noted_too_is_told_once(story: Story) -> None:

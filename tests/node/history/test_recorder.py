@@ -93,12 +93,21 @@ def test_the_end_of_the_agent_is_the_end_of_what_it_knows(noting: Noting) -> Non
 
 @pytest.mark.parametrize("jump", [86_400, -86_400])
 def test_a_clock_that_is_set_begins_another_block(noting: Noting, jump: int) -> None:
-    """What was noted by the wrong clock is dropped."""
+    """What was noted by the wrong clock moves to its true time."""
     noting.hear((0, 10))
     noting.wait(20)
     noting.ahead += jump * SECOND
     noting.hear((0, 30))
-    assert noting.known() == [(jump + 20, jump + 300, 15)]
+    assert noting.known() == [(jump, jump + 20, 5), (jump + 20, jump + 300, 15)]
+
+
+def test_what_moves_with_the_clock_may_fall_into_two_blocks(noting: Noting) -> None:
+    noting.wait(5)
+    noting.hear((0, 10))
+    noting.wait(15)
+    noting.ahead += 3590 * SECOND
+    noting.hear((0, 30))
+    assert noting.known() == [(3595, 3600, 5), (3600, 3610, 5), (3610, 3900, 15)]
 
 
 def test_what_a_node_can_make_an_agent_keep_is_limited(noting: Noting, monkeypatch: pytest.MonkeyPatch) -> None:
