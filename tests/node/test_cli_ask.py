@@ -301,9 +301,10 @@ def test_the_agents_certificate_is_verified(agent: Any, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("command", ["members", "state", "watch", "status", "leave", "healthcheck"])
 def test_nobody_answers(command: str) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
+    with socket.socket() as taken:
+        taken.bind(("127.0.0.1", 0))  # bound and not listening, so that nobody else can be
         port = taken.getsockname()[1]
-    result = run(command, "--url", f"http://127.0.0.1:{port}")
+        result = run(command, "--url", f"http://127.0.0.1:{port}")
     assert (result.exit_code, result.stdout) == (1, "")
     assert result.stderr == (
         f"Error: no agent answers at http://127.0.0.1:{port} (Connection refused); "

@@ -18,6 +18,8 @@ from priomon_node.network.keys import Key, Keyring, write_key
 from priomon_node.network.nat import reaches
 from priomon_node.network.udp import bind
 from priomon_node.web.tokens import Tokens
+from tests.node.ports import free_port
+from tests.until import PATIENCE
 
 HEALTHY = {
     "name": "me",
@@ -180,7 +182,8 @@ def test_a_key_file_that_the_agent_has_not_read(found: Any, tmp_path: Path) -> N
     assert any("systemctl reload priomon" in text for fine, text in found() if fine is False)
 
 
-def test_a_node_is_reached_if_it_answers_a_stranger() -> None:
+def test_a_node_is_reached_if_it_answers_a_stranger(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("priomon_node.network.nat.PATIENCE", PATIENCE)
     agent: Any = SimpleNamespace(ping=lambda: b"ping")
 
     async def ask() -> tuple[bool, bool]:
@@ -191,6 +194,6 @@ def test_a_node_is_reached_if_it_answers_a_stranger() -> None:
             _, source = await loop.sock_recvfrom(node, 100)
             await loop.sock_sendto(node, b"ack", source)
             answered = await asking
-        return answered, await reaches(agent, target)
+        return answered, await reaches(agent, Address("127.0.0.1", free_port()))
 
     assert asyncio.run(ask()) == (True, False)

@@ -18,6 +18,7 @@ from priomon_node.cli import join as verb
 from priomon_node.cli import main
 from priomon_node.network.handshake import answer, code_of, opened
 from priomon_node.network.keys import Key, Keyring, write_key
+from tests.until import PATIENCE
 
 SECRET = bytes(10)
 CODE = code_of(SECRET)
@@ -32,6 +33,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The home of an agent that is not started after it has joined."""
     monkeypatch.setattr(verb, "start", lambda file, given, service: None)
     monkeypatch.setattr(verb, "PAUSE", 0.01)
+    monkeypatch.setattr(verb, "ATTEMPTS", round(PATIENCE / 0.01))  # however late the answer comes
     monkeypatch.setenv("CONFIGURATION_DIRECTORY", str(tmp_path / "config"))
     monkeypatch.setenv("STATE_DIRECTORY", str(tmp_path / "state"))
     return tmp_path
@@ -116,14 +118,16 @@ def test_an_answer_that_does_not_help(folder: Path, document: dict[str, Any], to
     assert not (folder / "config").exists()
 
 
-def test_nobody_answers(folder: Path) -> None:
+def test_nobody_answers(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(verb, "ATTEMPTS", 20)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:
         channel.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{channel.getsockname()[1]}"
         silent = join(address, CODE).stderr
         assert f"nobody answers at {address} (UDP)\n" in silent
         assert f"let UDP port {channel.getsockname()[1]} in?" in silent
-    assert "no agent runs at that address" in join(address, CODE).stderr
+        channel.connect(channel.getsockname())  # it refuses all others now, and no other test can take the port
+        assert "no agent runs at that address" in join(address, CODE).stderr
 
 
 def test_beside_a_running_agent_it_says_what_to_type(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:

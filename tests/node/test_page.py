@@ -15,6 +15,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from priomon_node.network.keys import Key, write_key
+from tests.node.ports import free_port
 from tests.until import until
 from tests.visitor import PHONE, Visitor
 
@@ -23,12 +24,6 @@ pytestmark = pytest.mark.browser
 MOST_SCRIPTING = 0.020  # seconds for an update of a thousand nodes
 UPDATES = 10
 Start = Callable[..., Any]
-
-
-def free_port() -> int:
-    """A port that is free at every address of this machine."""
-    with socket.create_server(("0.0.0.0", 0)) as server:
-        return int(server.getsockname()[1])
 
 
 def answers(host: str, port: int) -> bool:

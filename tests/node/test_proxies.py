@@ -14,7 +14,8 @@ from priomon_node.client import Client, ClientError
 from priomon_node.network.keys import Key, write_key
 from priomon_node.web.tokens import Right, token_of
 from tests.node.authority import Authority
-from tests.node.test_page import Start, free_port, start
+from tests.node.ports import free_port
+from tests.node.test_page import Start, start
 from tests.until import until
 from tests.visitor import Visitor
 

@@ -234,7 +234,7 @@ def test_a_restart_is_newer_and_rejoins_through_the_peers_it_remembers(start: St
     stays = start("stays")
     memory = ["--state-dir", str(tmp_path / "state")]
     before = start("returns", *memory, "--seeds", stays.address)
-    before.complete("stays", "returns")
+    until((tmp_path / "state/peers.json").exists)  # at its end an agent waits only a second for the disk
     assert before.end() == 0
     after = start("returns", *memory)
     assert after.generation > before.generation

@@ -15,6 +15,7 @@ import pytest
 from priomon_core.identity import Address
 from priomon_node.network import Latest, udp
 from priomon_node.network.udp import SocketError, UdpTransport, bind
+from tests.node.ports import free_port
 from tests.until import PATIENCE
 
 
@@ -82,9 +83,7 @@ def test_an_address_that_cannot_be_sent_to_is_refused_and_costs_nothing_else(
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems do not tell")
 def test_a_port_where_nobody_listens_is_told_and_costs_no_other_datagram(bound: socket.socket) -> None:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as deserted:
-        deserted.bind(("127.0.0.1", 0))
-        address = deserted.getsockname()
+    address = "127.0.0.1", free_port()
 
     async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         for number in range(3):

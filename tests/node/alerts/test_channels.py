@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import smtplib
 import socketserver
 import ssl
 import subprocess
@@ -24,6 +25,7 @@ from priomon_node.alerts.send import mail
 from priomon_node.settings.values import Written
 from tests.node.alerts.conftest import serving
 from tests.node.authority import Authority
+from tests.until import until
 
 DOWN: Part = {
     "rule": "down",
@@ -212,12 +214,19 @@ def test_a_mail_has_a_full_address_as_its_sender(monkeypatch: pytest.MonkeyPatch
 
 
 def test_a_mail_counts_as_sent_though_a_filter_looks_at_it_for_long(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("priomon_node.alerts.send.TIMEOUT", 0.5)
+    send = smtplib.SMTP.send
+
+    def impatient_at_the_end(client: Any, text: str | bytes) -> None:
+        send(client, text)
+        if text[-5:] == b"\r\n.\r\n":
+            client.sock.settimeout(0.01)
+
+    monkeypatch.setattr(smtplib.SMTP, "send", impatient_at_the_end)
     server = Office()
     server.filters = True
     with serving(server) as port:
         assert mail(f"smtp://127.0.0.1:{port}/?to=bob@example.org", MESSAGE) == "127.0.0.1 took the message for bob@example.org"
-    assert b"Subject: web-3 is down\r\n" in server.heard
+        until(lambda: b"Subject: web-3 is down\r\n" in server.heard)
 
 
 @pytest.mark.parametrize("scheme", ["smtp", "smtps"])

@@ -275,11 +275,9 @@ ctypes.CDLL(None).prctl(36, 1)  # PR_SET_CHILD_SUBREAPER: it inherits orphans, a
 async def story():
     with suppress(TimeoutError):
         await asyncio.wait_for(output(["sh", "-c", "sleep 60 | cat"]), 0.2)
-    for _ in range(100):
-        await output(["sh", "-c", "sleep 0.01 & echo 1"])
-        if not Path("/proc/thread-self/children").read_text():
-            return
-    raise SystemExit(Path("/proc/thread-self/children").read_text())
+    await output(["sh", "-c", "sleep 0.01 & echo 1"])
+    while Path("/proc/thread-self/children").read_text():
+        await output(["true"])
 
 asyncio.run(story())
 """
