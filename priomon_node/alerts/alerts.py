@@ -23,7 +23,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.incidents import CUT_OFF, Outages, announced
 from priomon_core.messages import State
-from priomon_core.metrics import STORAGE, Metric
+from priomon_core.metrics import ABSENT, STORAGE, Metric
 from priomon_core.words import in_words, listed
 from priomon_node.alerts.conditions import Conditions, Finding, Forecasts, Read
 from priomon_node.alerts.rules import Rule, in_force
@@ -137,6 +137,7 @@ class Alerts:
         self._looks: dict[str, tuple[Machine, dict[str, Finding]]] = {}  # and what was found, by name
         self._declared: Sequence[Metric] | None = None  # the metrics for which these rules are in force
         self._in_force: Mapping[str, Sequence[Rule]] = {}
+        self._watched = set[str]()  # their metrics
         self._concerned: dict[tuple[str, ...], dict[str, Rule]] = {}  # which of them are for machines with these names and tags
         self.complaints: list[Callable[[], Iterable[str]]] = []
         """Each tells in sentences what is wrong with a part of this agent."""
@@ -209,17 +210,28 @@ class Alerts:
         """The conditions that hold. Only machines that have changed are looked at again."""
         if (declared := metrics(self._agent)) != self._declared:
             self._declared, self._in_force, self._looks, self._concerned = declared, in_force(self.rules, declared), {}, {}
+            self._watched = {rule.metric for rules in self._in_force.values() for rule in rules}
         if len(self._concerned) > MOST_CALLED:  # as machines came and went
             self._concerned.clear()
         trends = {} if self._forecasts is None else self._forecasts.trends
         conditions, before = Conditions(self._in_force, trends, self._holding, living, now, self._concerned), self._looks
-        self._looks = {
-            name: before[name]
-            if name in before and before[name][0] is machine and "@" not in name  # which may have the name of another machine
-            else (machine, conditions.findings(machine))
-            for name, machine in judged.items()
-        }
+        self._looks = {}
+        for name, machine in judged.items():
+            former, found = before.get(name) or (None, {})
+            is_same = former is machine or (former is not None and not self._differs(former, machine))
+            # a name with @ may be that of another machine, which comes and goes
+            self._looks[name] = machine, found if is_same and "@" not in name else conditions.findings(machine)
         return {incident: finding for _, found in self._looks.values() for incident, finding in found.items()}
+
+    def _differs(self, before: Machine, machine: Machine) -> bool:
+        """Whether a rule may judge a machine otherwise than before. Most news are of metrics that no rule watches, such as cpu."""
+        if not (before.state == machine.state == State.ALIVE and before.generation == machine.generation):
+            return True
+        for name, (_, level, _) in machine.readings.items():
+            former = before.readings.get(name)
+            if former is None or (former.level != level and (name in self._watched or max(former.level, level) >= ABSENT)):
+                return True
+        return False
 
     def opinions(self) -> dict[str, bool | None]:
         """Whether each incident fires, for the nodes to find out what people should be told; None where that is not sure.

@@ -168,12 +168,14 @@ class Recorder:
         track = self._tracks.get(identity.name)
         if track is None:
             track = self._tracks[identity.name] = Course(identity.metrics)
-        at, channels = self._now() - (agent.now_ns() - sampled_at) // TICK, track.channels(identity.metrics)
-        for gone in {*range(len(track.levels))} - {*channels}:
-            track.put(at, gone, None)
-        for metric, level in changes:
-            channel = channels[metric]
-            if channel is not None and len(track.data) < LONGEST_TRACK:
+        at = self._now() - (agent.now_ns() - sampled_at) // TICK
+        if (metrics := identity.metrics) is not track.metrics:  # the node has declared others since the track began
+            channels = track.channels(metrics)
+            for gone in {*range(len(track.levels))} - {*channels}:
+                track.put(at, gone, None)
+            changes = [(channel, level) for metric, level in changes if (channel := channels[metric]) is not None]
+        if len(track.data) < LONGEST_TRACK:
+            for channel, level in changes:
                 track.put(at, channel, None if level >= ABSENT else level)
 
     def _now(self) -> int:

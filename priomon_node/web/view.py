@@ -105,13 +105,14 @@ def machines(agent: Agent, before: Machines = MappingProxyType({})) -> dict[Key,
         known = before.get(key)
         if known is None or known.version != version or known[-4:] != standing:
             identity = values.identity(slot)
-            metrics, times = identity.metrics, values.sampled(slot, version)
+            about, times = read(identity.about), values.sampled(slot, version)
+            metrics = about.metrics
             found[key] = Machine(
                 identity.name,
                 identity.generation,
                 identity.address,
-                identity.tags,
-                identity.release.version or None,
+                about.tags,
+                about.release.version or None,
                 version,
                 now - values.age(slot, version, now),
                 {metrics[i].name: Reading(metrics[i], level, times[i]) for i, level in values.changes(slot, 0, version)},
