@@ -42,7 +42,7 @@ from priomon_node.spending import FILE as DATA
 from priomon_node.spending import Spending
 from priomon_node.state import DISKS, MEMBERS, NOTES, PEERS, Kept, State, end_former_name, kept_of, restore_members, restore_notes
 from priomon_node.supervisor import Service, Supervisor, Work
-from priomon_node.waiting import WorkerThread, beat
+from priomon_node.waiting import Worker, beat
 from priomon_node.web.tokens import Tokens
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ class Program:
         self.http: Address | None = None
         """Where it answers over HTTP."""
         with suppress(OSError):
-            WorkerThread().do(int)  # the first thread that ends loads a library, for which there may be no memory later
+            Worker().submit(int)  # the first thread that ends loads a library, for which there may be no memory later
         self.service, self.supervisor, self.state = Service(environment), Supervisor(log), State(settings.state_dir, log)
         log.caught = self.supervisor.caught
         self.samples = Samples(settings, log)

@@ -55,23 +55,32 @@ async def beat(seconds: float) -> None:
 Result = TypeVar("Result")
 
 
-class WorkerThread:
-    """A thread that does what it is given, one thing after the other. It ends when nobody can give it anything any more."""
+class Worker:
+    """A thread that makes calls, one after the other. It ends when nobody refers to it any more.
 
-    __slots__ = ("_given", "_is_there")
+    A call that hangs, as on a dead network mount, holds up this worker only, neither the event loop nor the end of the process.
+    """
 
     def __init__(self) -> None:
         self._given: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = SimpleQueue()
-        self._is_there = False
+        self._is_started = self._busy = False
 
-    def do(self, work: Callable[[], Result]) -> Future[Result]:
+    async def call(self, work: Callable[[], Result]) -> Result:
+        """What `work` returns or raises. Raises `OSError` while an earlier call still hangs, and if there is no room for a thread."""
+        if self._busy:
+            raise OSError(EBUSY, "an earlier call still hangs")
+        outcome, self._busy = self.submit(work), True
+        outcome.add_done_callback(lambda _: setattr(self, "_busy", False))
+        return await asyncio.wrap_future(outcome)
+
+    def submit(self, work: Callable[[], Result]) -> Future[Result]:
         """What `work` will return or raise. Raises `OSError` (EAGAIN) if there is no room for the thread."""
-        if not self._is_there:
+        if not self._is_started:
             try:
                 start_new_thread(_do_all, (self._given,))
             except (RuntimeError, MemoryError):
                 raise OSError(EAGAIN, "this machine has no room for another thread") from None
-            self._is_there = True
+            self._is_started = True
         outcome: Future[Result] = Future()
         outcome.set_running_or_notify_cancel()  # so that who stops waiting does not cancel it
         self._given.put((outcome, work))
@@ -92,30 +101,6 @@ def _do_all(given: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None]) ->
         del task, outcome, work  # or they would keep the thread's owner while it waits
 
 
-class Worker:
-    """Makes one call at a time.
-
-    A call that hangs, as on a dead network mount, holds up this worker only, neither the event loop nor the end of the process.
-    """
-
-    __slots__ = ("_busy", "_thread")
-
-    def __init__(self) -> None:
-        self._thread = WorkerThread()
-        self._busy = False
-
-    async def call(self, work: Callable[[], Result]) -> Result:
-        """What `work` returns or raises. Raises `OSError` while an earlier call still hangs, and if there is no room for a thread."""
-        if self._busy:
-            raise OSError(EBUSY, "an earlier call still hangs")
-        outcome, self._busy = self._thread.do(work), True
-        outcome.add_done_callback(self._rest)
-        return await asyncio.wrap_future(outcome)
-
-    def _rest(self, _: object) -> None:
-        self._busy = False
-
-
 class Patient:
     """Makes calls that may hang, one after the other. One that does is left behind with its thread, and another thread takes the next.
 
@@ -124,7 +109,7 @@ class Patient:
 
     def __init__(self, patience: float = 2.0) -> None:
         self._patience = patience
-        self._thread = WorkerThread()
+        self._worker = Worker()
         self._hanging: dict[str, Future[Any]] = {}
         self._turn = Lock()
 
@@ -133,11 +118,11 @@ class Patient:
         with self._turn:
             if subject in self._hanging and not self._hanging[subject].done():
                 raise OSError(EBUSY, "it does not answer")
-            outcome = self._thread.do(work)
+            outcome = self._worker.submit(work)
             try:
                 outcome.exception(self._patience)
             except TimeoutError:
-                self._hanging[subject], self._thread = outcome, WorkerThread()
+                self._hanging[subject], self._worker = outcome, Worker()
                 raise OSError(EBUSY, f"it does not answer within {self._patience:g} s") from None
             self._hanging.pop(subject, None)
         return outcome.result()
