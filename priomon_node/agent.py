@@ -478,7 +478,7 @@ class Agent(asyncio.DatagramProtocol):
 
     def send(self, payload: bytes, peer: Address) -> int:
         """Say something to a peer; returns the bytes of the datagram, 0 if it could not be sent."""
-        return self._put(payload if self._seal is None else self._seal.close(payload), peer)
+        return self._put(self._encrypted(payload), peer)
 
     def _put(self, data: bytes, peer: Address) -> int:
         """Put a datagram on the network; returns its bytes. A bad address costs this datagram and nothing else."""

@@ -25,9 +25,7 @@ from priomon_core.identity import is_plain
 from priomon_node import home
 
 if TYPE_CHECKING:
-    from priomon_node.client import Client
-
-Json = dict[str, Any]
+    from priomon_node.client import Client, Json
 
 TAG = re.compile(r"\s*([\w.-]+)\s*=\s*(.+?)\s*")
 CONDITION = re.compile(r"\s*(\w+)\s*(<=|>=|<|>)\s*(-?\d+(?:\.\d+)?)\s*(.*?)\s*")

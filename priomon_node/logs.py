@@ -12,7 +12,6 @@ import json
 import logging
 import sys
 import time
-from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import asdict
@@ -24,6 +23,7 @@ from priomon_core.config import SECOND
 from priomon_core.identity import Identity, machine_of, origin_key, router_of
 from priomon_core.incidents import CUT_OFF
 from priomon_core.words import for_terminal, listed
+from priomon_node.network import Latest
 
 CONFLICT = "another node has this node's name"
 
@@ -155,17 +155,15 @@ class RateLimit(logging.Filter):
     def __init__(self, clock: Callable[[], float]) -> None:
         super().__init__()
         self._clock = clock
-        self._buckets: OrderedDict[tuple[str, str], tuple[float, float, int]] = OrderedDict()  # tokens, when, suppressed since
+        self._buckets = Latest[tuple[str, str], tuple[float, float, int]](MOST_KINDS)  # tokens, when, suppressed since
 
     def filter(self, record: logging.LogRecord) -> bool:
         ours = record.name.partition(".")[0] == "priomon_node"
         kind, now = (record.name, str(record.msg) if ours else record.levelname), self._clock()
-        tokens, then, suppressed = self._buckets.pop(kind, (float(BURST), now, 0))
+        tokens, then, suppressed = self._buckets.get(kind, (float(BURST), now, 0))
         tokens = min(tokens + (now - then) / REFILL, BURST)
         passes = tokens >= 1
         self._buckets[kind] = (tokens - 1, now, 0) if passes else (tokens, now, suppressed + 1)
-        if len(self._buckets) > MOST_KINDS:
-            self._buckets.popitem(last=False)
         record.suppressed = suppressed
         return passes
 

@@ -179,7 +179,7 @@ class State:
         """What a file says; None if there is none, or none that can be used."""
         if self._folder is None:
             return None
-        if (text := await self._call(partial(_read, self._folder / stored.name), None)) is None:
+        if (text := await self._call(partial(_read, self._folder / stored.name))) is None:
             return None
         try:
             found = stored.read(text)
@@ -207,9 +207,9 @@ class State:
             replace_file(file, text, stored.durable)
             self._ours.add(stored.name)
 
-        await self._call(replace, None)
+        await self._call(replace)
 
-    async def _call(self, work: Callable[[], Result], otherwise: Result) -> Result:
+    async def _call(self, work: Callable[[], Result]) -> Result | None:
         try:
             async with asyncio.timeout(PATIENCE), self._turn:
                 found = await self._worker.call(work)
@@ -218,7 +218,7 @@ class State:
             if self.trouble != before:
                 advice = "check --state-dir; going on without it"
                 self._log.warning("state directory fails", folder=self._folder, reason=self.trouble, advice=advice)
-            return otherwise
+            return None
         self.trouble = None
         return found
 

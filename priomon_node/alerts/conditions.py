@@ -24,11 +24,10 @@ from priomon_core.identity import short
 from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, BATTERY, FAILING, GPU_MEMORY, GPU_TEMPERATURE, STEPS_PER_BOUND, SWAP, TEMPERATURE
 from priomon_core.words import in_words, time_in_words
-from priomon_node.alerts.rules import AWAY, DOWN, NOT_MEASURED, SAME_NAME, Rule, rule_for
+from priomon_node.alerts.rules import AWAY, DOWN, HOUR, NOT_MEASURED, SAME_NAME, Rule, rule_for
 from priomon_node.logs import NO_AGENT
 from priomon_node.web.view import FULL, Machine, Reading, value
 
-HOUR = 3600.0
 WINDOWS = (0.5 * HOUR, 2 * HOUR, 6 * HOUR)
 PARTS = 5
 TRUST = 4  # how many times its window a trend is continued

@@ -37,7 +37,6 @@ SILENCE = "silence "
 
 PREFIX = "alerting "  # of the notes' keys
 SHAREABLE = ("http", "https", "ntfy", "alertmanager", "smtp", "smtps", "apprise")  # channels that run no code
-LOOK = 1.0  # seconds between two looks for what others have set
 UPKEEP = 60.0, 120.0  # seconds between two looks for what has to be written again; not the same for all agents
 WORN = LONGEST_LIFE // 2  # seconds that a note has left when it is written again
 

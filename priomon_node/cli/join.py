@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from select import select
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -33,6 +33,7 @@ from priomon_node.state import CLUSTER, MEMBERS, NOTES, PEERS, replace_file
 from priomon_node.web.tokens import Right
 
 if TYPE_CHECKING:
+    from priomon_node.client import Json
     from priomon_node.network.handshake import Request
 
 PATIENCE = 10.0  # seconds for the first other machine to be seen
@@ -41,8 +42,6 @@ LOOK = 0.2
 ATTEMPTS = 20
 PAUSE = 0.5  # seconds between two of them
 REPLACE = click.Option(["--replace"], is_flag=True, help="Leave the cluster that this machine is in.")
-
-Json = dict[str, Any]
 
 
 def can_take_over(settings: AgentSettings, name: object) -> bool:

@@ -231,8 +231,6 @@ class Course(TrackWriter):
 
     def channels(self, metrics: Sequence[Metric]) -> Sequence[int | None]:
         """The channel of each of a node's metrics, None for one that it did not have when the track began."""
-        if metrics is self.metrics:
-            return range(len(metrics))
         known = {meaning(metric): channel for channel, metric in enumerate(self.metrics)}
         return [known.get(meaning(metric)) for metric in metrics]
 

@@ -53,6 +53,7 @@ from priomon_node.history.blocks import (
 from priomon_node.logs import EVENTS, UP, Log, sentence, told
 from priomon_node.network.peers import Neighbours, neighbours
 from priomon_node.waiting import Worker, beat
+from priomon_node.web.view import Json
 
 LONGEST_TRACK = 16_384  # bytes; a node that publishes more in five minutes has the rest left out
 ROUNDS = 10  # that news may take to get here
@@ -71,7 +72,6 @@ SEVERAL = {kind.past: kind.several for kind in EVENTS.values() if kind.several} 
 STARTS = ("started", "joined", "restarted", "returned")  # what a node notes of its start, and what others do
 ARRIVING = 60 * SECOND  # after it met the first node, in which the agent gets to know those that were there before
 
-Json = dict[str, Any]
 Result = TypeVar("Result")
 
 UNNOTICED = 60.0  # seconds that an agent may have been cut off before it knows
@@ -275,7 +275,7 @@ class History:
         if self._recorder.finished:
             await self._save()
         else:
-            await self._call(self._archive.look, None)
+            await self._call(self._archive.look)
 
     async def close(self) -> None:
         """Write everything, and let go of the file."""
@@ -300,7 +300,7 @@ class History:
             blocks, happened = self._archive.read(node, since, until)
             return found([*blocks, *newest], [*happened, *events])
 
-        return await self._call(read, None) or found(newest, events)
+        return await self._call(read) or found(newest, events)
 
     async def events(self, since: float, until: float) -> Json:
         """What happened to all nodes from `since` to `until` (Unix seconds).
@@ -309,8 +309,7 @@ class History:
         happened that earlier events are left out.
         """
         newest = self._events()
-        nothing: tuple[list[Happening], float | None] = [], None
-        kept, begin = await self._call(lambda: self._archive.events(since, until, MOST_TOLD), nothing)
+        kept, begin = await self._call(lambda: self._archive.events(since, until, MOST_TOLD)) or ([], None)
         begin = min([until, *(event.at for event in newest)]) if begin is None else begin
         found = gathered([*kept, *(event for event in newest if since <= event.at < until)])
         return {"events": sorted(found, key=lambda event: float(event["unix_seconds"])), "since_unix_seconds": max(since, begin)}
@@ -323,7 +322,7 @@ class History:
             found = [stretch for block in blocks for stretch in stretches(block).get(metric, ())]
             return sorted((max(begin, since), mean) for begin, end, _, mean, _ in found if begin < until and end > since)
 
-        return await self._call(lambda: read(self._archive.read(node, since, until)[0]), list[tuple[float, float]]()) + read(newest)
+        return (await self._call(lambda: read(self._archive.read(node, since, until)[0])) or []) + read(newest)
 
     def now(self) -> float:
         """Unix time in seconds."""
@@ -336,12 +335,12 @@ class History:
 
     async def newest(self) -> int | None:
         """When the newest blocks on disk begin."""
-        return await self._call(partial(self._archive.newest, self.now()), None)
+        return await self._call(partial(self._archive.newest, self.now()))
 
     async def span(self, tier: Tier, before: float) -> Span | None:
         """The newest span that begins before a time, as in `Archive.span`, with what is not on disk yet."""
         newest, events = self._recorder.unwritten() if tier is EXACT else [], self._events()
-        kept = await self._call(lambda: self._archive.span(tier, before), None) or Span(0, [], [])
+        kept = await self._call(lambda: self._archive.span(tier, before)) or Span(0, [], [])
         start = max((block.start for block in (*kept.blocks, *newest) if block.start < before), default=None)
         if start is None:
             return None
@@ -361,7 +360,7 @@ class History:
             self._archive.save(blocks, events, self.now())
             return self._archive.has_room
 
-        return await self._call(save, False)
+        return bool(await self._call(save))
 
     def status(self) -> Json:
         """{bytes, problem, advice}: the size on disk, why history is not kept now, or None, and what to do or what was done."""
@@ -415,7 +414,7 @@ class History:
             self._archive.save(blocks, events, now)
             return True
 
-        if await self._call(save, False):
+        if await self._call(save):
             del self._recorder.finished[: len(blocks)], self._noted[: len(events)]
             if self.problem is not None and self.now() >= self._told_until:
                 self._log.info("history works again")
@@ -424,8 +423,8 @@ class History:
             self._recorder.finished = [block for block in self._recorder.finished if block.start > now - WAITING]
             self._noted = self._noted[sum(event.at <= now - WAITING for event in events) :]
 
-    async def _call(self, work: Callable[[], Result], otherwise: Result) -> Result:
-        """What `work` returns beside the event loop, or `otherwise` if the disk fails."""
+    async def _call(self, work: Callable[[], Result]) -> Result | None:
+        """What `work` returns beside the event loop, or None if the disk fails."""
 
         def repair() -> Result:
             try:
@@ -439,7 +438,7 @@ class History:
                 return await self._worker.call(repair)
         except Exception as error:  # whatever is wrong with the history, the agent goes on
             self._fail(error)
-            return otherwise
+            return None
         finally:
             while self._repaired:
                 self._fail(self._repaired.pop(0))

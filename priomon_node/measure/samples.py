@@ -163,13 +163,8 @@ def find(named: Container[str] = (), machine: Machine | None = None) -> list[Fou
             found |= {metric.name: Found(metric) for metric in machine.metrics(collector)}
     names = [metric.name for metric in USUAL]
     names += sorted(found.keys() - {*names} - {metric.name for metric in BUILT_IN})
-    return [
-        *(
-            Found(replace(STORAGE, name=name))
-            for name in sorted({*further(machine.disks), *machine.storage.expected, *machine.storage.broken})
-        ),
-        *(found[name] for name in names if name in found),
-    ]
+    disks = sorted({*further(machine.disks), *machine.storage.expected, *machine.storage.broken})
+    return [Found(replace(STORAGE, name=name)) for name in disks] + [found[name] for name in names if name in found]
 
 
 def equip(settings: AgentSettings, found: Sequence[Found] | None = None) -> AgentSettings:

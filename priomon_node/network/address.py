@@ -61,7 +61,8 @@ class OwnAddress:
         """Bind to another address of the same interface if the machine has lost the bound one."""
         host = self.bound.host
         if is_local(host):
-            self._interface = interface_of(host) or "" if self._interface is None else self._interface
+            if self._interface is None:
+                self._interface = interface_of(host) or ""
             self._lost = False
             return
         of = family(self.bound)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass, field
 from os import urandom
 from shlex import quote
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address, home_of, machine_of
@@ -22,6 +22,7 @@ from priomon_node.state import Kept, Stored
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
     from priomon_node.network.keys import Keyring
+    from priomon_node.web.view import Json
 
 MOST = 32  # invitations that are remembered, the latest
 MOST_USES = 1000
@@ -29,8 +30,6 @@ LONGEST = 30 * 86_400  # seconds
 RETRY = 60  # seconds in which a machine may repeat its request; later it could learn keys that were made to shut it out
 MOST_KEYS = 12  # in an answer, which is one datagram
 MOST_SEEDS = 8
-
-Json = dict[str, Any]
 
 
 class InvitationError(PriomonError):

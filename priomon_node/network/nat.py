@@ -250,7 +250,7 @@ class Whereabouts:
         hinted, agent.sightings.hinted = agent.sightings.hinted, False
         refuted = 0 if agent.watch is None else agent.watch.membership.incarnation
         before, self._refuted = self._refuted, refuted
-        self._calls_out += 1 if home_of(agent.identity.address.host) is not None else -self._calls_out
+        self._calls_out = 0.0 if home_of(agent.identity.address.host) is None else self._calls_out + 1
         return hinted or refuted > before or self._calls_out > RETRY  # the number of refutations begins again with every identity
 
     async def _reached(self, default: Address) -> Address:

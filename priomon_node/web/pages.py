@@ -70,9 +70,9 @@ class Pages:
 
     async def text(self, request: Request) -> Response:
         from priomon_node.top.table import paper
+        from priomon_node.top.terminal import plain
 
-        lines = paper(self._look())
-        text = "".join(f"{''.join(span for span, _ in line).rstrip()}\n" for line in lines)
+        text = "".join(f"{plain(line)}\n" for line in paper(self._look()))
         return PlainTextResponse(text, headers={"refresh": f"{AGAIN}"})
 
     async def page(self, request: Request) -> Response:

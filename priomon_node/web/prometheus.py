@@ -91,20 +91,21 @@ Series = tuple[Mapping[str, str], float]  # labels, and the value
 Family = tuple[str, str, str, Sequence[Series]]  # name, type, help text, series
 Families = Mapping[str, Family]
 
-FORMER: dict[str, Callable[[Families], Sequence[Series]]] = {  # former families whose series are not those of the present one
-    "priomon_agent_uptime_seconds": lambda found: [({}, time.time() - found["process_start_time_seconds"][3][0][1])],
-    "priomon_agent_socket_errors_total": lambda found: [
-        ({}, sum(count for kind in ("unsent", "returned") for _, count in found[f"priomon_agent_{kind}_datagrams_total"][3]))
+# former families whose series are not those of the present one; each gets the series of today's families by name
+FORMER: dict[str, Callable[[Mapping[str, Sequence[Series]]], Sequence[Series]]] = {
+    "priomon_agent_uptime_seconds": lambda _: [({}, time.time() - STARTED)],
+    "priomon_agent_socket_errors_total": lambda today: [
+        ({}, sum(count for kind in ("unsent", "returned") for _, count in today[f"priomon_agent_{kind}_datagrams_total"]))
     ],
-    "priomon_agent_dropped_total": lambda found: [
-        *found["priomon_agent_dropped_datagrams_total"][3],
-        ({"cause": "slow_listener"}, found["priomon_agent_dropped_event_readers_total"][3][0][1]),
+    "priomon_agent_dropped_total": lambda today: [
+        *today["priomon_agent_dropped_datagrams_total"],
+        *(({"cause": "slow_listener"}, count) for _, count in today["priomon_agent_dropped_event_readers_total"]),
     ],
-    "priomon_agent_news_total": lambda found: [
+    "priomon_agent_news_total": lambda today: [
         ({"kind": "useful" if labels["kind"] == "new" else "redundant"}, count)
-        for labels, count in found["priomon_agent_received_updates_total"][3]
+        for labels, count in today["priomon_agent_received_updates_total"]
     ],
-    "priomon_agent_queued": lambda found: [({"queue": "events"}, found["priomon_agent_waiting_events"][3][0][1])],
+    "priomon_agent_queued": lambda today: [({"queue": "events"}, count) for _, count in today["priomon_agent_waiting_events"]],
 }
 
 
@@ -252,13 +253,14 @@ def _formerly(agent: Agent, found: Families) -> Iterator[Family]:
     """The families of `found` that had other names, by these."""
     own = [metric for metric in view.metrics(agent) if metric.unit in FORMER_UNITS and usual(metric.name) is None]
     names = former.SERIES | {_label(f"priomon_node_{each.name}_{FORMER_UNITS[each.unit]}"): family_of(each) for each in own}
+    today = {name: series for name, _, _, series in found.values()}
     for name, now in names.items():
         if name in found or now not in found:
             continue  # somebody has a metric of that name, or none has this one
         _, kind, _, series = found[now]
         scale = next((UNITS[unit][1] for unit, word in FORMER_UNITS.items() if name.endswith(f"_{word}")), 1)
         same = [(labels, value * scale) for labels, value in series] if scale > 1 else series
-        yield name, kind, f"Former name of {now}.", FORMER[name](found) if name in FORMER else same
+        yield name, kind, f"Former name of {now}.", FORMER[name](today) if name in FORMER else same
 
 
 def _written(name: str, kind: str, text: str, series: Sequence[Series]) -> Iterator[str]:
