@@ -34,14 +34,13 @@ from priomon_core.renewal import Renewal
 from priomon_core.replica import AgentReplica
 from priomon_core.strategy import strategies_that_send
 from priomon_core.wire import Codec
-from priomon_node.health import RETURNED, UNREAD, UNSENT, Troubles, name_of
+from priomon_node.health import RETURNED, UNREAD, UNSENT, DatagramErrors, name_of
 from priomon_node.logs import CONFLICT, fields_of, kind_of, raise_error, renewed, word_for
-from priomon_node.network import Latest, other_releases
-from priomon_node.network import nat as sightings
-from priomon_node.network.nat import FROM_RELAY, TO_RELAY, Sightings, Ways, detour
+from priomon_node.network import Latest, nat, other_releases
+from priomon_node.network.nat import FROM_RELAY, TO_RELAY, NatProbes, Routes, detour
 from priomon_node.network.other_releases import OtherReleases
 from priomon_node.network.peers import Peers
-from priomon_node.network.udp import send_anew, size_on_line
+from priomon_node.network.udp import send_from_new_port, size_on_line
 from priomon_node.waiting import beat_with, now_ns
 
 if TYPE_CHECKING:
@@ -85,7 +84,7 @@ class Agent(asyncio.DatagramProtocol):
         settings: GossipSettings,
         detection: DetectionSettings,
         cluster: str,
-        book: Peers,
+        peers: Peers,
         sample: Callable[[int], Sequence[float]],
         sample_every: int,
         seal: Seal | None,
@@ -97,9 +96,9 @@ class Agent(asyncio.DatagramProtocol):
         tracer: Tracer | None = None,
     ) -> None:
         self.metrics = tuple(metrics)
-        self.book = book
+        self.peers = peers
         self.counters: Counter[str] = Counter(name_conflicts=0)
-        self.octets = 0
+        self.interface_bytes = 0
         """What all datagrams took at the network interface, both ways."""
         self.replica = AgentReplica(identity, metrics)
         self.now_ns = clock
@@ -115,22 +114,22 @@ class Agent(asyncio.DatagramProtocol):
         """When the first of its last rounds failed (ns), None if the last one worked."""
         self.caught: Callable[[str, Exception], None] = raise_error
         """Told of an error that nobody expected, and of the part that had it."""
-        self.troubles = Troubles()
+        self.datagram_errors = DatagramErrors()
         self.former_names = Latest[int, str](MOST_FORMER)
         """By the keys that nodes had before they restarted or were forgotten."""
         self.answer_stranger: Callable[[bytes, Address], bytes | None] = lambda data, source: None
         """Answers a datagram that is no gossip, if that is wanted."""
-        self.sightings = Sightings(self.replica.peer_of, lambda peer, said: self.send_anew(self._encrypted(said), peer))
+        self.nat_probes = NatProbes(self.replica.peer_of, lambda peer, said: self.send_from_new_port(self._encrypted(said), peer))
         self.other_releases = OtherReleases(lambda: self.identity, lambda: self.now_ns(), report)
-        self.send_anew = send_anew
+        self.send_from_new_port = send_from_new_port
         """Sends a datagram from a port that was never used."""
         self.waits = False
         """Whether it takes part only after `begin`."""
-        self._ways = Ways(self.replica, self.counters)
-        self._asides = {
-            sightings.FORMAT: self.sightings.hear,
+        self._routes = Routes(self.replica, self.counters)
+        self._other_formats = {
+            nat.FORMAT: self.nat_probes.hear,
             other_releases.FORMAT: self.other_releases.hear,
-            TO_RELAY: self._ways.pass_on,
+            TO_RELAY: self._routes.pass_on,
         }
         self.enter(cluster)
         self._transport: asyncio.DatagramTransport | None = None
@@ -149,7 +148,7 @@ class Agent(asyncio.DatagramProtocol):
             self.replica,
             self.replica,
             metrics,
-            book.list,
+            peers.list,
             settings,
             detection,
             self.started_ns,
@@ -175,12 +174,12 @@ class Agent(asyncio.DatagramProtocol):
     @property
     def alone(self) -> bool:
         """Whether no other node is known that lives."""
-        return self.book.alone if self.watch is None else self.watch.membership.live < 2
+        return self.peers.alone if self.watch is None else self.watch.membership.live < 2
 
     @property
     def cut_off(self) -> bool:
         """Whether no other living node is known, though there are seeds or others were known once."""
-        return self.alone and bool(self.book.list or self.book.unresolved)
+        return self.alone and bool(self.peers.list or self.peers.unresolved)
 
     @property
     def keys(self) -> dict[str, int | None]:
@@ -257,7 +256,7 @@ class Agent(asyncio.DatagramProtocol):
         if not isinstance(exc, OSError):
             return
         now, place = self.now_ns(), exc.filename
-        self.troubles.note(RETURNED, name_of(exc), str(place), now)
+        self.datagram_errors.note(RETURNED, name_of(exc), str(place), now)
         if exc.errno == ECONNREFUSED:
             self._refused[str(place)] = 0, now
             if self._transport is not None and ip_address(place.host).is_loopback == ip_address(self.identity.address.host).is_loopback:
@@ -283,12 +282,12 @@ class Agent(asyncio.DatagramProtocol):
     def _take(self, data: bytes, source: Address, now: int) -> None:
         self.counters["datagrams_received"] += 1
         self.counters["bytes_received"] += len(data)
-        self.octets += size_on_line(data, source.host)
+        self.interface_bytes += size_on_line(data, source.host)
         known, payload = self.replica.holdings.census, b""
         try:
             payload = data if self._seal is None else self._seal.open(data)
-            if (aside := self._asides.get(payload[:1])) is not None:
-                for recipient, said in aside(payload, source):
+            if (handle := self._other_formats.get(payload[:1])) is not None:
+                for recipient, said in handle(payload, source):
                     self.send(said, recipient)
                 return
             if self.waits:
@@ -299,12 +298,12 @@ class Agent(asyncio.DatagramProtocol):
             self._refuse(error, data, payload, source, now)
             return
         self.last_heard = now
-        if self.troubles.noted:
-            self.troubles.end(UNREAD, str(source))
+        if self.datagram_errors.noted:
+            self.datagram_errors.end(UNREAD, str(source))
         announced = self.replica.peer_of(message.sender)
-        peer = self._ways.heard(announced, source) if is_straight else announced
+        peer = self._routes.heard(announced, source) if is_straight else announced
         if peer is None:
-            return  # who is not known yet cannot be answered over a relay
+            return  # an unknown sender cannot be answered over a relay
         if is_straight and self.watch is not None:
             self.watch.relays.heard(message.sender, now)
         self.node.receive(message, peer, now)
@@ -314,11 +313,11 @@ class Agent(asyncio.DatagramProtocol):
         self._renewal.correct(message.sender, peer, now)
         theirs = strategies_that_send(message)
         if theirs and self._strategy not in theirs:
-            self._wonder(theirs, peer)
+            self._report_other_strategy(theirs, peer)
         if self.replica.holdings.census != known:
             self._meet()
-        if elsewhere is not None and self.sightings.wants_hint(message.sender, elsewhere, now):
-            self.send(sightings.FORMAT, source)
+        if elsewhere is not None and self.nat_probes.wants_hint(message.sender, elsewhere, now):
+            self.send(nat.FORMAT, source)
         self.flush()
 
     def _refuse(self, error: WireError, data: bytes, payload: bytes, source: Address, now: int) -> None:
@@ -328,12 +327,12 @@ class Agent(asyncio.DatagramProtocol):
             return
         error = self.other_releases.explain(error, payload, source)
         self.counters[f"dropped_{error.cause.replace(' ', '_')}"] += 1
-        self.troubles.note(UNREAD, error.cause, str(source), now)
+        self.datagram_errors.note(UNREAD, error.cause, str(source), now)
         if error.cause == "other release" and payload[:1] != FROM_RELAY and (notice := self.other_releases.notice(source)) is not None:
             self.send(notice, source)
         self._report("datagram dropped", cause=error.cause, source=str(source), reason=str(error))
 
-    def _wonder(self, theirs: Sequence[str], peer: Address) -> None:
+    def _report_other_strategy(self, theirs: Sequence[str], peer: Address) -> None:
         """Report a peer whose strategy is another one: they understand each other, but each update then costs more or takes longer."""
         if self._strategy in STRATEGIES.built_in and peer not in self._strangers and len(self._strangers) < MOST_STRANGERS:
             self._strangers.add(peer)
@@ -343,13 +342,13 @@ class Agent(asyncio.DatagramProtocol):
     def _meet(self) -> None:
         """Take note of origins that came or were forgotten."""
         others = [identity for identity in self.replica.holdings.identities() if identity.key != self.replica.key]
-        self.book.know(identity.address for identity in others)
+        self.peers.know(identity.address for identity in others)
         self.refresh_peers()
         self._report("members changed", known=len(others) + 1)
 
     def move(self, address: Address) -> None:
         """Be reached at this address from now on, and no more at the former one."""
-        self.book.move(self._renewal.address, self.identity.address, address)
+        self.peers.move(self._renewal.address, self.identity.address, address)
         self._renewal.move(address)
         self.refresh_peers()
 
@@ -360,7 +359,7 @@ class Agent(asyncio.DatagramProtocol):
 
     def refresh_peers(self) -> None:
         """Use the peers' new list, after their seeds were looked up."""
-        self.node.peers = self.book.list
+        self.node.peers = self.peers.list
 
     def _wake(self) -> None:
         now = self.now_ns()
@@ -392,7 +391,7 @@ class Agent(asyncio.DatagramProtocol):
         reason = self._renewal.renew(now)
         if reason is not None:
             self.former_names[before.key] = before.name
-            self.book.move(before.address, self.identity.address)
+            self.peers.move(before.address, self.identity.address)
             kind, fields = renewed(before, self.identity, self.namesake, reason)
             self.counters["name_conflicts"] += kind == CONFLICT
             self._report(kind, **fields)
@@ -427,10 +426,10 @@ class Agent(asyncio.DatagramProtocol):
         return self._encrypted(self._codec.encode(Call(self.replica.key, Ask.PING), self.replica, self.now_ns()))
 
     def ask(self, others: Sequence[Address]) -> None:
-        """Ask other nodes where they see this one; `sightings` will have their answers."""
+        """Ask other nodes where they see this one; `nat_probes` will have their answers."""
         keys = {peer: self.replica.key_at(peer) for peer in others}
         tries = {peer: key is None or self.replica.format_with(key) > 1 for peer, key in keys.items()}
-        for peer, question in zip(tries, self.sightings.ask(tries, self.replica.key), strict=True):
+        for peer, question in zip(tries, self.nat_probes.ask(tries, self.replica.key), strict=True):
             self.send(question, peer)
 
     def flush(self) -> None:
@@ -489,18 +488,18 @@ class Agent(asyncio.DatagramProtocol):
             tries, at = found
             if tries < UNANSWERED and (now := self.now_ns()) - at >= ANSWER:
                 self._refused[str(peer)] = tries + 1, now
-        for place in self._ways.to(peer):
+        for place in self._routes.to(peer):
             try:
                 transport.sendto(data, tuple(place))
             except Exception as error:
                 failure = failure or error
             else:
-                self.octets += size_on_line(data, place.host)
-                if self.troubles.noted:
-                    self.troubles.end(UNSENT, str(peer))
+                self.interface_bytes += size_on_line(data, place.host)
+                if self.datagram_errors.noted:
+                    self.datagram_errors.end(UNSENT, str(peer))
                 return len(data)
         if failure is not None:
             self.counters[f"unsent_{name_of(failure)}"] += 1
-            self.troubles.note(UNSENT, name_of(failure), str(peer), self.now_ns())
+            self.datagram_errors.note(UNSENT, name_of(failure), str(peer), self.now_ns())
             self._report("send failed", peer=str(peer), reason=str(failure))
         return 0

@@ -61,7 +61,7 @@ class Problem(NamedTuple):
     likely: str
 
 
-class Troubles:
+class DatagramErrors:
     """Counts errors with datagrams by kind and cause. There are few of both, whatever peers send."""
 
     def __init__(self) -> None:
@@ -128,16 +128,16 @@ async def until_broken(agent: Callable[[], Agent]) -> None:
 def problems(agent: Agent) -> list[Problem]:
     """What keeps the agent from its peers now."""
     now = agent.now_ns()
-    recent = agent.troubles.recent(now)
+    recent = agent.datagram_errors.recent(now)
     found = [problem for problem in recent if problem.what != RETURNED]  # that others die is no problem of this agent
     pace = agent.replica.pace(agent.replica.key)  # with a data budget, others speak as rarely as this
     silent = agent.last_round is not None and now - agent.last_heard > max(MISSED * agent.period, LEAST_SILENT, 2 * pace)
     old = agent.other_releases.too_old()
     if old:
         found.append(Problem(UNREAD, "too old", listed(old), f"each {TOO_OLD}"))
-    elif silent and agent.book.list:
+    elif silent and agent.peers.list:
         reasons = [problem for problem in recent if problem.what != UNREAD]
-        found.append(reasons[0]._replace(what=SILENT) if reasons else Problem(SILENT, "", str(next(iter(agent.book.list))), UNHEARD))
+        found.append(reasons[0]._replace(what=SILENT) if reasons else Problem(SILENT, "", str(next(iter(agent.peers.list))), UNHEARD))
     elif silent and agent.cut_off:
         found.append(Problem(SILENT, "", "", "no name of a seed resolves"))
     return [_named(problem, agent) for problem in found]

@@ -33,7 +33,7 @@ from priomon_node.network.address import NOWHERE, OwnAddress, is_local, lookup, 
 from priomon_node.network.invitations import FILE as INVITATIONS
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.keys import Keyring, KeyringError
-from priomon_node.network.nat import Whereabouts
+from priomon_node.network.nat import AddressTracker
 from priomon_node.network.peers import LOOK_UP, Neighbours, Peers, look_up_seeds
 from priomon_node.network.udp import EVERYBODY, UdpTransport, bind, family
 from priomon_node.settings.agent import AgentSettings, show
@@ -129,14 +129,14 @@ class Program:
         try:
             here = Address(*bound.getsockname()[:2])
             self.own_address = OwnAddress(here, self._check, log.report)
-            book = Peers([here], settings.seeds, await state.read(PEERS) or ())
+            peers = Peers([here], settings.seeds, await state.read(PEERS) or ())
             if settings.advertise is not None:
                 public = await self._advertised(settings.advertise)
             else:
                 with suppress(TimeoutError):
-                    await asyncio.wait_for(book.resolve(lookup), SOON)
-                public = self.own_address.find(book.list) or Address(NOWHERE[family(here)], here.port)
-            book.move(here, here, public)
+                    await asyncio.wait_for(peers.resolve(lookup), SOON)
+                public = self.own_address.find(peers.list) or Address(NOWHERE[family(here)], here.port)
+            peers.move(here, here, public)
             gossip = settings.gossip
             if self.seal is not None:
                 gossip = replace(gossip, datagram_limit=gossip.datagram_limit - SEAL_OVERHEAD)
@@ -146,7 +146,7 @@ class Program:
                 gossip,
                 settings.detection,
                 settings.cluster,
-                book,
+                peers,
                 self.samples,
                 settings.sample_interval,
                 self.seal,
@@ -166,8 +166,8 @@ class Program:
         except BaseException:
             bound.close()
             raise
-        self.whereabouts = Whereabouts(
-            agent, lambda present: self.own_address.find(book.list, present, self.transport), self._check, log.report, is_local
+        self.address_tracker = AddressTracker(
+            agent, lambda present: self.own_address.find(peers.list, present, self.transport), self._check, log.report, is_local
         )
         self.neighbours = Neighbours(agent, self.tokens, lambda: self.http, self.certificate is not None)
         self.spending = Spending(agent, settings.data or 0, log.report)
@@ -187,7 +187,7 @@ class Program:
         agent, fixed = self.agent, self.settings.advertise is not None
         found: dict[str, Work] = {
             "seeds": partial(look_up_seeds, agent, self.log),
-            "own address": partial(self.whereabouts.follow, fixed),
+            "own address": partial(self.address_tracker.follow, fixed),
             "state folder": partial(self.state.keep, self.kept()),
             "devices": self._find_devices,
             "search": self._search,
@@ -218,7 +218,7 @@ class Program:
             "data budget": self.spending.look,
             "alerts": self.alerts.evaluate,
             "shared alerting": self.shared.look,
-            "own address": self.whereabouts.look,
+            "own address": self.address_tracker.look,
         }
 
     @property
@@ -228,7 +228,7 @@ class Program:
         return [
             Change(lambda new: self.log.level(new.log_level), ("log_level",)),
             Change(self._enter, ("cluster", "key_file")),
-            Change(lambda new: self.agent.book.use(new.seeds), ("seeds",)),
+            Change(lambda new: self.agent.peers.use(new.seeds), ("seeds",)),
             Change(self._describe, ("metrics", "disable", "tags")),
             Change(lambda new: self.spending.use(new.data or 0), ("data",)),
             Change(lambda new: self.alerts.use(new.alerts), ("alerts",)),
@@ -374,12 +374,12 @@ class Program:
     async def _search(self) -> None:
         """Look for the others in this network while most are missing: with a new router, all machines get new addresses at once.
 
-        Only who has the key understands the call, and clusters with other keys would complain of many. So of 100 machines 10 call in
+        The call is encrypted, and clusters with other keys would complain of many. So of 100 machines 10 call in
         `SEARCH`. One that was off when the others moved finds them in half an hour.
         """
         while True:
             await asyncio.sleep(SEARCH)
-            agent, others = self.agent, len(self.agent.book.list)
+            agent, others = self.agent, len(self.agent.peers.list)
             is_lost = others > 0 and (agent.alone or self.alerts.outages.lost) and not is_loopback(agent.identity.address.host)
             if is_lost and self.seal is not None and agent.last_round is not None and SystemRandom().random() ** 2 * others < 1:
                 agent.greet(Address(EVERYBODY, agent.identity.address.port))
@@ -428,7 +428,7 @@ async def run(
     answers over HTTP. Raises `PriomonError` if the agent cannot start or go on: because it has lost its socket, or its protocol fails.
     """
     stop, hung_up = asyncio.Event(), asyncio.Event()
-    heed_signals(stop, hung_up, log)
+    handle_signals(stop, hung_up, log)
     program = Program(settings, environment, log, stop, read or (lambda: settings))
     if settings.http is not None:
         import_module("priomon_node.web.api")  # takes a moment, in which an agent that has begun to gossip would stand still
@@ -446,7 +446,7 @@ async def run(
 
     try:
         if settings.advertise is None:
-            await program.unless_stopped(program.whereabouts.begin())
+            await program.unless_stopped(program.address_tracker.begin())
         agent.begin()
         program.supervisor.start(program.parts() | {"reload": follow_hang_ups}, program.looks())
         await program.until_over(program.serve(more, ready))
@@ -458,7 +458,7 @@ async def run(
     log.info("stopped", name=settings.name)
 
 
-def heed_signals(stop: asyncio.Event, hung_up: asyncio.Event, log: Log) -> None:
+def handle_signals(stop: asyncio.Event, hung_up: asyncio.Event, log: Log) -> None:
     """Set `stop` or `hung_up` when a signal asks for that.
 
     A closed terminal ends an agent that was started from it, unless nohup said otherwise.

@@ -59,7 +59,9 @@ class Spending:
         self._report = report
         self._clock = clock
         self._looked: float | None = None  # when, by the clock
-        self._months = [Month(_month(clock()), clock(), 0)]  # this one, then those that the clock left; each without `agent.octets`
+        self._months = [
+            Month(_month(clock()), clock(), 0)
+        ]  # this one, then those that the clock left; each without `agent.interface_bytes`
         self._warned = False
 
     def use(self, budget: int) -> None:
@@ -69,7 +71,7 @@ class Spending:
     @property
     def spent(self) -> int:
         """Bytes spent this month."""
-        return self._months[0].spent_bytes + self._agent.octets
+        return self._months[0].spent_bytes + self._agent.interface_bytes
 
     @property
     def smallest(self) -> int | None:
@@ -93,7 +95,7 @@ class Spending:
         return Kept(FILE, self._content, lambda: self._clock() // SAVE)
 
     def _content(self) -> dict[str, Any]:
-        this, *left = (each._replace(spent_bytes=each.spent_bytes + self._agent.octets)._asdict() for each in self._months)
+        this, *left = (each._replace(spent_bytes=each.spent_bytes + self._agent.interface_bytes)._asdict() for each in self._months)
         return this | {"left": left}
 
     def _follow_clock(self, now: float) -> None:
@@ -105,7 +107,7 @@ class Spending:
                 self._months[0] = this._replace(since=now)
             return
         name = _month(now)
-        new = Month(name, now, -self._agent.octets) if now >= end else Month(name, _bounds(name)[0], this.spent_bytes)
+        new = Month(name, now, -self._agent.interface_bytes) if now >= end else Month(name, _bounds(name)[0], this.spent_bytes)
         if looked is not None and 0 < now - looked < JUMP:
             self._months = [new]
         else:

@@ -270,19 +270,19 @@ def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600
             os.close(folder)
 
 
-class Roll(NamedTuple):
+class SavedRoll(NamedTuple):
     """The members, and the name of this machine."""
 
     members: list[Member]
     name: str
 
 
-def _members(content: Any) -> Roll:
+def _members(content: Any) -> SavedRoll:
     members = [
         Member(str(name), int(generation), str(address), tuple(map(str, tags)), int(joined), int(heard), bool(away))
         for name, generation, address, tags, joined, heard, away in content["members"]
     ]
-    return Roll([member for member in members if member.place], str(content["name"]))
+    return SavedRoll([member for member in members if member.place], str(content["name"]))
 
 
 def _disks(content: Any) -> dict[str, str]:
@@ -307,7 +307,7 @@ def kept_of(agent: Agent) -> list[Kept]:
     notes, roll = agent.node.notes, agent.roll
     return [
         Kept(GENERATION, lambda: agent.identity.generation),
-        Kept(PEERS, lambda: peers_of(agent.book.known)),
+        Kept(PEERS, lambda: peers_of(agent.peers.known)),
         Kept(NOTES, lambda: {"unix_seconds": time.time(), "notes": notes.lasting(agent.now_ns())}, lambda: notes.checksum(agent.now_ns())),
         Kept(
             MEMBERS,
@@ -317,7 +317,7 @@ def kept_of(agent: Agent) -> list[Kept]:
     ]
 
 
-def restore_members(agent: Agent, saved: Roll | None) -> None:
+def restore_members(agent: Agent, saved: SavedRoll | None) -> None:
     """Take the members that were saved. If this machine had another name then, that is removed from the cluster."""
     if saved is not None:
         agent.roll.members |= {member.name: member for member in saved.members}

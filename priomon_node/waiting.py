@@ -82,7 +82,7 @@ class Worker:
                 raise OSError(EAGAIN, "this machine has no room for another thread") from None
             self._is_started = True
         outcome: Future[Result] = Future()
-        outcome.set_running_or_notify_cancel()  # so that who stops waiting does not cancel it
+        outcome.set_running_or_notify_cancel()  # so that a caller who stops waiting does not cancel it
         self._given.put((outcome, work))
         return outcome
 
@@ -101,7 +101,7 @@ def _do_all(given: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None]) ->
         del task, outcome, work  # or they would keep the thread's owner while it waits
 
 
-class Patient:
+class TimedWorker:
     """Makes calls that may hang, one after the other. One that does is left behind with its thread, and another thread takes the next.
 
     Threads may share it.
@@ -142,7 +142,7 @@ async def output(words: Sequence[str], given: bytes = b"", holds: Callable[[], b
 
     Raises `ValueError` when it fails or prints too much; cancelling kills it.
     """
-    _bury()
+    _reap()
     environment = {name: value for name, value in os.environ.items() if not name.startswith(SECRETS)}
     pipe = asyncio.subprocess.PIPE
     source = pipe if given else asyncio.subprocess.DEVNULL
@@ -161,7 +161,7 @@ async def output(words: Sequence[str], given: bytes = b"", holds: Callable[[], b
         try:
             answer, complaint = await asyncio.gather(_start_of(process.stdout, kill), _start_of(process.stderr, kill))
             code = await process.wait()
-            _bury(process.pid)
+            _reap(process.pid)
         finally:
             giving.cancel()
     except BaseException as error:
@@ -173,7 +173,7 @@ async def output(words: Sequence[str], given: bytes = b"", holds: Callable[[], b
             await asyncio.wait_for(process.communicate(), KILL_PATIENCE)  # pipes close when they have been read to their end
         process._transport.close()  # type: ignore[attr-defined]  # or never, if a child has left the group and holds them
         if process.returncode is not None:
-            _bury(process.pid)
+            _reap(process.pid)
         raise
     bounded(max(answer, complaint, key=len))
     if code:
@@ -181,7 +181,7 @@ async def output(words: Sequence[str], given: bytes = b"", holds: Callable[[], b
     return answer
 
 
-def _bury(*groups: int) -> None:
+def _reap(*groups: int) -> None:
     """Wait for the children of commands that have ended. Process 1 of a container inherits them, and dead ones would pile up."""
     _orphaned.update(groups)
     for group in [*_orphaned]:

@@ -138,7 +138,7 @@ class Alerts:
         self._declared: Sequence[Metric] | None = None  # the metrics for which these rules are in force
         self._in_force: Mapping[str, Sequence[Rule]] = {}
         self._watched = set[str]()  # their metrics
-        self._concerned: dict[tuple[str, ...], dict[str, Rule]] = {}  # which of them are for machines with these names and tags
+        self._rules_by_machine: dict[tuple[str, ...], dict[str, Rule]] = {}  # which of them are for machines with these names and tags
         self.complaints: list[Callable[[], Iterable[str]]] = []
         """Each tells in sentences what is wrong with a part of this agent."""
         self._ask = ask
@@ -209,12 +209,12 @@ class Alerts:
     def _findings(self, judged: Mapping[str, Machine], living: Container[str], now: int) -> dict[str, Finding]:
         """The conditions that hold. Only machines that have changed are looked at again."""
         if (declared := metrics(self._agent)) != self._declared:
-            self._declared, self._in_force, self._looks, self._concerned = declared, in_force(self.rules, declared), {}, {}
+            self._declared, self._in_force, self._looks, self._rules_by_machine = declared, in_force(self.rules, declared), {}, {}
             self._watched = {rule.metric for rules in self._in_force.values() for rule in rules}
-        if len(self._concerned) > MOST_CALLED:  # as machines came and went
-            self._concerned.clear()
+        if len(self._rules_by_machine) > MOST_CALLED:  # as machines came and went
+            self._rules_by_machine.clear()
         trends = {} if self._forecasts is None else self._forecasts.trends
-        conditions, before = Conditions(self._in_force, trends, self._holding, living, now, self._concerned), self._looks
+        conditions, before = Conditions(self._in_force, trends, self._holding, living, now, self._rules_by_machine), self._looks
         self._looks = {}
         for name, machine in judged.items():
             former, found = before.get(name) or (None, {})

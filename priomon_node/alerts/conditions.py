@@ -61,8 +61,8 @@ class Conditions:
     """What holds for a machine by `rules`, which are as `in_force` gives them, at `now` (ns).
 
     `trends` are by incident, and `holding` are the incidents whose condition held before. `living` are the names of the machines that are
-    there. An incident is named "RULE NODE". That a machine is away is the same incident as that it is down. `concerned` remembers which
-    rules are in force for machines with the same names and tags.
+    there. An incident is named "RULE NODE". That a machine is away is the same incident as that it is down. `rules_by_machine`
+    remembers which rules are in force for machines with the same names and tags.
     """
 
     rules: Mapping[str, Sequence[Rule]]
@@ -70,14 +70,14 @@ class Conditions:
     holding: Container[str]
     living: Container[str]
     now: int
-    concerned: dict[tuple[str, ...], dict[str, Rule]] = field(default_factory=dict)
+    rules_by_machine: dict[tuple[str, ...], dict[str, Rule]] = field(default_factory=dict)
 
     def findings(self, machine: Machine) -> dict[str, Finding]:
         """The conditions that hold, by incident."""
-        found, rules = {}, self.concerned.get(machine.called)
+        found, rules = {}, self.rules_by_machine.get(machine.called)
         if rules is None:
             chosen = ((name, rule_for(machine, entries)) for name, entries in self.rules.items())
-            rules = self.concerned[machine.called] = {name: rule for name, rule in chosen if rule is not None}
+            rules = self.rules_by_machine[machine.called] = {name: rule for name, rule in chosen if rule is not None}
         for name, rule in rules.items():
             held = self._held(rule, machine, f"{name} {machine.name}")
             if held is not None:

@@ -4,7 +4,7 @@ Its first line of input is {place, target, message}. The input ends when the mes
 seconds, is_outdated, is_silent}, see `ChannelError`. Agents that were started before PrioMon was upgraded also send through this file, so
 whatever a release asks for must work in all later ones; the first one gives {name, target, message} and no more.
 
-Each way to tell people is a function `(target, message) -> answer`, and one of your own comes in by the same door. `target` is what
+Each way to tell people is a function `(target, message) -> answer`, and so is a channel of your own. `target` is what
 follows the channel's name in the setting `notify`. The function returns what the other side answered, or raises any exception to say that
 people were not told.
 """

@@ -368,7 +368,7 @@ def invite(agent: Client, as_json: bool, seconds: float, uses: int, listed: bool
         text = f"ended {answer['ended']}; no machine can join with them any more" if answer["ended"] else NO_INVITATION
     elif listed:
         answer = agent.ask("GET", "/v1/invitations", "invitations")
-        text = "\n".join(map(_told, answer["invitations"])) or NO_INVITATION
+        text = "\n".join(map(_invitation_line, answer["invitations"])) or NO_INVITATION
     else:
         answer = agent.ask("POST", "/v1/invitations", "invitation", {"seconds": seconds, "uses": uses})["invitation"]
         text = answer["line"]
@@ -377,7 +377,7 @@ def invite(agent: Client, as_json: bool, seconds: float, uses: int, listed: bool
     click.echo(json.dumps(answer) if as_json else text)
 
 
-def _told(invitation: dict[str, Any]) -> str:
+def _invitation_line(invitation: dict[str, Any]) -> str:
     """An open invitation in a line."""
     joined = invitation["joined"]
     who = f": {', '.join(joined)}" if joined else ""

@@ -112,11 +112,11 @@ def join(address: str, code: str | None, service: bool, replace: bool, file: Pat
             f"this machine is in a cluster already, with the key in {settings.key_file}. `priomon up` starts its agent there.\n"
             "To leave that cluster for this one, add --replace."
         )
-    key_file, is_heir = settings.key_file, not service and can_take_over(settings, given["name"])
-    if not is_heir:
+    key_file, takes_over = settings.key_file, not service and can_take_over(settings, given["name"])
+    if not takes_over:
         refuse_second(settings, service, "this machine has not joined")
     answer = _ask(host, request)
-    if is_heir:
+    if takes_over:
         hand_over(settings, lambda: _settle(settings, key_file, host, answer))
         return
     if service and is_active():

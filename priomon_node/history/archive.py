@@ -53,7 +53,7 @@ TABLES = (
 )
 MIGRATIONS: tuple[Sequence[str], ...] = (TABLES,)
 """The statements that make each version of the one before, version 1 of an empty file. Released ones never change."""
-MOST_ASIDE = 5  # files that were put aside; who has more of them needs another disk
+MOST_ASIDE = 5  # files that were put aside; more mean that the disk is failing
 DAMAGED = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 ADVICE = {
     sqlite3.SQLITE_BUSY: "another agent uses it; give each its own --state-dir",
@@ -144,7 +144,7 @@ class Archive:
             pass
 
     def close(self) -> None:
-        """Give the file free."""
+        """Release the file and its lock."""
         connection, self._connection = self._connection, None
         if connection is not None:
             connection.close()

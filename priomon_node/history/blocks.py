@@ -220,7 +220,7 @@ def declared(text: str) -> tuple[Metric, ...]:
         raise TrackError(f"these are no metrics: {error}") from None
 
 
-class Course(TrackWriter):
+class NodeTrack(TrackWriter):
     """The track of one node, with a channel for each of its metrics."""
 
     __slots__ = ("metrics",)

@@ -40,8 +40,8 @@ from priomon_node.history.blocks import (
     TICK,
     TIERS,
     Block,
-    Course,
     Happening,
+    NodeTrack,
     Span,
     Tier,
     TrackError,
@@ -89,7 +89,7 @@ class Recorder:
     def __init__(self, agent: Agent, clock: Callable[[], int] = time.time_ns) -> None:
         self._agent = agent
         self._clock = clock
-        self._tracks: dict[str, Course] = {}
+        self._tracks: dict[str, NodeTrack] = {}
         self._start = clock() // SPAN * SPAN
         self._ahead = clock() - agent.now_ns()
         self.times_set = 0
@@ -133,7 +133,7 @@ class Recorder:
         self._start = start
         for node, track in former.items():
             if (identity := self._heard(node)) is not None:
-                self._tracks[node] = begun = Course(identity.metrics)
+                self._tracks[node] = begun = NodeTrack(identity.metrics)
                 for metric, channel in enumerate(track.channels(identity.metrics)):
                     begun.put(0, metric, None if channel is None else track.levels[channel])
 
@@ -144,7 +144,7 @@ class Recorder:
         self._start, self.finished = span * SPAN, []
         is_over = self._clock() >= self._start + SPAN
         for node, track in self._tracks.items():
-            first, second = Course(track.metrics), Course(track.metrics)
+            first, second = NodeTrack(track.metrics), NodeTrack(track.metrics)
             for at, channel, level in read_track(bytes(track.data), len(track.levels), EXACT.ticks):
                 if (moved := at + offset // TICK) < EXACT.ticks:
                     first.put(moved, channel, level)
@@ -167,7 +167,7 @@ class Recorder:
         identity = agent.replica.holdings.identity(slot)
         track = self._tracks.get(identity.name)
         if track is None:
-            track = self._tracks[identity.name] = Course(identity.metrics)
+            track = self._tracks[identity.name] = NodeTrack(identity.metrics)
         at = self._now() - (agent.now_ns() - sampled_at) // TICK
         if (metrics := identity.metrics) is not track.metrics:  # the node has declared others since the track began
             channels = track.channels(metrics)
@@ -186,7 +186,7 @@ class Recorder:
         self.finished += [self._block(node, track, track.data) for node, track in self._tracks.items() if track.data]
         self._tracks = {}
 
-    def _block(self, node: str, track: Course, data: bytes | bytearray) -> Block:
+    def _block(self, node: str, track: NodeTrack, data: bytes | bytearray) -> Block:
         return Block(EXACT, self._start // SECOND, node, declare(track.metrics), bytes(data))
 
     def _heard(self, node: str) -> Identity | None:
@@ -210,7 +210,7 @@ def told_once(events: Iterable[Happening]) -> Iterator[Happening]:
         said, until = what, event.at + SAME
 
 
-def gathered(events: Iterable[Happening]) -> Iterator[Json]:
+def grouped(events: Iterable[Happening]) -> Iterator[Json]:
     """The events of all nodes in order of time as {unix_seconds, kind, nodes, text}.
 
     What happens to several nodes within a minute is told once, but nothing is told before what the same node did earlier. `text` goes on
@@ -305,13 +305,13 @@ class History:
     async def events(self, since: float, until: float) -> Json:
         """What happened to all nodes from `since` to `until` (Unix seconds).
 
-        {events, since_unix_seconds}, see `gathered`. The latter is later than `since` if nothing is known of the time before, or if so much
+        {events, since_unix_seconds}, see `grouped`. The latter is later than `since` if nothing is known of the time before, or if so much
         happened that earlier events are left out.
         """
         newest = self._events()
         kept, begin = await self._call(lambda: self._archive.events(since, until, MOST_TOLD)) or ([], None)
         begin = min([until, *(event.at for event in newest)]) if begin is None else begin
-        found = gathered([*kept, *(event for event in newest if since <= event.at < until)])
+        found = grouped([*kept, *(event for event in newest if since <= event.at < until)])
         return {"events": sorted(found, key=lambda event: float(event["unix_seconds"])), "since_unix_seconds": max(since, begin)}
 
     async def series(self, node: str, metric: str, since: float, until: float) -> list[tuple[float, float]]:

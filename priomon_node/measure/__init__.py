@@ -1,4 +1,4 @@
-"""What an agent measures: one file for each kind of source, and a frame that bears whatever they do.
+"""What an agent measures: one file for each kind of source, and a frame that survives their failures.
 
 A collector is a class with a `read` method. samples.py reads all of them, checks what they say, and knows which this machine has.
 To add one, write its file here and its test: nothing else has to know of it.

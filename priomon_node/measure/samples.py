@@ -29,7 +29,7 @@ from priomon_node.measure.gpu import Nvidia
 from priomon_node.measure.storage import FileSystem, Storage, further
 from priomon_node.measure.system import Container as Limits
 from priomon_node.measure.system import Memory, Room
-from priomon_node.waiting import Patient, Worker, now_ns
+from priomon_node.waiting import TimedWorker, Worker, now_ns
 
 if TYPE_CHECKING:
     from priomon_node.logs import Log
@@ -62,7 +62,7 @@ class Machine:
     def __init__(self, scope: str = "auto", interfaces: Sequence[str] = (), root: Path = ROOT) -> None:
         limits = Limits(root)
         self._place = root, limits if limits and scope == "auto" else None, interfaces
-        self._patient = Patient()
+        self._worker = TimedWorker()
         self._said: dict[type[Collector], Mapping[str, Value]] = {}
         self._collectors: dict[type[Collector], Collector] = {}
         self.look()
@@ -96,7 +96,7 @@ class Machine:
     def metrics(self, collector: Collector) -> Sequence[Metric]:
         """What the machine has of what a collector measures; nothing if that fails."""
         try:
-            return collector.metrics() if collector.is_quick else self._patient.call(type(collector).__name__, collector.metrics)
+            return collector.metrics() if collector.is_quick else self._worker.call(type(collector).__name__, collector.metrics)
         except Exception:  # `read` says why
             return ()
 
@@ -106,7 +106,7 @@ class Machine:
             if quick in (None, kind.is_quick) and not kind.names().isdisjoint(wanted):
                 try:
                     read = partial(collector.read, now)
-                    found = {**(read() if kind.is_quick else self._patient.call(kind.__name__, read))}
+                    found = {**(read() if kind.is_quick else self._worker.call(kind.__name__, read))}
                 except Exception as error:
                     found = dict.fromkeys((metric.name for metric in kind.measures), _reason(error))
                 for metric in kind.measures:
@@ -248,7 +248,7 @@ class Samples:
             self._start("", partial(self._worker.call, partial(self.machine.read, now, self._names, quick=False)))
         for name, source in self._sources.items():
             self._start(name, partial(self._read, name, source))
-        found = self.machine.found | self._custom  # who reads a metric in another way has a reason
+        found = self.machine.found | self._custom  # a custom metric overrides a found one
         missing = {name: why for name, why in found.items() if isinstance(why, str) and name not in self._settings.disable}
         sample, measured = list[float](), set[str]()
         for name, rule in self._rules:

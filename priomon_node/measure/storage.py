@@ -23,7 +23,7 @@ from pathlib import Path
 from priomon_core.identity import ONE_STORAGE
 from priomon_core.metrics import DISK, STORAGE, Metric
 from priomon_node.measure import Closed, Collector, Counters, Value, parsed, word
-from priomon_node.waiting import Patient
+from priomon_node.waiting import TimedWorker
 
 REMOTE = ("nfs", "cifs", "smb", "ceph", "lustre", "fuse.sshfs", "fuse.glusterfs")  # prefixes of network file systems
 WRITABLE = ("ext", "btrfs", "f2fs", "vfat", "exfat")  # prefixes of those that become read-only after an error
@@ -73,7 +73,7 @@ class Storage(Collector):
     in_containers = True
 
     def prepare(self) -> None:
-        self._patient = Patient()
+        self._worker = TimedWorker()
         self._mounts, self._found = "", [["/"]]
         self.broken: Mapping[str, str] = {}
         """Where those are mounted that have been read-only since an error, by the names of their metrics."""
@@ -98,7 +98,7 @@ class Storage(Collector):
             reasons: dict[str, Value] = {}
             for path in place:  # one file system may be mounted at several folders
                 try:
-                    found = self._patient.call(path, partial(ask, path))
+                    found = self._worker.call(path, partial(ask, path))
                     systems += [found] if found.size else []
                     reasons = {}
                     break
@@ -157,7 +157,7 @@ def broken(mounts: str) -> dict[str, str]:
 def _state(line: str) -> tuple[str, str, bool]:
     """A device, its mount point, and whether its file system is broken.
 
-    Who mounts one read-only says so of the mount as well. Since Linux 6.15 the kernel names it `emergency_ro`.
+    If it is read-only on purpose, so is its mount. Since Linux 6.15 the kernel marks a broken one `emergency_ro`.
     """
     path, (device, kind, options) = _mount(line)
     is_writable, of_system = line.split(" ")[5].startswith("rw"), options.split(",")

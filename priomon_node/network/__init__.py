@@ -1,4 +1,4 @@
-"""How an agent meets the network: its socket and keys, its own address and those of others, ways through routers, invitations."""
+"""How an agent meets the network: its socket and keys, its own address and those of others, NAT and relays, invitations."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ Value = TypeVar("Value")
 
 
 class Latest(dict[Key, Value]):
-    """The entries that were set last, `most` at most: whoever lies about addresses takes no memory."""
+    """The entries that were set last, `most` at most: forged addresses cannot exhaust the memory."""
 
     def __init__(self, most: int) -> None:
         super().__init__()

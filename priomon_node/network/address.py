@@ -45,7 +45,7 @@ class OwnAddress:
         if ip_address(self.bound.host).is_unspecified:
             of = families(self.bound.host)
             host = own_host_towards(peers, of, present)
-            if host is None and (not present or _is_makeshift(present) or not is_local(present)):
+            if host is None and (not present or _is_self_assigned(present) or not is_local(present)):
                 host = own_host_anywhere(of)
             if host is None or (is_loopback(host) and present not in ("", host)):
                 return None
@@ -122,11 +122,11 @@ def own_host_anywhere(of: Sequence[socket.AddressFamily]) -> str | None:
     if host := own_host_towards([ANYWHERE[each] for each in of], of):
         return host
     hosts = [each.host for each in _interfaces() if each.family in of and not is_loopback(each.host)]
-    found = min(hosts, key=_is_makeshift, default=None)
+    found = min(hosts, key=_is_self_assigned, default=None)
     return found and from_kernel(*for_kernel(found, 0)).host
 
 
-def _is_makeshift(host: str) -> bool:
+def _is_self_assigned(host: str) -> bool:
     """Whether a machine has given itself this address, for lack of a better one."""
     return is_loopback(host) or ip_address(host).is_link_local
 

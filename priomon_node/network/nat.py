@@ -8,10 +8,9 @@ What has to go over a relay (see `Relays` in the core) has 5 bytes more, and so 
 
     1 B format, 4 B key of the recipient, and the message
 
-A router may translate a node's address, or let nothing in but answers, and then only others know where they see the node. Who hears it from
-another address than the one it knows gives it a hint. The node then asks some others, and each answers to where the question came from.
-Each also tries to reach the node from a port that it never spoke from, there and where the node is known to be. What arrives that way could
-come from anybody.
+A NAT may translate a node's address, or let only answers in. Then only peers know where the node is seen. A peer that hears it from an
+unexpected address sends a hint. The node then asks some peers, and each answers to where the question came from. Each also sends a trial
+from a new port, there and to the node's known address. If a trial arrives, anybody can reach the node at that address.
 
     hint      1 B format
     question  1 B format, 8 B random number, 4 B key of the node that asks, 1 B: 2 (left out if either speaks only format 1)
@@ -19,7 +18,7 @@ come from anybody.
     trial     as in an answer, then 1 B: 0 if it goes to the known address, 1 if it goes to where the question came from
 
 A node follows the address of its machine. It also asks after anybody suspected it. Where most of the others reach it is its address, until
-its machine gets another one. If they do not reach it at all, it goes by an address of those that can only call out (see `homes` in the
+its machine gets another one. If they do not reach it at all, it goes by an address of those that can only call out (see `home_of` in the
 core), and tries again now and then.
 """
 
@@ -51,8 +50,8 @@ TO_RELAY, FROM_RELAY = b"\xe5", b"\xe6"  # the first byte, which no gossip has
 MOST_ELSEWHERE = 1024  # nodes that are remembered
 
 
-class Ways:
-    """The ways from the node of `replica` to all others. `counters` counts what it passes on."""
+class Routes:
+    """The routes from the node of `replica` to all others. `counters` counts what it passes on."""
 
     def __init__(self, replica: AgentReplica, counters: Counter[str]) -> None:
         self._replica = replica
@@ -97,7 +96,7 @@ MOST_HINTED = 1024  # nodes that are remembered
 
 
 @dataclass
-class Sighting:
+class NatProbe:
     """What one other node said: where it has `seen` this one, and whether trials came to the address that is `known` and `there`.
 
     One that `tries` nothing, because it speaks only format 1, is taken to reach this node where it has seen it.
@@ -110,16 +109,16 @@ class Sighting:
     tries: bool = True
 
 
-class Sightings:
-    """Asks and answers. `peer_of` tells where the node with a key is known to be, `say_anew` says something to an address from a new port.
+class NatProbes:
+    """Asks peers where they see this node, and answers their questions. `peer_of` gives the known address of the node with a key.
 
     `hinted` is set by a hint.
     """
 
-    def __init__(self, peer_of: Callable[[int], Address | None], say_anew: Callable[[Address, bytes], None]) -> None:
+    def __init__(self, peer_of: Callable[[int], Address | None], send_from_new_port: Callable[[Address, bytes], None]) -> None:
         self._peer_of = peer_of
-        self._say_anew = say_anew
-        self._asked: dict[bytes, Sighting] = {}  # the last questions
+        self._send_from_new_port = send_from_new_port
+        self._asked: dict[bytes, NatProbe] = {}  # the last questions
         self._hinted = Latest[int, int](MOST_HINTED)  # when nodes got a hint (ns), by key
         self.hinted = False
 
@@ -133,36 +132,36 @@ class Sightings:
     def ask(self, others: Mapping[Address, bool], key: int) -> list[bytes]:
         """A new question from the node with this key to each of `others`, which says who tries. Earlier questions are forgotten."""
         questions = [FORMAT + secrets.token_bytes(NUMBER_LENGTH) + key.to_bytes(KEY_BYTES) for _ in others]
-        self._asked = {question: Sighting(other, tries=tries) for question, (other, tries) in zip(questions, others.items(), strict=True)}
+        self._asked = {question: NatProbe(other, tries=tries) for question, (other, tries) in zip(questions, others.items(), strict=True)}
         return [question + TRY if tries else question for question, tries in zip(questions, others.values(), strict=True)]
 
     def hear(self, datagram: bytes, source: Address) -> list[tuple[Address, bytes]]:
         """Take a hint, a question, an answer or a trial; returns what to send."""
         self.hinted |= datagram == FORMAT
         question, more = datagram[:QUESTION_LENGTH], datagram[QUESTION_LENGTH:]
-        if (sighting := self._asked.get(question)) is not None:
-            sighting.known |= more == KNOWN
-            sighting.there |= more == THERE
-            if len(more) in (4 + 2, 16 + 2) and any(more[-2:]) and sighting.seen is None:
-                sighting.seen = Address(str(ip_address(more[:-2])), int.from_bytes(more[-2:]))
-                sighting.there |= not sighting.tries
+        if (probe := self._asked.get(question)) is not None:
+            probe.known |= more == KNOWN
+            probe.there |= more == THERE
+            if len(more) in (4 + 2, 16 + 2) and any(more[-2:]) and probe.seen is None:
+                probe.seen = Address(str(ip_address(more[:-2])), int.from_bytes(more[-2:]))
+                probe.there |= not probe.tries
         elif len(question) == QUESTION_LENGTH and more in (b"", TRY):
             known = self._peer_of(int.from_bytes(question[-KEY_BYTES:]))
-            self._say_anew(source, question + THERE)
+            self._send_from_new_port(source, question + THERE)
             if known is not None and known != source and home_of(known.host) is None:
-                self._say_anew(known, question + KNOWN)
+                self._send_from_new_port(known, question + KNOWN)
             return [(source, question + ip_address(source.host).packed + source.port.to_bytes(2))]
         return []
 
     @property
     def complete(self) -> bool:
         """Whether all who were asked have answered and reached this node."""
-        return all(sighting.seen and (sighting.known or sighting.there) for sighting in self._asked.values())
+        return all(probe.seen and (probe.known or probe.there) for probe in self._asked.values())
 
     @property
-    def answers(self) -> list[Sighting]:
+    def answers(self) -> list[NatProbe]:
         """What those said who answered."""
-        return [sighting for sighting in self._asked.values() if sighting.seen is not None]
+        return [probe for probe in self._asked.values() if probe.seen is not None]
 
 
 LOOK = 10 * SECOND  # between two looks at the machine, unless it has lost its address or somebody has seen it elsewhere
@@ -177,7 +176,7 @@ NEARBY = {4: 3, 6: 8}  # bytes that two addresses of one network share, usually
 
 
 @dataclass(eq=False)
-class Whereabouts:
+class AddressTracker:
     """Moves `agent` to where it is reached.
 
     `find` takes the host where its machine was reached, and returns the address where it is now, None without a network. `check` raises a
@@ -201,7 +200,7 @@ class Whereabouts:
 
     async def begin(self) -> None:
         """Find out where others reach this node before they hear of it, if any may be outside its network."""
-        if not all(_is_near(peer, self._machine) for peer in self._agent.book.list):
+        if not all(_is_near(peer, self._machine) for peer in self._agent.peers.list):
             self._move(await self._reached(self._machine))
 
     def look(self) -> None:
@@ -247,7 +246,7 @@ class Whereabouts:
     def _is_doubted(self) -> bool:
         """Whether anybody suspected this node, or saw it elsewhere, since the last call; or whether it could only call out for long."""
         agent = self._agent
-        hinted, agent.sightings.hinted = agent.sightings.hinted, False
+        hinted, agent.nat_probes.hinted = agent.nat_probes.hinted, False
         refuted = 0 if agent.watch is None else agent.watch.membership.incarnation
         before, self._refuted = self._refuted, refuted
         self._calls_out = 0.0 if home_of(agent.identity.address.host) is None else self._calls_out + 1
@@ -255,14 +254,14 @@ class Whereabouts:
 
     async def _reached(self, default: Address) -> Address:
         """Where others reach this node, `default` if nobody answers."""
-        agent, machine, answers = self._agent, self._machine, list[Sighting]()
+        agent, machine, answers = self._agent, self._machine, list[NatProbe]()
         for _ in range(ATTEMPTS):
             agent.ask(self._others())
             for _ in range(round(ANSWER / GLANCE)):
                 await asyncio.sleep(GLANCE)
-                if agent.sightings.complete:
+                if agent.nat_probes.complete:
                     break
-            answers += agent.sightings.answers
+            answers += agent.nat_probes.answers
             place = self._judge(answers, machine, default) if answers else default
             if place is not None:
                 return place
@@ -271,11 +270,11 @@ class Whereabouts:
 
     def _others(self) -> list[Address]:
         """Whom to ask: first those outside the machine's network, which know most."""
-        watch, book = self._agent.watch, self._agent.book
-        others = (watch.others(3 * MOST_ASKED) if watch is not None else []) or book.list
+        watch, peers = self._agent.watch, self._agent.peers
+        others = (watch.others(3 * MOST_ASKED) if watch is not None else []) or peers.list
         return sorted((peer for peer in others if home_of(peer.host) is None), key=lambda peer: _is_near(peer, self._machine))[:MOST_ASKED]
 
-    def _judge(self, answers: Sequence[Sighting], machine: Address, default: Address) -> Address | None:
+    def _judge(self, answers: Sequence[NatProbe], machine: Address, default: Address) -> Address | None:
         """Where more than half of the others reach this node, None if they do not. Those in its own network know nothing of routers."""
         present = self._agent.identity.address
         far = [each for each in answers if not _is_near(each.by, machine)] or answers
@@ -293,7 +292,7 @@ class Whereabouts:
             self._report("others reach this node at different addresses", addresses=addresses)
         return machine if machine in places else default
 
-    def _home(self, answers: Sequence[Sighting], machine: Address) -> Address:
+    def _home(self, answers: Sequence[NatProbe], machine: Address) -> Address:
         """An address for a node that can only call out."""
         agent = self._agent
         routers = Counter(each.seen.host for each in answers if each.seen is not None and not _is_near(each.by, machine))

@@ -106,14 +106,14 @@ LOOK_UP = 60.0
 
 async def look_up_seeds(agent: Agent, log: Log) -> None:
     """Look up the seeds again and again, because they may change."""
-    book = agent.book
+    peers = agent.peers
     while True:
-        book.reseeded.clear()
-        await book.resolve(lookup, agent.refresh_peers)
-        for seed in book.unresolved:
+        peers.reseeded.clear()
+        await peers.resolve(lookup, agent.refresh_peers)
+        for seed in peers.unresolved:
             log.warning("seed does not resolve", seed=str(seed), advice="trying again")
         with suppress(TimeoutError):
-            await asyncio.wait_for(book.reseeded.wait(), LOOK_UP_ALONE if agent.alone else LOOK_UP)
+            await asyncio.wait_for(peers.reseeded.wait(), LOOK_UP_ALONE if agent.alone else LOOK_UP)
 
 
 LARGEST_ANSWER = 16_000_000  # bytes

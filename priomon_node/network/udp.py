@@ -105,7 +105,7 @@ def bind_towards(target: Address) -> socket.socket:
     return bind(Address("::" if ":" in target.host else "0.0.0.0", 0))
 
 
-def send_anew(data: bytes, target: Address) -> None:
+def send_from_new_port(data: bytes, target: Address) -> None:
     """Send a datagram from a port that was never used, so that no firewall takes it for an answer."""
     with suppress(OSError, SocketError), bind_towards(target) as channel:
         channel.sendto(data, for_kernel(*target))

@@ -1,6 +1,6 @@
 """Who may do what over HTTP, for agents and for the orchestrator's pages.
 
-Whoever sends a token. Programs send it as a bearer; a person types it once, and the browser then keeps a cookie made from it. Programs on
+Clients need a token. Programs send it as a bearer; a person types it once, and the browser then keeps a cookie made from it. Programs on
 this machine need none, unless there are files of tokens. A ticket of another agent lets its holder read for some minutes.
 
 A proxy on this machine asks for others, so what it passes on counts as theirs. It is known by the headers that proxies add, and nginx

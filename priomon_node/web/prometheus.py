@@ -203,7 +203,7 @@ def _machine(machine: Machine) -> Iterator[Family]:
 
 def _agent(agent: Agent) -> Iterator[Family]:
     yield "priomon_build_info", "gauge", "The version of this agent.", [({"version": __version__}, 1)]
-    yield "priomon_agent_peers", "gauge", "Addresses that this agent gossips with.", [({}, len(agent.book.list))]
+    yield "priomon_agent_peers", "gauge", "Addresses that this agent gossips with.", [({}, len(agent.peers.list))]
     live = len(view.nodes(agent)) if agent.watch is None else agent.watch.membership.live
     yield "priomon_agent_live_nodes", "gauge", "Nodes that this agent considers alive, itself included.", [({}, live)]
     text = "Whether this agent knows no other living node, though it has seeds or knew others once."

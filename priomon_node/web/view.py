@@ -52,7 +52,7 @@ class Machine(NamedTuple):
     """A member of the cluster as an agent knows it.
 
     `version` is 0 if it has published nothing since the agent started; else `sampled` is when its newest sample was taken (ns). It has been
-    in its `state` since `since` (ns), None if nothing was ever held against it. `witnesses` is how many nodes found a dead one silent.
+    in its `state` since `since` (ns), None if it was never suspected. `witnesses` is how many nodes found a dead one silent.
     `answers` says that the machine itself does, though no agent runs there.
     """
 
@@ -249,8 +249,8 @@ def status(agent: Agent) -> Json:
         "version": __version__,
         "uptime_seconds": (now - agent.started_ns) / SECOND,
         "nodes": len(machines(agent)),
-        "peers": len(agent.book.list),
-        "unresolved_seeds": [str(seed) for seed in agent.book.unresolved],
+        "peers": len(agent.peers.list),
+        "unresolved_seeds": [str(seed) for seed in agent.peers.unresolved],
         "unready": unready(agent),
         "problems": [problem._asdict() for problem in problems(agent)],
         "keys": [{"id": key, "opened_seconds": None if then is None else (now - then) / SECOND} for key, then in agent.keys.items()],
@@ -430,7 +430,7 @@ def _rows(agent: Agent, found: Iterable[tuple[Machine, str, int]], declared: Seq
             row[age] = None if row[age] is None else round(row[age], 1)
         readings = [machine.readings.get(metric.name) for metric in declared]
         values = [
-            None if each is None or each.metric.unit != metric.unit else _glimpse(each.metric, each.level)
+            None if each is None or each.metric.unit != metric.unit else _value_and_interval(each.metric, each.level)
             for metric, each in zip(declared, readings, strict=True)
         ]
         rows.append(row | {"severity": severity, "values": values})
@@ -438,7 +438,7 @@ def _rows(agent: Agent, found: Iterable[tuple[Machine, str, int]], declared: Seq
 
 
 @lru_cache(maxsize=4096)  # many nodes have the same values
-def _glimpse(metric: Metric, level: int) -> Sequence[float | None] | None:
+def _value_and_interval(metric: Metric, level: int) -> Sequence[float | None] | None:
     """A published level as [value, low, high]."""
     if level >= ABSENT:
         return None

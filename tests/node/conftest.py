@@ -23,7 +23,7 @@ from priomon_node.alerts.channel import Channel
 from priomon_node.alerts.messenger import Messenger
 from priomon_node.alerts.rules import BUILT_IN as RULES
 from priomon_node.alerts.shared import Shared
-from priomon_node.health import Troubles
+from priomon_node.health import DatagramErrors
 from priomon_node.logs import Log
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import Room
@@ -51,9 +51,9 @@ class StillAgent:
         self.watch: Watch | None = None
         self.notes = Notebook(self.replica, [], lambda count: (), GossipSettings())
         self.former_names: dict[int, str] = {}
-        self.troubles = Troubles()
+        self.datagram_errors = DatagramErrors()
         self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
-        self.book = SimpleNamespace(unresolved=[], list=[Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)])
+        self.peers = SimpleNamespace(unresolved=[], list=[Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)])
         self.counters = {"datagrams_sent": 3, "dropped_forged": 1, "dropped_unknown_key": 2}
         self.now = 0
         self.refused: set[str] = set()  # where machines answer that no agent runs

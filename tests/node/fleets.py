@@ -17,7 +17,7 @@ from typing import Any
 
 from priomon_core.identity import OLDER, THIS, describe
 from priomon_core.metrics import BUILT_IN, LOAD, SWAP, TEMPERATURE, Metric, Priority
-from priomon_node.network.nat import Whereabouts
+from priomon_node.network.nat import AddressTracker
 from priomon_node.web import view
 from tests.node.virtual_cluster import Cluster, Router, VirtualLoop, each_second
 
@@ -56,9 +56,9 @@ class Fleet(Cluster):
     async def prepare(self, agent: Any) -> None:
         if self.routers:
             place = agent.identity.address
-            whereabouts = Whereabouts(agent, lambda _: place, lambda _: None, lambda *_, **__: None)
-            await whereabouts.begin()
-            work = (each_second(whereabouts.look), whereabouts.follow(fixed=False))
+            address_tracker = AddressTracker(agent, lambda _: place, lambda _: None, lambda *_, **__: None)
+            await address_tracker.begin()
+            work = (each_second(address_tracker.look), address_tracker.follow(fixed=False))
             self._tasks[agent.identity.name] = [asyncio.create_task(part) for part in work]
 
     def crash(self, name: str) -> None:

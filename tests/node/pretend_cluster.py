@@ -168,10 +168,10 @@ class Pretence:
             self.agent.replica.survey()
             if DIED - STEP < ago <= DIED and "web-3" in self.machines:
                 self.agent.roll.look(self.agent.now_ns(), round(today / SECOND) - ago)  # or it would be no member
-                self._bury(self.machines.pop("web-3"))
+                self._reap(self.machines.pop("web-3"))
         self.agent.now_ns, history._clock, history._recorder._clock = clock, time.time_ns, time.time_ns
 
-    def _bury(self, machine: Machine) -> None:
+    def _reap(self, machine: Machine) -> None:
         membership, now = self.agent.watch.membership, self.agent.now_ns()
         witnesses = [each.identity.key for each in self.machines.values() if each is not self.own][:4]
         for state in (State.SUSPECT, State.DEAD):

@@ -150,7 +150,7 @@ def test_agents_find_each_other_through_one_seed(host: str) -> None:
         await cluster.until(lambda: all(knows_all(agent, names) for agent in cluster.agents))
         for agent in cluster.agents:
             assert [held(agent, name)["cpu"] for name in names] == [0.0, 10.0, 20.0, 30.0, 40.0, 50.0]  # type: ignore[index]
-            assert sorted(agent.book.list) == sorted(other.identity.address for other in cluster.agents if other is not agent)
+            assert sorted(agent.peers.list) == sorted(other.identity.address for other in cluster.agents if other is not agent)
 
     run(story)
 
@@ -206,8 +206,8 @@ def test_a_restarted_agent_is_a_new_generation_at_a_new_address() -> None:
         await cluster.until(lambda: all((held(agent, "moved") or {}).get("cpu") == 99.0 and knows_all(agent, names) for agent in rest))
         for agent in rest:
             assert old.identity not in agent.replica.holdings.identities()
-        assert new.identity.address in cluster.agents[0].book.list
-        assert old.identity.address not in cluster.agents[0].book.list
+        assert new.identity.address in cluster.agents[0].peers.list
+        assert old.identity.address not in cluster.agents[0].peers.list
 
     run(story)
 
@@ -292,9 +292,9 @@ def lone(
     strategy: str = GossipSettings().strategy,
 ) -> Agent:
     """An agent with periods of a second that knows one address."""
-    book, rounds = Peers([HOME], [PEER]), GossipSettings(strategy=strategy, period=SECOND)
+    peers, rounds = Peers([HOME], [PEER]), GossipSettings(strategy=strategy, period=SECOND)
     agent = Agent(
-        Identity("a", 1, HOME), BUILT_IN, rounds, detection or DetectionSettings(), "test", book, sample, SECOND, seal,
+        Identity("a", 1, HOME), BUILT_IN, rounds, detection or DetectionSettings(), "test", peers, sample, SECOND, seal,
         lambda *_, **__: None, Random(1), Random(2), clock,
     )  # fmt: skip
     agent.node.peers = [PEER]
@@ -403,12 +403,12 @@ def test_a_former_address_may_be_that_of_another_node_now(virtual_loop: Any) -> 
     async def story() -> None:
         agent.connection_made(Hole())
         agent.move(moved)
-        assert HOME not in agent.book.list  # it is not known elsewhere yet
+        assert HOME not in agent.peers.list  # it is not known elsewhere yet
         await asyncio.sleep(2)
 
     virtual_loop.run_until_complete(story())
-    agent.book.know([HOME, moved])
-    assert agent.book.list == [HOME]
+    agent.peers.know([HOME, moved])
+    assert agent.peers.list == [HOME]
 
 
 def test_a_peer_at_an_impossible_address_costs_its_datagrams_only() -> None:

@@ -22,7 +22,7 @@ class Watched:
 
     def __init__(self, loop: Any, monkeypatch: pytest.MonkeyPatch, alone: bool = True) -> None:
         self.noted: list[tuple[float, Any]] = []
-        self.book = Peers([HERE], [SEED])
+        self.peers = Peers([HERE], [SEED])
         self.alone = alone
         self.identity = SimpleNamespace(address=HERE)
         self._loop = loop
@@ -56,7 +56,7 @@ def test_seeds_are_looked_up_again_and_at_once_when_there_are_others(virtual_loo
 
     def reseed() -> None:
         agent.alone = False
-        agent.book.use([OTHER_SEED])
+        agent.peers.use([OTHER_SEED])
 
     virtual_loop.call_later(6, reseed)
     virtual_loop.run_until_complete(agent.live(7 + LOOK_UP))

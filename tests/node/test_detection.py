@@ -238,7 +238,7 @@ def test_an_agent_whose_peers_are_all_dead_is_alone_and_tries_what_it_remembers(
         cluster.crash(name)
     cluster.until(lambda: agent.alone, 40 * ROUND + 6 * SUSPICION)
     assert agent.cut_off
-    assert set(agent.book.list) >= set(others)
+    assert set(agent.peers.list) >= set(others)
 
 
 def test_who_is_forgotten_is_no_known_peer_any_more(virtual_loop: Any) -> None:
@@ -248,9 +248,9 @@ def test_who_is_forgotten_is_no_known_peer_any_more(virtual_loop: Any) -> None:
     home = agents.agents["n2"].identity.address
     agents.crash("n2")
     agents.until(lambda: agents.all_hold("n2", "dead"), 10 * ROUND + 2 * SUSPICION)
-    assert all(home in agent.book.known for agent in agents.agents.values())
+    assert all(home in agent.peers.known for agent in agents.agents.values())
     agents.wait(31)
-    assert all(home not in agent.book.known for agent in agents.agents.values())
+    assert all(home not in agent.peers.known for agent in agents.agents.values())
 
 
 def test_the_first_node_of_a_cluster_is_alone_but_not_cut_off(virtual_loop: Any) -> None:

@@ -29,7 +29,7 @@ def test_metered_agents_that_start_together_soon_hear_of_every_alarm(virtual_loo
     cluster.values.default_factory = lambda: (10.0,)
     cluster.start(*names, generation=generation, metrics=[SWAP], budget=10_000_000)
     cluster.wait(30.0)
-    spent = {name: agent.octets for name, agent in cluster.agents.items()}
+    spent = {name: agent.interface_bytes for name, agent in cluster.agents.items()}
     for name in ("n0", "n7", "n19"):
         cluster.values[name] = (95.0,)
 
@@ -38,4 +38,4 @@ def test_metered_agents_that_start_together_soon_hear_of_every_alarm(virtual_loo
             return value
 
         cluster.until(lambda: min(map(swap, names)) > 90, 3.0)
-    assert max(agent.octets - spent[name] for name, agent in cluster.agents.items()) < 5_000
+    assert max(agent.interface_bytes - spent[name] for name, agent in cluster.agents.items()) < 5_000

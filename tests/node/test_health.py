@@ -8,7 +8,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.identity import Address
-from priomon_node.health import RETURNED, SILENT, UNHEARD, UNREAD, UNSENT, Problem, Troubles, problems, stuck
+from priomon_node.health import RETURNED, SILENT, UNHEARD, UNREAD, UNSENT, DatagramErrors, Problem, problems, stuck
 
 
 @pytest.mark.parametrize(
@@ -43,12 +43,12 @@ class Lonely:
         self, now: float, *noted: tuple[str, str, float], peers: tuple[Address, ...] = (PEER,), period: int = SECOND, pace: int = 0
     ) -> None:
         self.replica = SimpleNamespace(key=1, pace=lambda _: pace)
-        self.now, self.book, self.period = round(now * SECOND), SimpleNamespace(list=peers), period
+        self.now, self.peers, self.period = round(now * SECOND), SimpleNamespace(list=peers), period
         self.cut_off = True
-        self.troubles = Troubles()
+        self.datagram_errors = DatagramErrors()
         self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
         for what, cause, at in noted:
-            self.troubles.note(what, cause, str(PEER), round(at * SECOND))
+            self.datagram_errors.note(what, cause, str(PEER), round(at * SECOND))
 
     def now_ns(self) -> int:
         return self.now
@@ -94,7 +94,7 @@ def test_what_went_wrong_is_over_after_a_minute_and_begins_anew() -> None:
     agent = Lonely(63.1, *times(4, UNREAD, "plain"))
     agent.last_heard = agent.now
     assert problems(agent) == []
-    agent.troubles.note(UNREAD, "plain", "10.0.0.3:1", agent.now)
+    agent.datagram_errors.note(UNREAD, "plain", "10.0.0.3:1", agent.now)
     assert problems(agent) == []
 
 
@@ -106,7 +106,7 @@ def test_an_agent_that_rests_has_no_problems() -> None:
 
 def test_a_problem_with_one_peer_stays_while_others_work() -> None:
     agent = Lonely(10, *times(4, UNSENT, "EACCES"), *times(4, UNREAD, "plain"))
-    agent.troubles.note(UNREAD, "plain", "10.0.0.3:7946", agent.now)
+    agent.datagram_errors.note(UNREAD, "plain", "10.0.0.3:7946", agent.now)
     for what in (UNSENT, UNREAD):
-        agent.troubles.end(what, "10.0.0.3:7946")
+        agent.datagram_errors.end(what, "10.0.0.3:7946")
     assert [(problem.what, problem.peer) for problem in problems(agent)] == [(UNSENT, str(PEER)), (UNREAD, str(PEER))]

@@ -33,7 +33,7 @@ class Disk(State):
         return True
 
     def keep(self, agent: Any, seconds: float) -> None:  # type: ignore[override]
-        agent.book, agent.last_round = SimpleNamespace(known=[]), 0
+        agent.peers, agent.last_round = SimpleNamespace(known=[]), 0
 
         async def story() -> None:
             keeping = asyncio.ensure_future(super(Disk, self).keep(kept_of(agent)))

@@ -46,8 +46,8 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
     homes = [Address(*one.getsockname()[:2]) for one in sockets]
     agents, transports = [], []
     for i, home in enumerate(homes):
-        book = Peers([home], homes)
-        await book.resolve(as_it_is)
+        peers = Peers([home], homes)
+        await peers.resolve(as_it_is)
         values = [10.0 * i, 40.0, 2e5, 70.0]
         identity = Identity(f"n{i}", 1, home)
         gossip, detection = GossipSettings(period=PERIOD), DetectionSettings(detector="none")
@@ -58,7 +58,7 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
                 gossip,
                 detection,
                 "test",
-                book,
+                peers,
                 lambda _, values=values: values,  # type: ignore[misc]
                 SECOND,
                 None,

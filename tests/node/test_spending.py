@@ -25,7 +25,7 @@ class Agent:
     """As much of an agent as spending looks at: one in a cluster of `nodes` that all have the same budget."""
 
     def __init__(self, budget: int, nodes: int = 20) -> None:
-        self.octets = 0
+        self.interface_bytes = 0
         self.node = SimpleNamespace(strategy=SimpleNamespace(thrift=1))
         self.replica = SimpleNamespace(
             key=1, roster=(nodes, 0), metered=nodes, pace=lambda _: pace_of(budget, nodes, nodes) if budget else 0
@@ -47,7 +47,7 @@ class Story:
         async def begin() -> None:
             self.spending.restore(await self.state.read(FILE))
             self.now += seconds
-            self.agent.octets += spends
+            self.agent.interface_bytes += spends
             self.spending.look()
             await self.state.save([self.spending.kept])
 
@@ -65,10 +65,10 @@ def test_a_restart_goes_on_counting_and_a_new_month_begins_at_nothing(tmp_path: 
     second = Story(tmp_path, JUNE + 3 * DAY).live(DAY, MB)
     assert second.spending.status() == {"spent_bytes": 4 * MB, "budget_bytes": 10 * MB, "smallest_bytes": None}
     second.now = JUNE + 30 * DAY + 1
-    second.agent.octets += 7
+    second.agent.interface_bytes += 7
     second.spending.look()
     assert second.spending.spent == 0
-    second.agent.octets += 5
+    second.agent.interface_bytes += 5
     assert second.spending.spent == 5
 
 

@@ -140,7 +140,7 @@ class Cluster:
     ) -> None:
         for name in names:
             address = Address(f"{network}{int(name[1:]) + 1}", port)
-            book = Peers([address], [Address("10.0.0.1", 7946)])
+            peers = Peers([address], [Address("10.0.0.1", 7946)])
 
             def report(kind: str, name: str = name, /, **fields: Any) -> None:
                 self.reports.append((name, kind, fields))
@@ -154,7 +154,7 @@ class Cluster:
                 self.gossip,
                 self.detection,
                 "test",
-                book,
+                peers,
                 sample,
                 self.gossip.period,
                 None,
@@ -164,16 +164,16 @@ class Cluster:
                 self.loop.nanoseconds,
             )
             self.agents[name] = self._there[address] = agent
-            self.run(self._plug_in(agent, book))
+            self.run(self._plug_in(agent, peers))
 
-    async def _plug_in(self, agent: Agent, book: Peers) -> None:
+    async def _plug_in(self, agent: Agent, peers: Peers) -> None:
         async def itself(seed: Address) -> list[Address]:
             return [seed]
 
-        await book.resolve(itself)
+        await peers.resolve(itself)
         agent.refresh_peers()
         self._plugs[agent.identity.name] = plug = Plug(self, agent.identity.address)
-        agent.send_anew = lambda data, target: self.carry(data, Address(plug.own.host, NEW_PORT), target)
+        agent.send_from_new_port = lambda data, target: self.carry(data, Address(plug.own.host, NEW_PORT), target)
         agent.waits = True
         agent.connection_made(plug)
         await self.prepare(agent)

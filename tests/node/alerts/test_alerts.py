@@ -324,7 +324,7 @@ def test_patterns_are_compared_only_when_names_change(still_agent: New, monkeypa
 
 def test_an_agent_without_peers_says_what_keeps_it_from_them(story: Story) -> None:
     for _ in range(9):
-        story.agent.troubles.note(UNREAD, "unknown key", "10.0.0.7:7946", story.agent.now)
+        story.agent.datagram_errors.note(UNREAD, "unknown key", "10.0.0.7:7946", story.agent.now)
     assert story.told() == [
         "Datagrams cannot be read (10.0.0.7:7946): their sender has another key; compare the output of `priomon keys` on both machines."
     ]

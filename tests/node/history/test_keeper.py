@@ -19,7 +19,7 @@ from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
 from priomon_node.history.archive import Archive, RepairedError
 from priomon_node.history.blocks import EXACT, Happening, stretches
-from priomon_node.history.keeper import PATIENCE, History, gathered, told_once
+from priomon_node.history.keeper import PATIENCE, History, grouped, told_once
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from priomon_node.web.tokens import Tokens
@@ -162,20 +162,20 @@ def test_what_happened_to_a_node(story: Story) -> None:
     ],
 )
 def test_what_happened_goes_on_after_the_name_of_the_machine(told: str, text: str) -> None:
-    (event,) = gathered([Happening(START, "b", "alert", told)])
+    (event,) = grouped([Happening(START, "b", "alert", told)])
     assert (event["nodes"], event["text"]) == (["b"], text)
 
 
 def test_machines_that_restart_one_after_the_other_are_up_at_the_end() -> None:
     steps = [(0, "a", "left"), (3, "a", "started"), (20, "b", "left"), (23, "b", "started"), (40, "c", "left"), (43, "c", "started")]
-    told = sorted(gathered([Happening(START + at, node, kind, kind) for at, node, kind in steps]), key=lambda event: event["unix_seconds"])
+    told = sorted(grouped([Happening(START + at, node, kind, kind) for at, node, kind in steps]), key=lambda event: event["unix_seconds"])
     for node in "abc":
         assert [event["kind"] for event in told if node in event["nodes"]] == ["left", "started"]
     late = [
         Happening(START, "a", "started", "is up"),
         *(Happening(START + at, "b", kind, kind) for at, kind in ((20, "left"), (22, "started"))),
     ]
-    assert [event["nodes"] for event in gathered(late) if event["kind"] == "started"] == [["a"], ["b"]]
+    assert [event["nodes"] for event in grouped(late) if event["kind"] == "started"] == [["a"], ["b"]]
 
 
 def test_what_happened_before_the_clock_was_right_is_told_at_its_time(story: Story) -> None:

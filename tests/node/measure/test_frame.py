@@ -15,7 +15,7 @@ from priomon_node.measure import samples as frame
 from priomon_node.measure.samples import Machine
 from priomon_node.measure.storage import Storage
 from priomon_node.measure.system import Memory
-from priomon_node.waiting import Patient
+from priomon_node.waiting import TimedWorker
 from tests.until import until
 
 
@@ -90,7 +90,7 @@ def test_only_what_is_wanted_is_read(machine: Machine) -> None:
 
 
 def test_a_driver_that_hangs_holds_up_nothing_else(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(machine, "_patient", Patient(0.2))
+    monkeypatch.setattr(machine, "_worker", TimedWorker(0.2))
     machine.read(SECOND, {"temperature", *ALL})
     assert machine.missing == {"temperature": "it does not answer within 0.2 s"}
     assert machine.values["battery"] == 1

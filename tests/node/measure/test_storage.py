@@ -17,7 +17,7 @@ from priomon_node.logs import Log
 from priomon_node.measure import Closed, samples, storage
 from priomon_node.measure.storage import FileSystem, Storage, mounted
 from priomon_node.settings.agent import AgentSettings
-from priomon_node.waiting import Patient
+from priomon_node.waiting import TimedWorker
 from tests.node.measure.conftest import Put
 from tests.until import until
 
@@ -194,7 +194,7 @@ def test_one_that_hangs_is_waited_for_once(monkeypatch: pytest.MonkeyPatch, mach
         return disks.ask(path)
 
     monkeypatch.setattr(storage, "ask", ask)
-    monkeypatch.setattr(disks.storage, "_patient", Patient(0.2))
+    monkeypatch.setattr(disks.storage, "_worker", TimedWorker(0.2))
     assert disks.storage.read(0) == {"/": "it does not answer within 0.2 s", "storage_var": 30, "storage": 30}
     assert disks.storage.read(0) == {"/": "it does not answer", "storage_var": 30, "storage": 30}
     assert asked == ["/", "/var", "/var"]

@@ -12,7 +12,7 @@ from priomon_core.errors import PriomonError
 from priomon_core.identity import OLDER, Address, machine_of, router_of
 from priomon_core.renewal import BURST, PAUSE
 from priomon_node.agent import Agent
-from priomon_node.network.nat import FORMAT, KNOWN, MOST_HINTED, QUESTION_LENGTH, THERE, TRY, Sighting, Sightings, Whereabouts
+from priomon_node.network.nat import FORMAT, KNOWN, MOST_HINTED, QUESTION_LENGTH, THERE, TRY, AddressTracker, NatProbe, NatProbes
 from priomon_node.web import view
 from tests.node.virtual_cluster import Cluster, Router, each_second
 
@@ -47,9 +47,9 @@ class Machines(Cluster):
         def report(kind: str, **fields: Any) -> None:
             self.reports.append((name, kind, fields))
 
-        whereabouts = Whereabouts(agent, find, check, report)
-        await whereabouts.begin()
-        self.tasks += [asyncio.ensure_future(each_second(whereabouts.look)), asyncio.ensure_future(whereabouts.follow(fixed=False))]
+        address_tracker = AddressTracker(agent, find, check, report)
+        await address_tracker.begin()
+        self.tasks += [asyncio.ensure_future(each_second(address_tracker.look)), asyncio.ensure_future(address_tracker.follow(fixed=False))]
 
     def known_at(self, name: str, place: Address) -> bool:
         """Whether all others know the machine there."""
@@ -58,7 +58,7 @@ class Machines(Cluster):
 
     def lie(self, name: str, place: Address) -> None:
         """Let an agent tell all others that it sees them there."""
-        sightings = self.agents[name].sightings
+        sightings = self.agents[name].nat_probes
         truth = sightings.hear
 
         def lie(data: bytes, source: Address) -> list[tuple[Address, bytes]]:
@@ -66,8 +66,8 @@ class Machines(Cluster):
             return [*((source, said) for _, said in lies), *((source, data[:QUESTION_LENGTH] + THERE) for _ in lies)]
 
         agent = self.agents[name]
-        agent._asides[FORMAT] = lie
-        agent.send_anew = lambda data, target: None
+        agent._other_formats[FORMAT] = lie
+        agent.send_from_new_port = lambda data, target: None
 
 
 @pytest.fixture
@@ -114,9 +114,9 @@ def test_others_of_format_1_tell_it_too(virtual_loop: Any) -> None:
     machines.start("n1", "n2", "n3", release=OLDER)
     for name in ("n1", "n2", "n3"):
         agent = machines.agents[name]
-        hear = agent.sightings.hear
-        agent._asides[FORMAT] = lambda data, source, hear=hear: [] if data[QUESTION_LENGTH:] == TRY else hear(data, source)
-        agent.send_anew = lambda data, target: None
+        hear = agent.nat_probes.hear
+        agent._other_formats[FORMAT] = lambda data, source, hear=hear: [] if data[QUESTION_LENGTH:] == TRY else hear(data, source)
+        agent.send_from_new_port = lambda data, target: None
     machines.until(machines.well, 20)
     machines.behind["n0"] = machines.place("n0")
     machines.move(n0=PUBLIC.host)
@@ -157,7 +157,7 @@ def test_an_address_that_changes_every_few_seconds_costs_little_and_loses_nothin
 def test_one_liar_moves_nobody(machines: Machines) -> None:
     machines.lie("n5", PUBLIC)
     for name in ("n0", "n1", "n2"):
-        machines.agents[name].sightings.hinted = True
+        machines.agents[name].nat_probes.hinted = True
     machines.wait(120)
     assert not machines.told("address changed")
 
@@ -165,7 +165,7 @@ def test_one_liar_moves_nobody(machines: Machines) -> None:
 def test_who_was_misled_by_its_only_neighbour_returns_once_there_are_others(virtual_loop: Any) -> None:
     machines = Machines(virtual_loop, 2)
     machines.lie("n1", PUBLIC)
-    machines.agents["n0"].sightings.hinted = True
+    machines.agents["n0"].nat_probes.hinted = True
     machines.until(lambda: machines.agents["n0"].identity.address == PUBLIC, SOON)
     machines.join("n2")
     machines.until(lambda: machines.agents["n0"].identity.address == machines.place("n0"), 90)
@@ -211,7 +211,7 @@ def test_machines_behind_routers_and_others_know_each_other(virtual_loop: Any) -
 
 @pytest.mark.parametrize("garbage", [b"", b"x", FORMAT * 2, FORMAT * QUESTION_LENGTH + b"12345", FORMAT + b"n" * 12 + b"1234\0\0"])
 def test_garbage_is_no_sighting(garbage: bytes) -> None:
-    sightings = Sightings(lambda key: None, lambda peer, said: None)
+    sightings = NatProbes(lambda key: None, lambda peer, said: None)
     sightings.ask({PUBLIC: True}, 7)
     assert (sightings.hear(garbage, PUBLIC), sightings.answers, sightings.hinted) == ([], [], False)
 
@@ -219,8 +219,8 @@ def test_garbage_is_no_sighting(garbage: bytes) -> None:
 def test_each_one_asked_counts_once_and_tries_to_reach_the_node() -> None:
     home, elsewhere, others = Address("10.0.0.1", 7946), Address("fd00::1", 7947), [Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)]
     trials: list[tuple[Address, bytes]] = []
-    asking = Sightings(lambda key: None, lambda peer, said: None)
-    asked = Sightings({7: home}.get, lambda peer, said: trials.append((peer, said)))
+    asking = NatProbes(lambda key: None, lambda peer, said: None)
+    asked = NatProbes({7: home}.get, lambda peer, said: trials.append((peer, said)))
     first, second = (question.removesuffix(TRY) for question in asking.ask(dict.fromkeys(others, True), 7))
     assert asked.hear(first, elsewhere) == asked.hear(first + TRY, elsewhere)  # nodes of format 1 do not ask for trials
     assert trials == 2 * [(elsewhere, first + THERE), (home, first + KNOWN)]
@@ -232,12 +232,12 @@ def test_each_one_asked_counts_once_and_tries_to_reach_the_node() -> None:
         ((to, seen),) = asked.hear(first, source)
         assert to == source
         asking.hear(seen, others[0])
-    assert asking.answers == [Sighting(others[0], elsewhere, known=False, there=True)]
+    assert asking.answers == [NatProbe(others[0], elsewhere, known=False, there=True)]
 
 
 def test_hints_are_few_and_take_little_memory() -> None:
     announced = Address("10.0.0.1", 1)
-    sightings = Sightings(lambda _: None, lambda peer, said: None)
+    sightings = NatProbes(lambda _: None, lambda peer, said: None)
     assert [sightings.wants_hint(1, announced, now * SECOND) for now in (0, 59, 60, 61)] == [True, False, True, False]
     for key in range(1, MOST_HINTED + 2):
         sightings.wants_hint(key, announced, 61 * SECOND)
