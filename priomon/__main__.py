@@ -1,16 +1,20 @@
 """`python -m priomon`, and the entry points of the installed commands."""
 
-from priomon_node.__main__ import run_command
+from priomon_node.__main__ import loading
 
 
 def main() -> None:
     """The command `priomon`."""
-    run_command("priomon.command", "priomon")
+    with loading():
+        from priomon.command import main as command
+    command(prog_name="priomon")
 
 
 def sim() -> None:
     """The command `priomon-sim` of the first release."""
-    run_command("priomon_sim.cli.main")
+    with loading():
+        import priomon_sim.cli.main
+    priomon_sim.cli.main.main()
 
 
 if __name__ == "__main__":
