@@ -60,7 +60,7 @@ def test_a_machine_that_returns_under_another_name_is_no_two_members() -> None:
     agent: Any = StillAgent()
     agent.roll.look(0, NOON)
     renamed: Any = StillAgent()
-    restore_members(renamed, state.Roll([agent.roll.members["me"]._replace(name="old")], "old"))
+    restore_members(renamed, state.SavedRoll([agent.roll.members["me"]._replace(name="old")], "old"))
     assert sorted(renamed.roll.members) == ["me"]
     assert [note.key for note in renamed.notes.find("removed", 0)] == ["removed old"]
 
