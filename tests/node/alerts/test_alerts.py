@@ -379,3 +379,12 @@ def test_a_disk_that_fills_is_told_in_good_time(still_agent: New, virtual_loop: 
     story.wait(11)
     (text,) = story.told()
     assert re.fullmatch(r"db-1 will run out of disk in 9 h\. It is at 93 % and gains 0\.7\d % an hour\.", text)
+
+
+def test_a_metric_that_no_rule_watches_is_missed_too(still_agent: Any) -> None:
+    story = Story(still_agent(METRICS))
+    for cpu, state in ((10, None), (None, "firing"), (20, "resolved")):
+        story.hear("a", cpu=cpu)
+        story.wait(6)
+        alert = story.alerts.alerts.get("not_measured a")
+        assert (alert and alert.state) == state
