@@ -1,6 +1,21 @@
-"""`python -m priomon`."""
+"""`python -m priomon`, and the entry points of the installed commands."""
 
-from priomon.command import main
+from priomon_node.__main__ import loading
+
+
+def main() -> None:
+    """The command `priomon`."""
+    with loading():
+        from priomon.command import main as command
+    command(prog_name="priomon")
+
+
+def sim() -> None:
+    """The command `priomon-sim` of the first release."""
+    with loading():
+        import priomon_sim.cli.main
+    priomon_sim.cli.main.main()
+
 
 if __name__ == "__main__":
-    main(prog_name="priomon")
+    main()

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.words import listed
+from priomon_node.network import Latest
 from priomon_node.network.other_releases import TOO_OLD, advice
 from priomon_node.waiting import beat
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 RECENT = 60 * SECOND  # an error that old is over
 FEW = 3  # errors that are no problem yet, such as a stray datagram
+MOST_PEERS = 64  # that are remembered for each error
 
 UNSENT = "datagrams cannot be sent"
 RETURNED = "datagrams come back"
@@ -59,24 +61,39 @@ class Problem(NamedTuple):
     likely: str
 
 
-class Troubles:
+class DatagramErrors:
     """Counts errors with datagrams by kind and cause. There are few of both, whatever peers send."""
 
     def __init__(self) -> None:
-        self._noted: dict[tuple[str, str], tuple[int, int, str]] = {}  # how often lately, when last (ns), and with which peer
+        self.noted: dict[tuple[str, str], tuple[int, int, Latest[str, None]]] = {}
+        """How often each happened lately, when last (ns), and with which peers."""
 
     def note(self, what: str, cause: str, peer: str, now: int) -> None:
         """Count an error with a datagram to or from `peer`."""
-        count, last, _ = self._noted.get((what, cause), (0, now, peer))
-        self._noted[what, cause] = 1 if now - last > RECENT else count + 1, now, peer
+        self._expire(now)
+        count, _, peers = self.noted.get((what, cause)) or (0, now, Latest[str, None](MOST_PEERS))
+        peers[peer] = None
+        self.noted[what, cause] = count + 1, now, peers
+
+    def end(self, what: str, peer: str) -> None:
+        """A datagram to or from `peer` did not have this error. Sending fails on this machine, so that ends for all peers at once."""
+        for (kind, cause), (_, _, peers) in [*self.noted.items()]:
+            if kind == what and peer in peers:
+                del peers[peer]
+                if what == UNSENT or not peers:
+                    del self.noted[kind, cause]
 
     def recent(self, now: int) -> list[Problem]:
         """The errors that keep happening and whose likely reason is known."""
+        self._expire(now)
         return [
-            Problem(what, cause, peer, LIKELY[cause])
-            for (what, cause), (count, last, peer) in self._noted.items()
-            if cause in LIKELY and count > FEW and now - last <= RECENT
+            Problem(what, cause, next(reversed(peers)), LIKELY[cause])
+            for (what, cause), (count, _, peers) in self.noted.items()
+            if cause in LIKELY and count > FEW
         ]
+
+    def _expire(self, now: int) -> None:
+        self.noted = {key: (count, last, peers) for key, (count, last, peers) in self.noted.items() if now - last <= RECENT}
 
 
 MISSED = 5  # periods without a round or an answer until something is wrong
@@ -111,16 +128,16 @@ async def until_broken(agent: Callable[[], Agent]) -> None:
 def problems(agent: Agent) -> list[Problem]:
     """What keeps the agent from its peers now."""
     now = agent.now_ns()
-    recent = agent.troubles.recent(now)
+    recent = agent.datagram_errors.recent(now)
     found = [problem for problem in recent if problem.what != RETURNED]  # that others die is no problem of this agent
     pace = agent.replica.pace(agent.replica.key)  # with a data budget, others speak as rarely as this
     silent = agent.last_round is not None and now - agent.last_heard > max(MISSED * agent.period, LEAST_SILENT, 2 * pace)
     old = agent.other_releases.too_old()
     if old:
         found.append(Problem(UNREAD, "too old", listed(old), f"each {TOO_OLD}"))
-    elif silent and agent.book.list:
+    elif silent and agent.peers.list:
         reasons = [problem for problem in recent if problem.what != UNREAD]
-        found.append(reasons[0]._replace(what=SILENT) if reasons else Problem(SILENT, "", str(next(iter(agent.book.list))), UNHEARD))
+        found.append(reasons[0]._replace(what=SILENT) if reasons else Problem(SILENT, "", str(next(iter(agent.peers.list))), UNHEARD))
     elif silent and agent.cut_off:
         found.append(Problem(SILENT, "", "", "no name of a seed resolves"))
     return [_named(problem, agent) for problem in found]

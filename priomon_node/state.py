@@ -82,7 +82,7 @@ class Stored(Generic[Content]):
             for migrate in self.migrations[version:]:
                 content = migrate(content)
             return self.parse(content)
-        except (ValueError, TypeError, LookupError, RecursionError) as error:
+        except (ValueError, TypeError, LookupError, AttributeError, OverflowError, RecursionError) as error:
             raise StoredError(str(error) or type(error).__name__) from None
 
     def write(self, content: Any) -> str:
@@ -179,7 +179,7 @@ class State:
         """What a file says; None if there is none, or none that can be used."""
         if self._folder is None:
             return None
-        if (text := await self._call(partial(_read, self._folder / stored.name), None)) is None:
+        if (text := await self._call(partial(_read, self._folder / stored.name))) is None:
             return None
         try:
             found = stored.read(text)
@@ -207,9 +207,9 @@ class State:
             replace_file(file, text, stored.durable)
             self._ours.add(stored.name)
 
-        await self._call(replace, None)
+        await self._call(replace)
 
-    async def _call(self, work: Callable[[], Result], otherwise: Result) -> Result:
+    async def _call(self, work: Callable[[], Result]) -> Result | None:
         try:
             async with asyncio.timeout(PATIENCE), self._turn:
                 found = await self._worker.call(work)
@@ -218,7 +218,7 @@ class State:
             if self.trouble != before:
                 advice = "check --state-dir; going on without it"
                 self._log.warning("state directory fails", folder=self._folder, reason=self.trouble, advice=advice)
-            return otherwise
+            return None
         self.trouble = None
         return found
 
@@ -270,19 +270,19 @@ def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600
             os.close(folder)
 
 
-class Roll(NamedTuple):
+class SavedRoll(NamedTuple):
     """The members, and the name of this machine."""
 
     members: list[Member]
     name: str
 
 
-def _members(content: Any) -> Roll:
+def _members(content: Any) -> SavedRoll:
     members = [
         Member(str(name), int(generation), str(address), tuple(map(str, tags)), int(joined), int(heard), bool(away))
         for name, generation, address, tags, joined, heard, away in content["members"]
     ]
-    return Roll([member for member in members if member.place], str(content["name"]))
+    return SavedRoll([member for member in members if member.place], str(content["name"]))
 
 
 def _disks(content: Any) -> dict[str, str]:
@@ -307,7 +307,7 @@ def kept_of(agent: Agent) -> list[Kept]:
     notes, roll = agent.node.notes, agent.roll
     return [
         Kept(GENERATION, lambda: agent.identity.generation),
-        Kept(PEERS, lambda: peers_of(agent.book.known)),
+        Kept(PEERS, lambda: peers_of(agent.peers.known)),
         Kept(NOTES, lambda: {"unix_seconds": time.time(), "notes": notes.lasting(agent.now_ns())}, lambda: notes.checksum(agent.now_ns())),
         Kept(
             MEMBERS,
@@ -317,7 +317,7 @@ def kept_of(agent: Agent) -> list[Kept]:
     ]
 
 
-def restore_members(agent: Agent, saved: Roll | None) -> None:
+def restore_members(agent: Agent, saved: SavedRoll | None) -> None:
     """Take the members that were saved. If this machine had another name then, that is removed from the cluster."""
     if saved is not None:
         agent.roll.members |= {member.name: member for member in saved.members}

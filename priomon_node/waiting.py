@@ -55,25 +55,34 @@ async def beat(seconds: float) -> None:
 Result = TypeVar("Result")
 
 
-class WorkerThread:
-    """A thread that does what it is given, one thing after the other. It ends when nobody can give it anything any more."""
+class Worker:
+    """A thread that makes calls, one after the other. It ends when nobody refers to it any more.
 
-    __slots__ = ("_given", "_is_there")
+    A call that hangs, as on a dead network mount, holds up this worker only, neither the event loop nor the end of the process.
+    """
 
     def __init__(self) -> None:
         self._given: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = SimpleQueue()
-        self._is_there = False
+        self._is_started = self._busy = False
 
-    def do(self, work: Callable[[], Result]) -> Future[Result]:
+    async def call(self, work: Callable[[], Result]) -> Result:
+        """What `work` returns or raises. Raises `OSError` while an earlier call still hangs, and if there is no room for a thread."""
+        if self._busy:
+            raise OSError(EBUSY, "an earlier call still hangs")
+        outcome, self._busy = self.submit(work), True
+        outcome.add_done_callback(lambda _: setattr(self, "_busy", False))
+        return await asyncio.wrap_future(outcome)
+
+    def submit(self, work: Callable[[], Result]) -> Future[Result]:
         """What `work` will return or raise. Raises `OSError` (EAGAIN) if there is no room for the thread."""
-        if not self._is_there:
+        if not self._is_started:
             try:
                 start_new_thread(_do_all, (self._given,))
             except (RuntimeError, MemoryError):
                 raise OSError(EAGAIN, "this machine has no room for another thread") from None
-            self._is_there = True
+            self._is_started = True
         outcome: Future[Result] = Future()
-        outcome.set_running_or_notify_cancel()  # so that who stops waiting does not cancel it
+        outcome.set_running_or_notify_cancel()  # so that a caller who stops waiting does not cancel it
         self._given.put((outcome, work))
         return outcome
 
@@ -92,31 +101,7 @@ def _do_all(given: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None]) ->
         del task, outcome, work  # or they would keep the thread's owner while it waits
 
 
-class Worker:
-    """Makes one call at a time.
-
-    A call that hangs, as on a dead network mount, holds up this worker only, neither the event loop nor the end of the process.
-    """
-
-    __slots__ = ("_busy", "_thread")
-
-    def __init__(self) -> None:
-        self._thread = WorkerThread()
-        self._busy = False
-
-    async def call(self, work: Callable[[], Result]) -> Result:
-        """What `work` returns or raises. Raises `OSError` while an earlier call still hangs, and if there is no room for a thread."""
-        if self._busy:
-            raise OSError(EBUSY, "an earlier call still hangs")
-        outcome, self._busy = self._thread.do(work), True
-        outcome.add_done_callback(self._rest)
-        return await asyncio.wrap_future(outcome)
-
-    def _rest(self, _: object) -> None:
-        self._busy = False
-
-
-class Patient:
+class TimedWorker:
     """Makes calls that may hang, one after the other. One that does is left behind with its thread, and another thread takes the next.
 
     Threads may share it.
@@ -124,7 +109,7 @@ class Patient:
 
     def __init__(self, patience: float = 2.0) -> None:
         self._patience = patience
-        self._thread = WorkerThread()
+        self._worker = Worker()
         self._hanging: dict[str, Future[Any]] = {}
         self._turn = Lock()
 
@@ -133,11 +118,11 @@ class Patient:
         with self._turn:
             if subject in self._hanging and not self._hanging[subject].done():
                 raise OSError(EBUSY, "it does not answer")
-            outcome = self._thread.do(work)
+            outcome = self._worker.submit(work)
             try:
                 outcome.exception(self._patience)
             except TimeoutError:
-                self._hanging[subject], self._thread = outcome, WorkerThread()
+                self._hanging[subject], self._worker = outcome, Worker()
                 raise OSError(EBUSY, f"it does not answer within {self._patience:g} s") from None
             self._hanging.pop(subject, None)
         return outcome.result()
@@ -157,7 +142,7 @@ async def output(words: Sequence[str], given: bytes = b"", holds: Callable[[], b
 
     Raises `ValueError` when it fails or prints too much; cancelling kills it.
     """
-    _bury()
+    _reap()
     environment = {name: value for name, value in os.environ.items() if not name.startswith(SECRETS)}
     pipe = asyncio.subprocess.PIPE
     source = pipe if given else asyncio.subprocess.DEVNULL
@@ -176,7 +161,7 @@ async def output(words: Sequence[str], given: bytes = b"", holds: Callable[[], b
         try:
             answer, complaint = await asyncio.gather(_start_of(process.stdout, kill), _start_of(process.stderr, kill))
             code = await process.wait()
-            _bury(process.pid)
+            _reap(process.pid)
         finally:
             giving.cancel()
     except BaseException as error:
@@ -188,7 +173,7 @@ async def output(words: Sequence[str], given: bytes = b"", holds: Callable[[], b
             await asyncio.wait_for(process.communicate(), KILL_PATIENCE)  # pipes close when they have been read to their end
         process._transport.close()  # type: ignore[attr-defined]  # or never, if a child has left the group and holds them
         if process.returncode is not None:
-            _bury(process.pid)
+            _reap(process.pid)
         raise
     bounded(max(answer, complaint, key=len))
     if code:
@@ -196,7 +181,7 @@ async def output(words: Sequence[str], given: bytes = b"", holds: Callable[[], b
     return answer
 
 
-def _bury(*groups: int) -> None:
+def _reap(*groups: int) -> None:
     """Wait for the children of commands that have ended. Process 1 of a container inherits them, and dead ones would pile up."""
     _orphaned.update(groups)
     for group in [*_orphaned]:

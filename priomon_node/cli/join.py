@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from select import select
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -33,6 +33,7 @@ from priomon_node.state import CLUSTER, MEMBERS, NOTES, PEERS, replace_file
 from priomon_node.web.tokens import Right
 
 if TYPE_CHECKING:
+    from priomon_node.client import Json
     from priomon_node.network.handshake import Request
 
 PATIENCE = 10.0  # seconds for the first other machine to be seen
@@ -41,8 +42,6 @@ LOOK = 0.2
 ATTEMPTS = 20
 PAUSE = 0.5  # seconds between two of them
 REPLACE = click.Option(["--replace"], is_flag=True, help="Leave the cluster that this machine is in.")
-
-Json = dict[str, Any]
 
 
 def can_take_over(settings: AgentSettings, name: object) -> bool:
@@ -113,11 +112,11 @@ def join(address: str, code: str | None, service: bool, replace: bool, file: Pat
             f"this machine is in a cluster already, with the key in {settings.key_file}. `priomon up` starts its agent there.\n"
             "To leave that cluster for this one, add --replace."
         )
-    key_file, is_heir = settings.key_file, not service and can_take_over(settings, given["name"])
-    if not is_heir:
+    key_file, takes_over = settings.key_file, not service and can_take_over(settings, given["name"])
+    if not takes_over:
         refuse_second(settings, service, "this machine has not joined")
     answer = _ask(host, request)
-    if is_heir:
+    if takes_over:
         hand_over(settings, lambda: _settle(settings, key_file, host, answer))
         return
     if service and is_active():

@@ -220,7 +220,7 @@ def declared(text: str) -> tuple[Metric, ...]:
         raise TrackError(f"these are no metrics: {error}") from None
 
 
-class Course(TrackWriter):
+class NodeTrack(TrackWriter):
     """The track of one node, with a channel for each of its metrics."""
 
     __slots__ = ("metrics",)
@@ -231,8 +231,6 @@ class Course(TrackWriter):
 
     def channels(self, metrics: Sequence[Metric]) -> Sequence[int | None]:
         """The channel of each of a node's metrics, None for one that it did not have when the track began."""
-        if metrics is self.metrics:
-            return range(len(metrics))
         known = {meaning(metric): channel for channel, metric in enumerate(self.metrics)}
         return [known.get(meaning(metric)) for metric in metrics]
 

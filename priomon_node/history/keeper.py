@@ -35,10 +35,25 @@ from priomon_core.identity import Address, Identity
 from priomon_core.metrics import ABSENT
 from priomon_node.agent import Agent
 from priomon_node.history.archive import ADVICE, Archive, RepairedError
-from priomon_node.history.blocks import EXACT, TICK, TIERS, Block, Course, Happening, Span, Tier, TrackError, chart, declare, stretches
+from priomon_node.history.blocks import (
+    EXACT,
+    TICK,
+    TIERS,
+    Block,
+    Happening,
+    NodeTrack,
+    Span,
+    Tier,
+    TrackError,
+    chart,
+    declare,
+    read_track,
+    stretches,
+)
 from priomon_node.logs import EVENTS, UP, Log, sentence, told
 from priomon_node.network.peers import Neighbours, neighbours
 from priomon_node.waiting import Worker, beat
+from priomon_node.web.view import Json
 
 LONGEST_TRACK = 16_384  # bytes; a node that publishes more in five minutes has the rest left out
 ROUNDS = 10  # that news may take to get here
@@ -55,9 +70,8 @@ TOGETHER = 60.0  # seconds within which the same happens to several nodes at onc
 MOST_TOLD = 2000  # events of all nodes in an answer
 SEVERAL = {kind.past: kind.several for kind in EVENTS.values() if kind.several} | {"started": UP.several}  # what happened to several nodes
 STARTS = ("started", "joined", "restarted", "returned")  # what a node notes of its start, and what others do
-ARRIVING = 60 * SECOND  # after the start, in which the agent gets to know nodes that were there before
+ARRIVING = 60 * SECOND  # after it met the first node, in which the agent gets to know those that were there before
 
-Json = dict[str, Any]
 Result = TypeVar("Result")
 
 UNNOTICED = 60.0  # seconds that an agent may have been cut off before it knows
@@ -75,11 +89,11 @@ class Recorder:
     def __init__(self, agent: Agent, clock: Callable[[], int] = time.time_ns) -> None:
         self._agent = agent
         self._clock = clock
-        self._tracks: dict[str, Course] = {}
+        self._tracks: dict[str, NodeTrack] = {}
         self._start = clock() // SPAN * SPAN
         self._ahead = clock() - agent.now_ns()
         self.times_set = 0
-        """How often somebody has set the clock. What was in memory then is dropped, and peers have it."""
+        """How often somebody has set the clock. The open blocks move along; peers have the time before them."""
         self.finished: list[Block] = []
         """Blocks that will not change any more; their reader removes them."""
         holdings = agent.replica.holdings
@@ -107,20 +121,39 @@ class Recorder:
         """Finish the blocks if their time is over; what is known goes on in new ones."""
         now = self._clock()
         before, self._ahead = self._ahead, now - self._agent.now_ns()
-        was_set = abs(self._ahead - before) > APART * SECOND
-        if 0 <= now - self._start < SPAN and not was_set:
-            return
+        if abs(self._ahead - before) > APART * SECOND:
+            self._move(self._ahead - before)
+        if not 0 <= now - self._start < SPAN:
+            self._begin(now // SPAN * SPAN)
+
+    def _begin(self, start: int) -> None:
+        """Finish the blocks, and begin those of the span at `start` (Unix ns)."""
         former = self._tracks
         self._finish()
-        if was_set:
-            self.times_set += 1
-            self.finished = []
-        self._start = now // SPAN * SPAN
+        self._start = start
         for node, track in former.items():
             if (identity := self._heard(node)) is not None:
-                self._tracks[node] = begun = Course(identity.metrics)
+                self._tracks[node] = begun = NodeTrack(identity.metrics)
                 for metric, channel in enumerate(track.channels(identity.metrics)):
-                    begun.put(self._now() if was_set else 0, metric, None if channel is None else track.levels[channel])
+                    begun.put(0, metric, None if channel is None else track.levels[channel])
+
+    def _move(self, jump: int) -> None:
+        """Note the open blocks again after the clock has jumped (ns). They may lie in two spans now."""
+        self.times_set += 1
+        span, offset = divmod(self._start + jump, SPAN)
+        self._start, self.finished = span * SPAN, []
+        is_over = self._clock() >= self._start + SPAN
+        for node, track in self._tracks.items():
+            first, second = NodeTrack(track.metrics), NodeTrack(track.metrics)
+            for at, channel, level in read_track(bytes(track.data), len(track.levels), EXACT.ticks):
+                if (moved := at + offset // TICK) < EXACT.ticks:
+                    first.put(moved, channel, level)
+                second.put(moved - EXACT.ticks, channel, level)
+            if is_over and first.data:
+                self.finished.append(self._block(node, first, first.data))
+            self._tracks[node] = second if is_over else first
+        if is_over:
+            self._start += SPAN
 
     def close(self) -> None:
         """Finish all blocks: nothing more will be known."""
@@ -134,13 +167,15 @@ class Recorder:
         identity = agent.replica.holdings.identity(slot)
         track = self._tracks.get(identity.name)
         if track is None:
-            track = self._tracks[identity.name] = Course(identity.metrics)
-        at, channels = self._now() - (agent.now_ns() - sampled_at) // TICK, track.channels(identity.metrics)
-        for gone in {*range(len(track.levels))} - {*channels}:
-            track.put(at, gone, None)
-        for metric, level in changes:
-            channel = channels[metric]
-            if channel is not None and len(track.data) < LONGEST_TRACK:
+            track = self._tracks[identity.name] = NodeTrack(identity.metrics)
+        at = self._now() - (agent.now_ns() - sampled_at) // TICK
+        if (metrics := identity.metrics) is not track.metrics:  # the node has declared others since the track began
+            channels = track.channels(metrics)
+            for gone in {*range(len(track.levels))} - {*channels}:
+                track.put(at, gone, None)
+            changes = [(channel, level) for metric, level in changes if (channel := channels[metric]) is not None]
+        if len(track.data) < LONGEST_TRACK:
+            for channel, level in changes:
                 track.put(at, channel, None if level >= ABSENT else level)
 
     def _now(self) -> int:
@@ -151,7 +186,7 @@ class Recorder:
         self.finished += [self._block(node, track, track.data) for node, track in self._tracks.items() if track.data]
         self._tracks = {}
 
-    def _block(self, node: str, track: Course, data: bytes | bytearray) -> Block:
+    def _block(self, node: str, track: NodeTrack, data: bytes | bytearray) -> Block:
         return Block(EXACT, self._start // SECOND, node, declare(track.metrics), bytes(data))
 
     def _heard(self, node: str) -> Identity | None:
@@ -175,7 +210,7 @@ def told_once(events: Iterable[Happening]) -> Iterator[Happening]:
         said, until = what, event.at + SAME
 
 
-def gathered(events: Iterable[Happening]) -> Iterator[Json]:
+def grouped(events: Iterable[Happening]) -> Iterator[Json]:
     """The events of all nodes in order of time as {unix_seconds, kind, nodes, text}.
 
     What happens to several nodes within a minute is told once, but nothing is told before what the same node did earlier. `text` goes on
@@ -219,6 +254,7 @@ class History:
         self._worker = Worker()
         self._turn = asyncio.Lock()
         self._noted: list[Happening] = []  # events that are not on disk, with their times by the clock of the agent
+        self._first_met: int | None = None  # when the agent met the first other node (ns); its network may come late
         self._recorder: Recorder
         self._agent: Agent
 
@@ -239,7 +275,7 @@ class History:
         if self._recorder.finished:
             await self._save()
         else:
-            await self._call(self._archive.look, None)
+            await self._call(self._archive.look)
 
     async def close(self) -> None:
         """Write everything, and let go of the file."""
@@ -264,19 +300,18 @@ class History:
             blocks, happened = self._archive.read(node, since, until)
             return found([*blocks, *newest], [*happened, *events])
 
-        return await self._call(read, None) or found(newest, events)
+        return await self._call(read) or found(newest, events)
 
     async def events(self, since: float, until: float) -> Json:
         """What happened to all nodes from `since` to `until` (Unix seconds).
 
-        {events, since_unix_seconds}, see `gathered`. The latter is later than `since` if nothing is known of the time before, or if so much
+        {events, since_unix_seconds}, see `grouped`. The latter is later than `since` if nothing is known of the time before, or if so much
         happened that earlier events are left out.
         """
         newest = self._events()
-        nothing: tuple[list[Happening], float | None] = [], None
-        kept, begin = await self._call(lambda: self._archive.events(since, until, MOST_TOLD), nothing)
+        kept, begin = await self._call(lambda: self._archive.events(since, until, MOST_TOLD)) or ([], None)
         begin = min([until, *(event.at for event in newest)]) if begin is None else begin
-        found = gathered([*kept, *(event for event in newest if since <= event.at < until)])
+        found = grouped([*kept, *(event for event in newest if since <= event.at < until)])
         return {"events": sorted(found, key=lambda event: float(event["unix_seconds"])), "since_unix_seconds": max(since, begin)}
 
     async def series(self, node: str, metric: str, since: float, until: float) -> list[tuple[float, float]]:
@@ -287,7 +322,7 @@ class History:
             found = [stretch for block in blocks for stretch in stretches(block).get(metric, ())]
             return sorted((max(begin, since), mean) for begin, end, _, mean, _ in found if begin < until and end > since)
 
-        return await self._call(lambda: read(self._archive.read(node, since, until)[0]), list[tuple[float, float]]()) + read(newest)
+        return (await self._call(lambda: read(self._archive.read(node, since, until)[0])) or []) + read(newest)
 
     def now(self) -> float:
         """Unix time in seconds."""
@@ -300,12 +335,12 @@ class History:
 
     async def newest(self) -> int | None:
         """When the newest blocks on disk begin."""
-        return await self._call(partial(self._archive.newest, self.now()), None)
+        return await self._call(partial(self._archive.newest, self.now()))
 
     async def span(self, tier: Tier, before: float) -> Span | None:
         """The newest span that begins before a time, as in `Archive.span`, with what is not on disk yet."""
         newest, events = self._recorder.unwritten() if tier is EXACT else [], self._events()
-        kept = await self._call(lambda: self._archive.span(tier, before), None) or Span(0, [], [])
+        kept = await self._call(lambda: self._archive.span(tier, before)) or Span(0, [], [])
         start = max((block.start for block in (*kept.blocks, *newest) if block.start < before), default=None)
         if start is None:
             return None
@@ -325,7 +360,7 @@ class History:
             self._archive.save(blocks, events, self.now())
             return self._archive.has_room
 
-        return await self._call(save, False)
+        return bool(await self._call(save))
 
     def status(self) -> Json:
         """{bytes, problem, advice}: the size on disk, why history is not kept now, or None, and what to do or what was done."""
@@ -338,6 +373,7 @@ class History:
 
     def _newest(self, node: str) -> list[Block]:
         """What is not on disk yet."""
+        self._recorder.turn()
         return [block for block in self._recorder.finished if block.node == node] + self._recorder.open(node)
 
     def _hear(self, kind: str, /, **fields: Any) -> None:
@@ -351,10 +387,16 @@ class History:
             self._note(fields["name"], past, how.one if is_known else sentence(kind, fields))
 
     def _was_there(self, node: str) -> bool:
-        """Whether a node that this agent has just met was there before it. Generations are the times of starts."""
-        known = self._agent.replica.holdings.current(node)
-        is_younger = known is not None and known.generation > self._agent.identity.generation
-        return self._agent.now_ns() - self._agent.started_ns < ARRIVING and not is_younger
+        """Whether a node that this agent has just met was there before it.
+
+        Generations are the times of starts (Unix ms). One in the future says only that a clock is wrong.
+        """
+        agent, now = self._agent, self._agent.now_ns()
+        if self._first_met is None:
+            self._first_met = now
+        known, started = agent.replica.holdings.current(node), self.now() - (now - agent.started_ns) / SECOND
+        is_younger = known is not None and started < known.generation / 1000 <= self.now() + APART
+        return now - self._first_met < ARRIVING and not is_younger
 
     def _note(self, node: str, kind: str, text: str) -> None:
         if len(self._noted) < MOST_EVENTS:
@@ -372,7 +414,7 @@ class History:
             self._archive.save(blocks, events, now)
             return True
 
-        if await self._call(save, False):
+        if await self._call(save):
             del self._recorder.finished[: len(blocks)], self._noted[: len(events)]
             if self.problem is not None and self.now() >= self._told_until:
                 self._log.info("history works again")
@@ -381,8 +423,8 @@ class History:
             self._recorder.finished = [block for block in self._recorder.finished if block.start > now - WAITING]
             self._noted = self._noted[sum(event.at <= now - WAITING for event in events) :]
 
-    async def _call(self, work: Callable[[], Result], otherwise: Result) -> Result:
-        """What `work` returns beside the event loop, or `otherwise` if the disk fails."""
+    async def _call(self, work: Callable[[], Result]) -> Result | None:
+        """What `work` returns beside the event loop, or None if the disk fails."""
 
         def repair() -> Result:
             try:
@@ -396,7 +438,7 @@ class History:
                 return await self._worker.call(repair)
         except Exception as error:  # whatever is wrong with the history, the agent goes on
             self._fail(error)
-            return otherwise
+            return None
         finally:
             while self._repaired:
                 self._fail(self._repaired.pop(0))

@@ -24,7 +24,7 @@ from priomon_core.incidents import CUT_OFF, is_missed
 from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STEPS_PER_BOUND, Metric
 from priomon_core.reads import Outcome
-from priomon_core.why import Reasons
+from priomon_core.why import Reasons, name_of
 from priomon_core.why import why as reasons
 from priomon_node.health import problems
 from priomon_node.measure.system import Room
@@ -52,7 +52,7 @@ class Machine(NamedTuple):
     """A member of the cluster as an agent knows it.
 
     `version` is 0 if it has published nothing since the agent started; else `sampled` is when its newest sample was taken (ns). It has been
-    in its `state` since `since` (ns), None if nothing was ever held against it. `witnesses` is how many nodes found a dead one silent.
+    in its `state` since `since` (ns), None if it was never suspected. `witnesses` is how many nodes found a dead one silent.
     `answers` says that the machine itself does, though no agent runs there.
     """
 
@@ -105,13 +105,14 @@ def machines(agent: Agent, before: Machines = MappingProxyType({})) -> dict[Key,
         known = before.get(key)
         if known is None or known.version != version or known[-4:] != standing:
             identity = values.identity(slot)
-            metrics, times = identity.metrics, values.sampled(slot, version)
+            about, times = read(identity.about), values.sampled(slot, version)
+            metrics = about.metrics
             found[key] = Machine(
                 identity.name,
                 identity.generation,
                 identity.address,
-                identity.tags,
-                identity.release.version or None,
+                about.tags,
+                about.release.version or None,
                 version,
                 now - values.age(slot, version, now),
                 {metrics[i].name: Reading(metrics[i], level, times[i]) for i, level in values.changes(slot, 0, version)},
@@ -248,8 +249,8 @@ def status(agent: Agent) -> Json:
         "version": __version__,
         "uptime_seconds": (now - agent.started_ns) / SECOND,
         "nodes": len(machines(agent)),
-        "peers": len(agent.book.list),
-        "unresolved_seeds": [str(seed) for seed in agent.book.unresolved],
+        "peers": len(agent.peers.list),
+        "unresolved_seeds": [str(seed) for seed in agent.peers.unresolved],
         "unready": unready(agent),
         "problems": [problem._asdict() for problem in problems(agent)],
         "keys": [{"id": key, "opened_seconds": None if then is None else (now - then) / SECOND} for key, then in agent.keys.items()],
@@ -282,7 +283,7 @@ def why(agent: Agent, name: str) -> Reasons | None:
         return None
     now, absent = agent.now_ns(), {member.name: member for member in agent.roll.absent()}
     if (member := absent.get(name)) is None:
-        found, known = reasons(agent.watch, name, now), agent.replica.holdings.current(name)
+        found, known = reasons(agent.watch, name, now, agent.former_names), agent.replica.holdings.current(name)
         answers = found["state"] == "dead" and known is not None and agent.refusing(str(known.address))
         return found | {"answers": True} if answers else found
     state, rule = agent.roll.state(member, now), "it said goodbye" if member.away else "it has not come back"
@@ -308,8 +309,7 @@ def answer(agent: Agent, name: str, outcome: Outcome) -> Json:
     held = [Reading(own[i], level, result.times[i]) for i, level in result.levels if i < len(own)]
 
     def called(key: int) -> str:
-        slot = replica.known(key)
-        return f"{key:08x}" if slot is None else replica.values.identity(slot).name
+        return name_of(replica, key, agent.former_names)
 
     def age(sampled_at: int) -> float:
         return (outcome.ended - sampled_at) / SECOND
@@ -430,7 +430,7 @@ def _rows(agent: Agent, found: Iterable[tuple[Machine, str, int]], declared: Seq
             row[age] = None if row[age] is None else round(row[age], 1)
         readings = [machine.readings.get(metric.name) for metric in declared]
         values = [
-            None if each is None or each.metric.unit != metric.unit else _glimpse(each.metric, each.level)
+            None if each is None or each.metric.unit != metric.unit else _value_and_interval(each.metric, each.level)
             for metric, each in zip(declared, readings, strict=True)
         ]
         rows.append(row | {"severity": severity, "values": values})
@@ -438,7 +438,7 @@ def _rows(agent: Agent, found: Iterable[tuple[Machine, str, int]], declared: Seq
 
 
 @lru_cache(maxsize=4096)  # many nodes have the same values
-def _glimpse(metric: Metric, level: int) -> Sequence[float | None] | None:
+def _value_and_interval(metric: Metric, level: int) -> Sequence[float | None] | None:
     """A published level as [value, low, high]."""
     if level >= ABSENT:
         return None

@@ -33,7 +33,7 @@ class Disk(State):
         return True
 
     def keep(self, agent: Any, seconds: float) -> None:  # type: ignore[override]
-        agent.book, agent.last_round = SimpleNamespace(known=[]), 0
+        agent.peers, agent.last_round = SimpleNamespace(known=[]), 0
 
         async def story() -> None:
             keeping = asyncio.ensure_future(super(Disk, self).keep(kept_of(agent)))
@@ -60,7 +60,7 @@ def test_a_machine_that_returns_under_another_name_is_no_two_members() -> None:
     agent: Any = StillAgent()
     agent.roll.look(0, NOON)
     renamed: Any = StillAgent()
-    restore_members(renamed, state.Roll([agent.roll.members["me"]._replace(name="old")], "old"))
+    restore_members(renamed, state.SavedRoll([agent.roll.members["me"]._replace(name="old")], "old"))
     assert sorted(renamed.roll.members) == ["me"]
     assert [note.key for note in renamed.notes.find("removed", 0)] == ["removed old"]
 

@@ -15,6 +15,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from priomon_node.network.keys import Key, write_key
+from tests.node.ports import free_port
 from tests.until import until
 from tests.visitor import PHONE, Visitor
 
@@ -23,12 +24,6 @@ pytestmark = pytest.mark.browser
 MOST_SCRIPTING = 0.020  # seconds for an update of a thousand nodes
 UPDATES = 10
 Start = Callable[..., Any]
-
-
-def free_port() -> int:
-    """A port that is free at every address of this machine."""
-    with socket.create_server(("0.0.0.0", 0)) as server:
-        return int(server.getsockname()[1])
 
 
 def answers(host: str, port: int) -> bool:
@@ -330,6 +325,12 @@ def test_who_is_told_of_what_is_set_on_the_page(visitor: Visitor, start: Start, 
         visitor.emulate(colours)
         visitor.until_legible()
         visitor.keep(f"alerting-{colours}")
+    edges = "return [...document.querySelectorAll(arguments[0])].map((each) => Math.round(each.getBoundingClientRect().left))"
+    for width in (600, 700, 800, 900):
+        visitor.emulate("light", **PHONE | {"width": width, "deviceScaleFactor": 1})
+        visitor.keep(f"alerting-{width}")
+        assert len({*visitor.driver.execute_script(edges, "#alerting li span")}) == 1
+        assert len({*visitor.driver.execute_script(edges, "#alerting label > *")}) <= 4  # fields stand in columns
     visitor.emulate("light", **PHONE)
     assert visitor.driver.execute_script("return document.documentElement.scrollWidth") == PHONE["width"]
     visitor.keep("alerting-phone")

@@ -25,7 +25,7 @@ class Agent:
     """As much of an agent as spending looks at: one in a cluster of `nodes` that all have the same budget."""
 
     def __init__(self, budget: int, nodes: int = 20) -> None:
-        self.octets = 0
+        self.interface_bytes = 0
         self.node = SimpleNamespace(strategy=SimpleNamespace(thrift=1))
         self.replica = SimpleNamespace(
             key=1, roster=(nodes, 0), metered=nodes, pace=lambda _: pace_of(budget, nodes, nodes) if budget else 0
@@ -47,7 +47,7 @@ class Story:
         async def begin() -> None:
             self.spending.restore(await self.state.read(FILE))
             self.now += seconds
-            self.agent.octets += spends
+            self.agent.interface_bytes += spends
             self.spending.look()
             await self.state.save([self.spending.kept])
 
@@ -65,10 +65,10 @@ def test_a_restart_goes_on_counting_and_a_new_month_begins_at_nothing(tmp_path: 
     second = Story(tmp_path, JUNE + 3 * DAY).live(DAY, MB)
     assert second.spending.status() == {"spent_bytes": 4 * MB, "budget_bytes": 10 * MB, "smallest_bytes": None}
     second.now = JUNE + 30 * DAY + 1
-    second.agent.octets += 7
+    second.agent.interface_bytes += 7
     second.spending.look()
     assert second.spending.spent == 0
-    second.agent.octets += 5
+    second.agent.interface_bytes += 5
     assert second.spending.spent == 5
 
 
@@ -77,8 +77,35 @@ def test_a_clock_that_goes_back_begins_no_month(tmp_path: Path) -> None:
     assert Story(tmp_path, 0.0).live().spending.spent == 3 * MB
 
 
-def test_a_spoilt_file_costs_only_the_count(tmp_path: Path) -> None:
-    (tmp_path / "data.json").write_text('{"month": 3}')
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("wrong", [[200], [30], [-200], [-20_000, -200], [200, -200]])
+def test_the_month_goes_on_once_a_wrong_clock_is_right(tmp_path: Path, wrong: list[int], restarts: bool) -> None:
+    story = Story(tmp_path, JUNE).live(10 * DAY, 3 * MB)
+    for days in wrong:
+        story = Story(tmp_path, JUNE + (10 + days) * DAY).live(60, 1000)
+    story = Story(tmp_path, JUNE + 11 * DAY).live() if restarts else story
+    story.now = JUNE + 11 * DAY
+    story.spending.look()
+    assert (story.spending.spent, story.agent.node.strategy.thrift) == (3 * MB + 1000 * len(wrong), 1)
+    story.now = JUNE + 31 * DAY
+    story.spending.look()
+    assert story.spending.spent == 0
+
+
+@pytest.mark.parametrize("ahead", [20, 40, 200])
+def test_a_first_start_with_the_clock_ahead_slows_nothing_down(tmp_path: Path, ahead: int) -> None:
+    Story(tmp_path, JUNE + ahead * DAY).live(60, 1000)
+    story = Story(tmp_path, JUNE).live(10 * DAY, 3 * MB)
+    assert story.agent.node.strategy.thrift == 1
+    for second in (-1, 1):
+        story.now = JUNE + 30 * DAY + second
+        story.spending.look()
+    assert story.spending.spent == 0
+
+
+@pytest.mark.parametrize("text", ['{"month": 3}', '{"month": "soon", "since": 0, "spent_bytes": 5}'])
+def test_a_spoilt_file_costs_only_the_count(tmp_path: Path, text: str) -> None:
+    (tmp_path / "data.json").write_text(text)
     assert Story(tmp_path, JUNE).live(DAY, MB).spending.spent == MB
 
 

@@ -324,7 +324,7 @@ def test_patterns_are_compared_only_when_names_change(still_agent: New, monkeypa
 
 def test_an_agent_without_peers_says_what_keeps_it_from_them(story: Story) -> None:
     for _ in range(9):
-        story.agent.troubles.note(UNREAD, "unknown key", "10.0.0.7:7946", story.agent.now)
+        story.agent.datagram_errors.note(UNREAD, "unknown key", "10.0.0.7:7946", story.agent.now)
     assert story.told() == [
         "Datagrams cannot be read (10.0.0.7:7946): their sender has another key; compare the output of `priomon keys` on both machines."
     ]
@@ -379,3 +379,12 @@ def test_a_disk_that_fills_is_told_in_good_time(still_agent: New, virtual_loop: 
     story.wait(11)
     (text,) = story.told()
     assert re.fullmatch(r"db-1 will run out of disk in 9 h\. It is at 93 % and gains 0\.7\d % an hour\.", text)
+
+
+def test_a_metric_that_no_rule_watches_is_missed_too(still_agent: Any) -> None:
+    story = Story(still_agent(METRICS))
+    for cpu, state in ((10, None), (None, "firing"), (20, "resolved")):
+        story.hear("a", cpu=cpu)
+        story.wait(6)
+        alert = story.alerts.alerts.get("not_measured a")
+        assert (alert and alert.state) == state

@@ -19,7 +19,7 @@ from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
 from priomon_node.history.archive import Archive, RepairedError
 from priomon_node.history.blocks import EXACT, Happening, stretches
-from priomon_node.history.keeper import PATIENCE, History, gathered, told_once
+from priomon_node.history.keeper import PATIENCE, History, grouped, told_once
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from priomon_node.web.tokens import Tokens
@@ -112,12 +112,22 @@ def test_a_peer_gets_what_is_not_on_disk_yet(story: Story) -> None:
     assert story.cpu(0, 300, 3) == [50, 10, 10]  # it goes on
 
 
-def test_a_machine_that_started_later_has_come(story: Story) -> None:
-    for name, generation in (("older", 4), ("younger", 6)):
-        story.agent.hear(replace(OTHER, name=name, generation=generation), 1, ())
+@pytest.mark.parametrize("offline", [5, 600])
+@pytest.mark.parametrize(
+    ("at_start", "at_meeting", "up"),
+    [(0, 0, ["me", "younger"]), (50_000, 0, ["me", "younger"]), (-50_000, 0, ["me", "younger"]), (50_000, 50_000, ["me"])],
+)
+def test_only_a_machine_that_started_later_has_come(story: Story, offline: int, at_start: int, at_meeting: int, up: list[str]) -> None:
+    """The clock is behind by some seconds `at_start` and `at_meeting`, which is after some seconds `offline`."""
+    story.wrong = at_start
+    story.begin()
+    story.agent.identity = replace(story.agent.identity, generation=(START - at_start) * 1000)
+    story.wait(offline)
+    story.wrong = at_meeting
+    for name, started in (("older", START - 3600), ("younger", START + 2)):
+        story.agent.hear(replace(OTHER, name=name, generation=started * 1000), 1, ())
         story.report("node joined", name=name)
-    story.wait(10)
-    assert [event["nodes"] for event in asyncio.run(story.history.events(START - 1, START + 9))["events"]] == [["me", "younger"]]
+    assert [name for event in asyncio.run(story.history.events(0, 2 * START))["events"] for name in event["nodes"]] == up
 
 
 def test_what_happened_to_a_node(story: Story) -> None:
@@ -152,20 +162,20 @@ def test_what_happened_to_a_node(story: Story) -> None:
     ],
 )
 def test_what_happened_goes_on_after_the_name_of_the_machine(told: str, text: str) -> None:
-    (event,) = gathered([Happening(START, "b", "alert", told)])
+    (event,) = grouped([Happening(START, "b", "alert", told)])
     assert (event["nodes"], event["text"]) == (["b"], text)
 
 
 def test_machines_that_restart_one_after_the_other_are_up_at_the_end() -> None:
     steps = [(0, "a", "left"), (3, "a", "started"), (20, "b", "left"), (23, "b", "started"), (40, "c", "left"), (43, "c", "started")]
-    told = sorted(gathered([Happening(START + at, node, kind, kind) for at, node, kind in steps]), key=lambda event: event["unix_seconds"])
+    told = sorted(grouped([Happening(START + at, node, kind, kind) for at, node, kind in steps]), key=lambda event: event["unix_seconds"])
     for node in "abc":
         assert [event["kind"] for event in told if node in event["nodes"]] == ["left", "started"]
     late = [
         Happening(START, "a", "started", "is up"),
         *(Happening(START + at, "b", kind, kind) for at, kind in ((20, "left"), (22, "started"))),
     ]
-    assert [event["nodes"] for event in gathered(late) if event["kind"] == "started"] == [["a"], ["b"]]
+    assert [event["nodes"] for event in grouped(late) if event["kind"] == "started"] == [["a"], ["b"]]
 
 
 def test_what_happened_before_the_clock_was_right_is_told_at_its_time(story: Story) -> None:
@@ -180,7 +190,7 @@ def test_what_happened_before_the_clock_was_right_is_told_at_its_time(story: Sto
     story.wait(10)
     story.hear(200)
     assert [event["unix_seconds"] for event in asyncio.run(story.history.events(0, 2 * START))["events"]] == [START, START + 10]
-    assert story.cpu(0, 40, 4) == [None, None, None, 100]
+    assert story.cpu(0, 40, 4) == [None, 50, 50, 100]
 
 
 def test_what_a_peer_noted_too_is_told_once(story: Story) -> None:
