@@ -17,7 +17,7 @@ cdef class Flow:
     @cython.locals(parts=list, part=Entries)
     cpdef list pending(self, Audience audience, int worst, long long now, bint keyed, long long ageing=*)
     @cython.locals(parts=list, part=Entries)
-    cpdef list again(self, Audience audience, long long acked, long long after, long long upto, bint keyed)
+    cpdef list again(self, Audience audience, long long acked, long long after, long long upto, bint keyed, int made=*)
     @cython.locals(parts=list, part=Entries, budget=cython.longlong, known=int, room=cython.longlong, begin=int)
     cdef list _parts(self, Entries listed, long long now, long long ageing)
     @cython.locals(pushes=list, part=Entries, rest=Entries, last=Entries)

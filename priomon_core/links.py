@@ -57,16 +57,22 @@ class Flow:
             part.number = self.number
         return parts
 
-    def again(self, audience: Audience, acked: int, after: int, upto: int, keyed: bool) -> list[Entries]:
-        """What `Audience.again` lists, as far as it fits in a burst of datagrams.
+    def again(self, audience: Audience, acked: int, after: int, upto: int, keyed: bool, made: int = 0) -> list[Entries]:
+        """What `Audience.again` lists, in at least one part. Each has the number of the last push that it makes up for.
 
-        It may take more room than it did, and so need several parts. Only the last one then closes the gap.
+        Parts end where pushes did, so that the loss of one is noticed too. What exceeds a burst, with the parts that were `made` before,
+        stays missing and is asked for again. A single push may take more room than it did; only the last of its parts then closes the gap.
         """
-        parts = self._parts(audience.again(self.replica.withheld, acked, after, upto, keyed), 0, 0)
+        parts = self._parts(audience.again(self.replica.withheld, acked, after, upto, keyed), 0, 0) or [entries(0)]
+        middle = audience.middle(after, upto) if len(parts) > 1 else 0
+        if middle:
+            parts = self.again(audience, acked, after, middle, keyed, made)
+            if made + len(parts) < self._burst:
+                parts += self.again(audience, acked, middle, upto, keyed, made + len(parts))
+            return parts
         for part in parts:
             part.number = after
-        if parts:
-            parts[-1].number = upto
+        part.number = upto
         return parts
 
     def _parts(self, listed: Entries, now: int, ageing: int) -> list[Entries]:

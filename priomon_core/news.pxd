@@ -14,9 +14,11 @@ cdef class Log:
     cdef int* had
     cdef int* sources
     cdef int* numbers
-    cdef void _use(self, int* cells, Py_ssize_t room) noexcept
-    @cython.locals(room=cython.Py_ssize_t, cells="int*", column=int)
-    cdef int _move(self, Py_ssize_t begin, Py_ssize_t more) except -1
+    cdef int* _cells
+    cdef Py_ssize_t _size
+    cdef void _begin_at(self, Py_ssize_t line) noexcept
+    @cython.locals(size=cython.Py_ssize_t, cells="int*", column=int)
+    cdef int _move(self, Py_ssize_t more) except -1
     cdef reserve(self, Py_ssize_t more)
     @cython.locals(n=cython.Py_ssize_t)
     cdef int append(self, int slot, int had, int source, int number) except -1
@@ -63,7 +65,7 @@ cdef class Workspace:
     cdef LongRow _marks
     @cython.locals(j=cython.Py_ssize_t)
     cdef note_bases(self, Log log, Py_ssize_t begin, Py_ssize_t end)
-    @cython.locals(one=cython.longlong, i=int, word=int)
+    @cython.locals(one=cython.longlong, left=cython.longlong, i=int, word=int)
     cdef condense(self, Log log, Py_ssize_t begin, Py_ssize_t end, Log out)
 
 @cython.final
@@ -91,6 +93,8 @@ cdef class Audience:
     @cython.locals(part=Entries, j=cython.Py_ssize_t, at=cython.Py_ssize_t)
     cpdef mark_told(self, list parts)
     cpdef Entries again(self, Row withheld, long long acked, long long after, long long upto, bint keyed)
+    @cython.locals(begin=cython.Py_ssize_t, end=cython.Py_ssize_t, last=int)
+    cpdef int middle(self, long long after, long long upto) except -1
 
 @cython.locals(steps=int, size=int)
 cdef void _put(Entries listed, Values values, int slot, int base, int version, int source) noexcept

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from types import SimpleNamespace
-from typing import Any
 
 from priomon_core.identity import KEY_BYTES
 from priomon_core.metrics import Priority
@@ -43,35 +42,39 @@ class Log:
 
     def __init__(self) -> None:
         self.count = 0
-        self._use(scratch(0), 0)
+        self._cells = scratch(0)
+        self._size = 0  # of a column in `_cells`
+        self._begin_at(0)
 
-    def _use(self, cells: Any, room: int) -> None:
-        self.room, self.slots = room, cells
-        self.had, self.sources, self.numbers = from_cell(cells, room), from_cell(cells, 2 * room), from_cell(cells, 3 * room)
+    def _begin_at(self, line: int) -> None:
+        """Let the columns begin at a line of their memory."""
+        self.room = self._size - line
+        self.slots, self.had = from_cell(self._cells, line), from_cell(self._cells, self._size + line)
+        self.sources, self.numbers = from_cell(self._cells, 2 * self._size + line), from_cell(self._cells, 3 * self._size + line)
 
     def __dealloc__(self) -> None:  # called by compiled code only
-        release(self.slots)
+        release(self._cells)
 
-    def _move(self, begin: int, more: int) -> None:
-        """Move the lines from `begin` on to new memory, which has room for `more`."""
-        self.count -= begin
-        room = (self.count + more) * 3 // 2 + 3
-        cells = scratch(4 * room)
+    def _move(self, more: int) -> None:
+        """Move the lines to new memory, which has room for `more`."""
+        size = self.count * 3 // 2 + more + 3
+        cells = scratch(4 * size)
         for column in range(4):
-            copy_ints(self.slots, column * self.room + begin, self.count, cells, column * room)
-        release(self.slots)
-        self._use(cells, room)
+            copy_ints(self.slots, column * self._size, self.count, cells, column * size)
+        release(self._cells)
+        self._cells, self._size = cells, size
+        self._begin_at(0)
 
     def reserve(self, more: int) -> None:
         """Make room for so many more lines at once."""
         if self.count + more > self.room:
-            self._move(0, more)
+            self._move(more)
 
     def append(self, slot: int, had: int, source: int, number: int) -> None:
         """Add a line."""
         n = self.count
         if n == self.room:
-            self._move(0, 1)
+            self._move(1)
         self.slots[n], self.had[n], self.sources[n], self.numbers[n] = slot, had, source, number
         self.count = n + 1
 
@@ -80,11 +83,11 @@ class Log:
         self.append(other.slots[j], other.had[j], other.sources[j], other.numbers[j])
 
     def drop_first(self, count: int) -> None:
-        """Drop the oldest lines, and give their memory back."""
-        if count == self.count and self.room <= _SMALL:
-            self.count = 0
-        else:
-            self._move(count, 0)
+        """Drop the oldest lines. A log that has become much too large gives its memory back."""
+        self.count -= count
+        self._begin_at(self._size - self.room + count if self.count else 0)
+        if self._size > 4 * self.count + _SMALL:
+            self._move(0)
 
     def after(self, number: int) -> int:
         """The first line that a push after this one told."""
@@ -126,9 +129,10 @@ class Workspace:
             sources[i] = log.sources[j]
         out.count = 0
         for word in range(self._marks.length):
-            while marks[word]:
-                i = (word << 5) + lowest(marks[word])
-                marks[word] &= marks[word] - 1
+            left, marks[word] = marks[word], 0
+            while left:
+                i = (word << 5) + lowest(left)
+                left &= left - 1
                 out.append(i, self.bases.cells[i], sources[i], 0)
 
 
@@ -269,6 +273,13 @@ class Audience:
             if withheld is None or not withheld.cells[i]:
                 _put(listed, self._values, i, workspace.bases.cells[i], held[i], lines.sources[j])
         return listed
+
+    def middle(self, after: int, upto: int) -> int:
+        """A push that cuts those after `after` up to `upto` in two, both with lines; 0 if all lines are of one push. There must be some."""
+        log = self.unconfirmed
+        begin, end = log.after(after), log.after(upto)
+        first, last = log.numbers[begin], log.numbers[end - 1]
+        return 0 if first == last else min(log.numbers[(begin + end - 1) // 2], last - 1)
 
 
 class Entries:

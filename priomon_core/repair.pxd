@@ -14,7 +14,7 @@ cdef class Scuttlebutt(Strategy):
     cdef long long _limit, _settling, _turn, _stable_rounds
     cdef Py_ssize_t _cursor
     cdef (int, long long) _stable_roster
-    cdef bint _shrank
+    cdef bint _shrank, is_shared
     @cython.locals(known=int, checksum=cython.longlong)
     cpdef watch_roster(self)
     cpdef bint is_stable(self) except -1

@@ -73,6 +73,8 @@ class Scuttlebutt(Strategy):
         self._stable_roster = replica.roster
         self._stable_rounds = 0  # for which the roster has not changed
         self._shrank = False  # whether its last change made it smaller
+        self.is_shared = False
+        """Whether a neighbour is known to have the same roster. Its order may then name origins though it is not stable yet."""
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Send a digest to each peer."""
@@ -94,7 +96,7 @@ class Scuttlebutt(Strategy):
 
     def send_digest(self, peers: Sequence[Peer]) -> None:
         """Tell each peer which versions are known."""
-        digest = self._digest(0, self.replica.versions.length, self.is_stable())
+        digest = self._digest(0, self.replica.versions.length, self.is_shared or self.is_stable())
         digests = (digest,) if digest.size <= self._limit else self._parts(digest)
         for digest in digests:
             for peer in peers:
@@ -350,7 +352,7 @@ class Repair(Scuttlebutt):
         differing = table.differ(self._sums(bits), theirs.sums, marks)
         row = blank(replica.versions.length)
         known, size = table.covered(replica.present(), replica.values.keys, KEY_BITS - bits, marks, row)
-        positional = self.is_stable()
+        positional = self.is_shared or self.is_stable()
         size = selection_size(bits, known, size, positional)
         if size > self._limit or not differing:
             self.send_digest((peer,))

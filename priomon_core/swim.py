@@ -2,10 +2,10 @@
 
 The digest that begins an exchange is the ping, and whatever comes from the partner is the ack. If nothing has come within half of the
 time-out, a datagram was probably lost, and the partner is pinged again. After the whole time-out it is pinged once more, and some helpers
-are asked to ping it too. The partner answers the helpers and, if it knows the address, also the node that asks. Half-way from there to the
-end of the period all this is repeated with newly drawn helpers, and half-way again once more. So neither a one-way link nor the loss of a
-few datagrams causes a suspicion: at 20 % loss one probe in 550,000 does. If nothing has come by the end of the period, the partner is
-suspected.
+are asked to ping it too. The partner answers the helpers and, if it knows the address, also the node that asks. All this is repeated twice
+with newly drawn helpers, within the first half of what is left of the period, because an answer over a helper needs three or four hops. So
+neither a one-way link nor the loss of a few datagrams causes a suspicion: at 20 % loss one probe in 550,000 does, and more where answers
+take longer than a quarter of the period. If nothing has come by the end of the period, the partner is suspected.
 
 A helper confirms at once that it was reached. If most do not, the trouble is probably on this side, and the node uses longer time-outs from
 then on (`Awareness`).
@@ -174,7 +174,7 @@ class Swim:
             probe.ping_at = probe.ask_at
             return
         probe.rounds += 1
-        probe.ping_at = (now + probe.judge_at) // 2 if probe.rounds < ROUNDS else probe.judge_at
+        probe.ping_at = now + (probe.judge_at - now) // (ROUNDS + 2 - probe.rounds) if probe.rounds < ROUNDS else probe.judge_at
         for helper in self._means.helpers(key, self._helpers):
             probe.helpers.setdefault(helper, False)
             self._means.ask(helper, key)

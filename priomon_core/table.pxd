@@ -50,7 +50,7 @@ cpdef present(Row versions, Row withheld, Row out)
 @cython.locals(held="int*", i=cython.Py_ssize_t, v=int, size=cython.longlong)
 cpdef Py_ssize_t cut_digest(Row versions, Py_ssize_t start, Py_ssize_t stop, int entry, long long budget)
 
-@cython.locals(held="int*", names="long long*", i=cython.Py_ssize_t, is_known=int, known=int, total=cython.longlong)
+@cython.locals(held="int*", names="long long*", i=cython.Py_ssize_t, is_known=int, known=int, total=cython.uint)
 cpdef (int, long long) roster(Row versions, LongRow keys, Py_ssize_t start)
 
 @cython.locals(held="int*", cells="long long*", i=cython.Py_ssize_t, count=int)
@@ -87,9 +87,9 @@ cdef class Values:
     cdef public tuple uniform
     cdef public object workspace
     cpdef find(self, long long key)
-    @cython.locals(steps=int, at=cython.Py_ssize_t, line=cython.Py_ssize_t, metric=cython.Py_ssize_t, changed="int*", width="int*", size=int, last=int)
+    @cython.locals(steps=int, behind=int, line=cython.Py_ssize_t, metric=cython.Py_ssize_t, changed="int*", width="int*", size=int, last=int)
     cpdef int size_of_changes(self, Py_ssize_t slot, int since, int version) noexcept
-    @cython.locals(at=cython.Py_ssize_t, steps=int)
+    @cython.locals(recent="int*", at=cython.Py_ssize_t, steps=int, size=int, sizes=int, follows=int)
     cpdef note_sizes(self, Py_ssize_t slot, int version)
     cpdef publish(self, Py_ssize_t slot, long long version, object changes, long long now)
     cpdef int poverty(self, long long key) except -1

@@ -221,8 +221,8 @@ def roster(versions: Row, keys: LongRow, start: int) -> tuple[int, int]:
     for i in range(versions.length):
         is_known = held[i] > 0  # no branch: while origins come, it would often be guessed wrong
         known += is_known
-        total += names[start + i] * is_known
-    return known, total & 0xFFFFFFFF
+        total += names[start + i] & -is_known
+    return known, total & _WORD
 
 
 def both(versions: Row, others: LongRow) -> int:
@@ -339,8 +339,9 @@ class Values:
     version at which a value last `changed`, and the `width` of its level on the wire. Origins may have metrics of their own; there is room
     for `metrics` of each.
 
-    Where depth is large, `recent` keeps the sizes of most news together: for each slot four newest versions (version modulo 4), and beside
-    each the bytes of what changed with the last one, two and three versions. Else it is empty.
+    Where depth is large, `recent` keeps the sizes of most news in little memory, four numbers for each slot: its newest version, and for
+    that and the two before it the bytes of what changed with the last one to four versions, 7 bits each, 0 if they do not fit. Else it is
+    empty.
 
     A simulation keeps several generations of a node beside each other. `younger` then holds for each the slot of the next generation, and
     `older` that of the one before, -1 if there is none.
@@ -418,9 +419,12 @@ class Values:
 
     def size_of_changes(self, slot: int, since: int, version: int) -> int:
         """Bytes of what changed after version `since`: the age, the mask of metrics, and their levels at `version`."""
-        steps, at = version - since, slot * 16 + version % 4 * 4
-        if 0 < steps < 4 and self.recent.length and self.recent.cells[at] == version:
-            return self.recent.cells[at + steps]  # type: ignore[no-any-return]
+        if self.recent.length:
+            behind, steps = self.recent.cells[4 * slot] - version, version - since
+            if 0 <= behind < 3 and 0 < steps <= 4:
+                size: int = self.recent.cells[4 * slot + 1 + behind] >> 7 * (steps - 1) & 127
+                if size:
+                    return size
         line = (slot * self.depth + version * self.step) * self.metrics
         changed, width = self.changed.cells, self.width.cells
         size = _AGE + 1
@@ -433,10 +437,12 @@ class Values:
 
     def note_sizes(self, slot: int, version: int) -> None:
         """Keep the sizes of a new version in `recent`."""
-        at = slot * 16 + version % 4 * 4
-        for steps in range(1, min(4, version + 1)):
-            self.recent.cells[at + steps] = self.size_of_changes(slot, version - steps, version)
-        self.recent.cells[at] = version
+        recent, at, sizes = self.recent.cells, 4 * slot, 0
+        for steps in range(min(4, version)):
+            size = self.size_of_changes(slot, version - steps - 1, version)
+            sizes |= size << 7 * steps if size < 128 else 0
+        follows = recent[at] == version - 1
+        recent[at], recent[at + 1], recent[at + 2], recent[at + 3] = version, sizes, recent[at + 1] * follows, recent[at + 2] * follows
 
     def weigh(self, slot: int, since: int, version: int, time: int, ageing: int) -> tuple[int, int]:
         """The class of an update, 0 for the most urgent, and its `size_of_changes`. `time` is what `time` returns.

@@ -11,7 +11,7 @@ from priomon_core.strategy cimport Strategy
 from priomon_core.news cimport Audience, has_alarm
 from priomon_core.table cimport Row, varint_size
 
-cdef int KEEP_UP, WARY, HURRIES, ALARMS, EXPLORE, FEWEST, HASTE, REST, EXPIRY, FULL, MOST_MISSING, _LOW, _CRITICAL
+cdef int KEEP_UP, WARY, HURRIES, ALARMS, EXPLORE, TRICKLE, COMPARISON, FEWEST, HASTE, REST, EXPIRY, FULL, MOST_MISSING, _LOW, _CRITICAL
 cdef long long NEVER, NO_LIMIT
 
 cdef class Paces
@@ -27,9 +27,9 @@ cdef class Tree(Strategy):
     cdef Haste _hurries, _alarms
     cdef bint _alarmed
     cdef int _next_link
-    cdef long long _changed_at, _beaten, _spoke_at, _pause, _seek_at, _useful
+    cdef long long _changed_at, _grew_at, _hurried_at, _beaten, _spoke_at, _pause, _seek_at, _useful
     cdef bint _urgent
-    @cython.locals(period=cython.longlong, parent=Link, link=Link, turn=cython.longlong, is_wary=bint)
+    @cython.locals(period=cython.longlong, parent=Link, link=Link, turn=cython.longlong, is_idle=bint, is_wary=bint)
     cdef _schedule(self, long long now)
     @cython.locals(link=Link, known=int, is_new=bint)
     cpdef receive(self, Message message, object source, long long now)
@@ -46,6 +46,9 @@ cdef class Tree(Strategy):
     cdef Link _admit(self, Push push, object peer, Link known, long long now)
     cdef _begin(self, Link link, long long now)
     cdef _refuse(self, object peer, long long got=*)
+    cdef long long _round_trip(self) except -1
+    cdef bint _is_learning(self, long long now) except -1
+    cdef bint _may_introduce(self, long long now) except -1
     cdef _heed_alarm(self, Push push)
     cdef _compare(self, Message message, object source, Link link, long long now)
     @cython.locals(firm=bint)
@@ -80,7 +83,7 @@ cdef class Tree(Strategy):
     cdef _tell_alarms(self, long long now)
     @cython.locals(flow=Flow, link=Link, parts=list, usual=int, silent=bint)
     cdef _tell_parent(self, int worst, long long now)
-    @cython.locals(missing=cython.longlong, push=Push, rare=bint, is_wary=bint, is_late=bint, is_lost=bint)
+    @cython.locals(missing=cython.longlong, patience=cython.longlong, push=Push, rare=bint, is_wary=bint, is_late=bint, is_lost=bint)
     cdef _tell(self, Link link, list pushes, bint always, long long now)
     cdef _dispatch(self, Push push, Link link, bint beats=*)
     @cython.locals(i=int, begin=int)

@@ -19,6 +19,9 @@ link that has lost something is watched more closely for a while: nodes speak fo
 datagram would tell soon whether one has come. What is still missing is found by comparing hashes with a peer (repair.py): every `repair`
 rounds, and every round while there is no tree.
 
+*Start.* Neighbours compare what they knew before their link, until nothing is left. While new origins pour in they wait with that: a
+comparison would only fetch again what pushes are bringing. A node passes new origins on at once, but at most twice in a round trip.
+
 *Audiences.* Children share one: what one of them is told, all are. The parent is another one, and so is each neighbour with a *pace*,
 which a node with a data budget has (see pace.py). Such a neighbour is told at most once per pace, and then all that is new since the last
 time. What is critical goes at once, and is repeated until it has arrived.
@@ -45,6 +48,8 @@ HURRIES = 32  # times in a round that a node may speak out of turn, for newcomer
 ALARMS = 8  # times in a round that it may do so because others sent an alarm
 _LOW, _CRITICAL = Priority.LOW, Priority.CRITICAL  # C integers, once compiled
 EXPLORE = 10  # periods after a change of parent in which a node looks for a better one in every round
+TRICKLE = 8  # new origins in one message; where more come, they pour in
+COMPARISON = 3  # round trips that a comparison takes
 FEWEST = 3  # links that a node may have in the smallest cluster
 HASTE = 16  # into so many parts a period is cut; a node that starts seeks a better tree again after one part, then after twice as long
 
@@ -70,6 +75,8 @@ class Tree(Strategy):
         self._beaten = 0  # how much had changed when the node sent the last pulse of its own
         self._spoke_at = 0  # when the parent was told what was new
         self._changed_at = 0  # when the parent was another one
+        self._grew_at = 0  # when more than a trickle of new origins came last
+        self._hurried_at = 0  # when new ones were passed on last
         self._pause = settings.period // HASTE  # between two searches for a better tree
         self._seek_at = 0  # when the next one is due, if that is before the next round
         self._useful = 0  # news that had come when the node measured last
@@ -82,8 +89,7 @@ class Tree(Strategy):
         """See `Strategy.seeks`."""
         lonely = self._is_lonely(now)
         self._repair.due(lonely)
-        seeks = lonely or self._repair.firm or now - self._changed_at < EXPLORE * self._period
-        return seeks and self._paces.may_seek(now)
+        return (lonely or self._repair.firm) and self._paces.may_seek(now)
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Send a new pulse if this is the root, compare with each peer or tell it the pulse, and look after the links."""
@@ -102,6 +108,8 @@ class Tree(Strategy):
                 if self._paces.own:  # there may be another tree, whose root would else not hear of this one for long
                     self._seek(self.choose(), compares=False)
         self._seek(peers)
+        if not peers and now - self._changed_at < EXPLORE * self._period and self._paces.may_seek(now):
+            self._seek(self.choose())  # no partner of the round, so no probe: each is a chance to suspect a healthy node
         if peers and self._paces.own and self._is_lonely(now):  # the next pulse may take long, so every try has to be worth it
             self._seek([*self.choose(), *self.choose()], compares=False)
         for link in list(self.links.values()):
@@ -137,7 +145,7 @@ class Tree(Strategy):
         if now >= self._seek_at and self._paces.may_seek(now):
             self._seek(self.choose())
         self._repair.fetch(0, now)
-        if self._parent is not None and self._parent.is_new() and not self._parent.pace:
+        if self._parent is not None and self._parent.is_new() and not self._parent.pace and not self._is_learning(now):
             self._repair.compare(self._parent.peer, firm=True)
         for link in self.links.values():
             if link.asks and link.acked < link.sent and now - link.sent_at >= self._step:
@@ -155,8 +163,10 @@ class Tree(Strategy):
             self._pause *= 2
         self.deadline = min(self.deadline, self._seek_at)
         is_wary = parent is not None and parent.is_new() and not parent.pace
-        for link in self.links.values():
-            is_wary = is_wary or now < link.wary_until
+        is_idle = parent is not None and len(self.links) == 1 and not parent.has_gap and parent.acked >= parent.sent
+        if not is_idle:  # such a leaf has nothing to do before its turn
+            for link in self.links.values():
+                is_wary = is_wary or now < link.wary_until
         if is_wary:
             self.deadline = min(self.deadline, now + self._step)
 
@@ -184,11 +194,26 @@ class Tree(Strategy):
         else:
             self._compare(message, source, link, now)
         is_new = self.replica.roster[0] > known
-        if self._urgent or (self._alarmed and self._alarms.may(now)) or (is_new and self._hurries.may(now)):
+        self._grew_at = now if self.replica.roster[0] > known + TRICKLE else self._grew_at
+        if self._urgent or (self._alarmed and self._alarms.may(now)) or (is_new and self._may_introduce(now)):
             self._alarmed = False
             self._tell_urgent(now)
         elif self.replica.metered and isinstance(message, Push):
             self._tell_alarms(now)
+
+    def _round_trip(self) -> int:
+        """How long the parent takes to answer, 0 without one."""
+        return 0 if self._parent is None else min(self._parent.round_trip, self._step)
+
+    def _is_learning(self, now: int) -> bool:
+        """Whether new origins come faster than a comparison would bring them."""
+        return now - self._grew_at < COMPARISON * self._round_trip()
+
+    def _may_introduce(self, now: int) -> bool:
+        """Whether to pass new origins on now, which then counts."""
+        may = 2 * (now - self._hurried_at) >= self._round_trip() and self._hurries.may(now)
+        self._hurried_at = now if may else self._hurried_at
+        return may
 
     def _heed_alarm(self, push: Push) -> None:
         if has_alarm(push.told, self.replica.values):
@@ -196,7 +221,10 @@ class Tree(Strategy):
 
     def _compare(self, message: Message, source: Peer, link: Link | None, now: int) -> None:
         """Handle a message that is no push."""
+        nearest = link or self._parent
+        self._repair.is_shared = nearest is not None and self._positional(nearest)
         self._repair.receive(message, source, now)
+        self._repair.is_shared = False
         if isinstance(message, Summary):
             if link is not None and message.checksum is not None and message.checksum == self.replica.checksum():
                 link.compared = True
@@ -249,7 +277,7 @@ class Tree(Strategy):
         usual = (1 if link is self._parent else KEEP_UP) if busy else REST
         if link.got and self._repair.is_stable() and not self._positional(link):  # one side lacks origins
             self._repair.exchange(link.peer)
-        elif link.is_new():
+        elif (link.is_new() or (link is self._parent and not self._positional(link))) and not self._is_learning(now):
             self._repair.compare(link.peer, firm=True)
         if link.key in self.departed or silence > (REST + EXPIRY) * period:
             self._drop(link)
@@ -513,7 +541,8 @@ class Tree(Strategy):
         is_wary = now < link.wary_until
         is_late = now - link.gap_at <= 2 * (link.round_trip or self._step)  # so what is missing may still come
         is_lost = link.has_gap and (is_wary or not is_late)
-        missing = link.missing() if is_lost and now - link.asked_at >= self._step else 0
+        patience = min(self._step, self._step // 4 + (link.round_trip or self._step))
+        missing = link.missing() if is_lost and now - link.asked_at >= patience else 0
         if not pushes and (missing or always):
             pushes = [self._flow.empty(link.sent, link.sent)]
         if missing:
@@ -521,7 +550,7 @@ class Tree(Strategy):
         rare = is_wary and now - link.sent_at > 2 * self._step
         for push in pushes:
             link.sent, link.sent_at = push.number, now
-            push.asks = link.asks = rare and push is pushes[-1]
+            push.asks = link.asks = rare and push is pushes[-1] and link.acked < link.sent
             self._dispatch(push, link, push is pushes[-1])
 
     def _dispatch(self, push: Push, link: Link, beats: bool = True) -> None:
@@ -548,7 +577,7 @@ class Tree(Strategy):
         link.sent_at, link.wary_until = now, 0 if link.pace else now + WARY * self._period
         audience = self._alone(link) or self._flow.begin_children()
         parts = self._flow.again(audience, link.acked, after, upto, not self._positional(link))
-        pushes = self._flow.pushes(parts, link.index, after) or [self._flow.empty(upto, after)]
+        pushes = self._flow.pushes(parts, link.index, after) or [self._flow.empty(parts[-1].number, after)]
         for push in pushes:
             push.asks = link.acked < link.alarm
             self._dispatch(push, link)

@@ -60,7 +60,7 @@ class Ledger(Values):
         self._crossings: Any = np.zeros((count, 0), np.int32)
         self._alarmed = [None if metric.alarm is None else metric for metric in metrics]
         self._widths: Any = np.zeros((count, 0, self.metrics), np.int32)
-        self.recent = Row(16 * count)
+        self.recent = Row(4 * count)
         self._deepen(FIRST_DEPTH)
 
     def find(self, key: int) -> int | None:
