@@ -11,11 +11,10 @@ from collections.abc import Callable, Sequence
 from hashlib import blake2b
 from typing import TYPE_CHECKING
 
-from priomon_core import messages
+from priomon_core import messages, missing
 from priomon_core.errors import WireError
 from priomon_core.filter import Change
 from priomon_core.identity import KEY_BITS, KEY_BYTES, Identity
-from priomon_core.imports import missing
 from priomon_core.messages import BUSY, Ask, Message, Pulse, Update, age_code
 from priomon_core.metrics import MAX_METRICS
 from priomon_core.news import INTRODUCED, Entries

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from priomon_node.measure.custom import MetricSource
 
 PREFIX = "PRIOMON_"
-# Secrets; what verbs read; see priomon_core/imports.py and setup.py.
+# Secrets; what verbs read; see priomon_core/__init__.py and setup.py.
 OTHER_VARIABLES = (*KEY_VARIABLES, "PRIOMON_CONFIG", "PRIOMON_URL", "PRIOMON_CA_FILE", "PRIOMON_PURE", "PRIOMON_COMPILE")
 # Kubernetes sets such variables in every container for each service, also for one called priomon or priomon-agents.
 KUBERNETES = re.compile(r"PRIOMON_(\w+_)?(SERVICE_(HOST|PORT\w*)|PORT(_\d+_(TCP|UDP|SCTP)\w*)?)")

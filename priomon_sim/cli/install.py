@@ -14,8 +14,7 @@ from urllib.parse import unquote, urlsplit
 
 import click
 
-from priomon_core import IS_COMPILED
-from priomon_core.imports import ROOT
+from priomon_core import IS_COMPILED, ROOT
 
 
 class Simulating(click.Group):

@@ -6,7 +6,7 @@ from importlib import import_module
 
 import pytest
 
-from priomon_core.imports import MODULES
+from priomon_core import MODULES
 
 
 @pytest.mark.parametrize("path", MODULES)

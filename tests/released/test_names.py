@@ -16,8 +16,7 @@ import pytest
 import yaml
 from packaging.version import Version
 
-from priomon_core import __version__
-from priomon_core.imports import NAMES
+from priomon_core import NAMES, __version__
 from priomon_node.settings import former
 from priomon_results.measures import find_name
 from tests.released import offer
