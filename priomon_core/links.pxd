@@ -41,7 +41,7 @@ cdef class Link:
     cdef readonly long long key
     cdef public long long sent, sent_at, heard_at, asked_at, gap_at, acked, latest, wary_until, begun_at, round_trip
     cdef public long long got, checksum
-    cdef public bint compared, asks, owes, has_gap
+    cdef public bint compared, digested, asks, owes, has_gap
     cdef public long long pace, alarm, told_at, probed_at
     cdef public Audience apart
     cdef readonly Retry retry

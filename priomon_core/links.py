@@ -193,6 +193,7 @@ class Link:
         self.wary_until = 0
         self.checksum = -1  # until a push has come
         self.compared = False
+        self.digested = False  # whether a comparison got as far as a digest; kept for links with a pace
         self.has_gap = False
         self.ahead: dict[int, int] = {}
         self.pace = 0
@@ -221,7 +222,7 @@ class Link:
         self.got = number + 1
         self.ahead.clear()
         self.has_gap = False
-        self.compared = False  # what came meanwhile was not told here
+        self.compared = self.digested = False  # what came meanwhile was not told here
 
     def take(self, since: int, number: int, now: int) -> bool:
         """Note that the numbers after `since` up to `number` have come now. Returns whether all before them have, too."""

@@ -39,7 +39,7 @@ from priomon_core.news import INTRODUCED, Audience, Entries, has_alarm
 from priomon_core.pace import OWN_ALARMS, Allowance, Haste, Retry
 from priomon_core.repair import Repair
 from priomon_core.replica import Replica
-from priomon_core.strategy import Peer, Strategy
+from priomon_core.strategy import Outbox, Peer, Strategy
 from priomon_core.table import varint_size
 
 KEEP_UP = 2  # periods between two pushes to a parent while there are news; else REST
@@ -225,16 +225,18 @@ class Tree(Strategy):
         self._repair.is_shared = nearest is not None and self._positional(nearest)
         self._repair.receive(message, source, now)
         self._repair.is_shared = False
+        if link is not None and link.pace:
+            link.digested |= _has_digest([(source, message), *self.outbox])
         if isinstance(message, Summary):
             if link is not None and message.checksum is not None and message.checksum == self.replica.checksum():
-                link.compared = True
+                link.compared = link.digested = True
             self._weigh(message, source, now)
         elif isinstance(message, Delta) and message.recipient == self.replica.key:
             self._flow.note_source(message, link.index if link else 0, self._alone(link))
-            if link is not None:
+            if link is not None and (link.digested or not link.pace):  # else it only fills a gap, and the digest was lost
                 link.compared = not message.introductions  # else there may be more, or some were lost
         elif link is not None and link.pace and isinstance(message, Digest | Selection):
-            link.compared = True  # the answer is on its way
+            link.compared = not _requests(self.outbox)  # else what it asked for may be lost, and the next push is far off
 
     # Links
 
@@ -594,6 +596,16 @@ class Tree(Strategy):
             self._repeat_missing(link, got, push.missing, now)
         elif got < link.sent and now - link.sent_at > self._step:
             self._repeat(link, got, link.sent, now)
+
+
+def _has_digest(messages: Outbox) -> bool:
+    """Whether any of these messages lists what its sender holds."""
+    return any(isinstance(message, Digest | Selection) for _, message in messages)
+
+
+def _requests(outbox: Outbox) -> bool:
+    """Whether any of these messages asks for news."""
+    return any(isinstance(message, Delta) and message.requests for _, message in outbox)
 
 
 def _only_introduces(push: Push) -> bool:

@@ -201,7 +201,7 @@ def test_a_run_with_faults_stores_them_and_how_they_were_noticed(watch: Callable
     assert detection["audience"].tolist() == [7, 6]
     assert detection["missed"].tolist() == [0, 0]
     assert run.summary["faults"] == 2
-    assert run.summary["detection"]["seconds"]["t100"]["max"] == detection["t100"][0] > detection["t50"][0]
+    assert run.summary["detection"]["seconds"]["t100"]["max"] == detection["t100"][0] >= detection["t50"][0] > detection["first"][0]
     live = dict(zip(run.rows("sample")["t"].tolist(), run.rows("sample")["live"].tolist(), strict=True))
     assert (live[4], live[7], live[30], live[50]) == (8, 7, 6, 7)
     belief = run.rows("belief")
