@@ -39,12 +39,12 @@ def from_cell(cells: Any, start: int) -> Any:
 
 def copy_ints(cells: Any, start: int, count: int, to: Any, at: int) -> None:
     """Copy `count` cells, from `start` on, to the cells of `to` from `at` on."""
-    to[at : at + count] = array("i", cells[start : start + count])
+    memoryview(to)[at : at + count] = memoryview(cells)[start : start + count]
 
 
 def copy_longs(cells: Any, start: int, count: int, to: Any, at: int) -> None:
     """See `copy_ints`."""
-    to[at : at + count] = array("q", cells[start : start + count])
+    copy_ints(cells, start, count, to, at)
 
 
 def release(cells: Any) -> None:
