@@ -1,8 +1,9 @@
 """Random scenarios, one per seed: drawn, examined, and shrunk where a checker objects.
 
 A scenario has any topology, network, settings and faults that the protocol claims to stand, a phase of chaos, and then calm. Settings are
-drawn from ranges that go together: a probe must have time to be answered, and detectors that ask nobody else get a network that loses
-little. What fails is made smaller as long as the same checker objects: fewer faults and nodes, less time, plainer settings.
+drawn from ranges that go together: a probe must have time to be answered, lines must carry what the strategy sends in calm times, and
+detectors that ask nobody else get a network that loses little. What fails is made smaller as long as the same checker objects: fewer
+faults and nodes, less time, plainer settings.
 """
 
 from __future__ import annotations
@@ -125,7 +126,7 @@ def random_scenario(seed: int) -> Data:
     chaos = random.choice([20.0, 40.0, 80.0])
     faults = [_fault(random, chaos) for _ in range(random.randint(0, 7))]
     faults.sort(key=lambda fault: fault["at"])
-    data = {
+    data: Data = {
         "name": f"seed-{seed}",
         "seed": seed,
         "nodes": nodes,
@@ -141,6 +142,8 @@ def random_scenario(seed: int) -> Data:
         "measure": {"every": _s(min(1.0, period))},
         "faults": [{**fault, "at": _s(fault["at"])} for fault in faults],
     }
+    if data["gossip"]["strategy"] == "demon" and "bandwidth" in data["network"]:  # it sends up to 3 Mbit/s, and never backs off
+        data["network"]["bandwidth"] = "100 Mbit/s"
     if overlay or random.random() < 0.5:  # else a graph may stay in pieces
         data["faults"].append({"kind": "restart", "at": _s(QUIET + chaos), "nodes": "down"})
     if detector == "swim" and data["topology"] == {"kind": "complete"} and data["gossip"]["strategy"] != "demon":

@@ -10,12 +10,14 @@ from typing import Any
 import pytest
 import yaml
 
+from priomon_core.config import SECOND
 from priomon_core.replica import Replica
 from priomon_sim.examine import Examination, Finding, examine
-from priomon_sim.fuzz import MOST_RUNS, Outcome, calm, examine_seed, fuzz, random_scenario, scenario_of, shrink, sound
+from priomon_sim.fuzz import MOST_RUNS, QUIET, Outcome, calm, examine_seed, fuzz, random_scenario, scenario_of, shrink, sound
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.faults import Fault
 from priomon_sim.sweeps.pools import WorkerDiedError
+from priomon_sim.world import build
 
 SEEDS = range(1, 61)
 SMALL = 12  # nodes: seconds for dozens
@@ -56,6 +58,15 @@ def test_calm_lasts_until_all_must_agree(drawn: dict[int, dict[str, Any]]) -> No
         scenario = scenario_of(data)
         last = max((fault.at + (getattr(fault, "lasts", None) or 0) for fault in scenario.faults), default=0)
         assert scenario.duration / 1e9 >= last / 1e9 + calm(scenario) - 0.01
+
+
+def test_lines_carry_what_the_prototype_sends() -> None:
+    """Else their queues grow for ever, and every probe fails."""
+    data = random_scenario(335)
+    assert data["gossip"]["strategy"] == "demon" and "bandwidth" in data["network"]
+    driver = build(scenario_of(data)).driver
+    driver.clock.run_to(round(QUIET * SECOND))
+    assert driver.links.lost["queue"] == 0
 
 
 @pytest.mark.parametrize("most", [6, pytest.param(len(SEEDS), marks=pytest.mark.verify)])
