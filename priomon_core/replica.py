@@ -142,6 +142,10 @@ class Replica:
             delta.size -= size
         return delta.introductions > 0 or delta.news > 0 or delta.requests > 0
 
+    def names_present(self, delta: Delta) -> bool:
+        """Whether a delta says anything about an origin that has not departed."""
+        return any(entry and not (self.withheld and self.withheld[slot]) for slot, entry in enumerate(delta.row, delta.start))
+
     def interval(self, start: int, count: int) -> Row:
         """The versions of `count` origins from slot `start` on, writable in place."""
         return self.versions if count == self.versions.length else self.versions.part(start, count)

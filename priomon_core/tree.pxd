@@ -11,7 +11,7 @@ from priomon_core.strategy cimport Strategy
 from priomon_core.news cimport Audience, has_alarm
 from priomon_core.table cimport Row, varint_size
 
-cdef int KEEP_UP, WARY, HURRIES, ALARMS, EXPLORE, TRICKLE, COMPARISON, FEWEST, HASTE, REST, EXPIRY, FULL, MOST_MISSING, _LOW, _CRITICAL
+cdef int KEEP_UP, WARY, HURRIES, ALARMS, EXPLORE, TRICKLE, COMPARISON, PRUNES, FEWEST, HASTE, REST, EXPIRY, FULL, MOST_MISSING, _LOW, _CRITICAL
 cdef long long NEVER, NO_LIMIT
 
 cdef class Paces

@@ -50,6 +50,7 @@ _LOW, _CRITICAL = Priority.LOW, Priority.CRITICAL  # C integers, once compiled
 EXPLORE = 10  # periods after a change of parent in which a node looks for a better one in every round
 TRICKLE = 8  # new origins in one message; where more come, they pour in
 COMPARISON = 3  # round trips that a comparison takes
+PRUNES = 3  # copies of a prune over a link with a pace: a peer that misses it hears nothing until it next speaks, minutes later
 FEWEST = 3  # links that a node may have in the smallest cluster
 HASTE = 16  # into so many parts a period is cut; a node that starts seeks a better tree again after one part, then after twice as long
 
@@ -220,7 +221,11 @@ class Tree(Strategy):
             self._alarmed = True
 
     def _compare(self, message: Message, source: Peer, link: Link | None, now: int) -> None:
-        """Handle a message that is no push."""
+        """Handle a message that is no push, and note whether the comparison over its link is complete.
+
+        A link with a pace has no other repair for minutes. So only a delta that can be the last of a comparison completes it there: none
+        before the digest, and none that is only about departed nodes, which the watch asks for at any time.
+        """
         nearest = link or self._parent
         self._repair.is_shared = nearest is not None and self._positional(nearest)
         self._repair.receive(message, source, now)
@@ -233,7 +238,7 @@ class Tree(Strategy):
             self._weigh(message, source, now)
         elif isinstance(message, Delta) and message.recipient == self.replica.key:
             self._flow.note_source(message, link.index if link else 0, self._alone(link))
-            if link is not None and (link.digested or not link.pace):  # else it only fills a gap, and the digest was lost
+            if link is not None and (not link.pace or (link.digested and self.replica.names_present(message))):
                 link.compared = not message.introductions  # else there may be more, or some were lost
         elif link is not None and link.pace and isinstance(message, Digest | Selection):
             link.compared = not _requests(self.outbox)  # else what it asked for may be lost, and the next push is far off
@@ -372,7 +377,8 @@ class Tree(Strategy):
 
     def _prune(self, link: Link) -> None:
         self._drop(link)
-        self._refuse(link.peer, link.got)
+        for _ in range(PRUNES if link.pace else 1):
+            self._refuse(link.peer, link.got)
 
     def _refuse(self, peer: Peer, got: int = 0) -> None:
         """Ask a peer to drop its link, with a push without entries or number."""
@@ -428,6 +434,7 @@ class Tree(Strategy):
             link.take(push.since, push.number, now)
         if gaps is not None:
             self._repair.request(gaps, peer, push.sender, now)
+            link.digested &= link.compared  # the answer must not end a comparison that is under way
             link.compared = False  # until the answer arrives
         is_served = not self._paces.own and link.pace > 0 and link is not self._parent and now - link.told_at >= link.pace * 3 // 4
         asks = push.asks or (link.owes and not link.has_gap)

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.messages import State
+from priomon_core.messages import Delta, Message, Push, State
 from priomon_sim.driver import Driver
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.scenario.problems import ScenarioError
@@ -99,6 +99,42 @@ def test_an_alarm_is_known_everywhere_within_a_minute_even_below_a_node_that_has
     run(driver, 58)
     living = [node for node in range(12) if node != dead]
     assert (driver.versions[living, child] >= version).all()
+
+
+def lose_first(driver: Driver, is_wanted: Callable[[Message], bool]) -> set[int]:
+    """From now on, lose the first such message of each node. Returns the set that collects these nodes."""
+    losers: set[int] = set()
+    everybody = set(range(len(driver.nodes)))
+
+    def show(source: int, message: Message, now: int) -> None:
+        is_lost = is_wanted(message) and source not in losers
+        driver.links.cut(0, {source} if is_lost else set(), everybody)
+        losers.update([source] * is_lost)
+
+    driver.show = show
+    return losers
+
+
+LOSSES = {
+    "prune": lambda message: isinstance(message, Push) and message.prune,
+    "end of a comparison": lambda message: isinstance(message, Delta) and message.news > 0 and not message.requests,
+}
+
+
+@pytest.mark.parametrize("lost", LOSSES)
+@pytest.mark.parametrize("seed", range(16))
+def test_a_loss_while_the_tree_heals_holds_no_alarm_up(start: Callable[..., Driver], lost: str, seed: int) -> None:
+    driver = start(seed=str(seed), duration="1 h", **{"network.loss": "0 %"})
+    run(driver, HOUR / 2)
+    losers = lose_first(driver, LOSSES[lost])
+    child = max(driver.nodes[0].strategy.links)
+    driver.stop(0)
+    version = raise_alarm(driver, child)
+    run(driver, 58)
+    assert losers
+    assert (driver.versions[1:, child] >= version).all()
+    links = {(node, peer) for node in range(1, 12) for peer in driver.nodes[node].strategy.links}
+    assert links == {(peer, node) for node, peer in links}
 
 
 @pytest.mark.parametrize("seed", range(3))
