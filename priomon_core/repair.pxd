@@ -6,7 +6,7 @@ from priomon_core cimport table
 from priomon_core.messages cimport Buckets, Delta, Digest, Message, Pulse, Selection, Summary, delta_of
 from priomon_core.replica cimport Replica
 from priomon_core.strategy cimport Strategy
-from priomon_core.table cimport Row, Values, answer, blank, cut_digest, fulfil, snapshot, varint_size
+from priomon_core.table cimport Row, Values, answer, blank, cut_digest, fulfil, snapshot, unwritten, varint_size
 
 cdef int KEY_BYTES, DIGEST_HEADER, DELTA_HEADER, INTERVAL, COUNT, LARGEST_SLACK, ORIGINS_PER_BUCKET, ENTRY, LULL
 

@@ -55,7 +55,7 @@ from priomon_core.messages import (
 )
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import ASK, Row, answer, blank, cut_digest, fulfil, snapshot, varint_size
+from priomon_core.table import ASK, Row, answer, blank, cut_digest, fulfil, snapshot, unwritten, varint_size
 
 INTERVAL = 2 * KEY_BYTES  # bytes for the interval of keys that a digest covers
 COUNT = 2  # bytes of a number of entries that fit a datagram
@@ -133,7 +133,7 @@ class Scuttlebutt(Strategy):
         """What the node knows of an interval, in one message, even if it exceeds a datagram."""
         replica = self.replica
         whole = count == replica.versions.length
-        row = blank(count)
+        row = unwritten(count)
         known, size = snapshot(replica.present() if whole else replica.present_in(start, count), row)
         size += DIGEST_HEADER + varint_size(known) + (KEY_BYTES if positional else KEY_BYTES * known) + (0 if whole else INTERVAL)
         roster = None if not positional else replica.roster if whole else replica.roster_of(start, count)
@@ -169,7 +169,7 @@ class Scuttlebutt(Strategy):
             mine = self._digest(start, count, positional=False)
             self.outbox += [(source, part) for part in ((mine,) if mine.size <= self._limit else self._parts(mine))]
             return
-        row = blank(count)
+        row = unwritten(count)
         news, introductions, requests, size = answer(replica.interval(start, count), theirs, row)
         if news or requests:
             news -= introductions
@@ -185,7 +185,7 @@ class Scuttlebutt(Strategy):
         if not delta.requests:
             return
         start, count = delta.start, delta.count
-        row = blank(count)
+        row = unwritten(count)
         news, introductions, size = fulfil(replica.interval(start, count), delta.row, row)
         if news:
             news -= introductions
@@ -350,7 +350,7 @@ class Repair(Scuttlebutt):
             return
         marks = blank(1 << bits)
         differing = table.differ(self._sums(bits), theirs.sums, marks)
-        row = blank(replica.versions.length)
+        row = unwritten(replica.versions.length)
         known, size = table.covered(replica.present(), replica.values.keys, KEY_BITS - bits, marks, row)
         positional = self.is_shared or self.is_stable()
         size = selection_size(bits, known, size, positional)
@@ -367,7 +367,7 @@ class Repair(Scuttlebutt):
         if row is None or (selection.roster is not None and selection.roster != replica.roster):
             self._answer(Digest(selection.sender, 0, count, None, selection.roster, selection.size), peer, now)
             return
-        theirs = blank(count)
+        theirs = unwritten(count)
         snapshot(row, theirs)
         table.complete(replica.versions, theirs, replica.values.keys, KEY_BITS - selection.bits, selection.marks)
         self._answer(Digest(selection.sender, 0, count, theirs, None, selection.size), peer, now)

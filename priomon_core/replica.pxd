@@ -5,7 +5,7 @@ cimport cython
 from priomon_core cimport news, table
 from priomon_core.messages cimport Delta, Push
 from priomon_core.news cimport Audience, Entries
-from priomon_core.table cimport Row, Values, blank
+from priomon_core.table cimport Row, Values, blank, unwritten
 
 cdef class Replica:
     cdef public Values values

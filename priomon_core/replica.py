@@ -24,7 +24,7 @@ from priomon_core.messages import Delta, Push, Update, age_of, introduction_exce
 from priomon_core.metrics import Metric
 from priomon_core.news import Audience
 from priomon_core.pace import pace_of
-from priomon_core.table import LARGEST_VERSION, LongRow, Row, Values, blank, level_size
+from priomon_core.table import LARGEST_VERSION, LongRow, Row, Values, blank, level_size, unwritten
 
 MOST_NOTES = 4096  # notes kept for the watch about nodes that came, restarted or moved
 
@@ -159,7 +159,7 @@ class Replica:
         versions = self.interval(start, count)
         if self.withheld is None:
             return versions
-        out = blank(count)
+        out = unwritten(count)
         table.present(versions, self.withheld.part(start, count), out)
         return out
 

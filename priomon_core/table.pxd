@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.cells cimport copy_ints, copy_longs, from_cell, ints, ints_of, longs, longs_of, release, wide
+from priomon_core.cells cimport copy_ints, copy_longs, from_cell, ints, ints_of, longs, longs_of, release, scratch, wide
 
 cdef int _KEY, _AGE, _REQUEST, _CLASSES
 cdef unsigned int _WORD, _STEP, _FIRST, _SECOND
@@ -32,6 +32,9 @@ cdef class LongRow:
 
 @cython.locals(row=Row)
 cpdef Row blank(Py_ssize_t length)
+
+@cython.locals(row=Row)
+cpdef Row unwritten(Py_ssize_t length)
 
 @cython.locals(size=int)
 cpdef int varint_size(long long number) noexcept

@@ -29,7 +29,7 @@ except ImportError:
     cython = SimpleNamespace(compiled=False)
 
 if not cython.compiled:
-    from priomon_core.cells import copy_ints, copy_longs, from_cell, ints, ints_of, longs, longs_of, release
+    from priomon_core.cells import copy_ints, copy_longs, from_cell, ints, ints_of, longs, longs_of, release, scratch
 
 if TYPE_CHECKING:
     from priomon_core.filter import Change
@@ -134,6 +134,14 @@ def blank(length: int) -> Row:
     row = Row.__new__(Row)
     row.length, row.owner, row.owns = length, None, True
     row.cells = ints(length)
+    return row
+
+
+def unwritten(length: int) -> Row:
+    """A row for a loop that writes every cell. Compiled, it holds anything until then."""
+    row = Row.__new__(Row)
+    row.length, row.owner, row.owns = length, None, True
+    row.cells = scratch(length)
     return row
 
 

@@ -11,6 +11,7 @@ as plain Python, and 0.39 % and 35 MiB compiled.
 from __future__ import annotations
 
 import os
+import platform
 import shutil
 import sys
 import sysconfig
@@ -25,6 +26,7 @@ from setuptools.command.build_ext import build_ext
 from setuptools.errors import PlatformError
 
 LOOPS = ("table", "news")  # only these modules gain from more than -O1
+VECTORS = ["-O3", *(["-msse4.2"] if platform.machine() == "x86_64" else [])]  # numpy needs these instructions too
 
 
 def extensions() -> list[Extension]:
@@ -34,7 +36,7 @@ def extensions() -> list[Extension]:
         Extension(
             ".".join(types.with_suffix("").parts),
             [str(types.with_suffix(".py"))],
-            extra_compile_args=["-O3" if types.stem in LOOPS else "-O1", "-g0", "-w"],
+            extra_compile_args=[*(VECTORS if types.stem in LOOPS else ["-O1"]), "-g0", "-w"],
         )
         for types in typed
     ]
