@@ -9,6 +9,9 @@ fills fast is noticed soon, and one that fills slowly in good time.
 
 A large file that is copied or deleted makes a step, and is no trend. So each window is cut into parts, and the speed is that of the median
 part, or of the whole window if that is slower.
+
+A nightly dump grows like a runaway log, and only the past tells them apart. So a trend is ignored while it repeats a rise that was undone
+a day or a week earlier, and has room to end the same way. The first such rise still warns.
 """
 
 from __future__ import annotations
@@ -16,6 +19,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Awaitable, Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -32,6 +36,10 @@ WINDOWS = (0.5 * HOUR, 2 * HOUR, 6 * HOUR)
 PARTS = 5
 TRUST = 4  # how many times its window a trend is continued
 LEAST = 0.5  # share of the limit below which nothing is predicted: new machines fill fast for a while
+
+CYCLES = (24 * HOUR, 7 * 24 * HOUR)  # after which scheduled jobs repeat
+SHIFT = HOUR  # by which a job may start earlier or later than last time, as with daylight saving time
+LARGER = 1.2  # how many times the earlier rise still counts as a repeat
 
 Series = Sequence[tuple[float, float]]  # (Unix seconds, value), the oldest first; each value lasts until the next
 
@@ -186,6 +194,30 @@ def _over(window: float, series: Series, limit: float, now: float) -> Trend | No
     return Trend((limit - values[-1]) / per_second, per_second * HOUR) if per_second > 0 else None
 
 
+def repeats(recent: Series, earlier: Series, limit: float) -> bool:
+    """Whether the rise in `recent` repeats one in `earlier` that was undone since, and will stay below `limit` if it ends like that one."""
+    now, before = [value for _, value in recent], [value for _, value in earlier]
+    if not before:
+        return False
+    peak = max(before)
+    rise = peak - min(before[: before.index(peak) + 1])
+    was_undone = min(now) <= peak - rise / 2
+    return was_undone and now[-1] <= min(now) + LARGER * rise < limit
+
+
+async def forecast(read: Callable[[float, float], Awaitable[Series]], limit: float, now: float) -> Trend | None:
+    """The trend of a value, None if it has none or only repeats an earlier rise. `read` gives the values between two Unix times."""
+    since = now - max(WINDOWS) - EARLIER
+    recent = await read(since, now)
+    if (found := trend(recent, limit, now)) is None:
+        return None
+    for cycle in CYCLES:
+        until = min(now - cycle + found.seconds + SHIFT, since)  # where the earlier rise would have reached the limit
+        if repeats(recent, await read(since - cycle, until), limit):
+            return None
+    return found
+
+
 class Forecasts:
     """The `trends` by incident. `read` gives the past."""
 
@@ -208,8 +240,7 @@ class Forecasts:
             if (level == before and incident not in self.trends) or abs(now - then) < AGAIN:
                 continue
             self._seen[incident] = level, now
-            series = await self._read(machine.name, rule.metric, now - max(WINDOWS) - EARLIER, now)
-            if found := trend(series, rule.above or 0.0, now):
+            if found := await forecast(partial(self._read, machine.name, rule.metric), rule.above or 0.0, now):
                 self.trends[incident] = found
             else:
                 self.trends.pop(incident, None)

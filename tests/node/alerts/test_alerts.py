@@ -364,18 +364,19 @@ def test_the_page_says_which_disk_is_full(still_agent: New, virtual_loop: Virtua
 
 def test_a_disk_that_fills_is_told_in_good_time(still_agent: New, virtual_loop: VirtualLoop) -> None:
     reads: list[str] = []
+    ends: dict[str, float] = {}  # of the first read, which is the present
 
     async def past(node: str, metric: str, since: float, until: float) -> list[tuple[float, float]]:
         reads.append(f"{metric} {node}")
-        slope = {"db-1": 0.8, "db-2": 0.1}[node]
-        return [(time, 93 + slope * (time - until) / 3600) for time in range(int(since), int(until), 300)]
+        slope, now = {"db-1": 0.8, "db-2": 0.1}[node], ends.setdefault(node, until)
+        return [(time, 93 + slope * (time - now) / 3600) for time in range(int(since), int(until), 300)]
 
     story = Story(still_agent(METRICS), past=past)
     story.hear("db-1", "db-2", storage=93)
     story.alerts.evaluate()
     with suppress(TimeoutError):
         virtual_loop.run_until_complete(asyncio.wait_for(story.alerts.look_ahead(), 60))
-    assert sorted(reads) == ["storage db-1", "storage db-2"]
+    assert sorted(reads) == [*["storage db-1"] * 3, "storage db-2"]  # yesterday and last week are read only for a disk that fills
     story.wait(11)
     (text,) = story.told()
     assert re.fullmatch(r"db-1 will run out of disk in 9 h\. It is at 93 % and gains 0\.7\d % an hour\.", text)
