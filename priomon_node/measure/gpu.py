@@ -130,7 +130,7 @@ class Nvidia(Collector):
 
         self._c = ctypes
         self._library: Any = None
-        self._devices: list[ctypes.c_void_p] = []
+        self._count = 0  # of GPUs; 0 while the library is closed
 
     @classmethod
     def exists(cls, root: Path) -> bool:
@@ -150,7 +150,7 @@ class Nvidia(Collector):
         if not answering:
             self._close()  # the driver may have been loaded again
             return {GPU.name: "no GPU of NVIDIA answers"}
-        lost: dict[str, Value] = {f"GPU {number}": "it does not answer" for number in range(len(self._devices)) if number not in answering}
+        lost: dict[str, Value] = {f"GPU {number}": "it does not answer" for number in range(self._count) if number not in answering}
         return lost | {
             GPU.name: mean([*loads.values()]),
             GPU_MEMORY.name: 100 * sum(used for used, _ in memory.values()) / (sum(size for _, size in memory.values()) or math.nan),
@@ -160,26 +160,24 @@ class Nvidia(Collector):
     def _each(self, ask: Callable[[ctypes.c_void_p], Answer]) -> dict[int, Answer]:
         """What the GPUs answer, by their numbers; without those that do not know it, or have failed."""
         found = {}
-        for index, device in enumerate(self._devices):
+        for index in range(self._count):
             with suppress(NvmlError):
-                found[index] = ask(device)
+                found[index] = ask(self._ask("nvmlDeviceGetHandleByIndex_v2", self._c.c_void_p(), self._c.c_uint(index)))
         return found
 
     def _open(self) -> None:
-        if self._devices:
+        if self._count:
             return
         self._library = library()
         self._call("nvmlInit_v2")
-        count = self._ask("nvmlDeviceGetCount_v2", self._c.c_uint())
-        ask, c = "nvmlDeviceGetHandleByIndex_v2", self._c
-        self._devices = [self._ask(ask, c.c_void_p(), c.c_uint(index)) for index in range(count.value)]
-        if not self._devices:
+        self._count = self._ask("nvmlDeviceGetCount_v2", self._c.c_uint()).value
+        if not self._count:
             raise NvmlError("there is no GPU")
 
     def _close(self) -> None:
         if self._library is not None:
             self._library.nvmlShutdown()
-        self._library, self._devices = None, []
+        self._library, self._count = None, 0
 
     def _call(self, name: str, *arguments: Any) -> None:
         """Call a function. Raises `NvmlError`."""

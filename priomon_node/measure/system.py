@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import CPU, LOAD, MEMORY, SWAP
-from priomon_node.measure import EVERY, ROOT, Collector, Source, Value, cores, entries, word
+from priomon_node.measure import EVERY, ROOT, Collector, Source, Value, cores, entries, parsed, word
 
 IDLE = slice(3, 5)  # columns of /proc/stat in which nothing was done: idle and iowait
 COUNTED = 8  # the first columns; the time of guests, which follows, is also within them
@@ -205,8 +205,13 @@ class Memory(Collector):
         available *= KB
         if now >= self._due:
             self._due, self._has_zfs = now + EVERY, self._arcstats.exists()
-        if self._has_zfs:  # what it caches and gives back, which the kernel counts as used
-            cached = {name: int(size) for name, _, size in map(str.split, word(self._arcstats).splitlines()[2:])}
+        if self._has_zfs:  # the kernel counts its cache as used, though ZFS gives that back on demand
+            cached = dict(parsed(word(self._arcstats).splitlines(), _arcstat))
             available += max(cached.get("size", 0) - cached.get("c_min", 0), 0)
         self.room = Room(KB * size - min(available, KB * size), KB * size)
         return found | {MEMORY.name: 100 * self.room.used / self.room.size}
+
+
+def _arcstat(line: str) -> tuple[str, int]:
+    name, _, number = line.split()
+    return name, int(number)

@@ -40,3 +40,9 @@ def test_swap_that_is_turned_off_is_not_measured_until_it_is_back(machine: Put) 
 )
 def test_memory_of_odd_kernels(machine: Put, sizes: dict[str, int], percent: float | str) -> None:
     assert Memory(machine(meminfo(**sizes))).read(0)["memory"] == percent
+
+
+def test_an_odd_line_about_zfs_costs_only_that_line(machine: Put) -> None:
+    arcstats = "13 1 0x01 147 39984 1 1\nname type data\nnote 7 two words\nsize 4 61440\nratio 4 n/a\nc_min 4 10240"
+    root = machine(meminfo(MemTotal=100, MemAvailable=10) | {"proc/spl/kstat/zfs/arcstats": arcstats})
+    assert Memory(root).read(0)["memory"] == 40

@@ -20,6 +20,8 @@ class Library:
         self.failing: dict[str, int] = {}
         self.lost: int | None = None
         """The number of a GPU that has fallen off its bus."""
+        self.unreachable: set[int] = set()
+        """The numbers of GPUs for which there is no handle, because they were lost before the library was opened."""
         self.opened = 0
 
     def __getattr__(self, name: str) -> Any:
@@ -30,6 +32,8 @@ class Library:
             if name.startswith("nvmlDeviceGet") and len(arguments) > 1:
                 gpu = arguments[0].value - (name != "nvmlDeviceGetHandleByIndex_v2")
                 if gpu == self.lost and name != "nvmlDeviceGetHandleByIndex_v2":
+                    return LOST
+                if gpu in self.unreachable:
                     return LOST
             match name:
                 case "nvmlInit_v2":
@@ -73,6 +77,15 @@ def test_all_gpus_are_one(library: Library) -> None:
 def test_one_that_is_lost_is_named_and_hides_no_other(library: Library) -> None:
     library.lost = 0
     assert Nvidia().read(0) == {"gpu": 50, "gpu_memory": 50, "gpu_temperature": 61, "GPU 0": "it does not answer"}
+
+
+def test_one_that_was_lost_before_the_start_hides_no_other(library: Library) -> None:
+    library.unreachable = {0}
+    cards = Nvidia()
+    assert cards.read(0) == {"gpu": 50, "gpu_memory": 50, "gpu_temperature": 61, "GPU 0": "it does not answer"}
+    library.unreachable = set()
+    assert cards.read(0) == {"gpu": 75, "gpu_memory": 37.5, "gpu_temperature": 61}
+    assert library.opened == 1
 
 
 def test_what_a_gpu_does_not_tell_is_no_metric(library: Library) -> None:
