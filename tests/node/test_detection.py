@@ -13,6 +13,7 @@ import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.identity import Address
+from priomon_core.messages import Claim, State
 from priomon_core.why import told
 from priomon_core.why import why as reasons
 from priomon_node.agent import Agent
@@ -345,6 +346,18 @@ def test_accusers_keep_their_names_when_they_restart(cluster: Cluster) -> None:
     watch, now = cluster.agents["n0"].watch, cluster.agents["n0"].now_ns()
     assert watch is not None
     assert {each["name"] for each in reasons(watch, "n3", now)["accusers"]} - {"n0"} == {"another machine"}  # without former names
+
+
+@pytest.mark.parametrize(("former", "called"), [({0xC0FFEE: "n9"}, "n9"), ({}, "another machine")])
+def test_events_never_name_an_accuser_by_its_key(cluster: Cluster, former: dict[int, str], called: str) -> None:
+    agent = cluster.agents["n0"]
+    agent.former_names.update(former)
+    assert agent.watch is not None
+    for state in (State.SUSPECT, State.DEAD):
+        agent.watch.membership.hear(Claim(cluster.agents["n3"].identity.key, state, 0, 0xC0FFEE), agent.now_ns())
+    agent.flush()
+    assert cluster.told("node suspected") == [("n0", {"name": "n3", "accuser": called, "rule": f"told by {called}"})]
+    assert cluster.told("node died") == [("n0", {"name": "n3", "rule": f"told by {called}"})]
 
 
 def test_datagrams_can_be_sent_as_soon_as_the_network_is_back(cluster: Cluster) -> None:
