@@ -16,7 +16,7 @@ from priomon_node.cli.ask import Duration, asking, names
 if TYPE_CHECKING:
     from priomon_node.client import Client
 
-SENDING = 45.0  # seconds that a test may take
+SENDING = 50.0  # seconds that a test may take: longer than the agent waits for a channel
 ADVICE = """\
 nobody is told of alerts. To be told, say where, such as
   priomon alerts notify ntfy:my-secret-topic

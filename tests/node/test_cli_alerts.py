@@ -13,6 +13,8 @@ from click.testing import Result
 from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
+from priomon_node.alerts.channel import TIMEOUT
+from priomon_node.cli.alerts import SENDING
 from tests.node.test_cli_ask import Service, run
 
 STORAGE = BUILT_IN[3]
@@ -85,6 +87,11 @@ def test_channels_are_tested(alerts: Callable[..., Result]) -> None:
     assert done.exit_code == 1
     assert "command false: failed 0 s ago: false ended with exit code 1" in done.stdout
     assert "no channel 'ntfy' here; there is command echo, command false" in alerts("test", "ntfy").output
+
+
+def test_the_verb_waits_longer_than_the_agent_waits_for_a_channel() -> None:
+    """Otherwise a channel that hangs is reported as an agent that does not answer."""
+    assert SENDING > TIMEOUT
 
 
 def test_rules_are_shown_in_words(alerts: Callable[..., Result]) -> None:
