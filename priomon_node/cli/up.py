@@ -18,11 +18,13 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from errno import EADDRINUSE
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 import click
 
+import priomon_core
 import priomon_node
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address, machine_of
@@ -177,6 +179,7 @@ def install(settings: AgentSettings, options: list[str], channels: Sequence[str]
     folder.chmod(0o755)  # the service has a user of its own, who reads all but the key here
     if channels:
         keep_channels(folder / "environment", channels)
+    cache_bytecode()
     UNIT.write_text(unit(settings.key_file, options), "utf-8")
     for words in (["daemon-reload"], ["enable", "--quiet", UNIT.name], ["restart", UNIT.name]):
         if subprocess.run(["systemctl", *words], check=False).returncode:
@@ -184,6 +187,18 @@ def install(settings: AgentSettings, options: list[str], channels: Sequence[str]
             raise click.ClickException(f"the service does not start. Its log ends with:\n{log}")
     rows = [("Its log", f"journalctl -fu {UNIT.stem}", ""), ("Remove it", "priomon down", "")]
     click.echo(local_greeting(settings, "is up, and starts with the machine", rows) or f"{UNIT.name} runs", err=True)
+
+
+def cache_bytecode() -> None:
+    """Import all that an agent needs, so that Python stores its bytecode.
+
+    uv installs none, and the service may not write it. Compiling at every start would cost the service over 3 MB for as long as it runs.
+    """
+    from pkgutil import walk_packages  # a running agent imports this file too
+
+    for package in (priomon_core, priomon_node):
+        for module in walk_packages(package.__path__, f"{package.__name__}."):
+            import_module(module.name)
 
 
 def keep_channels(file: Path, channels: Sequence[str]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import pwd
 import shlex
 import shutil
@@ -73,3 +74,19 @@ def test_sudo_goes_on_with_the_cluster_of_the_user(tmp_path: Path, monkeypatch: 
     (theirs / ".config/priomon/cluster.key").write_text("second")
     adopt()
     assert (ours / "cluster.key").read_text() == "first"
+
+
+def test_the_service_finds_bytecode_that_it_could_not_write(tmp_path: Path) -> None:
+    program = """if True:
+        import subprocess, sys
+        from pathlib import Path
+        from priomon_node.cli import up
+        from priomon_node.settings.agent import AgentSettings
+        up.UNIT, up.unit = Path(sys.argv[1], "priomon.service"), lambda *_: ""
+        subprocess.run = lambda words, **_: subprocess.CompletedProcess(words, 0)  # in place of systemctl
+        up.install(AgentSettings(key_file=Path("cluster.key"), http=None), [])"""
+    folders = dict.fromkeys(("CONFIGURATION_DIRECTORY", "STATE_DIRECTORY", "PYTHONPYCACHEPREFIX"), str(tmp_path))
+    environment = os.environ | folders | {"PYTHONDONTWRITEBYTECODE": ""}
+    subprocess.run([sys.executable, "-c", program, tmp_path], env=environment, check=True, capture_output=True)
+    stored = {f"{file.parent.name}.{file.name.partition('.')[0]}" for file in tmp_path.rglob("*.pyc")}
+    assert {"priomon_node.run", "history.keeper", "starlette.routing", "ciphers.aead"} <= stored
