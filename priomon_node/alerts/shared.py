@@ -116,24 +116,20 @@ class Shared:
 
     def _hand_over(self, former: Keyring) -> None:
         """Encrypt again what some of the present keys could not open, before nobody has the former ones any more."""
-        from priomon_node.network.seal import decrypt, is_for_all
-
         keyring = self._keyring()
         if keyring is None or {key.id for key in keyring.keys}.isdisjoint(key.id for key in former.keys):
             return  # it belongs to another cluster now
         for key, text in self._heeded[0].items():
             with suppress(ValueError, LookupError):
-                if not text.startswith("{") and not is_for_all(text, keyring):
-                    self._write(key, json.loads(decrypt(text, former, key)))
+                if not text.startswith("{") and not keyring.all_decrypt(text):
+                    self._write(key, json.loads(former.decrypt(text, key)))
 
     def renew(self) -> None:
         """Write again what would end, and what the holder of a new key could not read."""
-        from priomon_node.network.seal import is_for_all
-
         keyring = self._keyring()
         for key, note in self._notes.find_long(PREFIX, self._agent.now_ns()).items():
             with suppress(ValueError, LookupError):
-                if note is not None and (note.life < WORN or (keyring is not None and not is_for_all(note.text, keyring))):
+                if note is not None and (note.life < WORN or (keyring is not None and not keyring.all_decrypt(note.text))):
                     self._write(key, self._read(key))
 
     def add_channel(self, line: str) -> None:
@@ -183,11 +179,9 @@ class Shared:
 
     def _read(self, key: str) -> Json:
         """What a note says. Raises `ValueError`."""
-        from priomon_node.network.seal import decrypt
-
         text, keyring = self._heeded[0][key], self._keyring()
         try:
-            entry = json.loads(decrypt(text, keyring, key) if keyring is not None and not text.startswith("{") else text)
+            entry = json.loads(keyring.decrypt(text, key) if keyring is not None and not text.startswith("{") else text)
         except RecursionError:
             raise ValueError("no entry is nested like that") from None
         if not isinstance(entry, dict) or ("channel" in entry and text.startswith("{")):
@@ -195,10 +189,8 @@ class Shared:
         return entry
 
     def _write(self, key: str, entry: Json) -> None:
-        from priomon_node.network.seal import encrypt
-
         text, keyring = json.dumps(entry), self._keyring()
-        text = text if keyring is None else encrypt(text, keyring, key)
+        text = text if keyring is None else keyring.encrypt(text, key)
         self._notes.put_long(key, text, self._agent.now_ns(), LONGEST_LIFE * SECOND)
         self._agent.flush()
         self.heed()

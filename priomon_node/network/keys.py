@@ -8,6 +8,10 @@ without an interruption:
     3. remove the old key once every node that was away has come back and done the same.
 
 A key's id, four bytes of a hash, is no secret and names it in logs and datagrams.
+
+A keyring also encrypts short texts that are stored, or passed on by nodes of other releases. It makes one copy for each key, so a text
+survives a rotation. A copy is the key's id, a nonce and the ciphertext in base64; dots separate the copies. The cipher keys are derived
+from those that encrypt datagrams.
 """
 
 from __future__ import annotations
@@ -20,12 +24,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from hashlib import blake2b
 from pathlib import Path
-from typing import BinaryIO
+from typing import TYPE_CHECKING, BinaryIO
 
 from priomon_core.errors import PriomonError
 
+if TYPE_CHECKING:
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
 KEY_LENGTH = 32  # bytes: AES-256
 ID_LENGTH = 4  # bytes
+NONCE_LENGTH = 12  # bytes
 VARIABLES = ("PRIOMON_KEY", "PRIOMON_KEYS")  # either one, for one key or several
 COMMENT = "#"
 
@@ -109,6 +117,38 @@ class Keyring:
                 raise KeyringError(f"{name} is set but empty; unset it to run without a key, or give it one (keygen makes it)")
             return cls(tuple(Key.parse(word, f"{name}, key {number}") for number, word in enumerate(words, start=1)))
         return None
+
+    def encrypt(self, text: str, about: str) -> str:
+        """Encrypt a text for the holder of any of these keys. `about` names its purpose, and `decrypt` needs the same."""
+        copies = []
+        for key in self.keys:
+            nonce = os.urandom(NONCE_LENGTH)
+            copies.append(base64.b64encode(key.id + nonce + _cipher(key).encrypt(nonce, text.encode(), about.encode())).decode())
+        return ".".join(copies)
+
+    def decrypt(self, encrypted: str, about: str) -> str:
+        """Decrypt a text. Raises `ValueError` if it was changed, or is for other keys."""
+        from cryptography.exceptions import InvalidTag
+
+        keys = {key.id: key for key in self.keys}
+        for copy in map(base64.b64decode, encrypted.split(".")):
+            if (key := keys.get(copy[:ID_LENGTH])) is not None:
+                nonce, ciphertext = copy[ID_LENGTH : ID_LENGTH + NONCE_LENGTH], copy[ID_LENGTH + NONCE_LENGTH :]
+                try:
+                    return _cipher(key).decrypt(nonce, ciphertext, about.encode()).decode()
+                except InvalidTag:
+                    raise ValueError(f"a text for {about} was changed") from None
+        raise ValueError(f"a text for {about} is encrypted with another key")
+
+    def all_decrypt(self, encrypted: str) -> bool:
+        """Whether a text has a copy for each of these keys."""
+        return {key.id for key in self.keys} <= {base64.b64decode(copy)[:ID_LENGTH] for copy in encrypted.split(".")}
+
+
+def _cipher(key: Key) -> AESGCM:
+    from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # 7 MB, which verbs and agents without a key do not need
+
+    return AESGCM(blake2b(key.secret, digest_size=KEY_LENGTH, person=b"priomon texts").digest())
 
 
 def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, str]], str | None]:

@@ -74,3 +74,17 @@ def test_ctrl_c_while_a_command_loads_prints_nothing(command: str, loading: str)
         {start}"""
     done = subprocess.run([sys.executable, "-c", program, "--help"], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (-signal.SIGINT, "")
+
+
+def test_an_agent_without_a_key_goes_without_cryptography() -> None:
+    program = """if True:
+        import sys
+        from tests.node.alerts.test_shared import Joined, VirtualLoop
+        cluster = Joined(VirtualLoop())
+        cluster.rings["n0"] = None
+        cluster.start("n0")
+        cluster.shared["n0"].set_rule({"rule": "memory_full", "above": 90})
+        cluster.wait(300)
+        print(*sys.modules)"""
+    loaded = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, cwd=Path(__file__).parents[2])
+    assert "cryptography" not in loaded.stdout.split()
