@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from errno import ENOTDIR
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from priomon_core.identity import ONE_STORAGE
 from priomon_core.metrics import DISK, STORAGE, Metric
@@ -74,7 +75,7 @@ class Storage(Collector):
 
     def prepare(self) -> None:
         self._worker = TimedWorker()
-        self._mounts, self._found = "", [["/"]]
+        self._mountinfo, self._found = "", [["/"]]
         self.broken: Mapping[str, str] = {}
         """Where those are mounted that have been read-only since an error, by the names of their metrics."""
         self._undeclared = set[str]()  # those of them that got no metric
@@ -125,52 +126,58 @@ class Storage(Collector):
         return by_name | {_shown(path): why for path, why in refused.items()} | {STORAGE.name: fullest}
 
     def _places(self) -> Sequence[Sequence[str]]:
-        mounts = word(self._root / "proc/self/mountinfo", "latin-1")  # bytes, because names of folders may be in any encoding
-        if mounts != self._mounts:
-            self._mounts, self._found = mounts, mounted(mounts, word(self._root / "proc/filesystems"))
-            self.broken = broken(mounts)
-            self._there = {called(path) for path, _ in parsed(mounts.split("\n"), _mount)}
+        mountinfo = word(self._root / "proc/self/mountinfo", "latin-1")  # bytes, because names of folders may be in any encoding
+        if mountinfo != self._mountinfo:
+            mounts = parse_mounts(mountinfo)
+            self._mountinfo, self._found = mountinfo, mounted(mounts, word(self._root / "proc/filesystems"))
+            first_places = {mount.device: mount.path for mount in reversed(mounts) if mount.is_broken}
+            self.broken = {called(path): path for path in first_places.values()}
+            self._there = {called(mount.path) for mount in mounts}
         return self._found
 
 
-def mounted(mounts: str, kinds: str) -> list[list[str]]:
-    """The file systems that can fill up, each with its mount points, from the contents of mountinfo and filesystems, see proc(5)."""
+class Mount(NamedTuple):
+    """A line of mountinfo, see proc(5). `options` are those of the file system; `is_writable` is about this mount of it."""
+
+    path: str
+    device: str
+    kind: str
+    options: Sequence[str]
+    is_writable: bool
+
+    @classmethod
+    def parse(cls, line: str) -> Mount:
+        """Parse a line whose characters are bytes. The kernel escapes blanks everywhere but in the last field."""
+        mount, _, system = line.partition(" - ")
+        device, _, escaped, own_options = mount.split(" ")[2:6]
+        kind, _, options = system.split(" ", 2)
+        path = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), escaped)
+        return cls(os.fsdecode(path.encode("latin-1")), device, kind, options.split(","), own_options.startswith("rw"))
+
+    @property
+    def is_broken(self) -> bool:
+        """Whether the kernel made the file system read-only after an error. Since Linux 6.15 it says so with `emergency_ro`.
+
+        A file system that is read-only on purpose has a read-only mount too.
+        """
+        return "emergency_ro" in self.options or (self.is_writable and "ro" in self.options and self.kind.startswith(WRITABLE))
+
+
+def parse_mounts(mountinfo: str) -> list[Mount]:
+    return [*parsed(mountinfo.split("\n"), Mount.parse)]  # `splitlines` would also split at bytes within some letters
+
+
+def mounted(mounts: Iterable[Mount], kinds: str) -> list[list[str]]:
+    """The mount points of each file system that can fill up. `kinds` is the content of /proc/filesystems."""
     on_devices = {line.split()[-1] for line in kinds.splitlines() if line.strip() and not line.startswith("nodev")} | {"zfs"}
-    lines = mounts.split("\n")  # `splitlines` would break some letters, as they are bytes here
-    shown = dict(parsed(lines, _mount))  # what is mounted later at the same place hides the former
-    behind_servers = tuple(f"{path}/" for path, (_, kind, _) in shown.items() if kind.startswith(REMOTE))
+    visible = {mount.path: mount for mount in mounts}.values()  # a later mount at the same place hides the earlier one
+    behind_servers = tuple(f"{mount.path}/" for mount in visible if mount.kind.startswith(REMOTE))
     found: dict[str, list[str]] = {}
-    for path, (device, kind, options) in shown.items():
+    for path, device, kind, options, _ in visible:  # a service may see all mounts as read-only, so only the file system's options count
         local = kind in on_devices or (path == "/" and not kind.startswith(REMOTE))
-        # Options of the file system, not of the mount: a service may see all of them read-only.
-        if local and "ro" not in options.split(",") and not path.startswith(behind_servers):
+        if local and "ro" not in options and not path.startswith(behind_servers):
             found.setdefault(device, []).append(path)
     return [*found.values()]
-
-
-def broken(mounts: str) -> dict[str, str]:
-    """The first mount point of each file system that the kernel made read-only after an error, by the name of its metric."""
-    found = {device: path for device, path, is_broken in parsed(reversed(mounts.split("\n")), _state) if is_broken}
-    return {called(path): path for path in found.values()}
-
-
-def _state(line: str) -> tuple[str, str, bool]:
-    """A device, its mount point, and whether its file system is broken.
-
-    If it is read-only on purpose, so is its mount. Since Linux 6.15 the kernel marks a broken one `emergency_ro`.
-    """
-    path, (device, kind, options) = _mount(line)
-    is_writable, of_system = line.split(" ")[5].startswith("rw"), options.split(",")
-    return device, path, "emergency_ro" in of_system or (is_writable and "ro" in of_system and kind.startswith(WRITABLE))
-
-
-def _mount(line: str) -> tuple[str, tuple[str, str, str]]:
-    """A mount point, with its device, kind and options. These may hold blanks, which the kernel escapes elsewhere."""
-    mount, _, system = line.partition(" - ")
-    device, _, path = mount.split(" ")[2:5]
-    kind, _, options = system.split(" ", 2)
-    name = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), path)
-    return os.fsdecode(name.encode("latin-1")), (device, kind, options)
 
 
 def _shown(path: str) -> str:

@@ -15,7 +15,7 @@ import pytest
 
 from priomon_node.logs import Log
 from priomon_node.measure import Closed, samples, storage
-from priomon_node.measure.storage import FileSystem, Storage, mounted
+from priomon_node.measure.storage import FileSystem, Storage, mounted, parse_mounts
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.waiting import TimedWorker
 from tests.node.measure.conftest import Put
@@ -60,7 +60,7 @@ DISKLESS = """\
     ],
 )
 def test_each_device_counts_once_if_it_can_fill_up(mounts: str, places: list[list[str]]) -> None:
-    assert mounted(mounts, KINDS) == places
+    assert mounted(parse_mounts(mounts), KINDS) == places
 
 
 @pytest.mark.parametrize(
