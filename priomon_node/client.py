@@ -147,7 +147,7 @@ class Client:
         if isinstance(error, OSError):
             advice = "start one with `priomon up`, or say where it is with --url or PRIOMON_URL"
             return SilentError(f"no agent answers at {self.url} ({error.strerror or error})", advice)
-        return ClientError(f"what answers at {self.url} is no PrioMon agent", "is --url right?")
+        return ClientError(f"the server at {self.url} is not a PrioMon agent", "is --url right?")
 
 
 def _trusting(authority: Path | None) -> ssl.SSLContext:

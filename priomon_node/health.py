@@ -35,7 +35,7 @@ LIKELY = {
     errorcode[EHOSTUNREACH]: "the other side is off, or a firewall rejects UDP",
     errorcode[ENETDOWN]: "the network interface is down",
     errorcode[ECONNREFUSED]: "no agent runs at that address",
-    errorcode[EINVAL]: "no way leads there from the address of --bind; a loopback address reaches this machine only",
+    errorcode[EINVAL]: "there is no route from the address of --bind; a loopback address reaches this machine only",
     errorcode[EADDRNOTAVAIL]: "this machine has lost the address of --bind",
     # why those that arrived could not be read
     "plain": "their sender has no key",

@@ -146,9 +146,9 @@ class State:
     def complaints(self) -> Iterator[str]:
         """A sentence about what is wrong with it, if anything is."""
         if self.trouble is not None:
-            yield f"The state folder {self._folder} fails: {self.trouble}. A restart would forget what it cannot keep."
+            yield f"The state folder {self._folder} fails: {self.trouble}. State that it cannot save will be lost at the next restart."
         for name, problem in self._later.items():
-            yield f"The agent leaves {name} in {self._folder} as it is, and remembers nothing there: {problem}."
+            yield f"The agent leaves {name} in {self._folder} unchanged and saves nothing there: {problem}."
 
     async def begin(self, now: int) -> int:
         """The generation of this start: the time `now` (ms), or a later one than the last if the clock went back since.

@@ -82,7 +82,7 @@ class Supervisor:
         fault = (part, type(error).__name__, *places[-1:])
         if fault not in self._known and len(self._known) < MOST_FAULTS:
             self._known.add(fault)
-            advice = "it begins again by itself; please report this with the lines below"
+            advice = "it restarts by itself; please report this with the lines below"
             self._log.error("a part of this agent failed", part=part, reason=reason, advice=advice, error=error)
 
     def status(self) -> list[dict[str, Any]]:

@@ -114,7 +114,7 @@ class Channel:
         try:
             _ = url.port
         except ValueError:
-            return "its port is no number from 0 to 65535"
+            return "its port is not a number from 0 to 65535"
         if self.name in ("http", "https", "alertmanager") and not (url.scheme in ("http", "https") and url.hostname):
             return "expected http://SERVER or https://SERVER"
         if self.name == "ntfy" and not TOPIC.fullmatch(url.path.rpartition("/")[2]):
@@ -122,7 +122,7 @@ class Channel:
         if self.name in ("smtp", "smtps") and not url.scheme:
             return f"expected {self.name}://SERVER/?to=ADDRESS"
         if self.name in ("smtp", "smtps") and not (url.username or "to" in parse_qs(url.query)):
-            return "it is not said to whom; add ?to=ADDRESS"
+            return "it has no recipient; add ?to=ADDRESS"
         return ""
 
     async def send(self, message: Message, holds: Callable[[], bool] = lambda: True) -> str:
@@ -157,7 +157,7 @@ def _fault_of_command(line: str) -> str:
     try:
         program = split(line)[0]
     except ValueError:
-        return "a quote in it has no end"
+        return "it has an unclosed quote"
     return "" if which(program) else f"there is no program {program}"
 
 

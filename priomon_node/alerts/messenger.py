@@ -191,7 +191,7 @@ class Outlet:
         """Send a message, and note how that ended. Raises `ChannelError`."""
         message, before = self._write(parts), self.result
         if not self.is_open:
-            raise ChannelError("it wants to hear nothing now")
+            raise ChannelError("the server asked for a pause")
         try:
             answer = await self.channel.send(message, holds)
         except ChannelError as error:

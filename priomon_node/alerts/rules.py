@@ -190,7 +190,7 @@ def read_rule(name: str, entry: Written) -> Rule:
     """
     rule = _read_rule(name, entry)
     if rule.metric in SHARES and rule.above is not None and rule.above > 100:
-        text = f"{rule.metric} is never above 100 %, so this rule never fires; to end it, say off"
+        text = f"{rule.metric} is never above 100 %, so this rule never fires; use off to disable it"
         warnings.warn(f"{entry.place}: alerts.{name}.above: {text}", SettingWarning, stacklevel=2)
     return rule
 
@@ -209,7 +209,7 @@ def _read_rule(name: str, entry: Written) -> Rule:
         built_in = ", ".join(each.name for each in BUILT_IN)
         raise SettingError(f"a rule of your own needs a metric, and above or below; the built-in rules are {built_in}")
     if rule.within is not None and rule.above is None:
-        raise SettingError("within looks ahead to a limit above the value; it needs above")
+        raise SettingError("`within` predicts when a value reaches `above`, so it needs that key")
     return rule
 
 

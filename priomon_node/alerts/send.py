@@ -50,7 +50,7 @@ PRIORITIES = {"critical": 5, "warning": 3}  # of ntfy; a resolved alert has the 
 TAGS = {"critical": "rotating_light", "warning": "warning"}
 STANDS = timedelta(minutes=5)  # until Alertmanager ends an alert that it does not hear of again
 
-TAKEN = 250, b"it takes its time to confirm"  # what a mail server counts as answering that does not confirm in time
+TAKEN = 250, b"the server did not confirm in time"  # what a mail server counts as answering that does not confirm in time
 TYPES = {"critical": "failure", "warning": "warning"}
 RETURN = 2.0  # seconds in which a machine that was cut off notices that it is back
 
@@ -62,7 +62,7 @@ patience: float | None = None
 def look_again() -> None:
     """To be called by a channel that is connected, right before it hands the message over. Raises `ChannelError`."""
     if patience is not None and select([sys.stdin], [], [], patience)[0]:
-        raise ChannelError("it is not true any more", is_outdated=True)
+        raise ChannelError("the message is out of date", is_outdated=True)
 
 
 def shortened(message: Message, most: int) -> str:
@@ -131,7 +131,7 @@ def post(url: str, document: Any) -> str:
             moved = f"; it moved to {error.headers['Location']}" if "Location" in error.headers else ""
             reason = f"{parts.hostname} answered {_told(error)}{moved}"
             if error.code in BUSY and (seconds := _pause(error.headers.get("Retry-After", ""))):
-                raise ChannelError(f"{reason}; it wants to hear nothing for {time_in_words(seconds)}", seconds) from None
+                raise ChannelError(f"{reason}; it asks for a pause of {time_in_words(seconds)}", seconds) from None
             raise OSError(reason) from None
     except URLError as error:
         reason = getattr(error.reason, "strerror", None) or str(error.reason)
@@ -223,7 +223,7 @@ def mail(target: str, message: Message) -> str:
     user, password, host = unquote(url.username or ""), unquote(url.password or ""), url.hostname or "localhost"
     to = asked.get("to") or ([user] if user else [])
     if not to:
-        raise OSError("it is not said to whom; add ?to=ADDRESS")
+        raise OSError("it has no recipient; add ?to=ADDRESS")
     letter = EmailMessage()
     letter["Subject"] = for_header(message["title"])
     letter["From"], letter["To"] = (asked.get("from") or [_sender(user, to[0])])[0], ", ".join(to)

@@ -149,7 +149,7 @@ class Shared:
             found = found if len(found) == 1 else [key for key, channel in self.channels.items() if channel == Channel.parse(line)]
         if len(found) != 1:
             known = ", ".join(map(str, self.channels.values())) or "none"
-            raise SettingError(f"the machines share no such channel, or several; there is {known}; name one as it was added")
+            raise SettingError(f"no single shared channel matches; the channels are {known}; name one as it was added")
         self._remove(found[0])
 
     def set_rule(self, entry: Json) -> None:

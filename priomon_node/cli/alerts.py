@@ -76,12 +76,12 @@ def list_alerts(agent: Client, as_json: bool) -> None:
     ),
 )
 @click.argument("channels", nargs=-1, metavar="[CHANNEL]...")
-@click.option("--remove", is_flag=True, help="Tell people no longer through these channels.")
+@click.option("--remove", is_flag=True, help="Stop sending alerts through these channels.")
 @asking
 def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) -> None:
-    """Set through which channels people are told, for all machines.
+    """Set the alert channels of all machines.
 
-    Without CHANNEL it shows them. Instead of channels, which the shell remembers, - reads them from standard input, one a line.
+    Without CHANNEL it shows them. Use - to read channels from standard input, one per line, and keep them out of the shell's history.
     """
     from priomon_node.cli.run import conceal
 
@@ -116,7 +116,7 @@ def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) 
 def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | None) -> None:
     """Set a rule for all machines.
 
-    NAME is a built-in rule, see `priomon alerts rules`, or a new one. It counts before the rules in the files of single machines.
+    NAME is a built-in rule, see `priomon alerts rules`, or a new one. It overrides the rules in each machine's settings file.
     """
     given = {key: value for key, value in keys.items() if value is not None}
     if not (given or remove):
@@ -130,7 +130,7 @@ def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | No
 def rules(agent: Client, as_json: bool) -> None:
     """Show the rules.
 
-    Of several rules with one name, the first that is for a node counts there.
+    If several rules have the same name, the first one that matches a node applies.
     """
     _show_rules(agent.ask("GET", "/v1/alerts", "rules")["rules"], as_json)
 
@@ -171,9 +171,9 @@ def test(agent: Client, channel: str | None, as_json: bool) -> None:
 @click.option("--end", is_flag=True, help="End the silence instead.")
 @asking
 def silence(agent: Client, nodes: str, seconds: float, reason: str, end: bool, as_json: bool) -> None:
-    """Tell nobody of some machines for a while.
+    """Silence the alerts of some machines for a while.
 
-    NODES is a name or a pattern such as 'db-*'. All agents heed it, and their pages still show the alerts.
+    NODES is a name or a pattern such as 'db-*'. The silence applies on all agents; their pages still show the alerts.
     """
     found = agent.ask("POST", "/v1/silences", "silences", {"nodes": nodes, "seconds": 0 if end else seconds, "reason": reason})["silences"]
     text = f"people are told of {nodes} again" if end else f"nobody is told of {nodes} for {time_in_words(seconds)}"

@@ -47,7 +47,7 @@ class Duration(click.ParamType):  # type: ignore[type-arg]
                 return seconds
         except SettingError as error:
             self.fail(str(error), param, ctx)
-        self.fail("expected more than no time", param, ctx)
+        self.fail("expected a time above 0", param, ctx)
 
 
 def asking(command: Callable[..., None]) -> Callable[..., None]:
@@ -102,7 +102,7 @@ def _show(as_json: bool, document: object, text: str) -> None:
 @click.command(epilog=examples("priomon nodes", "priomon nodes --json | jq '.nodes[].name'"))
 @asking
 def nodes(agent: Client, as_json: bool) -> None:
-    """Show all machines, those first that need somebody.
+    """Show all machines, those that need attention first.
 
     * marks the one that answers. If machines run different releases of PrioMon, each says which.
     """
@@ -171,7 +171,7 @@ def why(agent: Client, node: str, as_json: bool) -> None:
 def pick(agent: Client, conditions: tuple[str, ...], by: str, name: str, by_address: bool, as_json: bool) -> None:
     """Print the name of the least loaded machine.
 
-    Only those count that meet every CONDITION, such as 'memory < 80'. If several are about equally loaded, one of them is chosen at random.
+    A machine must meet every CONDITION, such as 'memory < 80'. If several are about equally loaded, one of them is chosen at random.
     """
     found = choose(agent.ask("GET", "/v1/overview", "headline"), conditions, by, name)
     if not (is_plain(found["name"]) or (by_address and not as_json)):
@@ -206,7 +206,7 @@ def query(agent: Client, node: str, level: str, deadline: float, as_json: bool) 
 @click.command(epilog=examples("priomon watch --json"))
 @asking
 def watch(agent: Client, as_json: bool) -> None:
-    """Print who comes, goes or needs somebody, until Ctrl-C.
+    """Print machines that join, leave or need attention, until Ctrl-C.
 
     With --json it prints every event, one object per line.
     """
@@ -237,7 +237,7 @@ def status(agent: Client, as_json: bool) -> None:
     shown |= {f"failing: {part['part']}": f"{part['failures']} times, {part['reason']}" for part in answer.get("failing", ())}
     for key in answer["keys"]:
         opened = key["opened_seconds"]
-        shown[f"key {key['id']}"] = "opened no datagram yet" if opened is None else f"opened a datagram {opened:.1f} s ago"
+        shown[f"key {key['id']}"] = "decrypted no datagram yet" if opened is None else f"decrypted a datagram {opened:.1f} s ago"
     if (history := answer["history"]) is not None:
         shown["history"] = f"{history['bytes'] / 1e6:.1f} MB" if history["problem"] is None else f"fails: {history['problem']}"
     spent, budget, smallest = (answer["data"][f"{name}_bytes"] for name in ("spent", "budget", "smallest"))
@@ -257,10 +257,10 @@ def status(agent: Client, as_json: bool) -> None:
 def forget(agent: Client, node: str, as_json: bool) -> None:
     """Remove a machine that will not come back.
 
-    NODE belongs to the cluster no more, and nobody hears of it again. If it starts again, it is back.
+    NODE is removed from the cluster and raises no more alerts. If it starts again, it rejoins.
     """
     answer = agent.ask("DELETE", f"/v1/nodes/{quote(node, safe='')}", "forgotten")
-    _show(as_json, answer, f"{node} belongs to the cluster no more")
+    _show(as_json, answer, f"{node} is no longer in the cluster")
 
 
 @click.command(epilog=examples("priomon leave --url http://127.0.0.1:7947"))
@@ -361,7 +361,7 @@ NO_INVITATION = "this machine has no open invitation; ask the one that printed t
 def invite(agent: Client, as_json: bool, seconds: float, uses: int, listed: bool, end: bool) -> None:
     """Print a line that makes another machine join the cluster.
 
-    Paste it there. Whoever has the line can join until it ends, so send it as you would send a password.
+    Paste it there. Anyone who has the line can join until it expires, so treat it like a password.
     """
     if end:
         answer = agent.ask("DELETE", "/v1/invitations", "ended")

@@ -64,7 +64,7 @@ def examine(agent: Client) -> Iterator[Finding]:
     try:
         status = agent.ask("GET", "/v1/status", "uptime_seconds")
     except SilentError:
-        yield Finding(False, "No agent answers on this machine", "start it with `priomon up`; if something is in its way, that says what")
+        yield Finding(False, "No agent answers on this machine", "start it with `priomon up`; that command says why if it cannot start")
         return
     yield Finding(True, f"{status['name']} has run PrioMon {status['version']} for {time_in_words(status['uptime_seconds'])}")
     if status["version"] != __version__ and is_loopback(urlsplit(agent.url).hostname or ""):
@@ -134,7 +134,7 @@ def _own(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
     for seed in status["unresolved_seeds"]:
         yield Finding(False, f"The seed {seed} does not resolve", "correct the setting `seeds`, or repair this machine's name server")
     if smallest := status.get("data", {}).get("smallest_bytes"):
-        advice = f"give it at least --data {in_megabytes(smallest)}/month, or values come ever later"
+        advice = f"give it at least --data {in_megabytes(smallest)}/month, or its values will be out of date"
         yield Finding(False, f"Its data budget is too small for {status['nodes']} machines", advice)
     if status["namesake"]:
         yield Finding(False, f"The machine at {status['namesake']} has the same name", "give one of the two another with --name")

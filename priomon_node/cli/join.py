@@ -176,7 +176,7 @@ def _settle(settings: AgentSettings, key_file: Path, inviting: Address, found: J
         seeds = list(dict.fromkeys(str(parse_address(str(seed))) for seed in (inviting, *found["seeds"])))
         cluster = {"cluster": str(found["cluster"]), "seeds": seeds}
     except (LookupError, TypeError, PriomonError):
-        raise click.ClickException(f"the answer of {inviting} makes no sense here; does it run another release?") from None
+        raise click.ClickException(f"the answer of {inviting} cannot be parsed; does it run another release?") from None
     place = home(os.environ)
     try:
         for folder in (place.config, key_file.parent):

@@ -279,8 +279,10 @@ def keys(file: Path | None, as_json: bool) -> None:
 
     They are in FILE, or in PRIOMON_KEY_FILE, PRIOMON_KEY or PRIOMON_KEYS. Without these, the keys of `priomon up` are shown.
 
-    The first key seals what this node sends, and all of them open what it receives. To replace a key: add the new one last on every node,
-    then move it first on every node, then remove the old one. Send SIGHUP after each step, so that the agents read their keys again.
+    The first key encrypts what this node sends, and any key decrypts what it receives.
+
+    To replace a key: add the new one last on every node, then move it first on every node, then remove the old one. Send SIGHUP after each
+    step, so that the agents read their keys again.
     """
     if file is None and (usual := home(os.environ).key_file_in(os.environ)) and usual.exists():
         file = usual

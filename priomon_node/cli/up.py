@@ -120,7 +120,7 @@ def running(settings: AgentSettings) -> str | None:
         return None
     except OSError as error:
         if error.errno != EADDRINUSE:
-            return None  # the agent will say what is wrong
+            return None  # the agent will report the error
     rows = [("All machines", "priomon top", ""), ("Stop it", command("down"), "")]
     if (shown := local_greeting(settings, "is up already", rows)) is None:
         raise click.ClickException(f"UDP port {port} is in use, but no agent answers here; end what uses it, or choose another with --bind")
@@ -257,7 +257,7 @@ def _visible() -> dict[str, None]:
 def down() -> None:
     """Stop this machine's agent, and remove its service.
 
-    The machine belongs to the cluster no more. The cluster's key and what the agent remembers stay where they are.
+    The machine leaves the cluster. The cluster's key and the agent's state stay on disk.
     """
     from priomon_node.cli.ask import leave  # with its client; `up` imports this module too
     from priomon_node.client import SilentError

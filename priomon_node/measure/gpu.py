@@ -144,12 +144,12 @@ class Nvidia(Collector):
             self._open()
         except (OSError, NvmlError) as error:
             self._close()
-            return {GPU.name: f"the driver of NVIDIA does not work: {error}"}
+            return {GPU.name: f"the NVIDIA driver does not work: {error}"}
         loads, memory, heat = self._each(self._busy), self._each(self._memory), self._each(self._degrees)
         answering = loads.keys() | memory.keys() | heat.keys()
         if not answering:
             self._close()  # the driver may have been loaded again
-            return {GPU.name: "no GPU of NVIDIA answers"}
+            return {GPU.name: "no NVIDIA GPU answers"}
         lost: dict[str, Value] = {f"GPU {number}": "it does not answer" for number in range(self._count) if number not in answering}
         return lost | {
             GPU.name: mean([*loads.values()]),

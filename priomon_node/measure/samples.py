@@ -112,7 +112,7 @@ class Machine:
                 for metric in kind.measures:
                     value = found.get(metric.name, math.nan)
                     if not isinstance(value, str) and ((value < 0 and not metric.signed) or (metric.unit == "%" and value > FULL)):
-                        found[metric.name] = f"the kernel says {value:g} {metric.unit}, which cannot be"
+                        found[metric.name] = f"the kernel says {value:g} {metric.unit}, which is impossible"
                 self._said[kind] = found
 
     @property
@@ -133,7 +133,7 @@ class Machine:
 
 def _reason(error: Exception) -> str:
     if not isinstance(error, OSError):  # the kernel tells something new
-        return f"it makes no sense here ({type(error).__name__}: {error})"
+        return f"its source cannot be parsed ({type(error).__name__}: {error})"
     reason = error.strerror or str(error)
     return f"{error.filename}: {reason}" if error.filename else reason
 
@@ -276,7 +276,7 @@ class Samples:
         try:
             await work()
         except OSError as error:  # there is no room for a thread
-            self._log.warning("cannot be measured", what="what takes long", reason=error.strerror)
+            self._log.warning("cannot be measured", what="slow metrics", reason=error.strerror)
         finally:
             del self._tasks[name]
 

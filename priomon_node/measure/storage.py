@@ -115,14 +115,12 @@ class Storage(Collector):
         self.systems = systems
         fullest: Value = max((each.percent for each in systems), default=0.0)
         for name, path in self.broken.items():
-            refused[name] = f"{_shown(path)} has been read-only since an error, which the kernel's log names; save its data"
+            refused[name] = f"{_shown(path)} has been read-only since an error; see the kernel's log, and back up its data"
             if name in self._undeclared or not systems:
                 fullest = refused[name]
         by_name = {called(each.path): each.percent for each in sorted(systems, key=lambda each: each.percent)}  # some share a name
         for name in self.expected.keys() - self._there:
-            refused[name] = (
-                f"nothing is mounted at {self.expected[name]}; if that is as it should be, add `disable: {name}` to the settings"
-            )
+            refused[name] = f"nothing is mounted at {self.expected[name]}; if that is intended, add `disable: {name}` to the settings"
         return by_name | {_shown(path): why for path, why in refused.items()} | {STORAGE.name: fullest}
 
     def _places(self) -> Sequence[Sequence[str]]:

@@ -85,7 +85,7 @@ def _smallest(read: Callable[[Path], Use], folders: Sequence[Path], most: float)
 
     use = min(told(), key=lambda use: use.limit, default=None)
     if use is None:
-        raise OSError("the control group of this container no longer tells it")
+        raise OSError("the control group of this container no longer reports it")
     return Use(use.used, min(use.limit, most))
 
 
@@ -154,7 +154,7 @@ class Cpu(Collector):
             # the kernel's idle counter may step back a little
             self._share = min(max(100 * (busy - busy_before) / (total - total_before), 0.0), 100.0)
         elif then is not None and not total:
-            return {CPU.name: "the kernel does not count the time of processors"}
+            return {CPU.name: "the kernel does not count CPU time"}
         return {CPU.name: self._share}  # the last one if the kernel has not counted since
 
 
@@ -199,7 +199,7 @@ class Memory(Collector):
         size, swap = told.get("MemTotal", 0), told.get("SwapTotal", 0)
         found: dict[str, Value] = {SWAP.name: 100 * max(swap - told.get("SwapFree", 0), 0) / swap if swap else math.nan}
         if not size:
-            return found | {MEMORY.name: "the kernel says that this machine has none"}
+            return found | {MEMORY.name: "the kernel reports a size of 0"}
         if (available := told.get("MemAvailable")) is None:  # a kernel before 3.14
             available = sum(told.get(name, 0) for name in ("MemFree", "Buffers", "Cached"))
         available *= KB

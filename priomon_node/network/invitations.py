@@ -54,7 +54,7 @@ class Invitation:
             return "it has ended"
         came, _ = self.joined.get(public, (now, ""))
         if now - came > RETRY or (public not in self.joined and len(self.joined) >= self.uses):
-            return "as many machines have joined as it was made for"
+            return "it has reached its limit of machines"
         return None
 
 

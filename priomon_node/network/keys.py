@@ -107,7 +107,7 @@ class Keyring:
         """
         places = [*([f"the file {path}"] if path else []), *(name for name in VARIABLES if name in environment)]
         if len(places) > 1:
-            raise KeyringError(f"keys are in {' and in '.join(places)}; leave them in one place, so that it is clear which seals")
+            raise KeyringError(f"keys are in {' and in '.join(places)}; leave them in one place, so that it is clear which key encrypts")
         if path is not None:
             lines, warning = read_secrets(path, "key", "keygen makes one")
             return cls(tuple(Key.parse(text, where) for where, text in lines), warning)

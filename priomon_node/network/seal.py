@@ -128,18 +128,18 @@ class Seal:
         Nothing is remembered of a datagram before it has proved to come from a holder of the key.
         """
         if datagram and datagram[0] != SEALED:
-            raise WireError("datagram is not sealed, or by another version; give its sender the cluster's key", "plain")
+            raise WireError("datagram is not encrypted, or is of another version; give its sender the cluster's key", "plain")
         if len(datagram) < SEAL_OVERHEAD:
-            raise WireError(f"expected a sealed datagram of at least {SEAL_OVERHEAD} bytes, found {len(datagram)}", "short")
+            raise WireError(f"expected an encrypted datagram of at least {SEAL_OVERHEAD} bytes, found {len(datagram)}", "short")
         header = datagram[: _HEADER.size]
         _, key, sender, counter = _HEADER.unpack(header)
         cipher = self._ciphers.get(key)
         if cipher is None:
-            raise WireError(f"datagram is sealed with key {key.hex()}, which is not in this node's ring; compare with keys", "unknown key")
+            raise WireError(f"datagram is encrypted with key {key.hex()}, which this node lacks; see `priomon keys`", "unknown key")
         try:
             payload = cipher.decrypt(header[_NONCE], datagram[_HEADER.size :], header + self._cluster)
         except InvalidTag:
-            raise WireError("datagram was changed on its way, or sealed for another cluster by a holder of the key", "forged") from None
+            raise WireError("datagram was changed on its way, or is for another cluster that has the same key", "forged") from None
         if not self._guard.admit(sender, counter):
             raise WireError(f"datagram {counter} of its sender came before, or {WINDOW} newer ones did", "replayed")
         self.opened[key] = self._clock()

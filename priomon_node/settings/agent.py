@@ -320,7 +320,7 @@ def _contradictions(settings: AgentSettings, environment: Mapping[str, str]) -> 
     """Values that are valid but do not fit each other, as (setting, what to do)."""
     has_key = settings.key_file is not None or any(environment.get(name) for name in KEY_VARIABLES)
     if not (has_key or settings.insecure or is_loopback(settings.bind.host)):
-        problem = f"{settings.bind.host} can be reached from other machines, but there is no key, so anyone could join and lie"
+        problem = f"{settings.bind.host} can be reached from other machines, but there is no key, so anyone could join and forge data"
         yield "bind", f"{problem}; make one with `priomon keygen` and name it with key_file, or accept that with insecure"
     if settings.data and settings.strategy != "tree":
         yield "data", f"only the strategy tree keeps to a budget, and this agent has {settings.strategy}"

@@ -37,7 +37,7 @@ MOST_REQUESTS = 64  # served at one time, without streams, which have a limit of
 COOKIE = "priomon"  # and the server's port, because browsers have the same cookies for all ports of a host
 OUR_COOKIE = re.compile(rf"\b{COOKIE}[\w-]*=([\w-]+)")
 FORWARDED = re.compile("forwarded|via|x-(forwarded|real|client)-.*")  # headers of proxies
-FOREIGN = "a page of another site made this request; if it was this one, let the proxy before it pass on the Host of the browser"
+FOREIGN = "a page of another site made this request; if you use a proxy, make it pass on the browser's Host header"
 COMMANDS = (
     "this needs a command token; run `priomon` as root or as the user who started the agent, and it makes one from the cluster's key;"
     " or name a file with the key (--key-file) or the token (--token-file)"
@@ -114,7 +114,9 @@ class Gate:
         method, path, headers = request.method, request.scope["path"], request.headers
         near = self._tokens.trusts_machine and _is_near(request, listens_here=not self._tokens.rights)
         if not (near or self._tokens.rights or path.startswith(LOOKS)):
-            why = "a proxy passed this on" if _is_forwarded(request) else f"{headers.get('host', '')!r} is not a loopback address"
+            why = (
+                "this request came through a proxy" if _is_forwarded(request) else f"{headers.get('host', '')!r} is not a loopback address"
+            )
             return 403, f"without a password only programs on this machine may ask, and {why}; give this agent a key or a token file"
         if is_foreign(method, path, headers, guarded=not near):
             return 403, FOREIGN

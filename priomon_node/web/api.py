@@ -162,7 +162,7 @@ class Api:
         agent, name = self._agent, request.path_params["name"]
         if name == agent.identity.name:
             advice = f"`priomon down`, on {name} itself, ends its agent"
-            raise HTTPException(409, f"{name} is the machine that you ask, so it is there; {advice}")
+            raise HTTPException(409, f"{name} is the machine that you asked, so it is not gone; {advice}")
         if name not in agent.roll.members:
             raise self._unknown(name)
         agent.roll.remove(name, agent.now_ns())
@@ -422,7 +422,7 @@ class Api:
         known = self._names()
         if seconds > 0 and nodes not in known and not WILDCARD.search(nodes):  # a typing error would wake somebody
             meant = mistyped(nodes, known)
-            advice = f"did you mean {meant}?" if meant else f"for one that is yet to come, use a pattern such as '{nodes}*'"
+            advice = f"did you mean {meant}?" if meant else f"for a machine that will join later, use a pattern such as '{nodes}*'"
             raise HTTPException(404, f"no machine is called {nodes}; {advice}")
         if seconds > 0:
             silence(agent.node.notes, nodes, seconds, reason, agent.now_ns())

@@ -78,7 +78,7 @@ DETAILED = {
         "cause",
         ("plain", "short", "unknown_key", "forged", "replayed", "sealed", "other_cluster", "other_release", "too_old", "malformed"),
     ),
-    "failed_": ("part_failures", "Failures of this agent's parts that nobody expected. Each begins again by itself.", "part", ()),
+    "failed_": ("part_failures", "Failures of this agent's parts that nobody expected. Each part restarts by itself.", "part", ()),
     "unsent_": ("unsent_datagrams", "Datagrams that this machine did not send, by error.", "error", ("EPERM", "ENETUNREACH")),
     "noticed_": ("noticed_events", "What this agent noticed about nodes, by kind.", "event", tuple(KINDS)),
 }

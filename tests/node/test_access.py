@@ -138,7 +138,7 @@ def test_what_a_proxy_passes_on_is_not_from_this_machine(header: str) -> None:
     assert ask(door, **{header: "10.0.0.9"})[0] == 401
     assert ask(door, **{header: "10.0.0.9"}, **READER)[0] == 200
     status, reason = ask(gate(local=Right.COMMAND), **{header: "10.0.0.9"})
-    assert (status, "a proxy passed this on" in str(reason)) == (403, True)
+    assert (status, "this request came through a proxy" in str(reason)) == (403, True)
 
 
 def test_a_ticket_only_reads_and_ends_after_minutes(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -50,7 +50,7 @@ def test_what_fires_is_listed_with_its_silences(alerts: Callable[..., Result]) -
 
 def test_a_typing_error_silences_nobody(alerts: Callable[..., Result]) -> None:
     assert "no machine is called bd-1; did you mean db-1?" in alerts("silence", "bd-1").output
-    assert "no machine is called web; for one that is yet to come, use a pattern such as 'web*'" in alerts("silence", "web").output
+    assert "no machine is called web; for a machine that will join later, use a pattern such as 'web*'" in alerts("silence", "web").output
     assert alerts("silence", "db-1").exit_code == alerts("silence", "web*").exit_code == 0
 
 

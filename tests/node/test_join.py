@@ -106,7 +106,7 @@ def test_a_machine_that_was_always_alone_joins_at_once(folder: Path) -> None:
     ("document", "told"),
     [
         ({"refused": "it has ended"}, "no longer valid: it has ended. `priomon invite` prints a new line"),
-        ({"keys": ["no key"], "cluster": "c", "seeds": []}, "makes no sense here; does it run another release?"),
+        ({"keys": ["no key"], "cluster": "c", "seeds": []}, "cannot be parsed; does it run another release?"),
         ({}, "makes no sense here"),
     ],
 )

@@ -216,7 +216,7 @@ def test_a_seed_that_does_not_resolve_is_no_reason_to_stop(start: Start, seed: s
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (["--bind", "0.0.0.0:0"], "there is no key, so anyone could join and lie; make one with `priomon keygen`"),
+        (["--bind", "0.0.0.0:0"], "there is no key, so anyone could join and forge data; make one with `priomon keygen`"),
         (["--http", "0.0.0.0:0"], "there is neither a key nor a token; see key_file"),
         (["--fanout", "0"], "flag --fanout: fanout: expected 1 to 99 peers, found '0'"),
         (["--seeds", "10.0.0.1:http"], "flag --seeds: seeds: expected host:port"),

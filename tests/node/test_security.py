@@ -240,7 +240,7 @@ def test_a_proxy_on_this_machine_opens_nothing(header: str) -> None:
     door._tokens.trusts_machine = True
     assert access.ask(door)[0] == 200
     assert access.ask(door, **{header: "10.0.0.9"})[0] == 401
-    assert "a proxy passed this on" in str(access.ask(access.gate(), **{header: "10.0.0.9"}))
+    assert "this request came through a proxy" in str(access.ask(access.gate(), **{header: "10.0.0.9"}))
 
 
 def test_a_newcomer_gets_no_token(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -174,10 +174,10 @@ def test_a_password_in_a_file_that_others_can_read_is_a_warning(tmp_path: Path) 
 @pytest.mark.parametrize(
     ("channel", "fault"),
     [
-        ("smtp://mail.example.org/", "smtp mail.example.org: it is not said to whom; add ?to=ADDRESS"),
+        ("smtp://mail.example.org/", "smtp mail.example.org: it has no recipient; add ?to=ADDRESS"),
         ("ntfy:https://ntfy.example.org/", "ntfy ntfy.example.org: its topic needs 1 to 64 of A-Z, a-z, 0-9, _ and -"),
         ("command:/no/such/siren --loud", "command /no/such/siren: there is no program /no/such/siren"),
-        ("command:echo it's loud", "command echo: a quote in it has no end"),
+        ("command:echo it's loud", "command echo: it has an unclosed quote"),
     ],
 )
 def test_a_channel_that_can_tell_nobody_is_a_warning(tmp_path: Path, channel: str, fault: str) -> None:

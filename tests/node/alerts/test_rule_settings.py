@@ -69,5 +69,5 @@ def test_a_rule_that_can_never_fire_is_a_warning(tmp_path: Path) -> None:
     found = heed(lambda: rules(tmp_path, "alerts: {disk_full: {above: 950}, busy: {metric: queue, above: 950}}"), told.append)
     assert [rule.above for rule in found[:2]] == [950, 950]
     assert told == [
-        f"{tmp_path}/agent.yaml:1: alerts.disk_full.above: storage is never above 100 %, so this rule never fires; to end it, say off"
+        f"{tmp_path}/agent.yaml:1: alerts.disk_full.above: storage is never above 100 %, so this rule never fires; use off to disable it"
     ]

@@ -139,9 +139,9 @@ def test_what_is_shared_does_not_end_with_its_notes(cluster: Joined) -> None:
         ("http://[hooks.example.org/x", "http: the server in this URL cannot be read"),
         ("http:/hooks.example.org/x", "http: expected http://SERVER"),
         ("alertmanager:10.0.0.1:9093", "alertmanager: expected http://SERVER"),
-        ("https://hooks.example.org:80800/x", "https hooks.example.org: its port is no number from 0 to 65535"),
+        ("https://hooks.example.org:80800/x", "https hooks.example.org: its port is not a number from 0 to 65535"),
         ("smtp:mail.example.org?to=ann@example.org", "smtp: expected smtp://SERVER"),
-        ("smtp://mail.example.org/?too=ann@example.org", "smtp mail.example.org: it is not said to whom"),
+        ("smtp://mail.example.org/?too=ann@example.org", "smtp mail.example.org: it has no recipient"),
     ],
 )
 def test_what_machines_do_not_share(cluster: Joined, line: str, reason: str) -> None:

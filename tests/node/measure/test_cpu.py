@@ -34,4 +34,4 @@ def test_it_stays_a_share_when_a_counter_steps_back(machine: Put, user: int, idl
 def test_a_kernel_that_counts_nothing_is_not_idle(machine: Put) -> None:
     cpu = Cpu(machine(stat(0, 0)))
     cpu.read(SECOND)
-    assert cpu.read(2 * SECOND) == {"cpu": "the kernel does not count the time of processors"}
+    assert cpu.read(2 * SECOND) == {"cpu": "the kernel does not count CPU time"}

@@ -64,9 +64,9 @@ ALL = {"load", "gpu", "battery"}
     ("said", "missing"),
     [
         (FileNotFoundError(2, "Gone", "/proc/loadavg"), dict.fromkeys(("load", "gpu"), "/proc/loadavg: Gone")),
-        (ValueError("x"), dict.fromkeys(("load", "gpu"), "it makes no sense here (ValueError: x)")),
-        ({"load": -1.0, "gpu": 5.0}, {"load": "the kernel says -1 per core, which cannot be"}),
-        ({"load": 1.0, "gpu": 3e9}, {"gpu": "the kernel says 3e+09 %, which cannot be"}),
+        (ValueError("x"), dict.fromkeys(("load", "gpu"), "its source cannot be parsed (ValueError: x)")),
+        ({"load": -1.0, "gpu": 5.0}, {"load": "the kernel says -1 per core, which is impossible"}),
+        ({"load": 1.0, "gpu": 3e9}, {"gpu": "the kernel says 3e+09 %, which is impossible"}),
         ({"load": 1.0, "gpu": "it sleeps"}, {"gpu": "it sleeps"}),
         ({"load": float("inf"), "gpu": float("nan")}, {}),
         ({}, {}),

@@ -34,8 +34,8 @@ def test_swap_that_is_turned_off_is_not_measured_until_it_is_back(machine: Put) 
     [
         ({"MemTotal": 100, "MemFree": 10, "Buffers": 5, "Cached": 25}, 60),  # before Linux 3.14
         ({"MemTotal": 100, "MemAvailable": 130}, 0),
-        ({"MemTotal": 0, "MemAvailable": 0}, "the kernel says that this machine has none"),
-        ({}, "the kernel says that this machine has none"),
+        ({"MemTotal": 0, "MemAvailable": 0}, "the kernel reports a size of 0"),
+        ({}, "the kernel reports a size of 0"),
     ],
 )
 def test_memory_of_odd_kernels(machine: Put, sizes: dict[str, int], percent: float | str) -> None:

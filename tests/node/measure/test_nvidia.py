@@ -101,10 +101,10 @@ def test_gpus_that_are_lost_are_measured_again_when_they_are_back(library: Libra
     cards = Nvidia()
     cards.read(0)
     library.failing = dict.fromkeys(("nvmlDeviceGetUtilizationRates", "nvmlDeviceGetMemoryInfo", "nvmlDeviceGetTemperature"), LOST)
-    assert cards.read(0) == {"gpu": "no GPU of NVIDIA answers"}
+    assert cards.read(0) == {"gpu": "no NVIDIA GPU answers"}
     assert library.opened == 0
     library.failing = {"nvmlInit_v2": LOST}
-    assert cards.read(0) == {"gpu": "the driver of NVIDIA does not work: nvmlInit_v2 failed with code 15"}
+    assert cards.read(0) == {"gpu": "the NVIDIA driver does not work: nvmlInit_v2 failed with code 15"}
     library.failing = {}
     assert cards.read(0)["gpu"] == 75
 
@@ -113,4 +113,4 @@ def test_a_driver_without_its_library_is_told_of(monkeypatch: pytest.MonkeyPatch
     monkeypatch.setattr(nvidia, "LIBRARY", "libno-such-library.so.1")
     cards = Nvidia()
     assert cards.metrics() == [GPU]
-    assert "the driver of NVIDIA does not work: libno-such-library.so.1: cannot open" in str(cards.read(0)["gpu"])
+    assert "the NVIDIA driver does not work: libno-such-library.so.1: cannot open" in str(cards.read(0)["gpu"])
