@@ -190,18 +190,19 @@ def pick(*conditions: str, by: str = "cpu", name: str = "*", url: str | None = N
 
 def events(*, url: str | None = None) -> Iterator[Event]:
     """What happens in the cluster, as it happens. Raises `PriomonError` when the agent ends, and else as `nodes` does."""
-    with _agent(url) as agent:
+    with connect(url) as agent:
         for event in agent.events():
             yield Event(event.pop("event"), event.pop("name", ""), event)
 
 
 def _overview(url: str | None) -> Json:
-    with _agent(url) as agent:
+    with connect(url) as agent:
         return agent.ask("GET", "/v1/overview", "headline")
 
 
 @contextmanager
-def _agent(url: str | None) -> Iterator[Client]:
+def connect(url: str | None = None) -> Iterator[Client]:
+    """A client that may read from the agent at `url`, by default the one that the environment names."""
     from priomon_node.client import Client
     from priomon_node.web.tokens import Right, find_token
 

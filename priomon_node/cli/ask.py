@@ -21,7 +21,7 @@ from priomon_core.metrics import FAILING
 from priomon_core.words import in_words, time_in_words
 from priomon_node import home
 from priomon_node.cli import examples
-from priomon_node.cluster import choose, host_of, place_of
+from priomon_node.cluster import choose, connect, host_of, place_of
 from priomon_node.network.keys import Keyring
 from priomon_node.settings.values import Written, duration, in_megabytes
 from priomon_node.web.tokens import TOKEN_VARIABLES, Right, find_token, token_of
@@ -87,9 +87,7 @@ def asking(command: Callable[..., None]) -> Callable[..., None]:
 
 def names(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
     """The names of machines that begin with `incomplete`, as this machine's agent knows them, for the Tab key."""
-    from priomon_node.client import Client
-
-    with suppress(PriomonError), closing(Client(home.url(os.environ), find_token(os.environ, Right.READ))) as client:
+    with suppress(PriomonError), connect() as client:
         known = client.ask("GET", "/v1/nodes", "nodes", patience=1.0)["nodes"]
         return [node["name"] for node in known if node["name"].startswith(incomplete) and is_plain(node["name"])]
     return []

@@ -87,8 +87,8 @@ def examine(agent: Client) -> Iterator[Finding]:
             heard[witness["name"]] = found
             yield from found
     if not heard:
-        advice = "" if own_keys(os.environ) else "ask again as root"
-        yield Finding(None, "No other machine says over HTTP whether it reaches this one", advice)
+        advice = "ask again as root" if os.geteuid() else "name the cluster's key file in PRIOMON_KEY_FILE"
+        yield Finding(None, "No other machine says over HTTP whether it reaches this one", "" if own_keys(os.environ) else advice)
     elif not any(heard.values()):
         yield Finding(True, f"Reached by {listed([*heard])}; clocks agree")
 

@@ -61,13 +61,15 @@ HOUR, MACHINES = 3600, 10  # for how long, and for how many, the first invitatio
 USUAL = ("file", "name")  # options for settings that newcomers may want
 
 
-def greeting(title: str, host: str, http: Address | None, password: str | None, rows: Iterable[Row], invitation: str = "") -> str:
+def greeting(
+    title: str, host: str, http: Address | None, password: str | None, rows: Iterable[Row], invitation: str = "", scheme: str = "http"
+) -> str:
     """Where the page of an agent at `host` is, `rows`, and the line that lets the next machine join, or how to get one."""
     pages: list[Row] = []
     if http is not None:
-        pages = [("Page", f"http://localhost:{http.port}", "")]
+        pages = [("Page", f"{scheme}://localhost:{http.port}", "")]
         if not is_loopback(http.host):
-            pages.append(("From elsewhere", f"http://{Address(host, http.port)}", f"password {password}" if password else ""))
+            pages.append(("From elsewhere", f"{scheme}://{Address(host, http.port)}", f"password {password}" if password else ""))
     table = [*pages, *([] if invitation else [INVITE]), *rows]
     first, second = (max(len(row[column]) for row in table) for column in (0, 1))
     lines = [f"  {click.style(what.ljust(first), dim=True)}   {shown.ljust(second)}   {rest}".rstrip() for what, shown, rest in table]
@@ -343,4 +345,5 @@ def greet(program: Program) -> None:
             invitation = program.invitations.invite(HOUR, MACHINES)["line"]
     rows = [("Keep running", command("up", "--service", root=True), "after Ctrl-C here")] if has_systemd() else []
     title, host = f"{agent.identity.name} is up", machine_of(agent.identity.address).host
-    click.echo(greeting(title, host, program.http, password, rows, invitation), err=True)
+    scheme = "http" if program.settings.http_tls_certificate is None else "https"
+    click.echo(greeting(title, host, program.http, password, rows, invitation, scheme), err=True)

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from random import Random
-from typing import Any
+from typing import Any, cast
 
 import pytest
 from click.testing import CliRunner, Result
@@ -297,6 +297,14 @@ def test_the_agents_certificate_is_verified(agent: Any, tmp_path: Path) -> None:
         assert f"the certificate of {service.url} cannot be trusted (self-signed certificate)" in told and "--ca-file" in told
         assert "cannot be trusted" in run("healthcheck", "--url", service.url.replace("127.0.0.1", "localhost")).stderr
         assert "expected a file of certificates in PEM" in run("members", "--url", service.url, "--ca-file", str(authority.key)).stderr
+
+
+def test_the_tab_key_trusts_the_same_certificate(agent: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    authority, parameter = Authority(tmp_path), cast(Any, None)
+    with Service(agent, None, Certificate(authority.certificate, authority.key)).running() as service:
+        monkeypatch.setenv("PRIOMON_URL", service.url)
+        monkeypatch.setenv("PRIOMON_CA_FILE", str(authority.certificate))
+        assert names(parameter, parameter, "m") == ["me"]
 
 
 @pytest.mark.parametrize("command", ["members", "state", "watch", "status", "leave", "healthcheck"])

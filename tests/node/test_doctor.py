@@ -118,6 +118,12 @@ def test_keys_that_the_agent_has_not_read_yet_are_told(found: Any, tmp_path: Pat
     assert problem.startswith("It does not use the keys that its file has now → send it a SIGHUP")
 
 
+@pytest.mark.parametrize(("user", "advice"), [(1000, "ask again as root"), (0, "name the cluster's key file in PRIOMON_KEY_FILE")])
+def test_without_the_key_it_says_how_to_get_it(found: Any, monkeypatch: pytest.MonkeyPatch, user: int, advice: str) -> None:
+    monkeypatch.setattr(doctor.os, "geteuid", lambda: user)
+    assert found(None, {"/v1/reach/me": ClientError("401")})[-1][1].endswith(advice)
+
+
 def test_a_machine_that_is_down_is_named(found: Any) -> None:
     nodes = [*NODES[:2], NODES[2] | {"state": "dead", "state_seconds": 125.0, "release": None}]
     problems = [text for fine, text in found({"/v1/overview": {"nodes": nodes, "notices": []}}) if not fine]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -45,6 +46,13 @@ def test_the_first_machine_invites_the_next(program: Any, told: Told) -> None:
     assert "paste this line within an hour:\n\n  priomon join 10.0.0.1 " in shown
     assert "priomon invite" not in shown
     assert [each["uses"] for each in program.invitations.show()] == [up.MACHINES]
+
+
+def test_a_page_with_a_certificate_is_at_https(program: Any, told: Told) -> None:
+    program.settings = AgentSettings(http_tls_certificate=Path("page.pem"))
+    shown = told()
+    assert "https://10.0.0.1:7947" in shown
+    assert "http://" not in shown
 
 
 @pytest.mark.parametrize(("alone", "seeds"), [(False, ()), (True, ("10.0.0.2",))])
