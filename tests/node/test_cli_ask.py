@@ -342,12 +342,12 @@ def impostor(answer: bytes) -> Iterator[str]:
 @pytest.mark.parametrize(
     ("answer", "message"),
     [
-        (b"HTTP/1.1 200 OK\r\n\r\n<html>", "is no PrioMon agent; is --url right?"),
-        (b"HTTP/1.1 200 OK\r\n\r\n[]", "is no PrioMon agent; is --url right?"),
+        (b"HTTP/1.1 200 OK\r\n\r\n<html>", "is not a PrioMon agent; is --url right?"),
+        (b"HTTP/1.1 200 OK\r\n\r\n[]", "is not a PrioMon agent; is --url right?"),
         (b"HTTP/1.1 404 No\r\n\r\n<html>", "answered 404, but not as a PrioMon agent does"),
         (b"HTTP/1.1 302 Go\r\nLocation: http://127.0.0.1:1/\r\n\r\n", "answered 302, but not as a PrioMon agent does"),
-        (b"SSH-2.0-OpenSSH_9.2\r\n", "is no PrioMon agent; is --url right?"),
-        (b"HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{}", "is no PrioMon agent; is --url right?"),
+        (b"SSH-2.0-OpenSSH_9.2\r\n", "is not a PrioMon agent; is --url right?"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{}", "is not a PrioMon agent; is --url right?"),
     ],
 )
 def test_somebody_else_answers(answer: bytes, message: str) -> None:
@@ -404,6 +404,6 @@ def test_forget_ends_a_membership(agent: Any, tmp_path: Path) -> None:
         where = ("--url", service.url, "--key-file", str(tmp_path / "key"))
         shown = run("nodes", *where).stdout
         assert "nas" in shown and "release" not in shown, "that nobody knows its release does not make it older"
-        assert run("forget", "nas", *where).stdout == "nas belongs to the cluster no more\n"
+        assert run("forget", "nas", *where).stdout == "nas is no longer in the cluster\n"
         refused = run("forget", "nas", *where)
     assert refused.exit_code == 1 and "no node 'nas' is known here" in refused.stderr

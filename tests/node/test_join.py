@@ -107,7 +107,7 @@ def test_a_machine_that_was_always_alone_joins_at_once(folder: Path) -> None:
     [
         ({"refused": "it has ended"}, "no longer valid: it has ended. `priomon invite` prints a new line"),
         ({"keys": ["no key"], "cluster": "c", "seeds": []}, "cannot be parsed; does it run another release?"),
-        ({}, "makes no sense here"),
+        ({}, "cannot be parsed"),
     ],
 )
 def test_an_answer_that_does_not_help(folder: Path, document: dict[str, Any], told: str) -> None:

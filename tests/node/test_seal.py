@@ -90,7 +90,7 @@ def test_a_plain_message_is_told_from_a_sealed_one() -> None:
 
 
 def test_another_key_is_unknown_and_named() -> None:
-    with pytest.raises(WireError, match=f"sealed with key {NEW.name}") as caught:
+    with pytest.raises(WireError, match=f"encrypted with key {NEW.name}") as caught:
         seal(OLD).open(seal(NEW).close(b""))
     assert caught.value.cause == "unknown key"
 

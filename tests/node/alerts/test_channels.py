@@ -120,7 +120,7 @@ def test_a_server_says_when_to_try_again(hook: str, retry_after: list[str], afte
 
 
 def test_what_is_no_longer_true_is_not_sent_though_the_connection_stands(hook: str, heard: list[Any]) -> None:
-    with pytest.raises(ChannelError, match="not true any more") as caught:
+    with pytest.raises(ChannelError, match="out of date") as caught:
         asyncio.run(Channel.parse(f"http://{hook}/").send(MESSAGE, lambda: False))
     assert caught.value.is_outdated
     assert not heard

@@ -50,7 +50,7 @@ def test_rules_are_changed_switched_off_and_added(tmp_path: Path) -> None:
         ("down: maybe", "alerts.down: expected critical, warning or off, found 'maybe'"),
         ("dwon: off", "alerts.dwon: there is no such rule; did you mean down?"),
         ("hot: {metric: cpu}", "alerts.hot: a rule of your own needs a metric, and above or below"),
-        ("hot: {metric: cpu, below: 5, within: 1h}", "alerts.hot: within looks ahead"),
+        ("hot: {metric: cpu, below: 5, within: 1h}", "alerts.hot: `within` predicts"),
         ("Hot day: {metric: cpu, above: 5}", "alerts.Hot day: expected a name of up to 40 small letters"),
         ("hot: {metric: cpux, above: 5}", "alerts: hot: there is no metric cpux; did you mean cpu?"),
     ],

@@ -116,7 +116,7 @@ def test_a_limit_that_changes_counts_from_then_on(root: Path) -> None:
     group(own, "max 100000", 3_000_000)
     assert cpu.read(3 * SECOND) == {"cpu": pytest.approx(50)}  # without a limit: of the machine's four cores
     (own / "cpu.stat").unlink()
-    with pytest.raises(OSError, match="no longer tells"):
+    with pytest.raises(OSError, match="no longer reports"):
         cpu.read(4 * SECOND)
 
 
