@@ -1,8 +1,8 @@
-"""Moves one GossipNode in real time: a UDP socket, a clock that counts suspended time too, and a sampler.
+"""Runs one GossipNode in real time: a UDP socket, a clock that counts suspended time too, and a sampler.
 
 The driver decides nothing that the protocol should. It decrypts and decodes datagrams and hands them over, wakes the node when its
 deadline has come, samples when a sample is due, sends what is in the outbox, and reports what the node noticed. One timer serves both
-deadlines. Whatever a socket or a peer does wrong is counted by cause and survived.
+deadlines. Errors of sockets and peers are counted by cause and never end the agent.
 
 One timer instead of a task for each duty keeps their order independent of the event loop.
 """
@@ -48,9 +48,9 @@ from priomon_node.waiting import beat_with, now_ns
 if TYPE_CHECKING:
     from priomon_node.network.seal import Seal
 
-STANDSTILL = 2 * SECOND  # late by more, the process stood still and may have been copied meanwhile
-REFUSAL = 3600 * SECOND  # for so long at most a machine counts as running that has answered that no agent does,
-UNANSWERED = 3  # or until so many tries in a row were not answered,
+STANDSTILL = 2 * SECOND  # a timer that is later than this means the process was paused, and may have been cloned
+REFUSAL = 3600 * SECOND  # a machine that refused a datagram counts as running without an agent for at most this long,
+UNANSWERED = 3  # or until this many tries in a row got no answer,
 ANSWER = 3 * SECOND  # each within this time
 MOST_REFUSED = 256  # such machines that are remembered
 MOST_STRANGERS = 1024  # peers of other strategies that are remembered
@@ -146,7 +146,7 @@ class Agent(asyncio.DatagramProtocol):
         self._refused = Latest[str, tuple[int, int]](MOST_REFUSED)  # tries since datagrams came back from there, and when the last was (ns)
         self._strangers: set[Address] = set()  # peers of other strategies, each of which is reported once
         self._readers: dict[int, asyncio.Future[Outcome]] = {}
-        streams = {"gossip": random, "watch": watching, "reads": Random()}  # nobody repeats reads, so their chance is the machine's
+        streams = {"gossip": random, "watch": watching, "reads": Random()}  # reads need not be repeatable, so they get no seed
         self.node = GossipNode(
             self.replica,
             self.replica,
@@ -195,12 +195,12 @@ class Agent(asyncio.DatagramProtocol):
         return self.node.publisher
 
     def enter(self, cluster: str) -> None:
-        """Speak with the nodes of this cluster from now on."""
+        """Switch to the cluster of this name."""
         self.cluster = cluster
         self._codec = Codec(cluster)
 
     def describe(self, metrics: Sequence[Metric], about: str) -> None:
-        """Measure these metrics from now on, and say `about` of itself."""
+        """Measure these metrics from now on, and announce `about` as the node's description."""
         self.metrics = tuple(metrics)
         self.node.publisher = Publisher(metrics)
         if about != self.identity.about:  # others take it for the next generation of the node
@@ -223,7 +223,7 @@ class Agent(asyncio.DatagramProtocol):
         self._wake()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Rest; nothing is sent or heard any more."""
+        """Stop sending and receiving."""
         if self._timer is not None:
             self._timer.cancel()
         self._transport = self.last_round = None
@@ -232,7 +232,7 @@ class Agent(asyncio.DatagramProtocol):
                 reader.set_exception(QueryError("this agent has ended"))
 
     def leave(self) -> None:
-        """Say goodbye, and rest."""
+        """Tell the others that this node leaves, and stop."""
         if self._transport is not None:
             self.node.leave()
             self.flush()
@@ -254,7 +254,7 @@ class Agent(asyncio.DatagramProtocol):
             del self._readers[number]
 
     def error_received(self, exc: Exception) -> None:
-        """A datagram came back: nobody listens at its address, or no way leads there; that may change."""
+        """A datagram came back: nobody listens at its address, or there is no route. Both may change."""
         self.counters["datagrams_returned"] += 1
         if not isinstance(exc, OSError):
             return
@@ -324,7 +324,7 @@ class Agent(asyncio.DatagramProtocol):
         self.flush()
 
     def _refuse(self, error: WireError, data: bytes, payload: bytes, source: Address, now: int) -> None:
-        """Answer a datagram that is no message if somebody else expects it, or drop it."""
+        """Handle a datagram that is not gossip: answer it if it asks to join, otherwise drop it."""
         if (answer := self.answer_stranger(data, source)) is not None:
             self._put(answer, source)
             return
@@ -350,13 +350,13 @@ class Agent(asyncio.DatagramProtocol):
         self._report("members changed", known=len(others) + 1)
 
     def move(self, address: Address) -> None:
-        """Be reached at this address from now on, and no more at the former one."""
+        """Announce this address instead of the former one."""
         self.peers.move(self._renewal.address, self.identity.address, address)
         self._renewal.move(address)
         self.refresh_peers()
 
     def greet(self, place: Address) -> None:
-        """Begin an exchange with whoever is at an address, which may stand for all machines of a network."""
+        """Start an exchange with any agent at an address, which may be a broadcast address."""
         self.node.strategy.greet(place, self.now_ns())
         self.flush()
 
@@ -389,7 +389,7 @@ class Agent(asyncio.DatagramProtocol):
             self.schedule(now + pause)
 
     def _renew(self, now: int) -> None:
-        """Take another identity where others do not accept the present one, and say so."""
+        """Take a new identity if others reject the present one, and report that."""
         before, late = self.identity, self._renewal.late
         reason = self._renewal.renew(now)
         if reason is not None:
@@ -486,7 +486,7 @@ class Agent(asyncio.DatagramProtocol):
         return payload if self._seal is None else self._seal.close(payload)
 
     def send(self, payload: bytes, peer: Address) -> int:
-        """Say something to a peer; returns the bytes of the datagram, 0 if it could not be sent."""
+        """Encrypt and send a payload to a peer; returns the bytes of the datagram, 0 if it could not be sent."""
         return self._put(self._encrypted(payload), peer)
 
     def _put(self, data: bytes, peer: Address) -> int:

@@ -70,7 +70,7 @@ class Stored(Generic[Content]):
     parse: Callable[[Any], Content]
     migrations: tuple[Callable[[Any], Any], ...] = ()
     durable: bool = False
-    """Whether it has to outlive a power cut."""
+    """Whether it must survive a power cut."""
 
     def read(self, text: bytes) -> Content:
         """What a file says. Raises `StoredError`."""
@@ -231,7 +231,7 @@ def _read(file: Path) -> bytes | None:
 
 
 def put_aside(file: Path) -> None:
-    """Give a file that makes no sense, if there is one, a name that no file had before."""
+    """Rename a damaged file, if it exists, without overwriting an earlier one."""
     with suppress(FileNotFoundError):
         places = (file.with_name(f"{file.name}.damaged{f'-{i}' if i > 1 else ''}") for i in count(1))
         file.rename(next(place for place in places if not place.exists()))

@@ -107,7 +107,7 @@ class Channel:
         return f"{self.name} {host}" if host else self.name
 
     def fault(self) -> str:
-        """Why nobody can ever be told through it; empty if that may work."""
+        """Why this channel can never work; empty if it may."""
         if self.name == "command":
             return _fault_of_command(self.target)
         url = urlsplit(self.target)
@@ -140,7 +140,7 @@ class Channel:
         return str(answer["answer"])
 
     async def listens(self) -> bool:
-        """Whether somebody listens where the URL of the channel leads."""
+        """Whether the server in the channel's URL accepts connections."""
         url = urlsplit(self.target)
         with suppress(OSError, ValueError):
             async with asyncio.timeout(TIMEOUT):

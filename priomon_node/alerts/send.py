@@ -193,9 +193,9 @@ def alertmanager(target: str, message: Message) -> str:
 
 
 class _Server(smtplib.SMTP):
-    """A mail server that counts a message as sent once it has all of it, though it may not say so in time.
+    """An SMTP client that counts a message as sent once the server has all of it, even if the confirmation times out.
 
-    A filter may look at it for minutes. Whoever gives up then sends it twice (RFC 5321, section 4.5.3.2.6).
+    A spam filter may take minutes, and a client that gives up then sends the message twice (RFC 5321, section 4.5.3.2.6).
     """
 
     _sent: object = b""

@@ -1,10 +1,10 @@
 """What the whole cluster shares about alerts: silences, channels and rules. Any agent takes them, and they hold on all machines.
 
 Each is a note. A silence is a short one: for a while nobody is told of some nodes. Channels and rules are long ones, see
-`Notebook.put_long`. The address of a channel is a secret, and whoever could forge one could make all machines call any server. So channels
-are encrypted, and an agent without a key neither takes nor heeds them.
+`Notebook.put_long`. The address of a channel is a secret, and a forged one could make all machines call any server. So channels
+are encrypted, and an agent without a key neither accepts nor uses them.
 
-Channels that run code are not taken: whoever commands the agent of one machine shall not run programs on all.
+Channels that run code cannot be shared: the right to command one agent must not allow running programs on all machines.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ class Shared:
         self._upkeep = agent.now_ns() + round(uniform(*UPKEEP) * SECOND)
 
     def look(self) -> None:
-        """Heed what others set, and keep it alive; to be called once a second."""
+        """Apply what others set, and renew it before it expires. Call this once a second."""
         self.heed()
         if self._agent.now_ns() >= self._upkeep and self._alerts.opinions().get(CUT_OFF, False) is False:
             self._upkeep = self._agent.now_ns() + round(uniform(*UPKEEP) * SECOND)
@@ -115,7 +115,7 @@ class Shared:
         self._alerts.share(sorted(self.rules.values(), key=_precedence))
 
     def _hand_over(self, former: Keyring) -> None:
-        """Encrypt again what some of the present keys could not open, before nobody has the former ones any more."""
+        """Encrypt notes for the new keys while the former ones can still decrypt them."""
         keyring = self._keyring()
         if keyring is None or {key.id for key in keyring.keys}.isdisjoint(key.id for key in former.keys):
             return  # it belongs to another cluster now
@@ -125,7 +125,7 @@ class Shared:
                     self._write(key, json.loads(former.decrypt(text, key)))
 
     def renew(self) -> None:
-        """Write again what would end, and what the holder of a new key could not read."""
+        """Rewrite notes that expire soon, or that the holder of a new key could not read."""
         keyring = self._keyring()
         for key, note in self._notes.find_long(PREFIX, self._agent.now_ns()).items():
             with suppress(ValueError, LookupError):
@@ -143,7 +143,7 @@ class Shared:
             self._write(PREFIX + urandom(4).hex(), {"channel": line})
 
     def remove_channel(self, line: str) -> None:
-        """Tell people no longer through a channel, named as it was added, as it is shown, or by its id. Raises `SettingError`."""
+        """Remove a channel, named as it was added, as it is shown, or by its id. Raises `SettingError`."""
         found = [key for key, channel in self.channels.items() if line in (key, str(channel))]
         with suppress(SettingError):
             found = found if len(found) == 1 else [key for key, channel in self.channels.items() if channel == Channel.parse(line)]

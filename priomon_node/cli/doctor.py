@@ -94,7 +94,7 @@ def examine(agent: Client) -> Iterator[Finding]:
 
 
 def _missing(others: Sequence[Json], alive: Sequence[Json], cut_off: bool) -> Iterator[Finding]:
-    """Who of the other machines is missing, unless it is this one that has lost them."""
+    """Which other machines are missing, or that this one is cut off."""
     expected = [node for node in others if node["state"] != "left"]
     if cut_off or (len(expected) > 1 and not alive):
         text = f"This machine is cut off: it reaches {len(alive) or 'none'} of the {len(expected)} other machines"
@@ -125,7 +125,7 @@ def _releases(nodes: Sequence[Json]) -> Iterator[Finding]:
 
 
 def _own(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
-    """What needs somebody on this machine, and what its page may not say."""
+    """The problems of this machine, including those that its page does not show."""
     told_below = (CUT_OFF, "same_name")
     yield from (Finding(False, each["text"]) for each in notices if each["node"] == status["name"] and each.get("rule") not in told_below)
     for each in status.get("unmeasured", ()):  # which older agents do not tell

@@ -130,7 +130,7 @@ def running(settings: AgentSettings) -> str | None:
 
 
 def command(*words: str, root: bool = False) -> str:
-    """How to call this program: for what only `root` may do with sudo, and with its path where sudo would not find it."""
+    """The command line that calls this program. If it needs `root`, it has sudo, and the full path where sudo needs that."""
     program, prefix = ["priomon"], []
     if root and os.geteuid():
         prefix = ["sudo"]
@@ -336,7 +336,7 @@ def make_key(settings: AgentSettings) -> None:
 
 
 def greet(program: Program) -> None:
-    """Say where the page is, and how to go on, if a person looks on. A machine that never knew another invites the next one."""
+    """At a terminal, print the page's address and the next steps. A machine that never had peers also prints an invitation."""
     if not sys.stderr.isatty():
         return
     agent, password, invitation = program.agent, password_of(program.settings, program.keyring), ""

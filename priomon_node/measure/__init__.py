@@ -63,11 +63,11 @@ class Collector:
     @classmethod
     @cache
     def names(cls) -> Set[str]:
-        """Those of the metrics that it `measures`."""
+        """The names of the metrics in `measures`."""
         return frozenset(metric.name for metric in cls.measures)
 
     def prepare(self) -> None:
-        """Make what it remembers between two readings."""
+        """Set up the state that it keeps between two readings."""
 
     @classmethod
     def exists(cls, root: Path) -> bool:

@@ -70,7 +70,7 @@ class Graphics(Collector):
 
     @classmethod
     def exists(cls, root: Path) -> bool:
-        """A machine with GPUs of NVIDIA has those measured alone."""
+        """On a machine with NVIDIA GPUs, only those are measured."""
         return not (root / NVIDIA).exists() and bool(_measured_cards(root))
 
     def metrics(self) -> Sequence[Metric]:
@@ -93,7 +93,7 @@ def _measured_cards(root: Path) -> list[Card]:
 
 
 def known(values: Iterable[float]) -> Iterator[float]:
-    """Those of the devices that tell one."""
+    """The values that could be read."""
     return (value for value in values if math.isfinite(value))
 
 
@@ -158,7 +158,7 @@ class Nvidia(Collector):
         }
 
     def _each(self, ask: Callable[[ctypes.c_void_p], Answer]) -> dict[int, Answer]:
-        """What the GPUs answer, by their numbers; without those that do not know it, or have failed."""
+        """The answers of the GPUs by number. GPUs that fail or do not support the query are left out."""
         found = {}
         for index in range(self._count):
             with suppress(NvmlError):

@@ -1,6 +1,6 @@
-"""Reads the collectors of a machine, whatever they do, and takes samples: the newest values of all metrics that a node declares.
+"""Reads the collectors of a machine, survives their failures, and takes samples: the newest values of all metrics that a node declares.
 
-A collector that raises, hangs or says what cannot be costs exactly what it measures, and `missing` tells what that is, and why.
+A collector that raises, hangs or returns an impossible value loses only its own metrics. `missing` names them and gives the reason.
 
 What a machine has is measured, because it costs little: load, swap, temperature and disk of a busy machine add a tenth to its publications,
 0.44 a second instead of 0.40 (docs/measure_history.py 100 25.1). The settings turn a metric off by `disable`, and on by naming it under
@@ -241,7 +241,7 @@ class Samples:
         return now if disks_changed or {*now.declared} - {*self._settings.declared} else None
 
     def __call__(self, now: int) -> list[float]:
-        """A sample. It starts to read what may take long, and has the last values of that, so nothing is delayed."""
+        """Take a sample. Slow sources are read in the background, and the sample has their last values."""
         self.machine.read(now, self._names, quick=True)
         if now >= self._due:
             self._due = now + EVERY
@@ -293,7 +293,7 @@ class Samples:
         self.missing, self._measured = missing, measured
 
     def complaints(self) -> Iterator[str]:
-        """A sentence for each reason why something is not measured. What this user may not see is no complaint."""
+        """A sentence for each reason why something is not measured, except a lack of permission."""
         reasons: dict[str, list[str]] = {}
         for name, reason in self.missing.items():
             if not isinstance(reason, Closed):

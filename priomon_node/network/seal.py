@@ -1,4 +1,4 @@
-"""Sealed datagrams: encrypted and authenticated with AES-256-GCM, and each accepted once.
+"""Encrypts and authenticates datagrams with AES-256-GCM, and accepts each one only once.
 
     header    1 B format, 4 B key id, 8 B sender, 4 B counter
     payload   encrypted, as long as it was
@@ -11,7 +11,7 @@ senders a year, and two of them are equal with a chance of 1 in two million.
 
 A receiver keeps, for every sender, the highest counter and which of those shortly before it have come, after the manner of RFC 4303,
 section 3.4.3: datagrams may overtake each other, and none is accepted twice. What this does not stop: a recorded datagram replayed
-to another node, to one that has restarted since, or to one that has forgotten the sender. Of the protocol that makes old news: versions
+to another node, to one that has restarted since, or to one that has forgotten the sender. The protocol ignores it as old news: versions
 and generations only grow.
 
 The alternatives were 12 random bytes per datagram, which come too near to the limit for one key in a busy cluster, and tell no order; and
@@ -73,7 +73,7 @@ class ReplayGuard:
 
 
 class Seal:
-    """Seals and opens the datagrams of one process in one cluster.
+    """Encrypts and decrypts the datagrams of one process in one cluster.
 
     `draw(n)` gives n random bytes that nobody can foresee; `clock` and `wall` the time since boot and the time of day, in ns. Only tests
     choose the first `sender`, 8 bytes, and its `counter`. `opened` is when each key last opened a datagram, by its id and `clock`; None if
@@ -101,7 +101,7 @@ class Seal:
             self._sender, self._counter = sender, counter
 
     def use(self, keyring: Keyring, cluster: str) -> None:
-        """Seal with the first of these keys and open with all of them from now on, in this cluster."""
+        """From now on, encrypt with the first of these keys and decrypt with any, for this cluster."""
         self._cluster = cluster.encode()
         self._ciphers = {key.id: AESGCM(key.secret) for key in keyring.keys}
         self._first = keyring.keys[0].id
@@ -114,7 +114,7 @@ class Seal:
         self._ahead = self._wall() - self._since
 
     def close(self, payload: bytes) -> bytes:
-        """Seal with the first key; the result is `SEAL_OVERHEAD` bytes longer."""
+        """Encrypt with the first key; the result is `SEAL_OVERHEAD` bytes longer."""
         now = self._clock()
         if self._counter == MOST_DATAGRAMS or now - self._since > LONGEST_USE or abs(self._wall() - now - self._ahead) > JUMP:
             self.renew()
@@ -123,7 +123,7 @@ class Seal:
         return header + self._ciphers[self._first].encrypt(header[_NONCE], payload, header + self._cluster)
 
     def open(self, datagram: bytes) -> bytes:
-        """The payload of a datagram sealed with any key of the ring. Raises `WireError`.
+        """Decrypt a datagram with any key of the ring. Raises `WireError`.
 
         Nothing is remembered of a datagram before it has proved to come from a holder of the key.
         """
