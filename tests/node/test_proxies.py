@@ -101,6 +101,7 @@ def test_the_page_works_through_a_proxy(
     visitor.driver.execute_script("window.unchanged = true")
     start(*agent, "b", "--bind", "127.0.0.1:0", "--http", "off")
     visitor.until("#headline", "Both machines are fine")
+    visitor.keep(f"proxy-{program}-{scheme}{path.rstrip('/').replace('/', '-')}")
     assert visitor.driver.execute_script("return window.unchanged")  # it was not loaded again
     asked = visitor.driver.execute_script("return performance.getEntriesByType('resource').map(({ name }) => name)")
     assert not [url for url in asked if "once" in url]  # the stream came
