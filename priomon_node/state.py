@@ -70,7 +70,7 @@ class Stored(Generic[Content]):
     parse: Callable[[Any], Content]
     migrations: tuple[Callable[[Any], Any], ...] = ()
     durable: bool = False
-    """Whether it has to outlive a power cut."""
+    """Whether it must survive a power cut."""
 
     def read(self, text: bytes) -> Content:
         """What a file says. Raises `StoredError`."""
@@ -146,9 +146,9 @@ class State:
     def complaints(self) -> Iterator[str]:
         """A sentence about what is wrong with it, if anything is."""
         if self.trouble is not None:
-            yield f"The state folder {self._folder} fails: {self.trouble}. A restart would forget what it cannot keep."
+            yield f"The state folder {self._folder} fails: {self.trouble}. State that it cannot save will be lost at the next restart."
         for name, problem in self._later.items():
-            yield f"The agent leaves {name} in {self._folder} as it is, and remembers nothing there: {problem}."
+            yield f"The agent leaves {name} in {self._folder} unchanged and saves nothing there: {problem}."
 
     async def begin(self, now: int) -> int:
         """The generation of this start: the time `now` (ms), or a later one than the last if the clock went back since.
@@ -231,7 +231,7 @@ def _read(file: Path) -> bytes | None:
 
 
 def put_aside(file: Path) -> None:
-    """Give a file that makes no sense, if there is one, a name that no file had before."""
+    """Rename a damaged file, if it exists, without overwriting an earlier one."""
     with suppress(FileNotFoundError):
         places = (file.with_name(f"{file.name}.damaged{f'-{i}' if i > 1 else ''}") for i in count(1))
         file.rename(next(place for place in places if not place.exists()))

@@ -107,14 +107,14 @@ class Channel:
         return f"{self.name} {host}" if host else self.name
 
     def fault(self) -> str:
-        """Why nobody can ever be told through it; empty if that may work."""
+        """Why this channel can never work; empty if it may."""
         if self.name == "command":
             return _fault_of_command(self.target)
         url = urlsplit(self.target)
         try:
             _ = url.port
         except ValueError:
-            return "its port is no number from 0 to 65535"
+            return "its port is not a number from 0 to 65535"
         if self.name in ("http", "https", "alertmanager") and not (url.scheme in ("http", "https") and url.hostname):
             return "expected http://SERVER or https://SERVER"
         if self.name == "ntfy" and not TOPIC.fullmatch(url.path.rpartition("/")[2]):
@@ -122,7 +122,7 @@ class Channel:
         if self.name in ("smtp", "smtps") and not url.scheme:
             return f"expected {self.name}://SERVER/?to=ADDRESS"
         if self.name in ("smtp", "smtps") and not (url.username or "to" in parse_qs(url.query)):
-            return "it is not said to whom; add ?to=ADDRESS"
+            return "it has no recipient; add ?to=ADDRESS"
         return ""
 
     async def send(self, message: Message, holds: Callable[[], bool] = lambda: True) -> str:
@@ -140,7 +140,7 @@ class Channel:
         return str(answer["answer"])
 
     async def listens(self) -> bool:
-        """Whether somebody listens where the URL of the channel leads."""
+        """Whether the server in the channel's URL accepts connections."""
         url = urlsplit(self.target)
         with suppress(OSError, ValueError):
             async with asyncio.timeout(TIMEOUT):
@@ -157,7 +157,7 @@ def _fault_of_command(line: str) -> str:
     try:
         program = split(line)[0]
     except ValueError:
-        return "a quote in it has no end"
+        return "it has an unclosed quote"
     return "" if which(program) else f"there is no program {program}"
 
 

@@ -64,7 +64,7 @@ def examine(agent: Client) -> Iterator[Finding]:
     try:
         status = agent.ask("GET", "/v1/status", "uptime_seconds")
     except SilentError:
-        yield Finding(False, "No agent answers on this machine", "start it with `priomon up`; if something is in its way, that says what")
+        yield Finding(False, "No agent answers on this machine", "start it with `priomon up`; that command says why if it cannot start")
         return
     yield Finding(True, f"{status['name']} has run PrioMon {status['version']} for {time_in_words(status['uptime_seconds'])}")
     if status["version"] != __version__ and is_loopback(urlsplit(agent.url).hostname or ""):
@@ -87,14 +87,14 @@ def examine(agent: Client) -> Iterator[Finding]:
             heard[witness["name"]] = found
             yield from found
     if not heard:
-        advice = "" if own_keys(os.environ) else "ask again as root"
-        yield Finding(None, "No other machine says over HTTP whether it reaches this one", advice)
+        advice = "ask again as root" if os.geteuid() else "name the cluster's key file in PRIOMON_KEY_FILE"
+        yield Finding(None, "No other machine says over HTTP whether it reaches this one", "" if own_keys(os.environ) else advice)
     elif not any(heard.values()):
         yield Finding(True, f"Reached by {listed([*heard])}; clocks agree")
 
 
 def _missing(others: Sequence[Json], alive: Sequence[Json], cut_off: bool) -> Iterator[Finding]:
-    """Who of the other machines is missing, unless it is this one that has lost them."""
+    """Which other machines are missing, or that this one is cut off."""
     expected = [node for node in others if node["state"] != "left"]
     if cut_off or (len(expected) > 1 and not alive):
         text = f"This machine is cut off: it reaches {len(alive) or 'none'} of the {len(expected)} other machines"
@@ -125,7 +125,7 @@ def _releases(nodes: Sequence[Json]) -> Iterator[Finding]:
 
 
 def _own(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
-    """What needs somebody on this machine, and what its page may not say."""
+    """The problems of this machine, including those that its page does not show."""
     told_below = (CUT_OFF, "same_name")
     yield from (Finding(False, each["text"]) for each in notices if each["node"] == status["name"] and each.get("rule") not in told_below)
     for each in status.get("unmeasured", ()):  # which older agents do not tell
@@ -134,7 +134,7 @@ def _own(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
     for seed in status["unresolved_seeds"]:
         yield Finding(False, f"The seed {seed} does not resolve", "correct the setting `seeds`, or repair this machine's name server")
     if smallest := status.get("data", {}).get("smallest_bytes"):
-        advice = f"give it at least --data {in_megabytes(smallest)}/month, or values come ever later"
+        advice = f"give it at least --data {in_megabytes(smallest)}/month, or its values will be out of date"
         yield Finding(False, f"Its data budget is too small for {status['nodes']} machines", advice)
     if status["namesake"]:
         yield Finding(False, f"The machine at {status['namesake']} has the same name", "give one of the two another with --name")

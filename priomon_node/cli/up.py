@@ -18,11 +18,13 @@ import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from errno import EADDRINUSE
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
 import click
 
+import priomon_core
 import priomon_node
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address, machine_of
@@ -59,13 +61,15 @@ HOUR, MACHINES = 3600, 10  # for how long, and for how many, the first invitatio
 USUAL = ("file", "name")  # options for settings that newcomers may want
 
 
-def greeting(title: str, host: str, http: Address | None, password: str | None, rows: Iterable[Row], invitation: str = "") -> str:
+def greeting(
+    title: str, host: str, http: Address | None, password: str | None, rows: Iterable[Row], invitation: str = "", scheme: str = "http"
+) -> str:
     """Where the page of an agent at `host` is, `rows`, and the line that lets the next machine join, or how to get one."""
     pages: list[Row] = []
     if http is not None:
-        pages = [("Page", f"http://localhost:{http.port}", "")]
+        pages = [("Page", f"{scheme}://localhost:{http.port}", "")]
         if not is_loopback(http.host):
-            pages.append(("From elsewhere", f"http://{Address(host, http.port)}", f"password {password}" if password else ""))
+            pages.append(("From elsewhere", f"{scheme}://{Address(host, http.port)}", f"password {password}" if password else ""))
     table = [*pages, *([] if invitation else [INVITE]), *rows]
     first, second = (max(len(row[column]) for row in table) for column in (0, 1))
     lines = [f"  {click.style(what.ljust(first), dim=True)}   {shown.ljust(second)}   {rest}".rstrip() for what, shown, rest in table]
@@ -118,7 +122,7 @@ def running(settings: AgentSettings) -> str | None:
         return None
     except OSError as error:
         if error.errno != EADDRINUSE:
-            return None  # the agent will say what is wrong
+            return None  # the agent will report the error
     rows = [("All machines", "priomon top", ""), ("Stop it", command("down"), "")]
     if (shown := local_greeting(settings, "is up already", rows)) is None:
         raise click.ClickException(f"UDP port {port} is in use, but no agent answers here; end what uses it, or choose another with --bind")
@@ -126,7 +130,7 @@ def running(settings: AgentSettings) -> str | None:
 
 
 def command(*words: str, root: bool = False) -> str:
-    """How to call this program: for what only `root` may do with sudo, and with its path where sudo would not find it."""
+    """The command line that calls this program. If it needs `root`, it has sudo, and the full path where sudo needs that."""
     program, prefix = ["priomon"], []
     if root and os.geteuid():
         prefix = ["sudo"]
@@ -177,6 +181,7 @@ def install(settings: AgentSettings, options: list[str], channels: Sequence[str]
     folder.chmod(0o755)  # the service has a user of its own, who reads all but the key here
     if channels:
         keep_channels(folder / "environment", channels)
+    cache_bytecode()
     UNIT.write_text(unit(settings.key_file, options), "utf-8")
     for words in (["daemon-reload"], ["enable", "--quiet", UNIT.name], ["restart", UNIT.name]):
         if subprocess.run(["systemctl", *words], check=False).returncode:
@@ -184,6 +189,18 @@ def install(settings: AgentSettings, options: list[str], channels: Sequence[str]
             raise click.ClickException(f"the service does not start. Its log ends with:\n{log}")
     rows = [("Its log", f"journalctl -fu {UNIT.stem}", ""), ("Remove it", "priomon down", "")]
     click.echo(local_greeting(settings, "is up, and starts with the machine", rows) or f"{UNIT.name} runs", err=True)
+
+
+def cache_bytecode() -> None:
+    """Import all that an agent needs, so that Python stores its bytecode.
+
+    uv installs none, and the service may not write it. Compiling at every start would cost the service over 3 MB for as long as it runs.
+    """
+    from pkgutil import walk_packages  # a running agent imports this file too
+
+    for package in (priomon_core, priomon_node):
+        for module in walk_packages(package.__path__, f"{package.__name__}."):
+            import_module(module.name)
 
 
 def keep_channels(file: Path, channels: Sequence[str]) -> None:
@@ -242,7 +259,7 @@ def _visible() -> dict[str, None]:
 def down() -> None:
     """Stop this machine's agent, and remove its service.
 
-    The machine belongs to the cluster no more. The cluster's key and what the agent remembers stay where they are.
+    The machine leaves the cluster. The cluster's key and the agent's state stay on disk.
     """
     from priomon_node.cli.ask import leave  # with its client; `up` imports this module too
     from priomon_node.client import SilentError
@@ -319,7 +336,7 @@ def make_key(settings: AgentSettings) -> None:
 
 
 def greet(program: Program) -> None:
-    """Say where the page is, and how to go on, if a person looks on. A machine that never knew another invites the next one."""
+    """At a terminal, print the page's address and the next steps. A machine that never had peers also prints an invitation."""
     if not sys.stderr.isatty():
         return
     agent, password, invitation = program.agent, password_of(program.settings, program.keyring), ""
@@ -328,4 +345,5 @@ def greet(program: Program) -> None:
             invitation = program.invitations.invite(HOUR, MACHINES)["line"]
     rows = [("Keep running", command("up", "--service", root=True), "after Ctrl-C here")] if has_systemd() else []
     title, host = f"{agent.identity.name} is up", machine_of(agent.identity.address).host
-    click.echo(greeting(title, host, program.http, password, rows, invitation), err=True)
+    scheme = "http" if program.settings.http_tls_certificate is None else "https"
+    click.echo(greeting(title, host, program.http, password, rows, invitation, scheme), err=True)

@@ -70,7 +70,7 @@ class Graphics(Collector):
 
     @classmethod
     def exists(cls, root: Path) -> bool:
-        """A machine with GPUs of NVIDIA has those measured alone."""
+        """On a machine with NVIDIA GPUs, only those are measured."""
         return not (root / NVIDIA).exists() and bool(_measured_cards(root))
 
     def metrics(self) -> Sequence[Metric]:
@@ -93,7 +93,7 @@ def _measured_cards(root: Path) -> list[Card]:
 
 
 def known(values: Iterable[float]) -> Iterator[float]:
-    """Those of the devices that tell one."""
+    """The values that could be read."""
     return (value for value in values if math.isfinite(value))
 
 
@@ -130,7 +130,7 @@ class Nvidia(Collector):
 
         self._c = ctypes
         self._library: Any = None
-        self._devices: list[ctypes.c_void_p] = []
+        self._count = 0  # of GPUs; 0 while the library is closed
 
     @classmethod
     def exists(cls, root: Path) -> bool:
@@ -144,13 +144,13 @@ class Nvidia(Collector):
             self._open()
         except (OSError, NvmlError) as error:
             self._close()
-            return {GPU.name: f"the driver of NVIDIA does not work: {error}"}
+            return {GPU.name: f"the NVIDIA driver does not work: {error}"}
         loads, memory, heat = self._each(self._busy), self._each(self._memory), self._each(self._degrees)
         answering = loads.keys() | memory.keys() | heat.keys()
         if not answering:
             self._close()  # the driver may have been loaded again
-            return {GPU.name: "no GPU of NVIDIA answers"}
-        lost: dict[str, Value] = {f"GPU {number}": "it does not answer" for number in range(len(self._devices)) if number not in answering}
+            return {GPU.name: "no NVIDIA GPU answers"}
+        lost: dict[str, Value] = {f"GPU {number}": "it does not answer" for number in range(self._count) if number not in answering}
         return lost | {
             GPU.name: mean([*loads.values()]),
             GPU_MEMORY.name: 100 * sum(used for used, _ in memory.values()) / (sum(size for _, size in memory.values()) or math.nan),
@@ -158,28 +158,26 @@ class Nvidia(Collector):
         }
 
     def _each(self, ask: Callable[[ctypes.c_void_p], Answer]) -> dict[int, Answer]:
-        """What the GPUs answer, by their numbers; without those that do not know it, or have failed."""
+        """The answers of the GPUs by number. GPUs that fail or do not support the query are left out."""
         found = {}
-        for index, device in enumerate(self._devices):
+        for index in range(self._count):
             with suppress(NvmlError):
-                found[index] = ask(device)
+                found[index] = ask(self._ask("nvmlDeviceGetHandleByIndex_v2", self._c.c_void_p(), self._c.c_uint(index)))
         return found
 
     def _open(self) -> None:
-        if self._devices:
+        if self._count:
             return
         self._library = library()
         self._call("nvmlInit_v2")
-        count = self._ask("nvmlDeviceGetCount_v2", self._c.c_uint())
-        ask, c = "nvmlDeviceGetHandleByIndex_v2", self._c
-        self._devices = [self._ask(ask, c.c_void_p(), c.c_uint(index)) for index in range(count.value)]
-        if not self._devices:
+        self._count = self._ask("nvmlDeviceGetCount_v2", self._c.c_uint()).value
+        if not self._count:
             raise NvmlError("there is no GPU")
 
     def _close(self) -> None:
         if self._library is not None:
             self._library.nvmlShutdown()
-        self._library, self._devices = None, []
+        self._library, self._count = None, 0
 
     def _call(self, name: str, *arguments: Any) -> None:
         """Call a function. Raises `NvmlError`."""

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import CPU, LOAD, MEMORY, SWAP
-from priomon_node.measure import EVERY, ROOT, Collector, Source, Value, cores, entries, word
+from priomon_node.measure import EVERY, ROOT, Collector, Source, Value, cores, entries, parsed, word
 
 IDLE = slice(3, 5)  # columns of /proc/stat in which nothing was done: idle and iowait
 COUNTED = 8  # the first columns; the time of guests, which follows, is also within them
@@ -85,7 +85,7 @@ def _smallest(read: Callable[[Path], Use], folders: Sequence[Path], most: float)
 
     use = min(told(), key=lambda use: use.limit, default=None)
     if use is None:
-        raise OSError("the control group of this container no longer tells it")
+        raise OSError("the control group of this container no longer reports it")
     return Use(use.used, min(use.limit, most))
 
 
@@ -154,7 +154,7 @@ class Cpu(Collector):
             # the kernel's idle counter may step back a little
             self._share = min(max(100 * (busy - busy_before) / (total - total_before), 0.0), 100.0)
         elif then is not None and not total:
-            return {CPU.name: "the kernel does not count the time of processors"}
+            return {CPU.name: "the kernel does not count CPU time"}
         return {CPU.name: self._share}  # the last one if the kernel has not counted since
 
 
@@ -199,14 +199,19 @@ class Memory(Collector):
         size, swap = told.get("MemTotal", 0), told.get("SwapTotal", 0)
         found: dict[str, Value] = {SWAP.name: 100 * max(swap - told.get("SwapFree", 0), 0) / swap if swap else math.nan}
         if not size:
-            return found | {MEMORY.name: "the kernel says that this machine has none"}
+            return found | {MEMORY.name: "the kernel reports a size of 0"}
         if (available := told.get("MemAvailable")) is None:  # a kernel before 3.14
             available = sum(told.get(name, 0) for name in ("MemFree", "Buffers", "Cached"))
         available *= KB
         if now >= self._due:
             self._due, self._has_zfs = now + EVERY, self._arcstats.exists()
-        if self._has_zfs:  # what it caches and gives back, which the kernel counts as used
-            cached = {name: int(size) for name, _, size in map(str.split, word(self._arcstats).splitlines()[2:])}
+        if self._has_zfs:  # the kernel counts its cache as used, though ZFS gives that back on demand
+            cached = dict(parsed(word(self._arcstats).splitlines(), _arcstat))
             available += max(cached.get("size", 0) - cached.get("c_min", 0), 0)
         self.room = Room(KB * size - min(available, KB * size), KB * size)
         return found | {MEMORY.name: 100 * self.room.used / self.room.size}
+
+
+def _arcstat(line: str) -> tuple[str, int]:
+    name, _, number = line.split()
+    return name, int(number)

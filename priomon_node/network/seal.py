@@ -1,4 +1,4 @@
-"""Sealed datagrams: encrypted and authenticated with AES-256-GCM, and each accepted once.
+"""Encrypts and authenticates datagrams with AES-256-GCM, and accepts each one only once.
 
     header    1 B format, 4 B key id, 8 B sender, 4 B counter
     payload   encrypted, as long as it was
@@ -11,15 +11,11 @@ senders a year, and two of them are equal with a chance of 1 in two million.
 
 A receiver keeps, for every sender, the highest counter and which of those shortly before it have come, after the manner of RFC 4303,
 section 3.4.3: datagrams may overtake each other, and none is accepted twice. What this does not stop: a recorded datagram replayed
-to another node, to one that has restarted since, or to one that has forgotten the sender. Of the protocol that makes old news: versions
+to another node, to one that has restarted since, or to one that has forgotten the sender. The protocol ignores it as old news: versions
 and generations only grow.
 
 The alternatives were 12 random bytes per datagram, which come too near to the limit for one key in a busy cluster, and tell no order; and
 AES-GCM-SIV, which not every OpenSSL has.
-
-Short texts can be encrypted too, for what is stored, or passed on by nodes of other releases. A text is encrypted once with each key of a
-ring, so it outlives the exchange of keys. Each copy is the key's id, a nonce and the ciphertext in base64, and there are dots between them.
-The keys for this are made from those that encrypt datagrams. `about` says what a text is for, and must be the same again.
 """
 
 from __future__ import annotations
@@ -27,10 +23,8 @@ from __future__ import annotations
 import os
 import struct
 import time
-from base64 import b64decode, b64encode
 from collections import OrderedDict
 from collections.abc import Callable
-from hashlib import blake2b
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -38,7 +32,7 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from priomon_core.config import SEAL_OVERHEAD, SECOND
 from priomon_core.errors import WireError
 from priomon_core.wire import SEALED
-from priomon_node.network.keys import ID_LENGTH, KEY_LENGTH, Key, Keyring
+from priomon_node.network.keys import Keyring
 from priomon_node.waiting import now_ns
 
 SENDER_LENGTH = 8
@@ -79,7 +73,7 @@ class ReplayGuard:
 
 
 class Seal:
-    """Seals and opens the datagrams of one process in one cluster.
+    """Encrypts and decrypts the datagrams of one process in one cluster.
 
     `draw(n)` gives n random bytes that nobody can foresee; `clock` and `wall` the time since boot and the time of day, in ns. Only tests
     choose the first `sender`, 8 bytes, and its `counter`. `opened` is when each key last opened a datagram, by its id and `clock`; None if
@@ -107,7 +101,7 @@ class Seal:
             self._sender, self._counter = sender, counter
 
     def use(self, keyring: Keyring, cluster: str) -> None:
-        """Seal with the first of these keys and open with all of them from now on, in this cluster."""
+        """From now on, encrypt with the first of these keys and decrypt with any, for this cluster."""
         self._cluster = cluster.encode()
         self._ciphers = {key.id: AESGCM(key.secret) for key in keyring.keys}
         self._first = keyring.keys[0].id
@@ -120,7 +114,7 @@ class Seal:
         self._ahead = self._wall() - self._since
 
     def close(self, payload: bytes) -> bytes:
-        """Seal with the first key; the result is `SEAL_OVERHEAD` bytes longer."""
+        """Encrypt with the first key; the result is `SEAL_OVERHEAD` bytes longer."""
         now = self._clock()
         if self._counter == MOST_DATAGRAMS or now - self._since > LONGEST_USE or abs(self._wall() - now - self._ahead) > JUMP:
             self.renew()
@@ -129,58 +123,24 @@ class Seal:
         return header + self._ciphers[self._first].encrypt(header[_NONCE], payload, header + self._cluster)
 
     def open(self, datagram: bytes) -> bytes:
-        """The payload of a datagram sealed with any key of the ring. Raises `WireError`.
+        """Decrypt a datagram with any key of the ring. Raises `WireError`.
 
         Nothing is remembered of a datagram before it has proved to come from a holder of the key.
         """
         if datagram and datagram[0] != SEALED:
-            raise WireError("datagram is not sealed, or by another version; give its sender the cluster's key", "plain")
+            raise WireError("datagram is not encrypted, or is of another version; give its sender the cluster's key", "plain")
         if len(datagram) < SEAL_OVERHEAD:
-            raise WireError(f"expected a sealed datagram of at least {SEAL_OVERHEAD} bytes, found {len(datagram)}", "short")
+            raise WireError(f"expected an encrypted datagram of at least {SEAL_OVERHEAD} bytes, found {len(datagram)}", "short")
         header = datagram[: _HEADER.size]
         _, key, sender, counter = _HEADER.unpack(header)
         cipher = self._ciphers.get(key)
         if cipher is None:
-            raise WireError(f"datagram is sealed with key {key.hex()}, which is not in this node's ring; compare with keys", "unknown key")
+            raise WireError(f"datagram is encrypted with key {key.hex()}, which this node lacks; see `priomon keys`", "unknown key")
         try:
             payload = cipher.decrypt(header[_NONCE], datagram[_HEADER.size :], header + self._cluster)
         except InvalidTag:
-            raise WireError("datagram was changed on its way, or sealed for another cluster by a holder of the key", "forged") from None
+            raise WireError("datagram was changed on its way, or is for another cluster that has the same key", "forged") from None
         if not self._guard.admit(sender, counter):
             raise WireError(f"datagram {counter} of its sender came before, or {WINDOW} newer ones did", "replayed")
         self.opened[key] = self._clock()
         return payload
-
-
-NONCE_LENGTH = 12
-
-
-def encrypt(text: str, keyring: Keyring, about: str) -> str:
-    """The text for holders of any of these keys."""
-    copies = []
-    for key in keyring.keys:
-        nonce = os.urandom(NONCE_LENGTH)
-        copies.append(b64encode(key.id + nonce + _cipher(key).encrypt(nonce, text.encode(), about.encode())).decode())
-    return ".".join(copies)
-
-
-def decrypt(encrypted: str, keyring: Keyring, about: str) -> str:
-    """The text. Raises `ValueError` if these keys do not open it."""
-    keys = {key.id: key for key in keyring.keys}
-    for copy in map(b64decode, encrypted.split(".")):
-        if (key := keys.get(copy[:ID_LENGTH])) is not None:
-            nonce, ciphertext = copy[ID_LENGTH : ID_LENGTH + NONCE_LENGTH], copy[ID_LENGTH + NONCE_LENGTH :]
-            try:
-                return _cipher(key).decrypt(nonce, ciphertext, about.encode()).decode()
-            except InvalidTag:
-                raise ValueError(f"a text for {about} was changed") from None
-    raise ValueError(f"a text for {about} is encrypted with another key")
-
-
-def is_for_all(encrypted: str, keyring: Keyring) -> bool:
-    """Whether a holder of any single key of the ring can read a text."""
-    return {key.id for key in keyring.keys} <= {b64decode(copy)[:ID_LENGTH] for copy in encrypted.split(".")}
-
-
-def _cipher(key: Key) -> AESGCM:
-    return AESGCM(blake2b(key.secret, digest_size=KEY_LENGTH, person=b"priomon texts").digest())
