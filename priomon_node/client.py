@@ -59,15 +59,18 @@ class Answer(dict[str, Any]):
 
 
 class Client:
-    """The agent at `url`; `authority` is a file of certificates to trust. Threads take turns. Methods raise `ClientError`."""
+    """The agent at `url`; `authority` is a file of certificates to trust. Threads take turns. Methods raise `ClientError`.
 
-    def __init__(self, url: str, token: str | None = None, authority: Path | None = None) -> None:
+    With `any_name`, the certificate need not name the host of `url`: that of a machine rarely names its loopback address.
+    """
+
+    def __init__(self, url: str, token: str | None = None, authority: Path | None = None, any_name: bool = False) -> None:
         self.url = url.rstrip("/")
         self.authority = authority
         parts = urlsplit(self.url)
         self._path, host = parts.path, parts.hostname or ""
-        secure = parts.scheme == "https"
-        self._connection = HTTPSConnection(host, parts.port, context=_trusting(authority)) if secure else HTTPConnection(host, parts.port)
+        context = _trusting(authority, any_name) if parts.scheme == "https" else None
+        self._connection = HTTPSConnection(host, parts.port, context=context) if context else HTTPConnection(host, parts.port)
         self._headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {token}"} if token else {})
         self.ahead: float | None = None
         """Seconds by which our clock was ahead of the other side's at the last answer, roughly; None if that told no time."""
@@ -150,10 +153,11 @@ class Client:
         return ClientError(f"the server at {self.url} is not a PrioMon agent", "is --url right?")
 
 
-def _trusting(authority: Path | None) -> ssl.SSLContext:
+def _trusting(authority: Path | None, any_name: bool) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(cafile=authority)
     except OSError as error:
         raise ClientError(f"{authority}: expected a file of certificates in PEM ({error.strerror})") from None
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # so that the agent's own certificate will do
+    context.check_hostname = not any_name
     return context

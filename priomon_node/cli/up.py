@@ -85,12 +85,18 @@ def password_of(settings: AgentSettings, ring: Keyring | None) -> str | None:
 
 
 def client_of(settings: AgentSettings, right: Right | None = None) -> Client:
-    """A client for the agent on this machine, which answers over HTTP. To read, it needs no `right`."""
+    """A client for the agent on this machine. To read, it needs no `right`. With TLS, it trusts only the agent's own certificate file."""
     from priomon_node.client import Client  # costs memory that an agent should not pay
 
     assert settings.http is not None
     host = "127.0.0.1" if settings.http.host in ("0.0.0.0", "::") else settings.http.host
-    return Client(f"http://{Address(host, settings.http.port)}", None if right is None else find_token(os.environ, right))
+    token = None if right is None else find_token(os.environ, right)
+    return Client(f"{scheme_of(settings)}://{Address(host, settings.http.port)}", token, settings.http_tls_certificate, any_name=True)
+
+
+def scheme_of(settings: AgentSettings) -> str:
+    """How the URL of the agent's page begins."""
+    return "http" if settings.http_tls_certificate is None else "https"
 
 
 def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> str | None:
@@ -107,7 +113,8 @@ def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> 
         ring = Keyring.load(settings.key_file, os.environ)
         if ring and ring.keys[0].name == status["keys"][0]["id"]:
             password = password_of(settings, ring)
-    return greeting(f"{status['name']} {title}", parse_address(status["address"]).host, settings.http, password, rows)
+    host = parse_address(status["address"]).host
+    return greeting(f"{status['name']} {title}", host, settings.http, password, rows, scheme=scheme_of(settings))
 
 
 def running(settings: AgentSettings) -> str | None:
@@ -345,5 +352,4 @@ def greet(program: Program) -> None:
             invitation = program.invitations.invite(HOUR, MACHINES)["line"]
     rows = [("Keep running", command("up", "--service", root=True), "after Ctrl-C here")] if has_systemd() else []
     title, host = f"{agent.identity.name} is up", machine_of(agent.identity.address).host
-    scheme = "http" if program.settings.http_tls_certificate is None else "https"
-    click.echo(greeting(title, host, program.http, password, rows, invitation, scheme), err=True)
+    click.echo(greeting(title, host, program.http, password, rows, invitation, scheme_of(program.settings)), err=True)

@@ -31,8 +31,10 @@ from priomon_core.watch import Watch
 from priomon_core.why import told
 from priomon_node.cli import main as group
 from priomon_node.cli.ask import names
+from priomon_node.cli.up import local_greeting
 from priomon_node.client import UNSAID
 from priomon_node.network.keys import Key, write_key
+from priomon_node.settings.agent import AgentSettings
 from priomon_node.web.api import Api, create_app
 from priomon_node.web.server import Certificate, serve
 from priomon_node.web.streams import EventSource, Subscription
@@ -297,6 +299,16 @@ def test_the_agents_certificate_is_verified(agent: Any, tmp_path: Path) -> None:
         assert f"the certificate of {service.url} cannot be trusted (self-signed certificate)" in told and "--ca-file" in told
         assert "cannot be trusted" in run("healthcheck", "--url", service.url.replace("127.0.0.1", "localhost")).stderr
         assert "expected a file of certificates in PEM" in run("members", "--url", service.url, "--ca-file", str(authority.key)).stderr
+
+
+def test_up_finds_a_running_agent_by_its_certificate_whatever_that_names(agent: Any, tmp_path: Path) -> None:
+    (tmp_path / "other").mkdir()
+    own, other = Authority(tmp_path), Authority(tmp_path / "other")
+    with Service(agent, None, Certificate(own.certificate, own.key)).running() as service:
+        http = Address("localhost", int(service.url.rpartition(":")[2]))  # the certificate is for 127.0.0.1
+        shown = local_greeting(AgentSettings(http=http, http_tls_certificate=own.certificate), "is up already", [])
+        assert shown is not None and f"https://localhost:{http.port}" in shown
+        assert local_greeting(AgentSettings(http=http, http_tls_certificate=other.certificate), "is up already", []) is None
 
 
 def test_the_tab_key_trusts_the_same_certificate(agent: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
