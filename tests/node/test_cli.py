@@ -60,7 +60,7 @@ def test_the_tab_key_completes(shell: str) -> None:
 
 
 @pytest.mark.parametrize("loading", ["click", "priomon_core.errors"])
-@pytest.mark.parametrize("command", ["priomon", "priomon-node", "priomon-sim", "-m priomon", "-m priomon_node"])
+@pytest.mark.parametrize("command", ["priomon", "priomon-node", "priomon-sim", "-m priomon", "-m priomon_node", "-m priomon_sim"])
 def test_ctrl_c_while_a_command_loads_prints_nothing(command: str, loading: str) -> None:
     setup = ConfigParser()
     setup.read(Path(__file__).parents[2] / "setup.cfg")
