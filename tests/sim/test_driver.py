@@ -17,10 +17,11 @@ from priomon_core.repair import Scuttlebutt
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
 from priomon_sim.clock import Clock
-from priomon_sim.driver import Arrival, Driver, StrategyFactory
+from priomon_sim.driver import Driver, StrategyFactory
 from priomon_sim.links import MOST_NODES, LinkModel, Links, Loss
 from priomon_sim.lives import identities
 from priomon_sim.strategies.demon import Demon
+from priomon_sim.traffic import Traffic
 from tests.delays import constant, uniform
 
 MILLISECOND = 1_000_000
@@ -241,8 +242,9 @@ def test_every_delivery_counts_in_the_trace_and_the_hash_goes_on() -> None:
 
 
 def test_the_largest_cluster_has_a_trace() -> None:
-    it = driver(nodes=2)
-    it.clock.put(Arrival(it, source=MOST_NODES - 1, target=0, message=Note(), size=100), 0)
-    it.clock.run_to(0)
-    assert (0, MOST_NODES - 1) in talkers(it)[0].received
-    assert it.traffic.hash() != driver(nodes=2).traffic.hash()
+    hashes = set()
+    for source, target in ((0, 1), (MOST_NODES - 1, 1), (0, MOST_NODES - 1)):
+        traffic = Traffic([0] * MOST_NODES)
+        traffic.trace(0, source, target, 100)
+        hashes.add(traffic.hash())
+    assert len(hashes) == 3
