@@ -14,6 +14,7 @@ cdef class Membership:
     cdef readonly bint gone, is_troubled
     cdef readonly Replica replica
     cdef readonly object settings
+    cdef public object former_names
     cdef readonly long long period
     cdef public long long incarnation, deadline
     cdef readonly Claims claims

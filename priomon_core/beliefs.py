@@ -44,6 +44,7 @@ from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.messages import ACCUSATIONS, LARGEST_INCARNATION, Claim, State, claim_size
 from priomon_core.replica import Replica
 
+ANOTHER = "another machine"  # in place of a name that is not known
 MOST_DEPARTED = 4096  # tombstones and refusals that are kept; the oldest go first
 TIDY = 60  # rounds between two removals of origins that were named and never introduced
 LAST_CALLS = 3  # rounds before a verdict in which the accused and all others are asked once more
@@ -118,6 +119,7 @@ class Membership:
         self._suspects: dict[int, Suspicion] = {}
         self._strangers: dict[int, int] = {}  # until when the accusations of nodes that have just become known are not believed
         self.refused: dict[int, Refusal] = {}
+        self.former_names: Mapping[int, str] = {}  # of nodes that have restarted or were forgotten, if the driver keeps them
 
     @property
     def live(self) -> int:
@@ -172,6 +174,10 @@ class Membership:
         slot = self.replica.known(key)
         return f"{key:08x}" if slot is None else self.replica.values.identity(slot).name
 
+    def name_of_accuser(self, key: int) -> str:
+        """The name of a node that may be unknown by now, for people to read."""
+        return self.name(key) if key == self.replica.key or self.replica.known(key) is not None else self.former_names.get(key, ANOTHER)
+
     # What others say
 
     def meet(self, key: int, now: int) -> None:
@@ -195,7 +201,7 @@ class Membership:
         if (incarnation, state) >= rank and not self._credible(claim, now):
             return None
         if (incarnation, state) > rank:
-            self._adopt(claim, now, f"told by {self.name(accuser)}" if state in ACCUSATIONS else "told by itself")
+            self._adopt(claim, now, f"told by {self.name_of_accuser(accuser)}" if state in ACCUSATIONS else "told by itself")
         elif (incarnation, state) == rank:
             if state == State.SUSPECT and self._confirm(key, accuser, now):
                 self._tell(claim)
@@ -362,7 +368,7 @@ class Membership:
             suspicion = self._suspicion(belief, accuser, now)
             belief.suspicion = self._suspects[key] = suspicion
             self.deadline = min(self.deadline, suspicion.deadline)
-            self.events.append(Suspected(now, key, self.name(key), self.name(accuser), rule))
+            self.events.append(Suspected(now, key, self.name(key), self.name_of_accuser(accuser), rule))
             if accuser != self.replica.key:
                 self.accused.append(key)
         elif state == State.ALIVE:

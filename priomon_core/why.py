@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any
 
-from priomon_core.beliefs import Membership
+from priomon_core.beliefs import ANOTHER, Membership
 from priomon_core.config import SECOND
 from priomon_core.messages import State
 from priomon_core.replica import Replica
@@ -47,7 +47,7 @@ def why(watch: Watch, name: str, now: int, former: Mapping[int, str] = MappingPr
 def name_of(replica: Replica, key: int, former: Mapping[int, str]) -> str:
     """What to call the node with this key. `former` has the names of keys whose nodes have restarted or were forgotten."""
     slot = replica.own if key == replica.key else replica.known(key)
-    return former.get(key, "another machine") if slot is None else replica.values.identity(slot).name
+    return former.get(key, ANOTHER) if slot is None else replica.values.identity(slot).name
 
 
 def _newest(replica: Replica, name: str) -> int | None:

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-import re
 from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -34,7 +33,6 @@ from priomon_core.reads import Level, Outcome
 from priomon_core.renewal import Renewal
 from priomon_core.replica import AgentReplica
 from priomon_core.strategy import strategies_that_send
-from priomon_core.why import name_of as name_of_node
 from priomon_core.wire import Codec
 from priomon_node.health import RETURNED, UNREAD, UNSENT, DatagramErrors, name_of
 from priomon_node.logs import CONFLICT, fields_of, kind_of, raise_error, renewed, word_for
@@ -55,7 +53,6 @@ ANSWER = 3 * SECOND  # each within this time
 MOST_REFUSED = 256  # such machines that are remembered
 MOST_STRANGERS = 1024  # peers of other strategies that are remembered
 MOST_FORMER = 2048  # names of former keys that are remembered
-KEY = re.compile(r"(?<!\S)[0-9a-f]{8}$")  # at the end of a field of an event, in place of a name that the core does not know
 Report = Callable[..., None]  # (kind, **fields): what happened, for the log and for those who watch
 
 
@@ -160,6 +157,8 @@ class Agent(asyncio.DatagramProtocol):
         )
         self.node.notes.young = YOUNG
         self.watch = self.node.watch
+        if self.watch is not None:
+            self.watch.membership.former_names = self.former_names
         self.roll = Roll(self.node)
         """Which machines belong to the cluster."""
         self._renewal = Renewal(self.node, self.replica)
@@ -471,16 +470,9 @@ class Agent(asyncio.DatagramProtocol):
         known = self.replica.holdings.current(event.name)
         if known is not None and isinstance(event, Joined | Restarted | Refuted):
             self._refused.pop(str(known.address), None)  # an agent runs there again, so if it dies that may be the machine
-        fields = fields_of(event)
-        for field in fields.keys() & {"accuser", "rule"}:
-            fields[field] = KEY.sub(self._name_for_key, fields[field])
-        self._report(f"node {word_for(event, known)}", **fields)
+        self._report(f"node {word_for(event, known)}", **fields_of(event))
         if self._tracer is not None:
             self._tracer.noticed(event)
-
-    def _name_for_key(self, key: re.Match[str]) -> str:
-        """A readable name for an accuser that the core calls by its key. A machine may also have a name that looks like a key."""
-        return key[0] if self.replica.holdings.current(key[0]) else name_of_node(self.replica, int(key[0], 16), self.former_names)
 
     def _encrypted(self, payload: bytes) -> bytes:
         return payload if self._seal is None else self._seal.close(payload)
