@@ -4,7 +4,7 @@ cimport cython
 
 from priomon_core cimport news
 from priomon_core.messages cimport Delta, Pulse, Push, age_code, age_of, telling
-from priomon_core.pace cimport Allowance, Retry
+from priomon_core.pace cimport TokenBucket, Backoff
 from priomon_core.replica cimport Replica
 from priomon_core.news cimport Audience, Entries, entries
 from priomon_core.table cimport blank, varint_size
@@ -17,7 +17,7 @@ cdef class Flow:
     @cython.locals(parts=list, part=Entries)
     cpdef list pending(self, Audience audience, int worst, long long now, bint keyed, long long ageing=*)
     @cython.locals(parts=list, part=Entries)
-    cpdef list again(self, Audience audience, long long acked, long long after, long long upto, bint keyed, int made=*)
+    cpdef list retransmission(self, Audience audience, long long acked, long long after, long long upto, bint keyed, int made=*)
     @cython.locals(parts=list, part=Entries, budget=cython.longlong, known=int, room=cython.longlong, begin=int)
     cdef list _parts(self, Entries listed, long long now, long long ageing)
     @cython.locals(pushes=list, part=Entries, rest=Entries, last=Entries)
@@ -28,7 +28,7 @@ cdef class Flow:
     cpdef mark_told(self, list parts, Audience audience)
     cpdef Audience begin_children(self)
     cpdef end_children(self)
-    cpdef raise_child(self, int link)
+    cpdef promote_child(self, int link)
     @cython.locals(audience=Audience)
     cpdef note_source(self, Delta delta, int link, Audience teller)
 
@@ -39,22 +39,24 @@ cdef class Link:
     cdef readonly int index
     cdef readonly object peer
     cdef readonly long long key
-    cdef public long long sent, sent_at, heard_at, asked_at, gap_at, acked, latest, wary_until, begun_at, round_trip
+    cdef public long long sent, sent_at, heard_at, asked_at, gap_at, acked, latest, lossy_until, begun_at, round_trip
     cdef public long long got, checksum
     cdef public bint compared, digested, asks, owes, has_gap
     cdef public long long pace, alarm, told_at, probed_at
-    cdef public Audience apart
-    cdef readonly Retry retry
-    cdef readonly Allowance alarms
+    cdef public Audience audience
+    cdef readonly Backoff backoff
+    cdef readonly TokenBucket alarms
     cdef readonly dict ahead
     cpdef bint is_new(self) except -1
+    @cython.locals(is_latest=bint)
+    cpdef bint note_push(self, Push push, long long now) except -1
     @cython.locals(got=cython.longlong, came=cython.longlong, latest=cython.longlong, one=cython.longlong, since=cython.longlong, number=cython.longlong)
     cpdef long long missing(self) except -1
     cpdef bint take(self, long long since, long long number, long long now) except -1
 
 cdef class Heartbeat:
     cdef readonly Pulse pulse
-    cdef readonly long long felt_at
+    cdef readonly long long pulse_at
     cdef Replica _replica
     cdef public long long period
     cdef long long _round, _number, _led_at, _lead, _slack
@@ -67,13 +69,13 @@ cdef class Heartbeat:
     cpdef bint beat(self, bint has_news, long long now) except -1
     cdef int _lead_of_children(self) except -1
     @cython.locals(late=cython.longlong, most=cython.longlong)
-    cpdef told(self, long long now)
+    cpdef note_child_news(self, long long now)
     cpdef follow(self, Pulse pulse, long long round_trip, long long now)
     cpdef long long lateness(self, long long now) except? -1
-    cpdef bint is_weak(self, long long now) except -1
+    cpdef bint is_overdue(self, long long now) except -1
     @cython.locals(own=Pulse)
     cpdef bint is_better(self, Pulse theirs, bint has_parent, object departed, long long now) except -1
     cdef bint _is_slow(self) except -1
     cpdef bint precedes(self, long long root, long long other) except -1
     @cython.locals(first=cython.longlong)
-    cpdef long long slot(self, long long after) except -1
+    cpdef long long next_turn(self, long long after) except -1

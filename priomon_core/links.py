@@ -1,4 +1,4 @@
-"""The links of a broadcast tree: what goes over them, as numbered pushes, and the pulses of the root, as one node feels them.
+"""The links of a broadcast tree: what goes over them, as numbered pushes, and the timing of the root's pulses.
 
 *Pushes.* Each says "this is everything after push m, up to push n". So its receiver notices a gap by itself, and tells which numbers are
 missing. The sender then tells the origins of these pushes again, as they are now (see news.py). A `Link` keeps track of both directions.
@@ -18,7 +18,7 @@ from priomon_core.identity import KEY_BYTES
 from priomon_core.messages import PUSH_HEADER, Delta, Pulse, Push, age_code, age_of, telling
 from priomon_core.metrics import Priority
 from priomon_core.news import Audience, Entries, entries
-from priomon_core.pace import ALARMS, Allowance, Retry
+from priomon_core.pace import ALARMS, Backoff, TokenBucket
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
 from priomon_core.table import blank, varint_size
@@ -33,7 +33,7 @@ _NOTHING = entries(0)
 
 
 class Flow:
-    """The pushes of one node; see the top of this file. `number` is that of the last push."""
+    """Cuts the news of one node into numbered pushes, for its `parent` and its `children`. `number` is that of the last push."""
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         self.replica = replica
@@ -57,18 +57,18 @@ class Flow:
             part.number = self.number
         return parts
 
-    def again(self, audience: Audience, acked: int, after: int, upto: int, keyed: bool, made: int = 0) -> list[Entries]:
-        """What `Audience.again` lists, in at least one part. Each has the number of the last push that it makes up for.
+    def retransmission(self, audience: Audience, acked: int, after: int, upto: int, keyed: bool, made: int = 0) -> list[Entries]:
+        """What `Audience.retransmission` lists, in at least one part. Each has the number of the last push that it makes up for.
 
         Parts end where pushes did, so that the loss of one is noticed too. What exceeds a burst, with the parts that were `made` before,
         stays missing and is asked for again. A single push may take more room than it did; only the last of its parts then closes the gap.
         """
-        parts = self._parts(audience.again(self.replica.withheld, acked, after, upto, keyed), 0, 0) or [entries(0)]
+        parts = self._parts(audience.retransmission(self.replica.withheld, acked, after, upto, keyed), 0, 0) or [entries(0)]
         middle = audience.middle(after, upto) if len(parts) > 1 else 0
         if middle:
-            parts = self.again(audience, acked, after, middle, keyed, made)
+            parts = self.retransmission(audience, acked, after, middle, keyed, made)
             if made + len(parts) < self._burst:
-                parts += self.again(audience, acked, middle, upto, keyed, made + len(parts))
+                parts += self.retransmission(audience, acked, middle, upto, keyed, made + len(parts))
             return parts
         for part in parts:
             part.number = after
@@ -141,13 +141,13 @@ class Flow:
             self.replica.audiences.remove(self.children)
             self.children = None
 
-    def raise_child(self, link: int) -> None:
+    def promote_child(self, link: int) -> None:
         """The peer of a link becomes the parent."""
         self.parent = self.parent or self.replica.audience()
         if self.children is None:  # both sides are comparing what was before
             self.parent.has_all()
         else:
-            self.parent.succeed(self.children, link)
+            self.parent.split_from(self.children, link)
 
     def note_source(self, delta: Delta, link: int, teller: Audience | None) -> None:
         """Note over which link the news of a delta came, and from which audience of one."""
@@ -156,56 +156,55 @@ class Flow:
 
 
 class Link:
-    """One link of a tree, and how far pushes have gone over it each way. `index` names it as a source of news.
-
-    Received: `got` is 1 more than the push up to which all has come, 0 before the first. If the link `has_gap`, `ahead` holds the pushes
-    that came after it, by their `since`. What is missing since `gap_at` may be late or lost. If the peer asks for an answer meanwhile, this
-    node `owes` another one when all has come. `latest` is the last push of all, `heard_at` when something came last, `checksum` that of the
-    peer's roster.
-
-    Sent: `sent` is the last push, `sent_at` its time, and `asks` whether it wants an answer; the peer has everything up to `acked`.
-    `asked_at` is when the peer was last told of a gap.
-
-    `compared` says whether both sides have compared what they knew before the link, which began at `begun_at`. A datagram and its answer
-    take `round_trip`. Until `wary_until` the link is watched closely, because it lost something.
-
-    A link to or from a node with a data budget has a `pace` (ns; see pace.py). `apart` is its audience, `told_at` when it was told
-    everything, and `probed_at` when the node found out whether it lives. `alarms` says whether something critical may go at once; `alarm`
-    was the last push that did. `retry` says when to ask again for what is lacking.
-    """
+    """One link of a tree, and how far pushes have gone over it each way. All times are in ns."""
 
     def __init__(self, index: int, peer: Peer, key: int, sent: int, now: int, got: int = 0) -> None:
-        self.index = index
+        self.index = index  # names the link as a source of news
         self.peer = peer
         self.key = key
-        self.sent = sent
-        self.sent_at = now
-        self.heard_at = now
-        self.got = got
-        self.asked_at = 0
-        self.gap_at = 0
-        self.acked = sent
+        self.checksum = -1  # of the peer's roster, once a push has come
         self.begun_at = now
-        self.round_trip = 0  # ns, 0 before the first answer
-        self.asks = False
-        self.owes = False
-        self.latest = 0
-        self.wary_until = 0
-        self.checksum = -1  # until a push has come
-        self.compared = False
-        self.digested = False  # whether a comparison got as far as a digest; kept for links with a pace
+        self.round_trip = 0  # 0 before the first answer
+        self.lossy_until = 0
+        self.compared = False  # whether both sides have compared what they knew before the link
+
+        # Received
+        self.got = got  # 1 more than the push up to which all have come; 0 before the first
+        self.latest = 0  # the highest number that has come
+        self.heard_at = now
         self.has_gap = False
-        self.ahead: dict[int, int] = {}
+        self.ahead: dict[int, int] = {}  # the numbers of the pushes that came after the gap, by their `since`
+        self.gap_at = 0  # when the gap opened
+        self.asked_at = 0  # when the peer was last told of it
+        self.owes = False  # whether the peer asked for an acknowledgement during a gap, and gets another when that closes
+
+        # Sent
+        self.sent = sent  # the number of the last push
+        self.sent_at = now
+        self.asks = False  # whether that push asks for an acknowledgement
+        self.acked = sent  # the peer has all pushes up to this one
+
+        # Only where one side has a data budget; see pace.py
         self.pace = 0
-        self.apart: Audience | None = None
-        self.told_at = self.probed_at = 0
-        self.alarm = 0
-        self.alarms = Allowance(ALARMS)
-        self.retry = Retry(SECOND)
+        self.audience: Audience | None = None
+        self.told_at = 0  # when all that was new was last pushed
+        self.probed_at = 0
+        self.digested = False  # whether a comparison got as far as a digest
+        self.alarms = TokenBucket(ALARMS)  # for pushes that do not wait for the pace
+        self.alarm = 0  # the number of the last such push
+        self.backoff = Backoff(SECOND)  # for whatever gets no answer
 
     def is_new(self) -> bool:
         """Whether the peer has answered, but not all was compared that both knew before."""
         return self.got > 0 and not self.compared
+
+    def note_push(self, push: Push, now: int) -> bool:
+        """Note what the header of a push says about the peer. Returns whether it is the latest push so far."""
+        if push.got and not self.round_trip:  # the first answer comes at once
+            self.round_trip = max(1, now - self.begun_at)
+        self.checksum, self.heard_at = push.checksum, now
+        is_latest, self.latest = push.number > self.latest, max(push.number, self.latest)
+        return is_latest
 
     def missing(self) -> int:
         """Which pushes after `got` have not come though later ones have: a bit for each, the lowest for the first."""
@@ -251,14 +250,14 @@ _REST, _EXPIRY, _FULL = REST, EXPIRY, FULL  # C integers, once compiled
 
 
 class Heartbeat:
-    """What one node knows of the root: its newest `pulse`, and when that was felt (ns).
+    """What one node knows of the root: its newest `pulse`, and when that arrived (ns).
 
     The next one is due after a `period`, which is longer for a node with a data budget; see pace.py.
     """
 
     def __init__(self, replica: Replica, period: int) -> None:
         self.pulse = Pulse(replica.key, 0, 0)
-        self.felt_at = 0
+        self.pulse_at = 0
         self._replica = replica
         self.period = self._round = period
         self._number = 0  # of the last pulse of its own
@@ -290,38 +289,38 @@ class Heartbeat:
         """
         self._led_at = self._led_at or now
         age = now - self._led_at
-        if self._is_slow() and now - self.felt_at < min(self.period - self._round // 2, age // (4 if age < YOUNG * self._round else 2)):
+        if self._is_slow() and now - self.pulse_at < min(self.period - self._round // 2, age // (4 if age < YOUNG * self._round else 2)):
             return False
-        if not (has_news or self.pulse.busy or self._is_slow() or now - self.felt_at > (_REST - 1) * self.period):
+        if not (has_news or self.pulse.busy or self._is_slow() or now - self.pulse_at > (_REST - 1) * self.period):
             return False
         self._number += 1
         self.pulse = Pulse(self._replica.key, self._number, 0, has_news and self._had_news, self._lead_of_children())
-        self._had_news, self.felt_at = has_news, now
+        self._had_news, self.pulse_at = has_news, now
         return True
 
     def follow(self, pulse: Pulse, round_trip: int, now: int) -> None:
         """Take a pulse that has come from the parent, to whom a datagram and back takes `round_trip` ns."""
         self._lead = age_of(pulse.lead) + max(round_trip * 2, self._round // SLACK)
         self.pulse = Pulse(pulse.root, pulse.number, min(pulse.hops + 1, _FULL - 1), pulse.busy, self._lead_of_children())
-        self.felt_at = now
+        self.pulse_at = now
 
     def _lead_of_children(self) -> int:
         """How long before a pulse this node wants to be told, as a code. That some news were late matters less with every pulse."""
         self._slack -= self._slack // 32
         return age_code(self._lead + self._slack)
 
-    def told(self, now: int) -> None:
-        """Note that a child has told its news. If this node has just told its own, they came too late."""
-        late, most = now + self.period - self.slot(now), self._round // MOST_SLACK
+    def note_child_news(self, now: int) -> None:
+        """Note that a child has pushed news. If this node has just had its own turn, children must push earlier."""
+        late, most = now + self.period - self.next_turn(now), self._round // MOST_SLACK
         if late < most:
             self._slack = min(self._slack + late, most)
 
     def lateness(self, now: int) -> int:
         """For how long the next pulse has been due (ns), below 0 if it is not due yet."""
-        return now - self.felt_at - (1 if self.pulse.busy or self._is_slow() else _REST) * self.period
+        return now - self.pulse_at - (1 if self.pulse.busy or self._is_slow() else _REST) * self.period
 
-    def is_weak(self, now: int) -> bool:
-        """Whether the pulse is so late that another parent is wanted."""
+    def is_overdue(self, now: int) -> bool:
+        """Whether the pulse is so late that the node should look for another parent."""
         return self.lateness(now) > PATIENCE * self.period
 
     def is_better(self, theirs: Pulse, has_parent: bool, departed: Container[int], now: int) -> bool:
@@ -337,7 +336,7 @@ class Heartbeat:
             return theirs.hops < own.hops or (theirs.hops == own.hops and not self._is_slow())  # else two would follow each other for long
         if theirs.number < own.number:
             return False
-        return theirs.hops + 1 < own.hops or not has_parent or self.is_weak(now)
+        return theirs.hops + 1 < own.hops or not has_parent or self.is_overdue(now)
 
     def _is_slow(self) -> bool:
         return self.period > self._round
@@ -346,7 +345,7 @@ class Heartbeat:
         """Whether a root is to be preferred to another one."""
         return self._replica.rank(root) < self._replica.rank(other)
 
-    def slot(self, after: int) -> int:
+    def next_turn(self, after: int) -> int:
         """The next moment to tell the parent what is new: a little before the root's pulse, the sooner the further away the root is."""
-        first = self.felt_at - min(self._lead, self.period * 3 // 4)
+        first = self.pulse_at - min(self._lead, self.period * 3 // 4)
         return first + ((after - first) // self.period + 1) * self.period

@@ -87,12 +87,12 @@ cdef class Audience:
     @cython.locals(count=cython.Py_ssize_t)
     cpdef confirm(self, long long number)
     @cython.locals(mine=Log, theirs=Log)
-    cpdef succeed(self, Audience others, int link)
+    cpdef split_from(self, Audience others, int link)
     @cython.locals(is_due=bint)
     cpdef Entries pending(self, Row withheld, int worst, long long now, long long ageing, bint keyed)
     @cython.locals(part=Entries, j=cython.Py_ssize_t, at=cython.Py_ssize_t)
     cpdef mark_told(self, list parts)
-    cpdef Entries again(self, Row withheld, long long acked, long long after, long long upto, bint keyed)
+    cpdef Entries retransmission(self, Row withheld, long long acked, long long after, long long upto, bint keyed)
     @cython.locals(begin=cython.Py_ssize_t, end=cython.Py_ssize_t, last=int)
     cpdef int middle(self, long long after, long long upto) except -1
 

@@ -214,7 +214,7 @@ class Audience:
         if count:
             log.drop_first(count)
 
-    def succeed(self, others: Audience, link: int) -> None:
+    def split_from(self, others: Audience, link: int) -> None:
         """This audience becomes one of the neighbours of another, that at `link`."""
         self._workspace().condense(others.untold, 0, others.untold.count, others.untold)
         for mine, theirs in ((self.untold, others.untold), (self.unconfirmed, others.unconfirmed)):
@@ -261,7 +261,7 @@ class Audience:
         if not log.count:
             log.drop_first(0)
 
-    def again(self, withheld: Row | None, acked: int, after: int, upto: int, keyed: bool) -> Entries:
+    def retransmission(self, withheld: Row | None, acked: int, after: int, upto: int, keyed: bool) -> Entries:
         """The origins of the pushes after `after` up to `upto`, as they are now, for a neighbour that has all pushes up to `acked`."""
         workspace, log, held = self._workspace(), self.unconfirmed, self._versions.cells
         lines, listed, begin = workspace.repeated, workspace.listed, log.after(after)

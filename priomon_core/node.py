@@ -89,7 +89,7 @@ class GossipNode(Receiver):
         """Handle a message that arrived from a peer. `deadline` stays as it is."""
         watch = self.watch
         if watch is not None:
-            if not watch.hears(message.sender, now):
+            if not watch.note_sender(message.sender, now):
                 return
             if message.claims:
                 watch.membership.meet(message.sender, now)
@@ -99,13 +99,13 @@ class GossipNode(Receiver):
             handler = self.strategy
         handler.receive(message, source, now)
         if watch is not None:
-            watch.heed(message, source, now)
+            watch.take_claims(message, source, now)
 
     def returned(self, peer: Peer, now: int) -> None:
         """The network answered that nobody listens at a peer's address."""
         if self.watch is not None:
             self.watch.returned(peer, now)
-            self.watch.spread()
+            self.watch.attach_claims()
 
     def sample(self, values: Sequence[float], now: int) -> None:
         """Take a sample of the node's metrics, in their declared order and units; not finite where there is none, see `Publisher.select`.
@@ -146,7 +146,7 @@ class GossipNode(Receiver):
             strategy.flush(now)
         self.deadline = min(self.round_due, strategy.deadline)
         if watch is not None:
-            watch.spread()
+            watch.attach_claims()
             self.deadline = min(self.deadline, watch.due())
 
     def _round(self, now: int) -> None:
@@ -158,7 +158,7 @@ class GossipNode(Receiver):
         if partners or not seeks or self.replica.metered:  # nodes with a data budget are left alone, but come by themselves
             self.strategy.round(partners, now)
         if watch is not None:
-            watch.begun(self.outbox[before : before + len(partners)], now)
+            watch.round_begun(self.outbox[before : before + len(partners)], now)
             for key in self.strategy.silent + watch.relays.due(now):
                 watch.probe(key, now)
             self.strategy.silent.clear()

@@ -8,7 +8,7 @@ The costs are those at the interface, in both directions. Over a link go two dat
 there are nodes without a budget, all others are leaves of the tree, and have one link. Else they have up to `LINKS`. `ROUTINE` is the share
 of the budget for this. The rest is for alarms, which go at once, for repairs, newcomers and the dead.
 
-`Haste` and `Retry` also serve nodes without a budget.
+`RateLimit` and `Backoff` also serve nodes without a budget.
 """
 
 from __future__ import annotations
@@ -49,9 +49,9 @@ def _cost(nodes: int, metered: int) -> float:
 
 
 def thrift(spent: float, share: float, budget: int) -> int:
-    """With every which pulse a node tells everything, after it has `spent` so many bytes this month; its `share` is what should be spent.
+    """A node that has `spent` more bytes than its `share` of this month sends news with every n-th pulse only. Returns n.
 
-    With the others it gives a sign of life, which takes less than half. A node may be a day ahead, because a start costs as much as hours.
+    With the others it sends a keepalive, which costs less than half. A node may be a day ahead, because a start costs as much as hours.
     """
     day = budget / 31
     if spent > share + 2 * day or spent > budget - day / 2:
@@ -59,8 +59,8 @@ def thrift(spent: float, share: float, budget: int) -> int:
     return 2 if spent > share + day else 1
 
 
-class Allowance:
-    """Lets `most` datagrams leave at once that cannot wait, and then one every `PAID` paces. A pace counts as a month at most."""
+class TokenBucket:
+    """Lets `most` urgent datagrams leave at once, and then one every `PAID` paces. A pace counts as a month at most."""
 
     def __init__(self, most: int) -> None:
         self._most = most
@@ -78,10 +78,10 @@ class Allowance:
         return left
 
 
-class Haste:
-    """Lets a node speak out of turn up to `most` times in a round.
+class RateLimit:
+    """Lets a node send out of turn up to `most` times in a round.
 
-    Between two times passes `step` ns more than before, so that it tells ever more at once.
+    Each pause is `step` ns longer than the one before, so that the batches grow.
     """
 
     def __init__(self, most: int, step: int) -> None:
@@ -94,7 +94,7 @@ class Haste:
         self._spare = self._most = most
 
     def may(self, now: int) -> bool:
-        """Whether the node may speak now, which then counts."""
+        """Whether the node may send now. A yes counts against the limit."""
         if self._spare <= 0 or now - self._last < (self._most - self._spare) * self._step:
             return False
         self._spare -= 1
@@ -102,8 +102,8 @@ class Haste:
         return True
 
 
-class Retry:
-    """Tries again after `first` ns, and then ever more rarely, at least once in `longest`. It begins anew after a longer rest."""
+class Backoff:
+    """Exponential backoff: the first pause is `first` ns, and none exceeds `longest`. It starts over after an idle time."""
 
     def __init__(self, first: int) -> None:
         self._first = first

@@ -33,11 +33,11 @@ class Strategy(Receiver):
     message to each of its peers: the failure detector uses it as a probe.
 
     The node sets `choose`, which returns the peers for one more contact, and `departed`, the keys of nodes that are dead or have left.
-    `guests` is how many groups of nodes have no other way into the cluster, as far as the node can tell.
+    `guests` is from behind how many NATs this node was called lately; those nodes may have no other way into the cluster.
     `silent` holds the keys of nodes from which too little was heard; the node finds out whether they live.
     `deadline` is when `flush` has something to do (ns); the node reads it after each `wake`, not after a message.
 
-    A node with a data budget tells everything with every `thrift`-th pulse only; its driver sets that, see `pace.thrift`.
+    A node that is ahead of its data budget sends news with every `thrift`-th pulse only; its driver sets that, see `pace.thrift`.
 
     A node makes its strategy as `Mine(replica, settings)`. One that needs connections (TCP) instead of datagrams sets `streams = True`;
     only the simulator runs it.
@@ -82,7 +82,7 @@ class Strategy(Receiver):
         """Do what is due between rounds; called once `deadline` has passed."""
 
     def gathers(self) -> bool:
-        """Whether news are under way while little else is. What has to be repeated soon had better go with them."""
+        """Whether to batch: news is under way in a quiet cluster, so values that must be republished soon should go with it."""
         return False
 
     def published(self, now: int) -> None:

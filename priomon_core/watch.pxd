@@ -4,7 +4,7 @@ cimport cython
 
 from priomon_core.beliefs cimport Membership
 from priomon_core.messages cimport Call, Delta, Digest, Message, Selection
-from priomon_core.pace cimport Allowance
+from priomon_core.pace cimport TokenBucket
 from priomon_core.replica cimport Replica
 from priomon_core.strategy cimport Receiver, Strategy
 from priomon_core.swim cimport Awareness, Swim
@@ -28,7 +28,7 @@ cdef class Watch(Receiver):
     cdef Strategy _strategy
     cdef object _directory, _random, _peers, _heard
     cdef Rotation _rotation
-    cdef Allowance _contacts
+    cdef TokenBucket _contacts
     cdef long long _limit, _catch_up_at, _reconnect
     cdef double _retry_share
     cdef dict _contested
@@ -47,11 +47,11 @@ cdef class Watch(Receiver):
     cdef _note_latest(self)
     cpdef wake(self, long long now)
     @cython.locals(message=Message)
-    cpdef begun(self, list messages, long long now)
+    cpdef round_begun(self, list messages, long long now)
     @cython.locals(membership=Membership, latest="long long*", at=int)
-    cpdef bint hears(self, long long sender, long long now) except -1
+    cpdef bint note_sender(self, long long sender, long long now) except -1
     @cython.locals(membership=Membership, replica=Replica)
-    cpdef heed(self, Message message, object source, long long now)
+    cpdef take_claims(self, Message message, object source, long long now)
     cdef _answer(self, Call call, object source, long long now)
     @cython.locals(membership=Membership, outbox=list, i=cython.Py_ssize_t, message=Message, bare=cython.longlong, room=cython.longlong, size=cython.longlong, answers=tuple)
-    cpdef spread(self)
+    cpdef attach_claims(self)

@@ -22,7 +22,7 @@ from priomon_core.beliefs import Event, Joined, Membership, Stalled
 from priomon_core.config import DETECTORS, SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.messages import Ask, Call, Claim, Delta, Digest, Message, Selection, State, claims_size
-from priomon_core.pace import CONTACTS, Allowance
+from priomon_core.pace import CONTACTS, TokenBucket
 from priomon_core.relays import Directory, Relays
 from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
@@ -115,7 +115,7 @@ class Watch(Receiver):
         self._contested: dict[int, None] = {}  # departed nodes that somebody holds alive
         self._owed: tuple[Peer, tuple[Claim, ...]] | None = None  # what the next message to a peer has to say first
         self._rotation = Rotation(random)
-        self._contacts = Allowance(CONTACTS)
+        self._contacts = TokenBucket(CONTACTS)
         self._ack = Call(replica.key, _ACK)
         if settings.detector == "none":
             raise SettingError("detector: none needs no watch")
@@ -159,7 +159,7 @@ class Watch(Receiver):
         key, relays = self._directory.key_at(peer), self.relays
         return key is not None and (key in self.membership.departed or self.replica.is_spared(key) or (relays.some and relays.is_far(key)))
 
-    def begun(self, messages: Outbox, now: int) -> None:
+    def round_begun(self, messages: Outbox, now: int) -> None:
         """A round has begun, with one of these messages to each partner."""
         for peer, message in messages:
             message.probe = self.detector.probes
@@ -195,7 +195,7 @@ class Watch(Receiver):
             self.probe(key, now)
 
     def probe(self, key: int, now: int) -> None:
-        """Find out whether a node lives from which too little is heard."""
+        """Probe a node that has been silent for too long."""
         self.ping(key)
         self.detector.contacted(key, now)
 
@@ -215,13 +215,13 @@ class Watch(Receiver):
                 self.ask(helper, key)
 
     def is_restless(self, now: int) -> bool:
-        """Whether to contact others because of what is to be told of some. A node with a data budget cannot always afford that."""
+        """Whether to contact peers in order to spread claims. A node with a data budget cannot always afford that."""
         if not self.membership.is_restless():
             return False
         pace = self.replica.pace(self.replica.key)
         return not pace or self._contacts.take(pace, now)
 
-    def hears(self, sender: int, now: int) -> bool:
+    def note_sender(self, sender: int, now: int) -> bool:
         """Note that a message came from a node. Returns whether to listen: not to oneself, and to nobody after a goodbye."""
         membership = self.membership
         if sender == self.replica.key or membership.gone:
@@ -249,8 +249,8 @@ class Watch(Receiver):
         if self.replica.known(message.sender) is None:  # both restarted while they were apart, and nobody else may introduce them
             self._strategy.greet(source, now)
 
-    def heed(self, message: Message, source: Peer, now: int) -> None:
-        """Take from a message that was handled what it says of other nodes, and see to it that a probe gets an answer."""
+    def take_claims(self, message: Message, source: Peer, now: int) -> None:
+        """After a message was handled: take its claims about other nodes, and acknowledge it if it is a probe that got no other answer."""
         membership, replica = self.membership, self.replica
         if message.probe and not self.outbox:
             self.outbox.append((source, self._ack))
@@ -269,7 +269,7 @@ class Watch(Receiver):
         while replica.displaced:
             self.accuse(replica.displaced.pop(), now, "another node has its address")
         replica.has_notes = False
-        self.spread()
+        self.attach_claims()
 
     def wake(self, now: int) -> None:
         """Do what is due. Called once a round, and when `due` has come."""
@@ -428,8 +428,8 @@ class Watch(Receiver):
         self.replica.arrived.clear()
         self.replica.superseded.clear()
 
-    def spread(self) -> None:
-        """Let all messages in the outbox carry claims, once they are complete."""
+    def attach_claims(self) -> None:
+        """Add claims to the messages in the outbox, as far as they have room. Called once, when the outbox is complete."""
         membership, outbox = self.membership, self.outbox
         owed, self._owed = self._owed, None
         if membership.is_calm() or not outbox:

@@ -202,7 +202,7 @@ def test_whatever_is_lost_no_entry_leaves_a_gap_and_repeats_bring_all(steps: lis
 
     def repeat() -> None:
         number = lost.pop(0)
-        assert news.take(theirs, audience.again(None, number - 1, number - 1, number, False))[2] == 0
+        assert news.take(theirs, audience.retransmission(None, number - 1, number - 1, number, False))[2] == 0
 
     for number, (published, budget, arrives, repeats) in enumerate([*steps, ([], 1 << 20, True, False)], 1):
         for slot in published:
@@ -295,6 +295,6 @@ def test_who_leaves_an_audience_was_told_the_same_and_knows_what_it_told(columns
     versions, before, sources, _ = columns
     one, several = Audience(row_of(versions), tables(versions)), lacking(versions, before, sources)
     part = tell(several, 1, 30)
-    one.succeed(several, link)
+    one.split_from(several, link)
     assert untold(one) == {i: line for i, line in untold(several).items() if sources[i] != link}
-    assert [*one.again(None, 0, 0, 1, False)] == [*part.without(link)]
+    assert [*one.retransmission(None, 0, 0, 1, False)] == [*part.without(link)]

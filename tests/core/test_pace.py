@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.config import SECOND
-from priomon_core.pace import PAID, Allowance, Haste, Retry, budget_for, pace_of, thrift
+from priomon_core.pace import PAID, Backoff, RateLimit, TokenBucket, budget_for, pace_of, thrift
 
 MB = 1_000_000
 PACE = 100 * SECOND
@@ -33,7 +33,7 @@ def test_who_is_days_ahead_or_near_the_end_tells_less(spent: float, share: float
 
 
 def test_alarms_leave_at_once_until_too_many_did() -> None:
-    alarms, now = Allowance(3), 10**6 * SECOND
+    alarms, now = TokenBucket(3), 10**6 * SECOND
     assert [alarms.take(PACE, now) for _ in range(5)] == [True, True, True, False, False]
     assert not alarms.take(PACE, now + PAID * PACE - 1)
     assert alarms.left(PACE, now + PAID * PACE) and alarms.take(PACE, now + PAID * PACE)
@@ -41,14 +41,14 @@ def test_alarms_leave_at_once_until_too_many_did() -> None:
 
 
 def test_who_speaks_out_of_turn_waits_longer_each_time() -> None:
-    haste = Haste(4, 10)
-    assert [now for now in range(1000, 1200) if haste.may(now)] == [1000, 1010, 1030, 1060]
-    haste.renew(2)
-    assert [now for now in range(1200, 1400) if haste.may(now)] == [1200, 1210]
+    limit = RateLimit(4, 10)
+    assert [now for now in range(1000, 1200) if limit.may(now)] == [1000, 1010, 1030, 1060]
+    limit.renew(2)
+    assert [now for now in range(1200, 1400) if limit.may(now)] == [1200, 1210]
 
 
 def test_what_fails_is_tried_ever_more_rarely() -> None:
-    retry = Retry(8 * SECOND)
+    retry = Backoff(8 * SECOND)
     tries = [second for second in range(1000, 1200) if retry.due(40 * SECOND, second * SECOND)]
     assert tries == [1000, 1008, 1020, 1038, 1065, 1105, 1145, 1185]
     assert [retry.due(40 * SECOND, second * SECOND) for second in (1300, 1308)] == [True, True], "it begins anew after a rest"

@@ -205,7 +205,7 @@ def test_only_what_was_lost_is_repeated() -> None:
     first = min(numbers)
 
     def repeated(after: int, upto: int) -> set[int]:
-        return {slot for part in flow.again(flow.children, 0, after, upto, keyed=False) for slot, *_ in part}
+        return {slot for part in flow.retransmission(flow.children, 0, after, upto, keyed=False) for slot, *_ in part}
 
     assert repeated(first, first + 1) == {5}
     assert repeated(first + 1, first + 2) == {3}, "though a later push tells it too: that may be lost as well"

@@ -191,6 +191,6 @@ def test_what_was_told_of_a_former_life_is_not_told_again(scenario: Callable[...
     flow.mark_told(flow.pending(children, Priority.LOW, driver.now, keyed=False), children)
     assert children.unconfirmed.count == count
     driver.clock.run_to(12 * SECOND)
-    listed = [slot for part in flow.again(children, 0, 0, flow.number, keyed=False) for slot, *_ in part]
+    listed = [slot for part in flow.retransmission(children, 0, 0, flow.number, keyed=False) for slot, *_ in part]
     assert driver.versions[driver.slots[-1], former] == 0
     assert former not in listed and len(listed) == count - 1

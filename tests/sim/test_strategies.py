@@ -150,7 +150,7 @@ def test_a_node_that_watches_its_link_closely_tells_its_news_in_time_for_the_pul
     cluster.clock.run_to(60 * SECOND)
     leaves = [node.strategy for node in cluster.nodes if len(node.strategy.links) == 1]
     for leaf in leaves:
-        next(iter(leaf.links.values())).wary_until = NEVER
+        next(iter(leaf.links.values())).lossy_until = NEVER
     assert len(leaves) > 20
     assert lacking(cluster, SECOND * 3 // 10) < 0.01
 
