@@ -124,7 +124,7 @@ class Membership:
     @property
     def live(self) -> int:
         """How many nodes have not died or left, as far as this one knows; it counts itself."""
-        return max(1, self.replica.roster[0])
+        return max(1, self.replica.roster_size)
 
     @property
     def known(self) -> int:

@@ -32,7 +32,7 @@ cdef class Gate:
     @cython.locals(level=cython.longlong, silence=cython.longlong)
     cdef long long level(self, double value, long long now, bint early) except? -1
     cdef bint _is_worth(self, double value, long long now, bint early) except -1
-    cdef long long _miss(self, long long now, bint should_be) except? -1
+    cdef long long _miss(self, long long now, bint is_expected) except? -1
 
 cdef class Publisher:
     cdef readonly tuple gates

@@ -144,10 +144,10 @@ class Gate:
             return True
         return (value >= self.rule.alarm) != (self.held >= self.rule.alarm_level)
 
-    def _miss(self, now: int, should_be: bool) -> int:
-        """The level to publish for a sample without a value, `NEVER` if none. At first, only one that `should_be` there is missed."""
+    def _miss(self, now: int, is_expected: bool) -> int:
+        """The level to publish for a sample without a value, `NEVER` if none. At first, only one that `is_expected` is missed."""
         if self._lost == NEVER:
-            self._lost = now if should_be or self.held != NEVER else NEVER
+            self._lost = now if is_expected or self.held != NEVER else NEVER
             return NEVER
         if now - self._lost < HICCUP or (ABSENT <= self.held < NEVER and now < self._due):
             return NEVER
@@ -157,7 +157,7 @@ class Gate:
 class Publisher:
     """Decides what a node publishes of its samples, and counts it.
 
-    `phase` (0 to 1) shortens the first silence of every metric by that share. The driver draws it, because nodes that start together would
+    `phase` (0 to 1) shortens the first silence of every metric by that share. The node draws it, because nodes that start together would
     otherwise end their silences together, again and again.
     """
 

@@ -80,7 +80,7 @@ class Flow:
         parts: list[Entries] = []
         if not listed.count:
             return parts
-        budget, known = self._budget, self.replica.roster[0]
+        budget, known = self._budget, self.replica.roster_size
         if not listed.keyed:
             news.rank(listed, self.replica.present(), known)
             budget -= news.leaps(known)
@@ -114,7 +114,7 @@ class Flow:
         return self._push(_NOTHING, number, since)
 
     def _push(self, told: Entries, number: int, since: int) -> Push:
-        push = telling(self.replica.key, self.replica.roster[1], told)
+        push = telling(self.replica.key, self.replica.roster_checksum, told)
         push.number, push.since = number, since
         push.size += PUSH_HEADER + varint_size(number) + varint_size(number - since) + varint_size(push.told.count)
         return push

@@ -17,6 +17,7 @@ cdef class GossipNode(Receiver):
     cdef public int fanout
     cdef public long long deadline, round_due, sample_due
     cdef long long _period, _pause, _sample_every, _sample_pause, _measured
+    cdef double _silence_phase
     cdef object _random
     cdef public Strategy strategy
     cdef public list outbox

@@ -24,7 +24,7 @@ from priomon_core.watch import Watch
 StrategyFactory = Callable[[Replica, GossipSettings], Strategy]
 
 HANDLERS: dict[type[Message], str] = {Call: "watch", Query: "reads", Answer: "reads", Notes: "notes"}
-"""Which part of a node takes each kind of message. The strategy takes all others, and those for a part that the node lacks."""
+"""Which part of a node takes each kind of message. The strategy (by default tree.py) takes all others, and those for a missing part."""
 
 
 class GossipNode(Receiver):
@@ -67,7 +67,8 @@ class GossipNode(Receiver):
             every if begins is None else every // 2 + int(begins * every) for every in (gossip.period, self._sample_every)
         )
         self.replica = replica
-        self.publisher = Publisher(metrics, random.random())
+        self._silence_phase = random.random()
+        self.set_metrics(metrics)
         self.peers = peers
         self.fanout = gossip.fanout
         self.deadline = self.round_due = self.sample_due = self._measured = now + (phase or 0)
@@ -85,8 +86,12 @@ class GossipNode(Receiver):
             self.watch = Watch(replica, self.strategy, directory, gossip, detection, stream("watch"))
             self.strategy.departed = self.watch.membership.departed
 
+    def set_metrics(self, metrics: Sequence[Metric]) -> None:
+        """Expect samples of these metrics from now on. The first value of each is published."""
+        self.publisher = Publisher(metrics, self._silence_phase)
+
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Handle a message that arrived from a peer. `deadline` stays as it is."""
+        """Handle a message that arrived from a peer: note its sender, call its handler, take its claims. `deadline` stays as it is."""
         watch = self.watch
         if watch is not None:
             if not watch.note_sender(message.sender, now):

@@ -83,12 +83,12 @@ class Scuttlebutt(Strategy):
 
     def watch_roster(self) -> None:
         """Count the rounds for which the roster has been stable, and note whether origins came or went when it changed."""
-        known, checksum = self.replica.roster
+        known, checksum = self.replica.roster_size, self.replica.roster_checksum
         if known == self._stable_roster[0] and checksum == self._stable_roster[1]:
             self._stable_rounds += 1
         else:
             self._shrank = known < self._stable_roster[0]
-            self._stable_roster, self._stable_rounds = self.replica.roster, 0
+            self._stable_roster, self._stable_rounds = (known, checksum), 0
 
     def is_stable(self) -> bool:
         """Whether the roster has been stable for long enough that its order may name origins."""
@@ -267,7 +267,7 @@ class Repair(Scuttlebutt):
         self._quiet = self._quiet + 1 if self._seen == seen and self._stable_rounds else 0
         self._rounds += 1
         growing = not (self.is_stable() or self._shrank)
-        datagrams = 1 + self.replica.roster[0] * ENTRY // self._limit  # of a digest with keys
+        datagrams = 1 + self.replica.roster_size * ENTRY // self._limit  # of a digest with keys
         self.firm = alone or self._rounds >= (datagrams if growing else self.every)
         if self.firm:
             self._rounds = 0
@@ -285,7 +285,7 @@ class Repair(Scuttlebutt):
     def exchange(self, peer: Peer) -> None:
         """Compare with a peer that knows other origins: hashes would only tell that."""
         count = self.replica.versions.length
-        digest = self._digest(0, count, self.replica.roster[0] < self._transfer.portion)
+        digest = self._digest(0, count, self.replica.roster_size < self._transfer.portion)
         self.outbox += [(peer, part) for part in ((digest,) if digest.size <= self._limit else self._parts(digest))]
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
@@ -328,7 +328,7 @@ class Repair(Scuttlebutt):
             self.compare(source, firm=False)
 
     def _send_buckets(self, peer: Peer) -> None:
-        known = self.replica.roster[0]
+        known = self.replica.roster_size
         bits = max((known // ORIGINS_PER_BUCKET).bit_length(), 1)
         while (size := buckets_size(bits)) > self._limit:
             bits -= 1
@@ -345,7 +345,7 @@ class Repair(Scuttlebutt):
     def _select(self, theirs: Buckets, peer: Peer) -> None:
         """Send the versions known in the buckets that differ."""
         replica, bits = self.replica, theirs.bits
-        if replica.roster[0] < 2 << bits:  # the peer knows more than twice as many: fetch them
+        if replica.roster_size < 2 << bits:  # the peer knows more than twice as many: fetch them
             self.outbox.append((peer, self._digest(0, replica.versions.length, True)))
             return
         marks = blank(1 << bits)

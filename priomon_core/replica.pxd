@@ -12,9 +12,10 @@ cdef class Replica:
     cdef public Row versions, withheld, barred
     cdef public Py_ssize_t own
     cdef public long long key, delivered, useful, passed_over
-    cdef public (int, long long) roster
+    cdef readonly int roster_size
+    cdef readonly long long roster_checksum
     cdef readonly int metered
-    cdef public bint has_notes
+    cdef public bint has_events
     cdef public list companions, audiences
     cdef public object superseded, arrived, displaced
     cdef long long _checksum

@@ -21,24 +21,24 @@ from priomon_core.errors import VersionOverflowError
 from priomon_core.filter import Change
 from priomon_core.identity import KEY_BITS, OLDER, Address, Identity, describe, home_of
 from priomon_core.messages import Delta, Push, Update, age_of, introduction_excess
-from priomon_core.metrics import Metric
+from priomon_core.metrics import Metric, Priority
 from priomon_core.news import Audience
 from priomon_core.pace import pace_of
 from priomon_core.table import LARGEST_VERSION, LongRow, Row, Values, blank, level_size, unwritten
 
-MOST_NOTES = 4096  # notes kept for the watch about nodes that came, restarted or moved
+MOST_EVENTS = 4096  # kept for the watch, about nodes that came, restarted or moved
 
 
 class Replica:
     """The knowledge of one node, whose own slot is `own`.
 
-    `roster` is (number, checksum) of the origins that are present: known, and not departed. `delivered` counts the news received, `useful`
-    those that were newer. `metered` of the known origins have a data budget. The node publishes no version up to the one that it has
-    `passed_over`. `companions` are rows that keep another number beside each version, and `audiences` those who are told of news.
+    Its *roster* is the set of origins that are present: known, and not departed. `delivered` counts the news received, `useful` those that
+    were newer. `metered` of the known origins have a data budget. The node publishes no version up to the one that it has `passed_over`.
+    `companions` are rows that keep another number beside each version, and `audiences` those who are told of news.
 
-    The replica takes notes for the watch, which clears them. `superseded` has (key, key of the younger generation) of origins that were
+    The replica keeps events for the watch, which clears them. `superseded` has (key, key of the younger generation) of origins that were
     dropped for a younger generation. Only an agent's replica fills the others: `arrived` has the origins that were introduced, `displaced`
-    the keys of those whose address another origin now has. Unless it `has_notes`, all three are empty.
+    the keys of those whose address another origin now has. Unless it `has_events`, all three are empty.
     """
 
     def __init__(self, values: Values, versions: Row, own: int) -> None:
@@ -46,21 +46,26 @@ class Replica:
         self.versions = versions
         self.own = own
         self.key = int(values.keys[own])
-        self.roster: tuple[int, int] = (0, 0)
+        self.roster_size = self.roster_checksum = 0
         self.metered = 0
         self.passed_over = 0
         self.delivered = 0
         self.useful = 0
         self.companions: list[Row] = []
         self.audiences: list[Audience] = []
-        self.has_notes = False
-        self.superseded: deque[tuple[int, int]] = deque(maxlen=MOST_NOTES)
-        self.arrived: deque[Identity] = deque(maxlen=MOST_NOTES)
-        self.displaced: deque[int] = deque(maxlen=MOST_NOTES)
+        self.has_events = False
+        self.superseded: deque[tuple[int, int]] = deque(maxlen=MOST_EVENTS)
+        self.arrived: deque[Identity] = deque(maxlen=MOST_EVENTS)
+        self.displaced: deque[int] = deque(maxlen=MOST_EVENTS)
         self.withheld: Row | None = None  # by slot: 1 for an origin that has departed; None until one does
         self.barred: Row | None = None  # by slot: 1 for an origin that was forgotten or superseded
         self._checksum = -1  # of what is known, -1 while nobody knows it
         self.survey()
+
+    @property
+    def roster(self) -> tuple[int, int]:
+        """Its size and its checksum."""
+        return self.roster_size, self.roster_checksum
 
     def known(self, key: int) -> int | None:
         """The slot of an origin of which something is known, None if nothing is."""
@@ -77,11 +82,11 @@ class Replica:
         """The pace (ns) of an origin with a data budget, 0 if it has none or is not known; see pace.py."""
         slot = self.known(key) if self.metered else None
         budget = 0 if slot is None else self.values.budget[slot]
-        return pace_of(budget, self.roster[0], self.metered) if budget else 0
+        return pace_of(budget, self.roster_size, self.metered) if budget else 0
 
     def is_spared(self, key: int) -> bool:
         """Whether to leave an origin alone because of its data budget: while others have none, or if it is much smaller than one's own."""
-        most = self.values.poverty(self.key) if self.metered == self.roster[0] else 0
+        most = self.values.poverty(self.key) if self.metered == self.roster_size else 0
         return self.metered > 0 and self.values.poverty(key) > most
 
     def rank(self, key: int) -> int:
@@ -176,8 +181,8 @@ class Replica:
         return audience
 
     def survey(self) -> None:
-        """Update `roster` after origins came or went."""
-        self.roster = self.roster_of(0, self.versions.length)
+        """Count the roster again after origins came or went."""
+        self.roster_size, self.roster_checksum = self.roster_of(0, self.versions.length)
         self.metered = table.both(self.present(), self.values.budget) if self.values.has_budgets else 0
         self._checksum = -1
 
@@ -268,7 +273,7 @@ class Replica:
                 self._drop(slot)
                 self._bar(slot)
                 self.superseded.append((values.keys[slot], values.keys[heir]))
-                self.has_notes = True
+                self.has_events = True
 
 
 QUESTIONS = 5  # to an origin whose identity is contested, as datagrams get lost, and liars answer for others
@@ -337,6 +342,7 @@ class Holdings(Values):
             self._widen(len(identity.metrics) - self.metrics)
         for metric, declared in enumerate(identity.metrics, slot * self.metrics):
             self.priority[metric] = declared.priority
+            self.has_critical |= declared.priority == Priority.CRITICAL
         self._generations[identity.name] = self._generations[identity.full_name] = identity
         self._at[identity.address] = identity.key
 
@@ -460,7 +466,7 @@ class AgentReplica(Replica):
         self.holdings = Holdings()
         self.holdings.name(self.holdings.insert(identity.key), identity)
         self.disputed = False
-        self.outdated: deque[tuple[Identity, Identity]] = deque(maxlen=MOST_NOTES)
+        self.outdated: deque[tuple[Identity, Identity]] = deque(maxlen=MOST_EVENTS)
         self.contested: dict[int, int] = {}
         self.trusts = False
         self._refused: dict[int, Identity] = {}  # forgotten origins, by key
@@ -526,18 +532,18 @@ class AgentReplica(Replica):
         slot = self.holdings.find(identity.key)
         if slot is None or not self.versions[slot] or self.holdings.identity(slot) == identity:
             return False
-        if len(self.contested) < MOST_NOTES:
+        if len(self.contested) < MOST_EVENTS:
             self.contested[identity.key] = QUESTIONS
         return True
 
     def doubt(self, key: int) -> None:
         """Let a known origin be asked who it is: it does not speak from the address that it is said to have."""
-        if len(self.contested) < MOST_NOTES:
+        if len(self.contested) < MOST_EVENTS:
             self.contested.setdefault(key, QUESTIONS)
 
     def _supersede(self, identity: Identity) -> None:
         """Drop the older generations of an identity, which is about to be introduced."""
-        self.has_notes = True
+        self.has_events = True
         for older in self.holdings.like(identity):
             if older.key not in (identity.key, self.key) and self._remove(older.key):
                 self.superseded.append((older.key, identity.key))

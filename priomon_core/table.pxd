@@ -84,7 +84,7 @@ cdef class Values:
     cdef public Py_ssize_t depth
     cdef readonly Py_ssize_t step
     cdef public long layout
-    cdef public bint has_budgets, has_crossed
+    cdef public bint has_budgets, has_critical, has_crossed
     cdef public LongRow keys, published, budget
     cdef public Row priority, introduction, changed, width, recent, crossed, younger, older
     cdef public tuple uniform

@@ -342,10 +342,10 @@ class Values:
     """The publications of all origins that have a slot, in the order of their keys.
 
     By slot: `keys`, `introduction`, the bytes by which an introduction exceeds plain news, and the data `budget` in bytes a month, 0 if
-    there is none; `has_budgets` says whether any ever had one. By slot and metric: its `priority`. By line: when it was `published` (ns),
-    and `crossed`, the version at which a value last crossed its alarm; `has_crossed` says whether any ever did. By line and metric: the
-    version at which a value last `changed`, and the `width` of its level on the wire. Origins may have metrics of their own; there is room
-    for `metrics` of each.
+    there is none; `has_budgets` says whether any ever had one. By slot and metric: its `priority`; `has_critical` says whether any ever was
+    critical. By line: when it was `published` (ns), and `crossed`, the version at which a value last crossed its alarm; `has_crossed` says
+    whether any ever did. By line and metric: the version at which a value last `changed`, and the `width` of its level on the wire. Origins
+    may have metrics of their own; there is room for `metrics` of each.
 
     Where depth is large, `recent` keeps the sizes of most news in little memory, four numbers for each slot: its newest version, and for
     that and the two before it the bytes of what changed with the last one to four versions, 7 bits each, 0 if they do not fit. Else it is
@@ -361,6 +361,7 @@ class Values:
     def __init__(self, metrics: int, depth: int, step: int) -> None:
         self.metrics = metrics
         self.priority = Row(0)
+        self.has_critical = False
         self.depth = depth
         self.step = step
         self.layout = 0

@@ -28,8 +28,7 @@ cdef class Tree(Strategy):
     cdef bint _owes_alarm
     cdef int _next_link
     cdef long long _adopted_at, _grew_at, _introduced_at, _changes_at_pulse, _flushed_at, _search_pause, _search_at, _useful
-    cdef bint _has_critical_metric
-    @cython.locals(period=cython.longlong, parent=Link, link=Link, turn=cython.longlong, is_idle=bint, is_lossy=bint)
+    @cython.locals(period=cython.longlong, parent=Link, link=Link, turn=cython.longlong, is_idle=bint, flushes_early=bint)
     cdef _schedule(self, long long now)
     @cython.locals(link=Link, known=int, is_new=bint)
     cpdef receive(self, Message message, object source, long long now)
@@ -75,7 +74,7 @@ cdef class Tree(Strategy):
     cdef _receive_pulse(self, Pulse pulse, Link link, long long now)
     @cython.locals(former=Link)
     cdef _adopt(self, Link link, bint keep, long long now)
-    @cython.locals(readable=bint, gaps=Row, useful=cython.longlong, pulse=Pulse, is_latest=bint, has_news=bint)
+    @cython.locals(readable=bint, gaps=Row, useful=cython.longlong, pulse=Pulse, is_latest=bint, is_complete=bint, has_news=bint)
     cdef _receive_push(self, Push push, object peer, Link link, long long now)
     cdef Audience _sole_audience(self, Link link)
     cdef bint _shares_roster(self, Link link) except -1

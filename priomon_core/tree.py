@@ -8,7 +8,7 @@ This file decides what is sent to whom, and when. links.py numbers pushes and ti
 *Rhythm.* A pulse goes down with all that is new, and each node forwards it at once. If that takes several datagrams, the last one carries
 the pulse, and nodes wait for it. Shortly before the next pulse, each node pushes what is new below it to its parent. Nodes far from the
 root go first, so that everything arrives in time. A link thus carries as few datagrams a round as can hold the news. Critical updates
-leave at once.
+leave at once; so do alarms, up to `ALARMS` times a round.
 
 *Links.* A node's `links` lead to its parent and its children. Now and then it offers its pulse to another peer (a `Summary`), and more
 often if the pulse is late. It grafts a link to a peer that has a newer pulse, or a shorter way to the root; a peer without room for another
@@ -83,8 +83,6 @@ class Tree(Strategy):
         self._introduced_at = 0  # when new origins were last forwarded
         self._search_at = 0  # when to search for a better tree, if that is before the next round
         self._search_pause = settings.period // FIRST_SEARCH
-        first, count = replica.own * replica.values.metrics, replica.values.metrics
-        self._has_critical_metric = _CRITICAL in replica.values.priority.part(first, count)
 
     # Inputs
 
@@ -151,22 +149,24 @@ class Tree(Strategy):
             self._search_at = now + self._search_pause if self._search_pause < period else NEVER
             self._search_pause *= 2
         self.deadline = min(self.deadline, self._search_at)
-        is_lossy = parent is not None and parent.is_new() and not parent.pace
+        flushes_early = parent is not None and parent.is_new() and not parent.pace
         is_idle = parent is not None and len(self.links) == 1 and not parent.has_gap and parent.acked >= parent.sent
         if not is_idle:  # such a leaf has nothing to do before its turn
             for link in self.links.values():
-                is_lossy = is_lossy or now < link.lossy_until
-        if is_lossy:
+                flushes_early = flushes_early or now < link.lossy_until
+        if flushes_early:
             self.deadline = min(self.deadline, now + self._timeout)
 
     def gathers(self) -> bool:
-        """See `Strategy.gathers`."""
+        """See `Strategy.gathers`. It counts the news since the last call."""
         useful, self._useful = self._useful, self.replica.useful
         return self._useful > useful and not self._heartbeat.pulse.busy
 
     def published(self, now: int) -> None:
         """Let a critical update of the node itself leave at once."""
-        if self._has_critical_metric or self._paces.is_alarm(now):
+        values = self.replica.values
+        has_critical = values.has_critical and _CRITICAL in values.priority.part(self.replica.own * values.metrics, values.metrics)
+        if has_critical or self._paces.is_alarm(now):
             self._push_critical(now)
 
     def assume_told(self) -> None:
@@ -176,14 +176,14 @@ class Tree(Strategy):
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a push or a step of a comparison from `source`. Then forward what cannot wait: alarms and new origins."""
         link = self.links.get(source)
-        known = self.replica.roster[0]
+        known = self.replica.roster_size
         if isinstance(message, Push):
             self._receive_push(message, source, link, now)
         else:
             self._receive_comparison(message, source, link, now)
-        is_new = self.replica.roster[0] > known
-        self._grew_at = now if self.replica.roster[0] > known + TRICKLE else self._grew_at
-        if self._has_critical_metric or (self._owes_alarm and self._alarms.may(now)) or (is_new and self._may_introduce(now)):
+        is_new = self.replica.roster_size > known
+        self._grew_at = now if self.replica.roster_size > known + TRICKLE else self._grew_at
+        if self.replica.values.has_critical or (self._owes_alarm and self._alarms.may(now)) or (is_new and self._may_introduce(now)):
             self._owes_alarm = False
             self._push_critical(now)
         elif self.replica.metered and isinstance(message, Push):
@@ -276,7 +276,7 @@ class Tree(Strategy):
         links = 0
         for link in self.links.values():
             links += self._paces.own > 0 or not link.pace
-        return min(self.settings.degree, max(FEWEST_LINKS, self.replica.roster[0].bit_length() - 2)) - links
+        return min(self.settings.degree, max(FEWEST_LINKS, self.replica.roster_size.bit_length() - 2)) - links
 
     def _offered_pulse(self, root: int) -> Pulse:
         """The pulse to offer to a peer that is no neighbour and follows `root`. A node without a free link says `FULL` hops.
@@ -408,11 +408,15 @@ class Tree(Strategy):
     # Receiving pushes
 
     def _receive_push(self, push: Push, peer: Peer, link: Link | None, now: int) -> None:
-        """Take the news of a push, whoever sent it. If it came over a link, also follow its pulse, acknowledge it and forward it."""
+        """Take the news of a push, whoever sent it. If it came over a link, also follow its pulse, acknowledge it and forward it.
+
+        The replica stores each entry that is newer than what it holds, and logs it as news for the other neighbours. It returns the
+        entries that need a version which it lacks; these are requested from the sender.
+        """
         if link is not None and link.key != push.sender:  # the peer has restarted
             self._drop(link)
             link = None
-        readable = not push.told.count or not push.positional or push.checksum == self.replica.roster[1]
+        readable = not push.told.count or not push.positional or push.checksum == self.replica.roster_checksum
         gaps, useful, pulse = None, self.replica.useful, self._heartbeat.pulse
         if readable and push.told.count:
             gaps = self.replica.take(push, 0 if link is None else link.index, now, self._sole_audience(link))
@@ -442,12 +446,13 @@ class Tree(Strategy):
             link.compared = False  # until the answer arrives
         self._acknowledge(push, link, now)
         has_news = self.replica.useful > useful
+        is_complete = push.pulse is not None if is_latest else not link.has_gap  # else more follows at once, or is missing
         if self._heartbeat.pulse is not pulse:
             self._push_to_children(self._news_for_children(_LOW, now), True, now)
         elif link is not self._parent:  # news from below waits for this node's turn
             if has_news and not link.pace and self._repair.is_stable():
                 self._heartbeat.note_child_news(now)
-        elif has_news and (push.pulse is not None if is_latest else not link.has_gap):  # else more follows at once, or is missing
+        elif has_news and is_complete:
             self._push_to_children(self._news_for_children(_LOW, now), False, now)
 
     def _receive_prune(self, link: Link, now: int) -> None:
@@ -495,7 +500,7 @@ class Tree(Strategy):
 
     def _shares_roster(self, link: Link) -> bool:
         """Whether a link's peer knows the same origins, as far as this node can tell."""
-        return self._repair.is_stable() if link.checksum < 0 else link.checksum == self.replica.roster[1]
+        return self._repair.is_stable() if link.checksum < 0 else link.checksum == self.replica.roster_checksum
 
     def _sole_audience(self, link: Link | None) -> Audience | None:
         """The audience that consists of a link's peer alone, None if it is one of several, or no neighbour."""
@@ -654,11 +659,11 @@ class Paces:
 
     def renew(self, links: dict[Peer, Link]) -> bool:
         """Work the paces out again if nodes have come or gone. Returns whether they may have changed."""
-        if self._checksum == self._replica.roster[1]:
+        if self._checksum == self._replica.roster_checksum:
             return False
-        self._checksum = self._replica.roster[1]
+        self._checksum = self._replica.roster_checksum
         self.own = self._of(self._replica.key)
-        self.is_leaf = self.own > 0 and self._replica.metered < self._replica.roster[0]
+        self.is_leaf = self.own > 0 and self._replica.metered < self._replica.roster_size
         for link in links.values():
             self.begin(link)
         return True

@@ -254,7 +254,7 @@ class Watch(Receiver):
         membership, replica = self.membership, self.replica
         if message.probe and not self.outbox:
             self.outbox.append((source, self._ack))
-        if not (membership.is_troubled or replica.has_notes or message.claims):
+        if not (membership.is_troubled or replica.has_events or message.claims):
             return
         if membership.departed:
             self._contest(message)
@@ -268,7 +268,7 @@ class Watch(Receiver):
                 self.probe(key, now)
         while replica.displaced:
             self.accuse(replica.displaced.pop(), now, "another node has its address")
-        replica.has_notes = False
+        replica.has_events = False
         self.attach_claims()
 
     def wake(self, now: int) -> None:

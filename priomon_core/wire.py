@@ -301,7 +301,7 @@ class Codec:
                 raise WireError(f"key {key:08x} lies in no bucket that was selected")
         claims = reader.end()
         if roster is not None:
-            roster, selected = (replica.roster[0], roster[1]), Row(len(replica.versions))
+            roster, selected = (replica.roster_size, roster[1]), Row(len(replica.versions))
             known, _ = covered(replica.present(), replica.values.keys, KEY_BITS - bits, marks, selected)
             row = _by_rank(selected, versions) if roster == replica.roster and known == len(versions) else None
         else:

@@ -201,7 +201,7 @@ class Agent(asyncio.DatagramProtocol):
     def describe(self, metrics: Sequence[Metric], about: str) -> None:
         """Measure these metrics from now on, and announce `about` as the node's description."""
         self.metrics = tuple(metrics)
-        self.node.publisher = Publisher(metrics)
+        self.node.set_metrics(metrics)
         if about != self.identity.about:  # others take it for the next generation of the node
             self.former_names[self.identity.key] = self.identity.name
             self._renewal.describe(about, self.now_ns())
@@ -273,7 +273,7 @@ class Agent(asyncio.DatagramProtocol):
         return self.now_ns() - at < (REFUSAL if tries < UNANSWERED else ANSWER)
 
     def datagram_received(self, data: bytes, addr: tuple[Any, ...]) -> None:
-        """Take a datagram: decrypt, decode, hand over, and send what the node has to say to it."""
+        """Called by the socket for each datagram: decrypt it, decode it, hand it to the node, and send the node's answers."""
         if self._transport is None:
             return
         try:
@@ -285,7 +285,7 @@ class Agent(asyncio.DatagramProtocol):
         self.counters["datagrams_received"] += 1
         self.counters["bytes_received"] += len(data)
         self.interface_bytes += size_on_line(data, source.host)
-        known, payload = self.replica.holdings.census, b""
+        census, payload = self.replica.holdings.census, b""
         try:
             payload = data if self._seal is None else self._seal.open(data)
             if (handle := self._other_formats.get(payload[:1])) is not None:
@@ -316,7 +316,7 @@ class Agent(asyncio.DatagramProtocol):
         theirs = strategies_that_send(message)
         if theirs and self._strategy not in theirs:
             self._report_other_strategy(theirs, peer)
-        if self.replica.holdings.census != known:
+        if self.replica.holdings.census != census:  # a machine has come or gone
             self._meet()
         if elsewhere is not None and self.nat_probes.wants_hint(message.sender, elsewhere, now):
             self.send(nat.FORMAT, source)

@@ -78,7 +78,7 @@ class Spending:
         """The smallest budget that suits the cluster, if this one does not; else None."""
         replica = self._agent.replica
         fits = replica.pace(replica.key) <= OLDEST
-        return None if fits else budget_for(OLDEST, replica.roster[0], replica.metered)
+        return None if fits else budget_for(OLDEST, replica.roster_size, replica.metered)
 
     def status(self) -> dict[str, Any]:
         """{spent_bytes, budget_bytes, smallest_bytes}: of this month; the others are null without a budget, or if it is large enough."""
@@ -126,7 +126,7 @@ class Spending:
             self._warned = False
         elif not self._warned:
             self._warned = True
-            nodes = self._agent.replica.roster[0]
+            nodes = self._agent.replica.roster_size
             effect = f"values will be more than {OLDEST // SECOND // 60} minutes old"
             advice = f"{effect}; give it at least --data {in_megabytes(smallest)}/month"
             self._report("data budget is too small", budget=f"{in_megabytes(self.budget)}/month", nodes=nodes, advice=advice)

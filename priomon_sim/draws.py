@@ -33,7 +33,7 @@ LONGEST_TIMEOUT = 120_000_000_000
 RETRIES = 15  # then Linux gives the connection up (tcp_retries2)
 
 # What a datagram's random numbers decide: the index of each below its state.
-LOSS, LATENCY, COPY, DUPLICATE, REORDER, BURST, STREAM = range(7)
+LOSS, LATENCY, COPY, DUPLICATE, REORDER, BURST, SEGMENTS = range(7)
 BURSTS, ROUTES = 1 << 40, 1 << 41  # in place of a link, below the seed: when there are bursts; which of several shortest paths a link takes
 
 _CONSTANT, _UNIFORM, _NORMAL, _LOGNORMAL = CONSTANT, UNIFORM, NORMAL, LOGNORMAL  # C integers, once compiled
@@ -73,7 +73,7 @@ def transit(seed: int, link: int, message: int, hops: int, loss: float, row: Seq
 
 def transfer(seed: int, link: int, message: int, size: int, hops: int, loss: float, row: Sequence[float]) -> tuple[int, int]:
     """Nanoseconds until the last segment of a message is there (-1: given up) and the bytes of all retransmissions."""
-    segments = child(child(child(seed, link), message), STREAM)
+    segments = child(child(child(seed, link), message), SEGMENTS)
     last = extra = 0
     for segment in range(max(1, -(-size // SEGMENT))):
         length = min(SEGMENT, size - segment * SEGMENT)

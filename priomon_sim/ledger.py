@@ -15,7 +15,7 @@ from priomon_core.errors import VersionOverflowError
 from priomon_core.filter import Change
 from priomon_core.identity import Identity
 from priomon_core.messages import introduction_excess
-from priomon_core.metrics import Metric
+from priomon_core.metrics import Metric, Priority
 from priomon_core.table import AGE_BYTES, LARGEST_VERSION, LongRow, Row, Values, level_size, long_row_of, row_of
 from priomon_sim.clock import Clock
 
@@ -37,6 +37,7 @@ class Ledger(Values):
         super().__init__(len(metrics), depth=0, step=1)
         count = len(identities)
         self.priority = row_of([int(metric.priority) for metric in metrics] * count)
+        self.has_critical = any(metric.priority == Priority.CRITICAL for metric in metrics)
         self.identities = tuple(identities)
         self.declared = tuple(metrics)
         self.newest: Any = np.zeros(count, np.int64)

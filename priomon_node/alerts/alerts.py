@@ -6,8 +6,8 @@ Alerts have the states of Prometheus:
 
     inactive --condition holds--> pending --for the rule's time--> firing --not any more--> resolved --after an hour--> inactive
 
-An inactive alert takes no memory. Alerts of a node that cannot be judged, because it is dead or has left, stay as they were. Those of a
-forgotten node end without a word.
+An inactive alert takes no memory. If a node cannot be judged, because it is dead or has left, its firing alerts stay and its pending ones
+end. Those of a forgotten node end without a message.
 """
 
 from __future__ import annotations

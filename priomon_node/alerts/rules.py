@@ -48,6 +48,8 @@ class Rule:
     it goes on as before. Without either limit, the one that counts is the alarm that each node declares for its metric. A rule without a
     metric is built in, and its name says what it watches. `nodes` are patterns of names, such as db-*, or of tags, such as role=db; without
     any, the rule is for all nodes. `advice` ends the message.
+
+    A value that has reached a limit counts as past it until it has come back by its metric's bound, also while the alert is pending.
     """
 
     name: str

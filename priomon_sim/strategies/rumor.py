@@ -41,7 +41,6 @@ class Rumor(Strategy):
         self._layout = replica.values.layout
         self._awaiting: OrderedDict[int, tuple[Push, Row]] = OrderedDict()  # pushes by number, with the counters before them
         self._interval = settings.period // settings.flushes
-        self._urgent = min(replica.values.priority, default=0) == Priority.CRITICAL
         self.outbox = self._repair.outbox
         self.deadline = 0
 
@@ -69,7 +68,7 @@ class Rumor(Strategy):
 
     def published(self, now: int) -> None:
         """Let a critical update of the node itself leave at once."""
-        if self._urgent:
+        if self.replica.values.has_critical:
             self._push(Priority.CRITICAL, self.choose(), now)
 
     def assume_told(self) -> None:
@@ -104,7 +103,7 @@ class Rumor(Strategy):
     def _take(self, push: Push, peer: Peer, now: int) -> None:
         """Take what is news, ask for what would leave a gap, and tell the sender which entries were no news."""
         replica = self.replica
-        if push.positional and push.checksum != replica.roster[1]:
+        if push.positional and push.checksum != replica.roster_checksum:
             self._repair.send_digest((peer,))
             return
         count = push.told.count
@@ -115,7 +114,7 @@ class Rumor(Strategy):
             self.outbox.append((peer, Feedback(replica.key, push.number, marks, count)))
         if gaps is not None:
             self._repair.request(gaps, peer, push.sender, now)
-        if self._urgent and in_vain < count:
+        if self.replica.values.has_critical and in_vain < count:
             self._push(Priority.CRITICAL, self.choose(), now)
 
     def _state(self) -> Row:

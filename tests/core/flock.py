@@ -5,7 +5,7 @@ Every message is encoded, compared with its size and the limit, and decoded agai
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from itertools import count
@@ -58,19 +58,19 @@ class Flock:
         for i in range(names):
             self.start(f"n{i}")
 
-    def start(self, name: str, generation: int = 1) -> Bird:
+    def start(self, name: str, generation: int = 1, metrics: Sequence[Metric] = METRICS) -> Bird:
         """Start a node; all know its address. One that ran before under this name is gone, and its address with it."""
         for address in [address for address, bird in self.birds.items() if bird.identity.name == name]:
             self.birds.pop(address).alive = False
         identity = Identity(name, generation, Address(f"10.0.{generation}.{int(name[1:]) + 1}", 7946))
-        replica = AgentReplica(identity, METRICS)
+        replica = AgentReplica(identity, metrics)
         identity = replica.identity
-        node = GossipNode(replica, replica, METRICS, [], self.gossip, NO_DETECTION, self.now, self._stream, self.strategy, reads=False)
+        node = GossipNode(replica, replica, metrics, [], self.gossip, NO_DETECTION, self.now, self._stream, self.strategy, reads=False)
         bird = self.birds[identity.address] = Bird(identity, replica, node)
         self.history[identity.key] = []
         for address, other in self.birds.items():
             other.node.peers = [peer for peer in self.birds if peer != address]
-        self.publish(bird, range(len(METRICS)))
+        self.publish(bird, range(len(metrics)))
         self._at(node.deadline, lambda: self._wake(bird))
         return bird
 

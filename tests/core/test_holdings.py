@@ -190,7 +190,7 @@ def test_what_was_forgotten_is_refused_until_it_is_admitted() -> None:
     hear(replica, other, 3)
     assert replica.key_at(other.address) == other.key and replica.peer_of(other.key) == other.address
     replica.forget(other.key)
-    assert replica.roster[0] == 1 and replica.key_at(other.address) is replica.peer_of(other.key) is None
+    assert replica.roster_size == 1 and replica.key_at(other.address) is replica.peer_of(other.key) is None
     assert hear(replica, other, 4) is None and replica.slot(other.key) is None
     replica.admit(other.key)
     assert hear(replica, other, 4) is not None and replica.known(other.key) is not None

@@ -57,6 +57,15 @@ def test_rounds_begin_at_their_deadlines() -> None:
     assert [now for now, _ in diary.rounds] == [FIRST + i * PERIOD for i in range(5)]
 
 
+def test_nodes_that_reload_together_do_not_republish_together() -> None:
+    def first_repeat(seed: int) -> int:
+        gossip, _ = node(seed=seed)
+        gossip.set_metrics(BUILT_IN)
+        return [second for second in range(600) if gossip.publisher.select([1.0] * len(BUILT_IN), second * SECOND)][1]
+
+    assert len({first_repeat(seed) for seed in range(5)}) > 1
+
+
 def test_waking_early_does_nothing() -> None:
     gossip, diary = node()
     gossip.wake(FIRST - 1)

@@ -110,6 +110,18 @@ def test_a_critical_update_leaves_at_once_and_a_low_one_waits_for_the_round(stra
     assert holders() >= (8 if strategy is Tree else 2)
 
 
+def test_nodes_without_a_critical_metric_forward_a_critical_update_at_once() -> None:
+    flock = Flock(0, Tree, GossipSettings())
+    others = [flock.start(f"n{i}", metrics=METRICS[:CRITICAL]) for i in range(11)]
+    bird = flock.start("n11")
+    flock.run(30)
+    flock.run((bird.node.round_due - flock.now) / SECOND + 0.4)  # far from any pulse
+    flock.publish(bird, [CRITICAL])
+    flock.run(0.2)
+    version = len(flock.history[bird.identity.key])
+    assert {other.replica.versions[other.replica.known(bird.identity.key) or 0] for other in others} == {version}
+
+
 def test_in_a_tree_each_update_goes_over_each_link_once() -> None:
     flock = Flock(30, Tree, GossipSettings(degree=4, repair=1000))
     flock.run(60)
@@ -265,7 +277,7 @@ def test_a_newcomer_asks_on_as_soon_as_an_answer_has_come() -> None:
     flock.run(20)
     newcomer = flock.start("n150")
     flock.run(0.6)
-    assert newcomer.replica.roster[0] == 151
+    assert newcomer.replica.roster_size == 151
     assert flock.converged(), "the others know the newcomer"
 
 

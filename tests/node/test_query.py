@@ -72,7 +72,7 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
             transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(lambda agent=agent: agent, sock=one)  # type: ignore[misc]
             transports.append(transport)
         async with asyncio.timeout(PATIENCE):
-            while any(agent.replica.roster[0] < size for agent in agents):
+            while any(agent.replica.roster_size < size for agent in agents):
                 await asyncio.sleep(0)
         yield agents
     finally:

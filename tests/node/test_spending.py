@@ -28,7 +28,7 @@ class Agent:
         self.interface_bytes = 0
         self.node = SimpleNamespace(strategy=SimpleNamespace(thrift=1))
         self.replica = SimpleNamespace(
-            key=1, roster=(nodes, 0), metered=nodes, pace=lambda _: pace_of(budget, nodes, nodes) if budget else 0
+            key=1, roster_size=nodes, metered=nodes, pace=lambda _: pace_of(budget, nodes, nodes) if budget else 0
         )
 
 

@@ -176,7 +176,7 @@ def test_introduced_nodes_know_everybodys_first_publication_at_once() -> None:
     it.introduce_all()
     assert (it.versions == 1).all()
     assert len({node.replica.roster for node in it.nodes}) == 1
-    assert it.nodes[0].replica.roster[0] == 4
+    assert it.nodes[0].replica.roster_size == 4
 
 
 def test_a_lost_message_is_sent_but_not_received() -> None:
