@@ -102,8 +102,10 @@ async def fullest(agent: Agent, machine: Measured, neighbours: Neighbours, node:
 
 
 def in_a_sentence(storage: Sequence[Json]) -> str:
-    """The fullest of some file systems, which are as in `view.machine`."""
-    worst = max(storage, key=lambda disk: float(disk["percent"]))
+    """The fullest of some file systems, which are as in `view.machine`; empty if there is none."""
+    worst = max((disk for disk in storage if disk["size_bytes"]), key=lambda disk: float(disk["percent"]), default=None)
+    if worst is None:
+        return ""
     used, size = worst["used_bytes"], worst["size_bytes"]
     left = f"{in_words(size - used, 'B')} are left" if 100 * used / size > worst["percent"] - 1 else "there are too many files"
     return f"{worst['path']} is {worst['percent']:.0f} % full: {left}."

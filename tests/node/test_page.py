@@ -177,6 +177,34 @@ def test_a_browser_without_cookies_is_told_why_it_gets_no_further(visitor: Visit
     visitor.keep("login-without-cookies")
 
 
+NO_STREAM = """
+window.EventSource = class { constructor() { setTimeout(() => this.onerror()); } addEventListener() {} close() {} };
+const pass = fetch;
+window.fetch = (url, options) => (window.fault && url.endsWith("?once") ? window.fault(options) : pass(url, options));
+"""
+FAULTS = {
+    "hangs": "(options) => new Promise((_, fail) => options?.signal?.addEventListener('abort', fail))",
+    "answers with a page of its own": "async () => new Response('<html>Please log in</html>')",
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_page_that_polls_says_when_its_proxy_fails_and_goes_on_afterwards(visitor: Visitor, start: Start, fault: str) -> None:
+    port = free_port()
+    start("-m", "tests.node.pretend_cluster", "6", "--http", f"127.0.0.1:{port}")
+    visitor.site = f"http://127.0.0.1:{port}"
+    until(lambda: answers("127.0.0.1", port))
+    script = visitor.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": NO_STREAM})
+    visitor.open("/")
+    visitor.driver.execute_cdp_cmd("Page.removeScriptToEvaluateOnNewDocument", script)
+    visitor.until("#notices", "web-3 is down.")
+    visitor.driver.execute_script(f"window.fault = {FAULTS[fault]}")
+    visitor.until("#connection", "No news arrives from this machine. What you see is")
+    visitor.keep("polling-fails")
+    visitor.driver.execute_script("window.fault = null")
+    until(lambda: not visitor.read("#connection"))
+
+
 def test_an_alert_is_silenced_by_those_who_may(visitor: Visitor, start: Start, tmp_path: Path) -> None:
     port = free_port()
     options = []

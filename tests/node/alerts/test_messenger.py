@@ -305,3 +305,7 @@ def test_a_message_about_a_disk_says_which_one(virtual_loop: VirtualLoop, phone:
 def test_the_fullest_disk_in_a_sentence(percent: float, sentence: str) -> None:
     root = {"path": "/", "used_bytes": 10, "size_bytes": 100, "percent": 10.0}
     assert in_a_sentence([root, {"path": "/var", "used_bytes": 384e9, "size_bytes": 400e9, "percent": percent}]) == sentence
+
+
+def test_no_disk_is_the_fullest_once_all_are_unmounted_or_empty() -> None:
+    assert in_a_sentence([]) == in_a_sentence([{"path": "/", "used_bytes": 0, "size_bytes": 0, "percent": 100.0}]) == ""

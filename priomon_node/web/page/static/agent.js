@@ -7,6 +7,7 @@ const PATIENCE = 700; // ms for an answer to that
 const ASIDE = 15000; // ms between two looks while the page is hidden
 const TRIES = 3; // times that the agent answers but its stream does not come, until the page asks instead
 const ASKING = 2000; // ms between two questions then
+const ANSWER = 10000; // ms that the answer to one may take
 
 // A path of the agent, which a proxy may serve below another one.
 export const at = (path) => new URL(`../${path}`, import.meta.url).href;
@@ -77,11 +78,12 @@ export class Agent {
   // For proxies that let no stream pass: ask again and again. The answer also says why, if the agent refuses.
   async #ask() {
     clearTimeout(this.#timer);
-    const answer = await fetch(at("v1/live?once")).catch(() => null);
+    const answer = await fetch(at("v1/live?once"), { signal: AbortSignal.timeout(ANSWER) }).catch(() => null);
+    const news = await answer?.json().catch(() => null); // a proxy may answer with a page of its own
     if (answer?.status === 401) location.reload(); // for the password
-    else if (answer?.ok) this.#hear(await answer.json());
-    else if (answer) this.#miss((await answer.json().catch(() => null))?.error ?? `The answer is ${answer.status}`);
-    else this.#miss("The news of this machine do not arrive");
+    else if (answer?.ok && news) this.#hear(news);
+    else if (answer && !answer.ok) this.#miss(news?.error ?? `The answer is ${answer.status}`);
+    else this.#miss("No news arrives from this machine");
     if (answer) this.#wait(() => this.#connect(), document.hidden ? ASIDE : ASKING);
     else this.#seek();
   }
