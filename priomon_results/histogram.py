@@ -41,14 +41,15 @@ class Histogram:
         """Count values that grow with the time from `low` to `high` (s), once a microsecond, and zeros for the rest of `whole` seconds."""
 
         def below(ends: NDArray[np.float64]) -> NDArray[np.float64]:
-            """The sums of all `ends`, each cut off at the upper edge of every bin but the last."""
+            """The sums of all `ends`, each cut off at the upper edge of every bin; the last bin has none."""
             ends = np.sort(ends)
             edges, sums = _HIGHEST[1:-1], np.concatenate([[0.0], np.cumsum(ends)])
             places = np.searchsorted(ends, edges)
-            return np.asarray(sums[places] + edges * (len(ends) - places))
+            return np.append(sums[places] + edges * (len(ends) - places), sums[-1])
 
         if len(high):
-            spent = np.rint(1e6 * np.append(below(high) - below(low), (high - low).sum())).astype(np.int64)
+            spent = np.rint(1e6 * (below(high) - below(low))).astype(np.int64)
+            spent = np.maximum.accumulate(spent)  # rounding must not make a count negative
             self.counts[1:] += np.diff(spent, prepend=0)
             self.counts[0] += max(0, round(1e6 * whole) - int(spent[-1]))
             self.maximum = float(np.fmax(self.maximum, high.max()))

@@ -78,3 +78,15 @@ def test_what_is_beyond_the_last_bin_is_still_the_maximum() -> None:
     counted = histogram([1.0, 10 * LARGEST])
     assert counted.total == 2
     assert counted.maximum == counted.quantile(1.0) == 10 * LARGEST
+
+
+def test_rounding_puts_no_time_of_spans_above_their_end_or_below_zero() -> None:
+    """Half a microsecond in all is rounded up or down by the last bit of a sum, which depends on the order of adding."""
+    for seed in range(50):
+        random = np.random.default_rng(seed)
+        low, lasts = random.integers(0, 10**9, (2, 300))
+        lasts[0] += (500 - lasts.sum()) % 1000
+        histogram = Histogram()
+        histogram.add_spans(low / 1e9, (low + lasts) / 1e9, 1000.0)
+        assert all(edge <= histogram.maximum and count > 0 for edge, _, count in histogram.bins())
+        assert histogram.total == 10**9
