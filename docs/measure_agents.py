@@ -61,7 +61,7 @@ def main(count: int, seconds: float) -> None:
 
 
 def _is_agent(command: list[str], ports: list[str]) -> bool:
-    return {"priomon_node", "run"} <= set(command) and bool(set(ports) & set(command))
+    return "run" in command and bool(set(ports) & set(command))
 
 
 def _differences(before: Sequence[float], after: Sequence[float]) -> list[float]:

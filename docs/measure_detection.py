@@ -27,7 +27,8 @@ from priomon_core import IS_COMPILED
 from priomon_core import node as node_module
 from priomon_core.config import SECOND
 from priomon_core.identity import Address
-from priomon_core.messages import Claim
+from priomon_core.messages import Claim, Message
+from priomon_core.strategy import Outbox, Peer
 from priomon_core.swim import Awareness
 from priomon_core.watch import Watch
 from priomon_results.plots.chart import Chart
@@ -93,7 +94,7 @@ def loss(nodes: int = 1000) -> None:
 # Lifeguard's experiment
 
 BLOCKED = """
-nodes: 128
+nodes: {size}
 duration: 150 s
 sample_every: 60 s
 seed: {seed}
@@ -110,20 +111,33 @@ LATELY = 18 * SECOND  # for so long a node that was blocked does not count as he
 class Blocking(Driver):
     """Nodes that stand still only send nothing and take nothing in, while their timers run: slow is the handling of messages."""
 
+    def __init__(self, *arguments: Any, **named: Any) -> None:
+        super().__init__(*arguments, **named)
+        self._unsent: dict[int, Outbox] = {}
+
     def freeze(self, index: int) -> None:
-        """See `Driver.freeze`. What the node sends waits in its own outbox."""
-        self._frozen[index] = Frozen()
-        self._receivers[index] = self._frozen[index]
-        self._outboxes[index] = []
+        """See `Driver.freeze`."""
+        self._frozen.setdefault(index, Frozen())
 
     def thaw(self, index: int) -> None:
         """See `Driver.thaw`: first goes out what waited, then comes in what did."""
-        frozen, node = self._frozen.pop(index), self.nodes[index]
-        self._wake_up(index)
-        self._send(index, self.now)
+        frozen = self._frozen.pop(index)
+        self._send(index, self._unsent.pop(index, []), self.now)
         for message, source in frozen.messages:
-            node.receive(message, source, self.now)
-        self._send(index, self.now)
+            self._receive(index, message, source, self.now)
+
+    def _send(self, index: int, outbox: Outbox, now: int) -> None:
+        if index in self._frozen:
+            self._unsent.setdefault(index, []).extend(outbox)
+            outbox.clear()
+        else:
+            super()._send(index, outbox, now)
+
+    def _receive(self, index: int, message: Message, source: int, now: int) -> None:
+        if index in self._frozen:
+            self._frozen[index].receive(message, source, now)
+        else:
+            super()._receive(index, message, source, now)
 
 
 class Indifferent(Awareness):
@@ -149,11 +163,11 @@ class Bare(Watch):
         """See `Means.accuse`."""
         self.membership.accuse(key, now, rule)
 
-    def _owed(self, key: int | None) -> tuple[Claim, ...]:
-        return super()._owed(None)
+    def _accusation(self, peer: Peer) -> tuple[Claim, ...]:
+        return ()
 
 
-def blocked(seeds: Sequence[int] = (1,)) -> None:
+def blocked(seeds: Sequence[int] = (1,), size: int = 128) -> None:
     """False deaths at healthy nodes, of nodes that were not blocked; messages and bytes of all nodes."""
     if IS_COMPILED:
         sys.exit("parts of nodes can be replaced in plain Python only: set PRIOMON_PURE=1")
@@ -164,7 +178,7 @@ def blocked(seeds: Sequence[int] = (1,)) -> None:
         name = "without" if kind is Bare else "with"
         for nodes, duration, interval in ANOMALIES:
             for seed in seeds:
-                text = BLOCKED.format(seed=seed, longest=longest, nodes=nodes, blocked=duration, running=interval)
+                text = BLOCKED.format(size=size, seed=seed, longest=longest, nodes=nodes, blocked=duration, running=interval)
                 running = world(text)
                 actions, driver = running.plan.timeline.actions, running.driver
                 found = live(replace(running, chronicle=Chronicle(actions, driver.lives, LATELY)), 150)["false_deaths"]

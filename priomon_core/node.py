@@ -115,8 +115,8 @@ class GossipNode(Receiver):
     def sample(self, values: Sequence[float], now: int) -> None:
         """Take a sample of the node's metrics, in their declared order and units; not finite where there is none, see `Publisher.select`.
 
-        Raises `SampleError`: the sample is dropped, and the next one is due as usual. Raises `VersionOverflowError`: this generation of the node
-        cannot publish any more, and the node has to restart as the next one.
+        Raises `SampleError`: the sample is dropped, and the next one is due as usual. Raises `VersionOverflowError`: this generation of
+        the node cannot publish any more, and the node has to restart as the next one.
         """
         if now >= self.sample_due:
             self._measured += (now - self._measured) // 2 + self._sample_pause

@@ -7,9 +7,14 @@ Suspicions are what SWIM without its suspicion mechanism would call detections.
 from __future__ import annotations
 
 import gc
+import os
+import re
+import subprocess
+import sys
 from collections.abc import Iterator
 from functools import partial
 from math import e, exp, hypot, log, sqrt
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -282,3 +287,13 @@ def test_load_does_not_grow_with_the_cluster(nodes: int) -> None:
     print(f"\n{nodes} nodes: {watched[0]:.2f} messages per member and period; detection costs {watched[1] - alone[1]:.1f} B", end="")
     assert watched[0] == pytest.approx(2, rel=0.03)
     assert watched[1] - alone[1] == pytest.approx(35, rel=0.1)
+
+
+@pytest.mark.verify
+def test_lifeguards_rules_prevent_most_false_deaths_where_nodes_are_blocked() -> None:
+    """A small form of the experiment in results/README.md, which replaces parts of nodes and so needs plain Python."""
+    program = "import measure_detection as it; it.ANOMALIES = ((4, 8192, 256),); it.blocked(size=16)"
+    docs, plain = Path(__file__).parents[2] / "docs", os.environ | {"PRIOMON_PURE": "1"}
+    told = subprocess.run([sys.executable, "-c", program], cwd=docs, env=plain, capture_output=True, text=True, check=True).stdout
+    without, with_rules = (int(healthy) + int(blocked) for healthy, blocked in re.findall(r"in all: +(\d+)\D+(\d+) at blocked", told))
+    assert with_rules < without / 5
