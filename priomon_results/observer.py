@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 
 from priomon_core.metrics import Metric
 from priomon_results.detection import Verdicts
+from priomon_results.histogram import Histogram
 from priomon_results.pairs import Publications, Versions, count_known, measure
 from priomon_results.quantiles import median, or_none
 from priomon_results.queries import Query
@@ -79,6 +80,9 @@ class Observer:
         self._numbers = count()  # of false positives
         self._lives: NDArray[np.int64] | None = None
         self._writer = writer
+        self._followed_share = len(origins) / nodes
+        self._probed_at = 0
+        self._had_exact_lags = False
 
     def follow(self, look: Look, arrivals: Arrivals | None = None) -> None:
         """Follow updates, with what has arrived since the last such look. Without that, the time between two looks is the resolution of
@@ -124,7 +128,7 @@ class Observer:
                 )
             ],
         )
-        measured.lag = self.spread.take_lags() or measured.lag
+        measured.lag = self._lags_until(look.now, measured.lag)
         absent = 0 if self.verdicts is None else self.verdicts.lost(look.now)
         self.stretches.add(Stretch(look.now, measured, traffic, absent))
         known = count_known(look.versions).tolist()
@@ -151,6 +155,19 @@ class Observer:
             held = look.believed[look.live]
             self._writer.add("belief", [(t, int(held.min()), median(held), int(held.max()))])
         self._write_false_positives()
+
+    def _lags_until(self, now: int, seen: Histogram) -> Histogram:
+        """The lags since the last probe: those of the followed origins in every microsecond, or else those `seen` by the probe at `now`.
+
+        A restart ends the former in the middle of a run. A probe then has to weigh as much as they would have, or it would not count.
+        """
+        lasted, self._probed_at = now - self._probed_at, now
+        if (exact := self.spread.take_lags()) is not None:
+            self._had_exact_lags = True
+            return exact
+        if self._had_exact_lags:
+            seen.counts *= max(1, round(lasted / 1000 * self._followed_share))
+        return seen
 
     def read(self, queries: Sequence[Query]) -> None:
         """Keep and store reads that have ended."""

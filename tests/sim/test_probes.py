@@ -248,3 +248,13 @@ def test_without_detection_faults_are_stored_and_nothing_is_judged(watch: Callab
     assert run.summary["detection"] is None
     assert len(run.rows("fault")["t"]) == run.summary["faults"] == 2
     assert not len(run.rows("belief")["t"])
+
+
+def test_lags_after_a_restart_weigh_as_much_as_those_before(watch: Callable[..., Watched]) -> None:
+    """Until a restart lags are counted in every microsecond, and from then on at the probes."""
+    cut = "{kind: partition, at: 20 s, lasts: 15 s, nodes: 50 %}"
+    restart = "{kind: crash, at: 10 s, nodes: 1, back_after: 1 s}"
+    settings = ("duration=40 s", "start=known", "filter=none", "measure.after=0s")
+    alone, after = (watch(*settings, f"faults=[{faults}]").summary["lag_seconds"]["p99"] for faults in (cut, f"{restart}, {cut}"))
+    assert alone > 10
+    assert after == pytest.approx(alone, rel=0.1)
