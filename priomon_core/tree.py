@@ -165,7 +165,7 @@ class Tree(Strategy):
     def published(self, now: int) -> None:
         """Let a critical update of the node itself leave at once."""
         values = self.replica.values
-        has_critical = values.has_critical and _CRITICAL in values.priority.part(self.replica.own * values.metrics, values.metrics)
+        has_critical = values.has_critical and _CRITICAL in [metric.priority for metric in values.identity(self.replica.own).metrics]
         if has_critical or self._paces.is_alarm(now):
             self._push_critical(now)
 

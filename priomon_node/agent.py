@@ -371,6 +371,8 @@ class Agent(asyncio.DatagramProtocol):
         try:
             if now >= self.node.sample_due:
                 self._take_sample(now)
+                if self.node.outbox:  # an urgent update names its origin by a slot, which the round may move
+                    self.flush()
             known, due = self.replica.holdings.census, self.node.round_due
             self._renew(now)
             self.node.wake(now)

@@ -12,8 +12,9 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address
+from priomon_core.identity import Address, describe
 from priomon_core.messages import Claim, State
+from priomon_core.metrics import Metric, Priority
 from priomon_core.why import told
 from priomon_core.why import why as reasons
 from priomon_node.agent import Agent
@@ -373,3 +374,17 @@ def test_datagrams_can_be_read_as_soon_as_their_sender_is_put_right(cluster: Clu
     cluster.until(lambda: bool(problems(cluster.agents["n0"])), 30)
     cluster.agents["n2"].enter("test")
     cluster.until(lambda: not problems(cluster.agents["n0"]), 10)
+
+
+def test_an_urgent_update_leaves_before_a_round_moves_its_slot(virtual_loop: Any) -> None:
+    cluster, errors = Cluster(virtual_loop), []
+    cluster.start("n0", "n1")
+    agent, metrics = cluster.agents["n0"], (Metric("pressure", "bar", 1.0, Priority.CRITICAL, filter="none"),)
+    agent.caught = lambda _, error: errors.append(error)
+    cluster.values["n0"] = (5.0,)
+    agent.describe(metrics, describe(metrics))
+    cluster.wait(10)
+    for key in range(1, 4):  # named and never introduced, so a round removes them
+        agent.replica.slot(key)
+    cluster.until(lambda: len(agent.replica.versions) == 2, 120)
+    assert errors == []
