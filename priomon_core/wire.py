@@ -9,9 +9,8 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Sequence
 from hashlib import blake2b
-from typing import TYPE_CHECKING
 
-from priomon_core import messages, missing
+from priomon_core import messages
 from priomon_core.errors import WireError
 from priomon_core.filter import Change
 from priomon_core.identity import KEY_BITS, KEY_BYTES, Identity
@@ -38,11 +37,6 @@ SEALED = 0xE1  # the first byte of a datagram that is encrypted, which no plain 
 KEY_END = 1 << KEY_BITS
 MOST_BITS = 16  # the exponent of a number of buckets
 _POSITIONAL = 128  # beside the exponent of a selection
-
-if not TYPE_CHECKING:  # to which a missing name is a mistake, whatever it was before
-
-    def __getattr__(name: str) -> object:
-        raise missing(__name__, name)
 
 
 def cluster_tag(cluster: str) -> int:

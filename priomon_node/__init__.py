@@ -1,3 +1,3 @@
 """An agent: one machine of the cluster, in real time."""
 
-import priomon_core as priomon_core  # finds modules by the paths that they had in earlier releases
+import priomon_core as priomon_core  # installs the import hooks for the paths of earlier releases

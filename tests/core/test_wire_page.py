@@ -1,4 +1,4 @@
-"""docs/wire.md says what the codec writes, for any message."""
+"""docs/wire.md says what the wire writes, for any message."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core import codec, identity, messages, metrics, notes, octets, table
+from priomon_core import identity, messages, metrics, notes, octets, table, wire
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.identity import THIS
 from priomon_core.metrics import BUILT_IN
@@ -38,7 +38,7 @@ CALLED = {  # on the page, and in the code if it is called otherwise there
 
 def test_it_has_every_kind_of_message_and_no_other() -> None:
     kinds = {first + (call - messages.Ask.PING) for first in (0x43,) for call in messages.Ask}
-    assert LAYOUT.kinds.keys() == kinds | {first for first, _, _ in codec._FORMS.values()}
+    assert LAYOUT.kinds.keys() == kinds | {first for first, _, _ in wire._FORMS.values()}
     assert LAYOUT.formats == {*range(1, THIS.highest + 1)}
 
 
@@ -78,7 +78,7 @@ def test_a_datagram_of_every_kind_with_every_flag_is_recorded() -> None:
         ("version", table.LARGEST_VERSION),
         ("level", octets.NEGATIVE - 1),
         ("incarnation", messages.LARGEST_INCARNATION),
-        ("exponent", codec.MOST_BITS),
+        ("exponent", wire.MOST_BITS),
         ("key and text of a note", notes.LONGEST_NOTE),
         ("counter of a note", notes.LARGEST_COUNTER),
         ("life of a note", notes.LONGEST_LIFE // 86_400),
@@ -92,7 +92,7 @@ def test_the_limits_are_those_of_the_code(what: str, limit: int) -> None:
 def test_the_first_bytes_of_other_datagrams() -> None:
     firsts = [int(first, 16) for first in re.findall(r"`(0xE\d)`", PAGE.read_text("utf-8"))]
     others = [
-        codec.SEALED,
+        wire.SEALED,
         handshake.FORMAT,
         *(first[0] for first in (sightings.FORMAT, other_releases.FORMAT, ways.TO_RELAY, ways.FROM_RELAY)),
     ]
@@ -117,7 +117,7 @@ def test_keys_and_hashes_are_those_of_the_code(versions: dict[int, int], exponen
     assert page["roster"]([*versions]) == table.roster(held, keys, 0)[1]
     assert page["hash_of_versions"](versions) == table.checksum(held, keys)
     assert [page["bucket"](versions, exponent, number) for number in range(1 << exponent)] == [*sums]
-    assert (page["tag"]("é"), page["key"]("é", 7)) == (codec.cluster_tag("é"), identity.origin_key("é", 7))
+    assert (page["tag"]("é"), page["key"]("é", 7)) == (wire.cluster_tag("é"), identity.origin_key("é", 7))
     notebook = Notebook(AgentReplica(ME, BUILT_IN), [], lambda count: (), GossipSettings())
     notebook.put({"b": "text", "a": "é"}, 0, 60 * SECOND)
     assert page["hash_of_notes"]([(note.key, note.counter, note.writer) for note in notebook.lasting(0)]) == notebook.checksum(0)

@@ -2,6 +2,7 @@
 makes the folder tests/released/v0.2.0 from that commit, in some minutes:
 
     names.yaml         what it offers by name, see offer.py, and the keys of its agents' answers
+    public.yaml        the public classes, functions and constants of each module
     release.yaml       its version, its commit, a hash of its source; when it was committed, and when this was made (Unix seconds)
     results/           databases of a run, a live run with its simulation, a sweep and a search for settings
     state/             the folder `state_dir` of an agent with history of three starts in the course of 40 days
@@ -108,6 +109,7 @@ def make(commit: str, folder: Path) -> None:
         shutil.copytree(release.place / "db-1", folder / "state")
         _shorten(folder / "datagrams.txt")
         (folder / "names.yaml").write_text(yaml.safe_dump(names, default_flow_style=None, sort_keys=False, width=140))
+        (folder / "public.yaml").write_text(yaml.safe_dump(offer.public_names(release.source), default_flow_style=None, width=140))
         version = release.run("-c", "import priomon_core; print(priomon_core.__version__)").strip()
         show = ["git", "show", "--no-patch", "--format=%H %ct", f"{commit}^{{commit}}"]
         number, committed = subprocess.run(show, cwd=ROOT, stdout=subprocess.PIPE, check=True, text=True).stdout.split()

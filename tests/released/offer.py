@@ -121,6 +121,24 @@ def python_names(source: Path) -> dict[str, list[str]]:
     return {name: sorted(arguments) for name, arguments in sorted(found.items())}
 
 
+def public_names(source: Path) -> dict[str, list[str]]:
+    """Return the public top-level classes, functions and constants that each module defines."""
+    found = {}
+    for file in sorted(source.glob("priomon*/**/*.py")):
+        if file.stem == "__main__":  # importing it would run the program
+            continue
+        names = []
+        for node in ast.parse(file.read_text("utf-8")).body:
+            if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+                names.append(node.name)
+            elif isinstance(node, ast.Assign | ast.AnnAssign):
+                assigned = [each for each in ast.walk(node) if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Store)]
+                names += [each.id for each in assigned if each.id.isupper()]
+        module = ".".join(file.relative_to(source).with_suffix("").parts).removesuffix(".__init__")
+        found[module] = sorted({name for name in names if not name.startswith("_")})
+    return found
+
+
 def _examples(source: Path) -> Iterator[str]:
     for page in source.glob("docs/*.md"):
         yield from CODE.findall(page.read_text("utf-8"))

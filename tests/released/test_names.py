@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import inspect
+import os
 import shutil
+import subprocess
+import sys
 import time
 from collections.abc import Collection, Iterable, Iterator
 from configparser import ConfigParser
 from contextlib import suppress
 from importlib import import_module
+from pathlib import Path
 from typing import Any
 
 import click
@@ -16,11 +20,12 @@ import pytest
 import yaml
 from packaging.version import Version
 
-from priomon_core import NAMES, __version__
+from priomon_core import __version__
+from priomon_core.compat.aliases import REPLACED_NAMES
 from priomon_node.settings import former
 from priomon_results.measures import find_name
 from tests.released import offer
-from tests.released.make import ROOT, facts, fingerprint, free_ports, told_by_agents
+from tests.released.make import HERE, ROOT, facts, fingerprint, free_ports, told_by_agents
 from tests.released.test_files import RELEASES, Here
 
 SETUP = ConfigParser()
@@ -81,13 +86,14 @@ def test_every_measure_is_found(names: offer.Json, today: offer.Json) -> None:
         assert find_name(measure, today["measures"])
 
 
+@pytest.mark.filterwarnings("ignore:.* has moved to :DeprecationWarning")
 def test_every_documented_python_name_can_be_imported(names: offer.Json) -> None:
     missing = {}
     for name, arguments in names["python"].items():
         try:
             found = imported(name)
         except (ImportError, AttributeError) as error:
-            now = NAMES.get(name)
+            now = REPLACED_NAMES.get(name)
             if now is None or now not in str(error) or imported(now) is None:
                 missing[name] = str(error)
         else:
@@ -96,6 +102,25 @@ def test_every_documented_python_name_can_be_imported(names: offer.Json) -> None
                 if not any(one.kind is one.VAR_KEYWORD for one in taken.values()) and (lost := lacking(arguments, taken)):
                     missing[name] = f"takes no {lost}"
     assert missing == {}
+
+
+IMPORT_ALL = """
+import sys, yaml
+for module, names in yaml.safe_load(open(sys.argv[1])).items():
+    for statement in [f"import {module}", *(f"from {module} import {name}" for name in names)]:
+        try:
+            exec(statement, {})
+        except ImportError as error:
+            print(f"{statement}: {error}")
+"""
+
+
+@pytest.mark.parametrize("listing", sorted(HERE.glob("*/public.yaml")), ids=lambda listing: listing.parent.name)
+def test_every_public_name_imports_from_its_old_path(listing: Path) -> None:
+    """If this fails, add the name to priomon_core/compat/aliases.py."""
+    plain_python = os.environ | {"PRIOMON_PURE": "1"}  # compiled modules hide their C functions and constants
+    done = subprocess.run([sys.executable, "-c", IMPORT_ALL, listing], env=plain_python, stdout=subprocess.PIPE, text=True, check=True)
+    assert done.stdout.splitlines() == []
 
 
 def imported(name: str) -> Any:

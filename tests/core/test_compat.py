@@ -1,0 +1,65 @@
+"""Imports by the paths of earlier releases."""
+
+import subprocess
+import sys
+import warnings
+from importlib import import_module
+
+import pytest
+
+from priomon_core.compat import aliases
+
+
+def resolve(path):
+    module, _, name = path.rpartition(".")
+    return getattr(import_module(module), name)
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize("old_path", aliases.MOVED_MODULES)
+def test_moved_module_has_the_names_of_its_replacement(old_path):
+    old, new = import_module(old_path), import_module(aliases.MOVED_MODULES[old_path])
+    overridden = {*aliases.MOVED_NAMES, *aliases.MOVED_MODULES}
+    for name in [name for name in vars(new) if not name.startswith("_") and f"{old_path}.{name}" not in overridden]:
+        assert getattr(old, name) is getattr(new, name), name
+
+
+def test_moved_names_lead_to_their_replacements():
+    for old_path, new_path in aliases.MOVED_NAMES.items():
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            found = resolve(old_path)
+        assert found is resolve(new_path), old_path
+        assert f"{old_path} has moved to {new_path}" in [str(warning.message) for warning in caught]
+
+
+def run_python(code):
+    return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
+
+
+@pytest.mark.parametrize("statement", ["import priomon_core.codec", "from priomon_core import MODULES", "from priomon_core import codec"])
+def test_warning_points_at_the_importing_line(statement):
+    assert run_python(f"pass\n{statement}").stderr.startswith("<string>:2: DeprecationWarning: priomon_core.")
+
+
+def test_submodule_of_a_moved_package_can_be_imported_by_name():
+    done = run_python("from priomon_core.strategies import scuttlebutt; print(scuttlebutt.__name__)")
+    assert done.stdout == "priomon_core.repair\n"
+
+
+def test_table_is_not_loaded_by_imports_that_succeed():
+    done = run_python("import sys, priomon_node.run; from priomon_core import wire; print('priomon_core.compat.aliases' in sys.modules)")
+    assert done.stdout == "False\n"
+
+
+@pytest.mark.parametrize(
+    ("statement", "message"),
+    [
+        ("import priomon_core.nothing", "No module named 'priomon_core.nothing'"),
+        ("from priomon_core.node import Nothing", "cannot import name 'Nothing'"),
+        ("from priomon_core.wire import News", "was replaced by priomon_core.messages.Update"),
+    ],
+)
+def test_unknown_path_fails_with_an_import_error(statement, message):
+    with pytest.raises(ImportError, match=message):
+        exec(statement, {})
