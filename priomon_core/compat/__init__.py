@@ -47,6 +47,13 @@ def find_moved_name(module: ModuleType, name: str) -> object:
         return getattr(import_module(new_module), new_name)
     if old_path in aliases.MOVED_MODULES:
         return import_module(old_path)
+    if "__file__" in vars(module) and module.__name__ in aliases.MOVED_MODULES:
+        # A new module has taken the path of one that moved away. Names that it lacks are still found at the destination.
+        destination = import_module(aliases.MOVED_MODULES[module.__name__])
+        new_path = f"{destination.__name__}.{name}"
+        if name in vars(destination) or new_path in aliases.MOVED_NAMES:
+            _warn(old_path, new_path)
+            return getattr(destination, name)
     raise missing_name_error(module.__name__, name)
 
 

@@ -20,6 +20,8 @@ def resolve(path):
 def test_moved_module_has_the_names_of_its_replacement(old_path):
     old, new = import_module(old_path), import_module(aliases.MOVED_MODULES[old_path])
     overridden = {*aliases.MOVED_NAMES, *aliases.MOVED_MODULES}
+    if old is not new:  # a new module may have taken the old path
+        overridden |= {f"{old_path}.{name}" for name in vars(old)}
     for name in [name for name in vars(new) if not name.startswith("_") and f"{old_path}.{name}" not in overridden]:
         assert getattr(old, name) is getattr(new, name), name
 
@@ -31,6 +33,13 @@ def test_moved_names_lead_to_their_replacements():
             found = resolve(old_path)
         assert found is resolve(new_path), old_path
         assert f"{old_path} has moved to {new_path}" in [str(warning.message) for warning in caught]
+
+
+def test_module_at_a_reused_path_still_offers_the_names_that_moved_away(monkeypatch):
+    monkeypatch.setitem(aliases.MOVED_MODULES, "priomon_core.errors", "priomon_core.identity")
+    with pytest.warns(DeprecationWarning, match="has moved to priomon_core.identity.Address"):
+        assert resolve("priomon_core.errors.Address") is resolve("priomon_core.identity.Address")
+    assert not hasattr(import_module("priomon_core.errors"), "nothing")
 
 
 def run_python(code):

@@ -106,8 +106,12 @@ def test_every_documented_python_name_can_be_imported(names: offer.Json) -> None
 
 IMPORT_ALL = """
 import sys, yaml
+removed = yaml.safe_load(sys.stdin)
 for module, names in yaml.safe_load(open(sys.argv[1])).items():
-    for statement in [f"import {module}", *(f"from {module} import {name}" for name in names)]:
+    statements = [f"from {module} import {name}" for name in names if name not in removed.get(module, ())]
+    if module not in removed:
+        statements.append(f"import {module}")
+    for statement in statements:
         try:
             exec(statement, {})
         except ImportError as error:
@@ -118,8 +122,10 @@ for module, names in yaml.safe_load(open(sys.argv[1])).items():
 @pytest.mark.parametrize("listing", sorted(HERE.glob("*/public.yaml")), ids=lambda listing: listing.parent.name)
 def test_every_public_name_imports_from_its_old_path(listing: Path) -> None:
     """If this fails, add the name to priomon_core/compat/aliases.py."""
+    removed = (HERE / "removed-in-0.2.yaml").read_text("utf-8") if listing.parent.name == "c2fceb0" else "{}"
     plain_python = os.environ | {"PRIOMON_PURE": "1"}  # compiled modules hide their C functions and constants
-    done = subprocess.run([sys.executable, "-c", IMPORT_ALL, listing], env=plain_python, stdout=subprocess.PIPE, text=True, check=True)
+    command = [sys.executable, "-c", IMPORT_ALL, str(listing)]
+    done = subprocess.run(command, input=removed, env=plain_python, stdout=subprocess.PIPE, text=True, check=True)
     assert done.stdout.splitlines() == []
 
 
