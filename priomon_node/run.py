@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 SOON = 1.0  # seconds that the first look for seeds may delay the start
 NEW_DEVICES = 60.0  # seconds between two looks for them
 SEARCH = 180.0  # seconds between two looks for machines that are missing
-LAST_SAVE = 1.0  # seconds to remember the peers at the end, and as much for the history
+LAST_SAVE = 30.0  # seconds for the final save on a slow disk; one that hangs is given up sooner, see `DiskWorker`
 LAST_ANSWER = 5.0  # seconds until open requests are left alone at the end; they have less, see web/server.py
 
 Result = TypeVar("Result")
@@ -312,13 +312,15 @@ class Program:
             await asyncio.wait([served], timeout=LAST_ANSWER)
 
     async def save(self) -> None:
-        """Remember what the next start needs, unless the disk hangs."""
-        with suppress(TimeoutError):
-            async with asyncio.timeout(LAST_SAVE):
-                await self.state.save(self.kept(), all_of_it=True)
+        """Save the state and the history for the next start."""
+        saves = [self.state.save(self.kept(), all_of_it=True)]
         if self.history is not None:
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self.history.close(), LAST_SAVE)
+            saves.append(self.history.close())
+        try:
+            async with asyncio.timeout(LAST_SAVE):
+                await asyncio.gather(*saves)
+        except TimeoutError:
+            self.log.warning("final save is incomplete", reason=f"the disk needed more than {LAST_SAVE:g} s")
 
     async def unless_stopped(self, work: Coroutine[None, None, Result]) -> Result | None:
         """What `work` returns, or None if the agent is told to stop before."""

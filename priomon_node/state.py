@@ -17,7 +17,6 @@ A generation is the time, or two more than the last: time alone fails when a clo
 
 from __future__ import annotations
 
-import asyncio
 import json
 import os
 import time
@@ -35,7 +34,7 @@ from priomon_core.identity import LARGEST_GENERATION, ONE_STORAGE, Address, home
 from priomon_core.members import Member
 from priomon_core.notes import Note
 from priomon_node.logs import Log
-from priomon_node.waiting import Worker, beat
+from priomon_node.waiting import DiskWorker, beat
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -136,7 +135,7 @@ class State:
     def __init__(self, folder: Path | None, log: Log) -> None:
         self._folder = folder
         self._log = log
-        self._worker, self._turn = Worker(), asyncio.Lock()
+        self._worker = DiskWorker(PATIENCE)
         self.trouble: str | None = None
         """Why the folder failed last time, None if it did not."""
         self._marks: dict[str, object] = {}  # of what was saved last, by the names of files
@@ -211,8 +210,7 @@ class State:
 
     async def _call(self, work: Callable[[], Result]) -> Result | None:
         try:
-            async with asyncio.timeout(PATIENCE), self._turn:
-                found = await self._worker.call(work)
+            found = await self._worker.call(work)
         except OSError as error:  # TimeoutError is one
             before, self.trouble = self.trouble, error.strerror or f"no answer within {PATIENCE:g} s"
             if self.trouble != before:

@@ -101,6 +101,34 @@ def _do_all(given: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None]) ->
         del task, outcome, work  # or they would keep the thread's owner while it waits
 
 
+class DiskWorker:
+    """Runs file operations in a thread, in the order in which they were requested, and gives each `timeout` seconds.
+
+    An operation whose caller was cancelled still runs to its end, and the next one waits for it. So a shutdown that interrupts a periodic
+    save can still make the final save. After a timeout, calls fail at once until the slow operation has finished.
+    """
+
+    def __init__(self, timeout: float) -> None:
+        self._timeout = timeout
+        self._worker = Worker()
+        self._lock = asyncio.Lock()
+        self._timed_out: Future[Any] | None = None
+
+    async def call(self, work: Callable[[], Result]) -> Result:
+        """Return the result of `work`, or raise its exception. Raises `TimeoutError` or another `OSError` if the disk hangs."""
+        outcome = None
+        try:
+            async with asyncio.timeout(self._timeout), self._lock:
+                if self._timed_out is not None and not self._timed_out.done():
+                    raise OSError(EBUSY, "an earlier call still hangs")
+                outcome = self._worker.submit(work)
+                return await asyncio.wrap_future(outcome)
+        except TimeoutError:
+            if outcome is not None:
+                self._timed_out = outcome
+            raise
+
+
 class TimedWorker:
     """Makes calls that may hang, one after the other. One that does is left behind with its thread, and another thread takes the next.
 

@@ -7,6 +7,7 @@ import os
 import resource
 import signal
 import socket
+import threading
 from collections.abc import Awaitable, Callable
 from contextlib import closing
 from pathlib import Path
@@ -84,6 +85,36 @@ def test_who_has_lost_all_others_calls_into_the_network(monkeypatch: pytest.Monk
         os.kill(os.getpid(), signal.SIGTERM)
 
     agent.run(story)
+
+
+def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    inside = Inside(monkeypatch, state_dir=tmp_path)
+    saving, disk_continues = threading.Event(), threading.Event()
+    save = running.Program.save
+
+    def slow_fsync(file: int) -> None:
+        saving.set()
+        disk_continues.wait(PATIENCE)
+
+    async def final_save(program: running.Program) -> None:
+        task = asyncio.ensure_future(save(program))
+        for _ in range(10):  # let it run until it waits for the disk
+            await asyncio.sleep(0)
+        disk_continues.set()
+        await task
+
+    async def story() -> None:
+        await inside.until_said("started")
+        monkeypatch.setattr(os, "fsync", slow_fsync)
+        await asyncio.to_thread(saving.wait, PATIENCE)
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    monkeypatch.setattr("priomon_node.state.SAVE", 0.05)
+    monkeypatch.setattr(running.Program, "save", final_save)
+    inside.run(story)
+    assert saving.is_set()
+    assert "state directory fails" not in [kind for kind, _ in inside.said]
+    assert {"generation", "members.json", "history.db"} <= {file.name for file in tmp_path.iterdir()}
 
 
 def test_an_agent_that_loses_its_socket_ends(monkeypatch: pytest.MonkeyPatch) -> None:
