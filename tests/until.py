@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Literal, TypeVar
 
 PATIENCE = 300.0  # seconds until a test gives up on what it waits for; pass this wherever a limit is asked for
+PAUSE = 0.01  # seconds between two attempts
 
 Found = TypeVar("Found")
 
@@ -16,5 +17,5 @@ def until(look: Callable[[], Found | Literal[False] | None]) -> Found:
     deadline = time.monotonic() + PATIENCE
     while not (found := look()):
         assert time.monotonic() < deadline, f"nothing came of {look} in {PATIENCE:g} s"
-        time.sleep(0.01)
+        time.sleep(PAUSE)
     return found

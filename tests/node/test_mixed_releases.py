@@ -1,4 +1,4 @@
-"""A cluster of the last release is upgraded one machine after the other: real programs of both."""
+"""Upgrade clusters of releases 0.1.0 and 0.2.0 one machine at a time, with the real programs of each release."""
 
 from __future__ import annotations
 
@@ -15,10 +15,9 @@ import pytest
 from priomon_core import __version__
 from priomon_node.network.keys import Key
 from tests.node.test_run import UNCOMMON, Running
-from tests.released.make import last_release
+from tests.released.make import HERE, facts, unpack
 from tests.until import until
 
-BEFORE = last_release()
 NAMES = ("db-1", "db-2", "web-1")
 SAMPLES = 60  # of each agent, in which everybody would have died or been told of that does so wrongly
 SETTINGS = """
@@ -79,9 +78,19 @@ def machines(tmp_path: Path) -> Iterator[Machines]:
         agent.process.wait()
 
 
+def release_environment(commit: str, folder: Path) -> dict[str, str]:
+    """Unpack a release, and return the environment variables that make Python run it."""
+    try:
+        unpack(commit, folder / commit)
+    except (OSError, subprocess.CalledProcessError):
+        pytest.skip(f"git does not have commit {commit} here; try: git fetch --unshallow")
+    return {"PYTHONPATH": str(folder / commit), "PYTHONSAFEPATH": "1"}
+
+
 @pytest.mark.verify
-def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(last_source: Path, machines: Machines) -> None:
-    earlier = {"PYTHONPATH": str(last_source), "PYTHONSAFEPATH": "1"}
+@pytest.mark.parametrize("commit", ["c2fceb0", "3265d34"])
+def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(commit: str, machines: Machines) -> None:
+    earlier = release_environment(commit, machines.folder)
     machines.start(NAMES[0], earlier)
     machines.tell(NAMES[0], earlier, "alerts", "silence", "db-2", "--for", "2h", "--reason", "upgrade")
     for name in NAMES[1:]:
@@ -90,7 +99,7 @@ def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(last_source: Path, mach
     until(lambda: machines.messages() == firing)
     until(lambda: all(map(told_at, machines.agents.values())))
 
-    version = BEFORE["version"]
+    version = facts(HERE / commit)["version"]
     releases = dict.fromkeys(NAMES, version)
     for name in NAMES:
         before = time.time()
