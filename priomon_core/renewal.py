@@ -8,7 +8,7 @@ hold a higher one than its own. This can happen in several ways, and the remedy 
 | a later version of it | a restored snapshot, another node with the same key, a lie | its next generation |
 | another address or description | a lie, a damaged datagram, another node with the same key | its next generation |
 | a younger generation at its address, or a departed one | a clock that was ahead at an earlier start, a lie | the one after that |
-| a younger generation that answers elsewhere | another machine with its name | NAME@HOST:PORT, until that machine has left |
+| a younger generation that answers elsewhere | another machine with its name | NAME@HOST:PORT, until that machine has left or died |
 | its last version or incarnation | a lie, or a billion publications | its next generation |
 | a former address of it | a machine that has moved | its next generation, with the address that its driver names (`move`) |
 
@@ -33,6 +33,7 @@ from priomon_core.node import GossipNode
 from priomon_core.replica import AgentReplica
 from priomon_core.strategy import Peer
 from priomon_core.table import LARGEST_VERSION
+from priomon_core.watch import Watch
 
 BURST = 3
 PATIENCE = 20 * SECOND  # for another machine of the same name to answer
@@ -156,6 +157,8 @@ class Renewal:
             return True
         belief = watch.membership.belief(other.key)
         if own.name != self.name:
+            if belief is not None and belief.state == State.DEAD:
+                return _was_cut_off(watch, belief.since)
             return belief is None or belief.state != State.LEFT or now - belief.since < PAUSE
         if belief is not None and belief.state >= State.DEAD:
             return False
@@ -181,3 +184,9 @@ class Renewal:
                 return replace(wanted, generation=last + 1)
             number += 1
             self.name = cut(self._first.name, LONGEST_NAME - 1 - len(str(number))) + f"#{number}"
+
+
+def _was_cut_off(watch: Watch, verdict_at: int) -> bool:
+    """Return whether this node has heard none of the others since shortly before a verdict, which then proves nothing."""
+    has_witnesses = watch.membership.live + len(watch.membership.departed) > 2
+    return has_witnesses and all(heard < verdict_at - 2 * watch.membership.period for heard in watch.direct.values())

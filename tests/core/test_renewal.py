@@ -97,11 +97,10 @@ def test_two_machines_of_one_name_are_both_shown(strategy: str) -> None:
     cluster.run(300)
     assert len(elder.renewals) == 1 and not younger.renewals and all(len(view) == 6 for view in seen(cluster))
 
-    cluster.crash("n7")  # a machine that is down stays in sight
-    cluster.run(300)
-    assert len(elder.renewals) == 1
+    cluster.crash("n7")  # it restarts before it is declared dead
     cluster.start("n7", 10, called="n2")
-    cluster.until(lambda: all(view >= both for view in seen(cluster)), SOON)
+    cluster.run(SOON)
+    assert all(view >= both for view in seen(cluster))
     cluster.leave("n7")
     cluster.run(PAUSE / SECOND - 1)
     assert len(elder.renewals) == 1
@@ -109,6 +108,26 @@ def test_two_machines_of_one_name_are_both_shown(strategy: str) -> None:
     assert elder.renewal.namesake is None and elder.identity.generation == 11
     for member in cluster.everybody:  # nobody goes on showing what the two were called before
         assert not member.up or {who.name for who in member.replica.holdings.identities()} == {f"n{i}" for i in range(5)}
+
+
+def test_original_takes_its_name_back_when_its_clone_dies() -> None:
+    cluster = settled()
+    original = cluster.members["n2"]
+    cluster.start("n7", 9, called="n2")
+    cluster.until(lambda: original.identity.name != "n2" and alike(cluster), SOON)
+    cluster.crash("n7")
+    cluster.until(lambda: alike(cluster) and all(("n2", "10.0.0.3") in view and len(view) == 5 for view in seen(cluster)), 30)
+    assert original.renewal.namesake is None
+
+
+def test_isolated_node_does_not_take_the_name_of_a_living_namesake() -> None:
+    cluster = settled()
+    original = cluster.members["n2"]
+    cluster.start("n7", 9, called="n2")
+    cluster.until(lambda: original.identity.name != "n2" and alike(cluster), SOON)
+    cluster.cut = lambda source, target: original.identity.name in (source, target)
+    cluster.run(300)
+    assert len(original.renewals) == 1
 
 
 def test_a_restart_at_a_new_address_is_no_conflict() -> None:
