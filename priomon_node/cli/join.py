@@ -26,7 +26,7 @@ from priomon_node.health import LIKELY, name_of
 from priomon_node.home import home
 from priomon_node.network.invitations import FILE as INVITATIONS
 from priomon_node.network.keys import Key, Keyring
-from priomon_node.network.udp import LARGEST_DATAGRAM, bind_towards
+from priomon_node.network.udp import LARGEST_DATAGRAM, bind_towards, for_kernel
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.values import GOSSIP_PORT, parse_address
 from priomon_node.state import CLUSTER, MEMBERS, NOTES, PEERS, replace_file
@@ -41,6 +41,7 @@ LOOK = 0.2
 
 ATTEMPTS = 20
 PAUSE = 0.5  # seconds between two of them
+FULL_SIZE_ATTEMPTS = 4  # before a short request is tried, and again after that was answered
 REPLACE = click.Option(["--replace"], is_flag=True, help="Leave the cluster that this machine is in.")
 
 
@@ -144,7 +145,8 @@ def _ask(host: Address, request: Request) -> Json:
         raise click.ClickException(
             f"nobody answers at {host} (UDP){f': {likely}' if likely else ''}\n"
             f"Did that machine print this line, and does its agent run? Does its firewall let UDP port {host.port} in?\n"
-            f"If this machine reaches it by another address or name, type that in the place of {host.host}."
+            f"If this machine reaches it by another address or name, type that in the place of {host.host}.\n"
+            f"A tunnel with a small MTU can also drop the request: try `ping -s {len(request.datagram)} {host.host}`."
         )
     if "refused" in answer:
         raise click.ClickException(f"this invitation is no longer valid: {answer['refused']}. `priomon invite` prints a new line")
@@ -152,21 +154,47 @@ def _ask(host: Address, request: Request) -> Json:
 
 
 def _exchange(targets: Sequence[Address], request: Request) -> tuple[Json | None, str]:
-    """Send the request until an answer comes; else None and the likely reason, if the network gave one."""
+    """Send the request until it is answered. Return the answer, or None and the likely reason if the network gave one."""
     likely = ""
     with ExitStack() as stack:
-        channels = [(stack.enter_context(bind_towards(target)), target) for target in targets]
-        for _ in range(ATTEMPTS):
-            for channel, target in channels:
+        # Each size has its own socket, so that a late answer shows which size got through.
+        full = [(stack.enter_context(bind_towards(target)), target, request.datagram) for target in targets]
+        short = [(stack.enter_context(bind_towards(target)), target, request.short_datagram) for target in targets]
+        for attempt in range(ATTEMPTS):
+            is_short = attempt >= FULL_SIZE_ATTEMPTS and attempt % 2 == 0
+            for index, route in enumerate(short if is_short else full):
                 try:
-                    channel.sendto(request.datagram, tuple(target))
-                    heard, *_ = select([channel], [], [], PAUSE)
-                    if heard and (answer := request.read(channel.recv(LARGEST_DATAGRAM))) is not None:
-                        return answer, ""
+                    answer = _send_request(request, *route)
                 except OSError as error:
                     likely = LIKELY.get(name_of(error), "")
                     time.sleep(PAUSE)
+                    continue
+                if answer is not None:
+                    if is_short:
+                        _check_full_size(request, *full[index])
+                    return answer, ""
     return None, likely
+
+
+def _send_request(request: Request, channel: socket.socket, target: Address, datagram: bytes) -> Json | None:
+    """Send a request once, and return the answer if one comes in time. Raises `OSError`."""
+    channel.sendto(datagram, for_kernel(*target))
+    readable, *_ = select([channel], [], [], PAUSE)
+    return request.read(channel.recv(LARGEST_DATAGRAM)) if readable else None
+
+
+def _check_full_size(request: Request, channel: socket.socket, target: Address, datagram: bytes) -> None:
+    """Warn if the path drops full-size datagrams. The short request may also have been the first to get through by chance."""
+    for _ in range(FULL_SIZE_ATTEMPTS):
+        with suppress(OSError):
+            if _send_request(request, channel, target, datagram) is not None:
+                return
+    short = len(request.short_datagram)
+    click.echo(
+        f"Warning: datagrams of {short} bytes reach {target}, but those of {len(datagram)} bytes do not. Gossip can be that large too.\n"
+        f"Correct the MTU of the tunnel in between, or set `datagram_limit: {short}` on all machines.",
+        err=True,
+    )
 
 
 def _settle(settings: AgentSettings, key_file: Path, inviting: Address, found: Json) -> None:

@@ -30,9 +30,11 @@ Document = dict[str, Any]
 
 FORMAT = 0xE2  # the first byte, which no gossip has
 REQUEST_LENGTH = 1200  # bytes, as many as an answer may have
+SHORT_REQUEST_LENGTH = 900  # for paths that drop larger datagrams; releases before 0.3.0 ignore it
 SECRET_LENGTH = 10
 ID_LENGTH = 4
 PUBLIC_LENGTH = 32
+TAG_LENGTH = 16
 CHECK_LENGTH = 2  # bytes of the code that tell a mistyped one
 GROUP = 4  # characters of a code between two hyphens
 NONCE = bytes(12)  # each derived key seals one message
@@ -63,15 +65,22 @@ def id_of(secret: bytes) -> bytes:
 
 
 class Request:
-    """A machine's request to join, made once and sent until an answer comes. `datagram` is what to send."""
+    """A machine's request to join, made once and sent until an answer comes. `datagram` is what to send.
+
+    `short_datagram` is the same request with less padding. Both together count as one use of the invitation.
+    """
 
     def __init__(self, secret: bytes) -> None:
         self._secret = secret
         self._private = X25519PrivateKey.generate()
         self._public = self._private.public_key().public_bytes_raw()
-        header = bytes([FORMAT]) + id_of(secret) + self._public
-        zeros = bytes(REQUEST_LENGTH - len(header) - 16)
-        self.datagram = header + _cipher(secret, self._public, b"request").encrypt(NONCE, zeros, header)
+        self.datagram = self._padded(REQUEST_LENGTH)
+        self.short_datagram = self._padded(SHORT_REQUEST_LENGTH)
+
+    def _padded(self, length: int) -> bytes:
+        header = bytes([FORMAT]) + id_of(self._secret) + self._public
+        zeros = bytes(length - len(header) - TAG_LENGTH)
+        return header + _request_cipher(self._secret, self._public, length).encrypt(NONCE, zeros, header)
 
     def read(self, answer: bytes) -> Document | None:
         """The document in an answer, None if it does not come from somebody who knows the code."""
@@ -87,7 +96,9 @@ class Request:
 
 def invitation_of(datagram: bytes) -> bytes | None:
     """The id of the invitation that a datagram names, None if it is no request."""
-    return datagram[1 : 1 + ID_LENGTH] if len(datagram) == REQUEST_LENGTH and datagram[0] == FORMAT else None
+    if len(datagram) not in (REQUEST_LENGTH, SHORT_REQUEST_LENGTH) or datagram[0] != FORMAT:
+        return None
+    return datagram[1 : 1 + ID_LENGTH]
 
 
 def opened(datagram: bytes, secret: bytes) -> bytes | None:
@@ -95,7 +106,7 @@ def opened(datagram: bytes, secret: bytes) -> bytes | None:
     header = datagram[: 1 + ID_LENGTH + PUBLIC_LENGTH]
     public = header[1 + ID_LENGTH :]
     try:
-        _cipher(secret, public, b"request").decrypt(NONCE, datagram[len(header) :], header)
+        _request_cipher(secret, public, len(datagram)).decrypt(NONCE, datagram[len(header) :], header)
     except InvalidTag:
         return None
     return public
@@ -116,6 +127,11 @@ def answer(public: bytes, secret: bytes, document: Document) -> bytes | None:
 
 def _check(secret: bytes) -> bytes:
     return blake2b(secret, digest_size=CHECK_LENGTH, person=b"priomon code").digest()
+
+
+def _request_cipher(secret: bytes, public: bytes, length: int) -> AESGCM:
+    """Return the cipher for a request. Each length has its own key, because the nonce is always the same."""
+    return _cipher(secret, public, b"short request" if length == SHORT_REQUEST_LENGTH else b"request")
 
 
 def _cipher(secret: bytes, salt: bytes, purpose: bytes) -> AESGCM:

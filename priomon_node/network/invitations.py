@@ -140,7 +140,12 @@ class Invitations:
             refusal = invitation.refusal(public.hex(), now)
             if refusal is None and public.hex() not in invitation.joined:
                 invitation.joined[public.hex()] = now, source.host
-            return handshake.answer(public, secret, {"refused": refusal} if refusal else self._welcome())
+            if refusal:
+                return handshake.answer(public, secret, {"refused": refusal})
+            welcome = self._welcome()
+            while (answer := handshake.answer(public, secret, welcome)) and len(answer) > len(datagram) and welcome["seeds"]:
+                welcome["seeds"].pop()  # an answer is never longer than its request
+            return answer
         return None
 
     def _welcome(self) -> Json:

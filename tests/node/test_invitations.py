@@ -65,7 +65,11 @@ def test_the_longest_answer_fits_into_one_datagram() -> None:
     host.agent.cluster = '"' * LONGEST_CLUSTER
     for i in range(20):
         host.agent.hear(Identity(f"node-{i}", 1, Address(":".join([f"ff{i:02}"] * 8), 65535)), 1, ((0, 1),))
-    assert len(host.ask(host.guest())["keys"]) == MOST_KEYS
+    guest = host.guest()
+    assert len(host.ask(guest)["keys"]) == MOST_KEYS
+    short = host.invitations.answer(guest.short_datagram, Address("10.0.0.2", 4000))
+    assert len(short) <= len(guest.short_datagram)
+    assert len(guest.read(short)["keys"]) == MOST_KEYS
 
 
 def test_an_invitation_lets_machines_in_until_it_ends() -> None:

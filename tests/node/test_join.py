@@ -118,6 +118,21 @@ def test_an_answer_that_does_not_help(folder: Path, document: dict[str, Any], to
     assert not (folder / "config").exists()
 
 
+@pytest.mark.parametrize(("largest", "warns"), [(1194, True), (1200, False)])
+def test_join_warns_if_only_short_requests_get_through(folder: Path, monkeypatch: pytest.MonkeyPatch, largest: int, warns: bool) -> None:
+    sizes = []
+
+    def send_request(request: Any, channel: Any, target: Any, datagram: bytes) -> Any:
+        sizes.append(len(datagram))
+        is_lost = len(sizes) <= verb.FULL_SIZE_ATTEMPTS or len(datagram) > largest
+        return None if is_lost else WELCOME
+
+    monkeypatch.setattr(verb, "_send_request", send_request)
+    joined = join("127.0.0.1", CODE)
+    assert joined.exit_code == 0
+    assert ("datagram_limit: 900" in joined.stderr) == warns
+
+
 def test_nobody_answers(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(verb, "ATTEMPTS", 20)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:
@@ -125,6 +140,7 @@ def test_nobody_answers(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         address = f"127.0.0.1:{channel.getsockname()[1]}"
         silent = join(address, CODE).stderr
         assert f"nobody answers at {address} (UDP)\n" in silent
+        assert "MTU" in silent
         assert f"let UDP port {channel.getsockname()[1]} in?" in silent
         channel.connect(channel.getsockname())  # it refuses all others now, and no other test can take the port
         assert "no agent runs at that address" in join(address, CODE).stderr
