@@ -25,7 +25,7 @@ from priomon_core.errors import QueryError, VersionOverflowError, WireError
 from priomon_core.filter import Publisher
 from priomon_core.identity import Address, Identity, machine_of
 from priomon_core.members import Roll
-from priomon_core.messages import DETOUR, Ask, Call
+from priomon_core.messages import DETOUR, Ask, Call, Message
 from priomon_core.metrics import Metric
 from priomon_core.node import GossipNode
 from priomon_core.notes import YOUNG
@@ -39,8 +39,9 @@ from priomon_node.logs import CONFLICT, fields_of, kind_of, raise_error, renewed
 from priomon_node.network import Latest, nat, other_releases
 from priomon_node.network.nat import FROM_RELAY, TO_RELAY, NatProbes, Routes, detour
 from priomon_node.network.other_releases import OtherReleases
+from priomon_node.network.paths import is_path_validation
 from priomon_node.network.peers import Peers
-from priomon_node.network.udp import send_from_new_port, size_on_line
+from priomon_node.network.udp import Endpoint, send_from_new_port, size_on_line
 from priomon_node.waiting import beat_with, now_ns
 
 if TYPE_CHECKING:
@@ -54,6 +55,11 @@ MOST_REFUSED = 256  # such machines that are remembered
 MOST_STRANGERS = 1024  # peers of other strategies that are remembered
 MOST_FORMER = 2048  # names of former keys that are remembered
 Report = Callable[..., None]  # (kind, **fields): what happened, for the log and for those who watch
+
+
+def _is_ping(message: Message) -> bool:
+    """Return whether a message is a direct ping."""
+    return isinstance(message, Call) and message.kind == Ask.PING
 
 
 class Tracer:
@@ -125,11 +131,11 @@ class Agent(asyncio.DatagramProtocol):
         """Sends a datagram from a port that was never used."""
         self.waits = False
         """Whether it takes part only after `begin`."""
-        self._routes = Routes(self.replica, self.counters)
+        self.routes = Routes(self.replica, self.counters, self._send_challenge, lambda: self.now_ns(), report)
         self._other_formats = {
             nat.FORMAT: self.nat_probes.hear,
             other_releases.FORMAT: self.other_releases.hear,
-            TO_RELAY: self._routes.pass_on,
+            TO_RELAY: self.routes.pass_on,
         }
         self.enter(cluster)
         self._transport: asyncio.DatagramTransport | None = None
@@ -257,9 +263,9 @@ class Agent(asyncio.DatagramProtocol):
         self.counters["datagrams_returned"] += 1
         if not isinstance(exc, OSError):
             return
-        now, place = self.now_ns(), exc.filename
-        self.datagram_errors.note(RETURNED, name_of(exc), str(place), now)
-        if exc.errno == ECONNREFUSED:
+        now = self.now_ns()
+        self.datagram_errors.note(RETURNED, name_of(exc), str(exc.filename), now)
+        if exc.errno == ECONNREFUSED and (place := self.routes.paths.peer_at(exc.filename)) is not None:
             self._refused[str(place)] = 0, now
             if self._transport is not None and ip_address(place.host).is_loopback == ip_address(self.identity.address.host).is_loopback:
                 self.node.returned(place, now)
@@ -277,9 +283,13 @@ class Agent(asyncio.DatagramProtocol):
         if self._transport is None:
             return
         try:
-            self._take(data, Address(*addr[:2]), self.now_ns())
+            source = Address(*addr[:2])
+            self.routes.receiving(addr if isinstance(addr, Endpoint) else source)
+            self._take(data, source, self.now_ns())
         except Exception as error:  # whatever it says, the next one is heard
             self.caught("datagrams", error)
+        finally:
+            self.routes.receiving(None)
 
     def _take(self, data: bytes, source: Address, now: int) -> None:
         self.counters["datagrams_received"] += 1
@@ -288,6 +298,10 @@ class Agent(asyncio.DatagramProtocol):
         census, payload = self.replica.holdings.census, b""
         try:
             payload = data if self._seal is None else self._seal.open(data)
+            if is_path_validation(payload):
+                if (response := self.routes.paths.receive(payload)) is not None:
+                    self._send_challenge(response, self.routes.endpoint(source))
+                return
             if (handle := self._other_formats.get(payload[:1])) is not None:
                 for recipient, said in handle(payload, source):
                     self.send(said, recipient)
@@ -303,11 +317,9 @@ class Agent(asyncio.DatagramProtocol):
         if self.datagram_errors.noted:
             self.datagram_errors.end(UNREAD, str(source))
         announced = self.replica.peer_of(message.sender)
-        peer = self._routes.heard(announced, source) if is_straight else announced
+        peer = self._heard_directly(message, announced, source, now) if is_straight else announced
         if peer is None:
             return  # an unknown sender cannot be answered over a relay
-        if is_straight and self.watch is not None:
-            self.watch.relays.heard(message.sender, now)
         self.node.receive(message, peer, now)
         elsewhere = announced if is_straight and announced != source else None
         if elsewhere is not None:
@@ -318,9 +330,21 @@ class Agent(asyncio.DatagramProtocol):
             self._report_other_strategy(theirs, peer)
         if self.replica.holdings.census != census:  # a machine has come or gone
             self._meet()
-        if elsewhere is not None and self.nat_probes.wants_hint(message.sender, elsewhere, now):
+        is_unconfirmed = not self.routes.paths.is_confirmed(peer)
+        if elsewhere is not None and is_unconfirmed and self.nat_probes.wants_hint(message.sender, elsewhere, now):
             self.send(nat.FORMAT, source)
         self.flush()
+
+    def _heard_directly(self, message: Message, announced: Address | None, source: Address, now: int) -> Address:
+        """Record the source of a message that did not come through a relay. Return the peer that sent it."""
+        if announced is None or self.replica.key_at(announced) != message.sender:  # another node may have taken its address
+            return self.routes.heard(None, source)
+        peer = self.routes.heard(announced, source)
+        if self.watch is not None and self.routes.paths.current(announced) == source:
+            self.watch.relays.heard(message.sender, now)
+        if _is_ping(message):
+            self.routes.paths.pinged(announced, bool(message.claims))
+        return peer
 
     def _refuse(self, error: WireError, data: bytes, payload: bytes, source: Address, now: int) -> None:
         """Handle a datagram that is not gossip: answer it if it asks to join, otherwise drop it."""
@@ -369,12 +393,13 @@ class Agent(asyncio.DatagramProtocol):
             self.last_heard = min(now, self.last_heard + now - self._due)  # nobody could be heard meanwhile
         pause = self.period  # after a fault, which would else repeat at once
         try:
-            if now >= self.node.sample_due:
+            known, due, key = self.replica.holdings.census, self.node.round_due, self.replica.key
+            self._renew(now)
+            # Others cannot learn a new identity before it has published, and would suspect the former one meanwhile.
+            if now >= self.node.sample_due or self.replica.key != key:
                 self._take_sample(now)
                 if self.node.outbox:  # an urgent update names its origin by a slot, which the round may move
                     self.flush()
-            known, due = self.replica.holdings.census, self.node.round_due
-            self._renew(now)
             self.node.wake(now)
             if self.replica.holdings.census != known:
                 self._meet()
@@ -456,6 +481,8 @@ class Agent(asyncio.DatagramProtocol):
         outbox = list(self.node.outbox)
         self.node.outbox.clear()  # first, so that a message that cannot be sent is not tried for ever
         for peer, message in outbox:
+            if _is_ping(message):
+                self.routes.paths.pinged(peer, bool(message.claims))
             payload = self._codec.encode(message, self.replica, now)
             relay = None if self.watch is None else self.watch.relays.way(peer)
             said = payload if relay is None else detour(payload, cast(int, self.replica.key_at(peer)))
@@ -483,6 +510,15 @@ class Agent(asyncio.DatagramProtocol):
         """Encrypt and send a payload to a peer; returns the bytes of the datagram, 0 if it could not be sent."""
         return self._put(self._encrypted(payload), peer)
 
+    def _send_challenge(self, payload: bytes, address: Address) -> None:
+        """Send a challenge or its response to exactly this address. Failing is no problem: it only shows that the path does not work."""
+        if self._transport is not None:
+            data = self._encrypted(payload)
+            with suppress(OSError):
+                self._transport.sendto(data, address)
+                self.interface_bytes += size_on_line(data, address.host)
+                self.counters["path_validation_datagrams"] += 1
+
     def _put(self, data: bytes, peer: Address) -> int:
         """Put a datagram on the network; returns its bytes. A bad address costs this datagram and nothing else."""
         transport, failure = self._transport, None
@@ -492,9 +528,9 @@ class Agent(asyncio.DatagramProtocol):
             tries, at = found
             if tries < UNANSWERED and (now := self.now_ns()) - at >= ANSWER:
                 self._refused[str(peer)] = tries + 1, now
-        for place in self._routes.to(peer):
+        for place in self.routes.to(peer):
             try:
-                transport.sendto(data, tuple(place))
+                transport.sendto(data, place)
             except Exception as error:
                 failure = failure or error
             else:

@@ -119,6 +119,7 @@ EVENTS = {  # by the message in the log, and for alerts also by their rule
     "others reach this node at different addresses": WARNING,
     "own address is missing": WARNING,
     "own address not found": WARNING,
+    "path to peer changed": Kind(),
     "peer has another strategy": Kind(),
     "sample failed": WARNING,
     "send failed": Kind(),

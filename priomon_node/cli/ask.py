@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 MARGIN = 5.0  # seconds beyond the deadline of a query
 # parts of the status that are shown in other words
-HIDDEN = ("counters", "unready", "machine", "problems", "keys", "history", "channels", "data", "failing", "unmeasured")
+HIDDEN = ("counters", "unready", "machine", "problems", "keys", "history", "channels", "data", "failing", "unmeasured", "paths")
 READING = ("metric", "value", "between", "age")
 
 
@@ -233,6 +233,7 @@ def status(agent: Client, as_json: bool) -> None:
         shown[f"problem: {problem['what']}"] = ", ".join(filter(None, parts))
     shown |= {f"not measured: {each['what']}": each["why"] for each in answer.get("unmeasured", ())}
     shown |= {f"failing: {part['part']}": f"{part['failures']} times, {part['reason']}" for part in answer.get("failing", ())}
+    shown |= {f"path to {announced}": used for announced, used in answer.get("paths", {}).items()}
     for key in answer["keys"]:
         opened = key["opened_seconds"]
         shown[f"key {key['id']}"] = "decrypted no datagram yet" if opened is None else f"decrypted a datagram {opened:.1f} s ago"

@@ -81,6 +81,7 @@ def examine(agent: Client) -> Iterator[Finding]:
     yield from _missing(others, alive, any(notice.get("rule") == CUT_OFF for notice in overview["notices"]))
     if not alive:
         return
+    yield from _paths(status, alive)
     heard = {}
     for witness in sample(alive, min(len(alive), WITNESSES)):
         if (found := _seen_by(witness, status, agent)) is not None:
@@ -89,6 +90,8 @@ def examine(agent: Client) -> Iterator[Finding]:
     if not heard:
         advice = "ask again as root" if os.geteuid() else "name the cluster's key file in PRIOMON_KEY_FILE"
         yield Finding(None, "No other machine says over HTTP whether it reaches this one", "" if own_keys(os.environ) else advice)
+    elif not any(heard.values()) and status.get("behind"):
+        yield Finding(True, f"It is behind {status['behind']}, so others reach it through relays and it needs no open port; clocks agree")
     elif not any(heard.values()):
         yield Finding(True, f"Reached by {listed([*heard])}; clocks agree")
 
@@ -111,6 +114,13 @@ def _missing(others: Sequence[Json], alive: Sequence[Json], cut_off: bool) -> It
             yield Finding(None, f"{name} does not answer")
     if len(alive) == len(others):
         yield Finding(True, f"It sees {len(alive)} of {len(others)} other machines alive")
+
+
+def _paths(status: Json, alive: Sequence[Json]) -> Iterator[Finding]:
+    """Yield the machines that are reached at another address than the one they announce."""
+    for node in alive:
+        if used := status.get("paths", {}).get(node["address"]):
+            yield Finding(True, f"It reaches {node['name']} at {used}, because {node['address']} does not answer from here")
 
 
 def _releases(nodes: Sequence[Json]) -> Iterator[Finding]:
@@ -148,7 +158,7 @@ def _seen_by(witness: Json, status: Json, agent: Client) -> list[Finding] | None
     By convention all serve HTTP as `agent` does. The address came by gossip, so it gets a ticket; over the internet only with TLS.
     """
     name, found, here = witness["name"], [], urlsplit(agent.url)
-    host = host_of(witness)
+    host = host_of({"address": status.get("paths", {}).get(witness["address"], witness["address"])})
     if here.scheme == "http" and ip_address(host).is_global:
         return None
     url = f"{here.scheme}://{Address(host, here.port or {'http': 80, 'https': 443}[here.scheme])}"
@@ -162,7 +172,7 @@ def _seen_by(witness: Json, status: Json, agent: Client) -> list[Finding] | None
         found.append(Finding(False, f"Its clock is {apart} that of {name}", advice))
     elif reached is None:
         return None
-    if reached is False:
+    if reached is False and not status.get("behind"):
         port = status["address"].rpartition(":")[2]
         advice = f"let UDP port {port} in here: `ufw allow {port}/udp`, or `firewall-cmd --permanent --add-port={port}/udp` and a reload"
         found.append(Finding(False, f"{name} does not reach it at {status['address']} from a new port", advice))

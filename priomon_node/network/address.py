@@ -150,6 +150,14 @@ def interface_of(host: str) -> str | None:
     return next((each.name for each in _interfaces() if each.host == host), None)
 
 
+def is_successor(host: str, former: str) -> bool:
+    """Return whether two addresses have the same family and interface, as a new temporary IPv6 address and the deprecated one do."""
+    if (":" in host) != (":" in former):
+        return False
+    interface = interface_of(host)
+    return interface is not None and interface == interface_of(former)
+
+
 def is_local(host: str) -> bool:
     """Whether `host` is an address of this machine. Raises `OSError` if the machine is too short of something to tell.
 

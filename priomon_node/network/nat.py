@@ -1,8 +1,7 @@
-"""Where datagrams go. Nodes go by the addresses that they announce; a datagram takes the way that works.
+"""Routes datagrams to peers, and finds out at which address peers reach this node.
 
-A node that can only call out is answered where it was heard last, so that answers find the hole that its call made. Others are reached
-where they say. Only if no way leads there, as from IPv6 to IPv4, they are reached where they were heard: else whoever replays a datagram
-would attract theirs.
+The protocol identifies peers by the addresses that they announce. `Routes` maps those to the addresses that work (see paths.py). Only an
+immediate reply goes to the source of a datagram without validation.
 
 What has to go over a relay (see `Relays` in the core) has 5 bytes more, and so has what the relay passes on:
 
@@ -29,7 +28,7 @@ import secrets
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
 from typing import TYPE_CHECKING
 
@@ -39,41 +38,85 @@ from priomon_core.identity import KEY_BYTES, Address, address_behind, drawn_addr
 from priomon_core.messages import DETOUR
 from priomon_core.replica import AgentReplica
 from priomon_node.network import Latest
-from priomon_node.network.address import is_local
+from priomon_node.network.address import is_local, is_successor
+from priomon_node.network.paths import MAX_PEERS, PathSelector
 from priomon_node.network.peers import neighbours
 from priomon_node.network.udp import LARGEST_DATAGRAM, bind_towards, for_kernel
+from priomon_node.waiting import now_ns
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
 
 TO_RELAY, FROM_RELAY = b"\xe5", b"\xe6"  # the first byte, which no gossip has
-MOST_ELSEWHERE = 1024  # nodes that are remembered
+MOST_ELSEWHERE = MAX_PEERS  # unannounced source addresses that are remembered
 
 
 class Routes:
-    """The routes from the node of `replica` to all others. `counters` counts what it passes on."""
+    """The routes from the node of `replica` to all others. `counters` counts the datagrams that it relays.
 
-    def __init__(self, replica: AgentReplica, counters: Counter[str]) -> None:
+    `send` sends a payload to exactly the given address, and `clock` returns ns. Without `send`, no new path is ever validated.
+    """
+
+    def __init__(
+        self,
+        replica: AgentReplica,
+        counters: Counter[str],
+        send: Callable[[bytes, Address], None] = lambda payload, address: None,
+        clock: Callable[[], int] = now_ns,
+        report: Callable[..., None] = lambda kind, **fields: None,
+    ) -> None:
         self._replica = replica
         self._counters = counters
-        self._elsewhere = Latest[Address, Address](MOST_ELSEWHERE)  # where nodes were heard last, by the address that they announce
+        self.paths = PathSelector(
+            lambda: replica.key, replica.key_at, lambda payload, address: send(payload, self.endpoint(address)), clock, report
+        )
+        self._source: Address | None = None  # of the datagram that is being handled, as the socket gave it (see `Endpoint`)
+        self._sender: Address | None = None  # the address that its sender announces
+        self._endpoints = Latest[Address, Address](MOST_ELSEWHERE)  # earlier sources that are not announced addresses
+
+    def receiving(self, source: Address | None) -> None:
+        """Begin to handle a datagram from `source`, or finish with None. Datagrams to its sender are replies in between."""
+        self._source, self._sender = source, None
 
     def heard(self, announced: Address | None, source: Address) -> Address:
-        """Note that a datagram came straight from the node at the `announced` address; returns where it is answered."""
-        if announced is None or announced == source:
-            self._elsewhere.pop(source, None)
+        """Record that a datagram came directly from the node at the `announced` address. Return the peer to tell the protocol.
+
+        The protocol always gets the announced address if there is one, so that it never keeps an address that was not validated.
+        """
+        if announced == source:
+            self._endpoints.pop(source, None)
+        elif self._source is not None:
+            self._endpoints[source] = self._source
+        if announced is None:
             return source
-        self._elsewhere[announced] = source
-        return source if home_of(announced.host) is None else announced
+        self._sender = announced
+        self.paths.heard(announced, source)
+        return announced
 
     def to(self, peer: Address) -> list[Address]:
-        """Where a datagram for a peer can be sent, the best place first."""
-        home, elsewhere = home_of(peer.host), self._elsewhere.get(peer)
-        if home is None:
-            return [peer] if elsewhere is None else [peer, elsewhere]
-        if elsewhere is None and home == home_of(self._replica.identity.address.host):
-            elsewhere = machine_of(peer)
-        return [] if elsewhere is None else [elsewhere]
+        """Return the addresses to which a datagram for a peer can be sent, the best one first."""
+        addresses = self.paths.destinations(peer)
+        if self._source is not None and peer in (self._sender, self._source):
+            addresses.insert(0, self._source)
+        elif not addresses and home_of(peer.host) == home_of(self._replica.identity.address.host):
+            addresses = [machine_of(peer)]  # both are behind the same router
+        return [self.endpoint(address) for address in addresses]
+
+    def reached_at(self, announced: Address) -> Address:
+        """Return the address at which this machine can open a new connection to a peer's machine, such as for HTTP."""
+        if home_of(announced.host) is not None:
+            return machine_of(announced)
+        return self.paths.current(announced) or announced
+
+    def endpoint(self, address: Address) -> Address:
+        """Return `address` together with the local address to send from, if that matters.
+
+        It matters for replies, and for addresses that may be NAT mappings. Everything else leaves from the address that the kernel prefers,
+        so that a peer which never gets the replies still learns an address that works.
+        """
+        if self._source is not None and address == self._source:
+            return self._source
+        return self._endpoints.get(address, address)
 
     def pass_on(self, detour: bytes, source: Address) -> list[tuple[Address, bytes]]:
         """Be the relay of a datagram; returns what to send, and where."""
@@ -224,8 +267,9 @@ class AddressTracker:
             if fixed:
                 continue
             if machine is not None and machine != self._machine:
-                self._machine = machine
-                self._move(await self._reached(machine))
+                former, self._machine = self._machine, machine
+                is_replaced = self._agent.identity.address == former and is_successor(machine.host, former.host)
+                self._move(await self._reached(machine, is_replaced))
             elif doubted:
                 self._move(await self._reached(self._agent.identity.address))
                 await asyncio.sleep(ASKED_AGAIN)
@@ -252,8 +296,11 @@ class AddressTracker:
         self._calls_out = 0.0 if home_of(agent.identity.address.host) is None else self._calls_out + 1
         return hinted or refuted > before or self._calls_out > RETRY  # the number of refutations begins again with every identity
 
-    async def _reached(self, default: Address) -> Address:
-        """Where others reach this node, `default` if nobody answers."""
+    async def _reached(self, default: Address, is_replaced: bool = False) -> Address:
+        """Return where others reach this node, or `default` if nobody answers.
+
+        An address that still works is kept, unless it `is_replaced`: a deprecated IPv6 address works only until it expires.
+        """
         agent, machine, answers = self._agent, self._machine, list[NatProbe]()
         for _ in range(ATTEMPTS):
             agent.ask(self._others())
@@ -262,6 +309,8 @@ class AddressTracker:
                 if agent.nat_probes.complete:
                     break
             answers += agent.nat_probes.answers
+            if is_replaced:
+                answers = [replace(answer, known=False) if answer.there else answer for answer in answers]
             place = self._judge(answers, machine, default) if answers else default
             if place is not None:
                 return place

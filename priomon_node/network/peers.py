@@ -15,7 +15,7 @@ from contextlib import closing, suppress
 from ipaddress import ip_address
 from typing import TYPE_CHECKING, Any
 
-from priomon_core.identity import Address, Identity, home_of, machine_of
+from priomon_core.identity import Address, Identity, home_of
 from priomon_core.incidents import living
 from priomon_node.network.address import lookup
 
@@ -133,7 +133,8 @@ class Neighbours:
 
     def url_of(self, neighbour: Identity) -> str | None:
         """Where another agent answers; None if it is out of reach, or the ticket would travel the internet in clear text."""
-        http, home, host = self._http(), home_of(neighbour.address.host), machine_of(neighbour.address).host
+        http, home = self._http(), home_of(neighbour.address.host)
+        host = self._agent.routes.reached_at(neighbour.address).host
         is_reached = home in (None, home_of(self._agent.identity.address.host))
         if http is None or not is_reached or (ip_address(host).is_global and not self._tls):
             return None

@@ -14,6 +14,7 @@ import asyncio
 import os
 import socket
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from errno import EBADF, ENOTSOCK
 from typing import Any, cast
@@ -22,7 +23,7 @@ from priomon_core.config import UDP_IPV4_HEADERS
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address
 from priomon_core.pace import ETHERNET
-from priomon_node.network import Latest
+from priomon_node.network import Latest, pktinfo
 
 LARGEST_DATAGRAM = 65_535  # bytes
 GONE = (EBADF, ENOTSOCK)  # errors of a socket that no longer is one; all others may pass
@@ -31,6 +32,7 @@ HEAR_ERRORS = {socket.AF_INET: (socket.IPPROTO_IP, 11), socket.AF_INET6: (socket
 FREE_BIND = {socket.AF_INET: (socket.IPPROTO_IP, 15), socket.AF_INET6: (socket.IPPROTO_IPV6, 78)}  # to an address that comes later
 IPV6 = 20  # bytes by which its header is longer than that of IPv4
 ALL = "::"  # the host at which a socket speaks both
+WILDCARDS = ("0.0.0.0", ALL)
 MAPPED = "::ffff:"
 LINK_LOCAL = "fe80:"
 
@@ -39,6 +41,12 @@ _interfaces = Latest[str, int](256)  # the number of the interface through which
 
 class SocketError(PriomonError):
     """The gossip socket cannot be had, or is gone, so the agent can neither speak nor hear."""
+
+
+class Endpoint(Address):
+    """The source of a received datagram. A datagram to an endpoint is sent from the local address at which that one arrived."""
+
+    control: pktinfo.ControlMessage
 
 
 def family(address: Address) -> socket.AddressFamily:
@@ -82,7 +90,8 @@ def bind(address: Address) -> socket.socket:
         if bound.family == socket.AF_INET6:
             bound.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, address.host != ALL)
         if sys.platform == "linux":
-            bound.setsockopt(*FREE_BIND[bound.family], 1)
+            if address.host not in WILDCARDS:  # there, it would allow replies from an IPv6 address that the machine has lost
+                bound.setsockopt(*FREE_BIND[bound.family], 1)
             for of in families(address.host):
                 bound.setsockopt(*HEAR_ERRORS[of], 1)
         bound.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
@@ -117,12 +126,10 @@ class UdpTransport(asyncio.DatagramTransport):
     def __init__(self, bound: socket.socket, protocol: asyncio.DatagramProtocol) -> None:
         super().__init__({"socket": bound})
         self._loop = asyncio.get_running_loop()
-        self._socket = bound
-        self._maps = bound.getsockname()[0] == ALL
         self._protocol = protocol
         self._closed = asyncio.Event()
         self._failure: SocketError | None = None
-        self._loop.add_reader(bound, self._receive)
+        self._use(bound)
         protocol.connection_made(self)
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
@@ -133,23 +140,36 @@ class UdpTransport(asyncio.DatagramTransport):
         """Speak and hear through another socket from now on."""
         self._loop.remove_reader(self._socket)
         self._socket.close()
-        self._socket, self._maps = bound, bound.getsockname()[0] == ALL
+        self._use(bound)
+
+    def _use(self, bound: socket.socket) -> None:
+        host = bound.getsockname()[0]
+        self._socket: socket.socket = bound
+        self._maps = host == ALL
+        self._has_pktinfo = host in WILDCARDS and pktinfo.enable(bound)
         self._loop.add_reader(bound, self._receive)
 
     def sendto(self, data: Any, addr: Any = None) -> None:
         """Give a datagram to the kernel. Raises `OSError` if the kernel refuses it, and what Python raises for a senseless address."""
         host, port = addr
-        addr = (MAPPED + host, port) if self._maps and ":" not in host else for_kernel(host, port)
+        target = (MAPPED + host, port) if self._maps and ":" not in host else for_kernel(host, port)
+        if self._has_pktinfo and isinstance(addr, Endpoint):
+            with suppress(OSError):  # the machine may have lost that local address, and then the kernel chooses another
+                self._send(lambda: self._socket.sendmsg([data], [addr.control], 0, target))
+                return
         try:
-            try:
-                self._socket.sendto(data, addr)
-            except OSError:
-                if not self._hear_errors():
-                    raise
-                self._socket.sendto(data, addr)  # the error was one of an earlier datagram
+            self._send(lambda: self._socket.sendto(data, target))
         except OSError as error:
             self._check(error)
             raise
+
+    def _send(self, send: Callable[[], int]) -> None:
+        try:
+            send()
+        except OSError:
+            if not self._hear_errors():
+                raise
+            send()  # the error belonged to an earlier datagram
 
     def close(self) -> None:
         """Close the socket; nothing is sent or received any more."""
@@ -163,12 +183,25 @@ class UdpTransport(asyncio.DatagramTransport):
 
     def _receive(self) -> None:
         try:
-            data, source = self._socket.recvfrom(LARGEST_DATAGRAM)
+            data, source = self._read()
         except OSError as error:
             self._hear_errors()
             self._check(error)
         else:
-            self._protocol.datagram_received(data, from_kernel(*source))
+            self._protocol.datagram_received(data, source)
+
+    def _read(self) -> tuple[bytes, Address]:
+        """Return the next datagram and its source, which is an `Endpoint` if the socket has several local addresses."""
+        if not self._has_pktinfo:
+            data, source = self._socket.recvfrom(LARGEST_DATAGRAM)
+            return data, from_kernel(*source)
+        data, received, _, source = self._socket.recvmsg(LARGEST_DATAGRAM, pktinfo.CONTROL_BYTES)
+        control = pktinfo.reply_control(received)
+        if control is None:
+            return data, from_kernel(*source)
+        endpoint = Endpoint(*from_kernel(*source))
+        endpoint.control = control
+        return data, endpoint
 
     def _hear_errors(self) -> bool:
         """Hand over what the network answered to datagrams that were sent; False if it answered nothing."""
@@ -177,7 +210,9 @@ class UdpTransport(asyncio.DatagramTransport):
             while sys.platform == "linux":
                 _, details, _, target = self._socket.recvmsg(0, 512, socket.MSG_ERRQUEUE)
                 heard = True
-                for *_, detail in details:
+                for level, kind, detail in details:
+                    if (level, kind) not in HEAR_ERRORS.values():
+                        continue  # packet information, which comes with errors too
                     number = int.from_bytes(detail[:4], sys.byteorder)  # begins a sock_extended_err, see ip(7)
                     there = from_kernel(*target)
                     self._protocol.error_received(OSError(number, os.strerror(number), there))

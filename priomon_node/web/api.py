@@ -26,7 +26,7 @@ from starlette.routing import BaseRoute, Route
 from priomon_core import __version__
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError, QueryError, SettingError
-from priomon_core.identity import machine_of
+from priomon_core.identity import home_of
 from priomon_core.incidents import MEMORY, Known, announced, read
 from priomon_core.notes import LONGEST_LIFE
 from priomon_core.reads import parse_level
@@ -243,6 +243,7 @@ class Api:
             "failing": program.supervisor.status(),
             "channels": program.messenger.status(program.messenger.channels),
             "data": program.spending.status(),
+            "paths": {str(announced): str(used) for announced, used in self._agent.routes.paths.alternatives().items()},
         }
 
     @answers("GET /v1/events")
@@ -270,7 +271,9 @@ class Api:
         target = self._agent.replica.holdings.current(name := request.path_params["name"])
         if target is None:
             raise self._unknown(name)
-        return {"reached": await reaches(self._agent, target.address), "address": str(machine_of(target.address))}
+        address = self._agent.routes.reached_at(target.address)
+        is_behind_nat = home_of(target.address.host) is not None
+        return {"reached": not is_behind_nat and await reaches(self._agent, address), "address": str(address)}
 
     @answers("GET /v1/invitations")
     def invitations(self, request: Request) -> Json:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from types import SimpleNamespace
@@ -28,6 +29,7 @@ from priomon_node.logs import Log
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import Room
 from priomon_node.network.keys import Key, Keyring
+from priomon_node.network.nat import Routes
 from tests.node.virtual_cluster import VirtualLoop
 
 
@@ -47,6 +49,7 @@ class StillAgent:
         self.identity = Identity("me", 5, Address("10.0.0.1", 7946), describe(metrics))
         self.metrics = tuple(metrics)
         self.replica = AgentReplica(self.identity, metrics)
+        self.routes = Routes(self.replica, Counter())
         self.publisher = Publisher(metrics)
         self.watch: Watch | None = None
         self.notes = Notebook(self.replica, [], lambda count: (), GossipSettings())

@@ -112,6 +112,17 @@ def test_what_only_other_machines_see(found: Any, others: dict[str, Any], told: 
     assert all(told in problem for problem in problems)
 
 
+def test_machine_behind_nat_needs_no_open_port(found: Any) -> None:
+    findings = found({"/v1/status": HEALTHY | {"behind": "192.168.1.2"}}, {"/v1/reach/me": {"reached": False}})
+    assert {fine for fine, _ in findings} == {True}
+    assert "It is behind 192.168.1.2" in findings[-1][1]
+
+
+def test_peer_with_a_silent_address_is_named(found: Any) -> None:
+    findings = found({"/v1/status": HEALTHY | {"paths": {"10.0.0.2:7946": "100.64.0.2:7946"}}})
+    assert (True, "It reaches a at 100.64.0.2:7946, because 10.0.0.2:7946 does not answer from here → ") in findings
+
+
 def test_keys_that_the_agent_has_not_read_yet_are_told(found: Any, tmp_path: Path) -> None:
     write_key(tmp_path / "cluster.key", Key.generate())
     (problem,) = [text for fine, text in found() if fine is False]

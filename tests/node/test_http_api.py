@@ -115,6 +115,7 @@ def test_what_the_agent_knows(agent: Any, app: App) -> None:
         "state_dir_trouble": None,
         "channels": [],
         "data": data,
+        "paths": {},
         "failing": [],
         "unmeasured": [],
     }

@@ -132,6 +132,44 @@ def test_an_address_of_one_cable_is_refused_with_the_reason() -> None:
         bind(Address("fe80::1%lo", 0))
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has all of 127.0.0.0/8")
+@pytest.mark.parametrize("wildcard", ["0.0.0.0", "::"])
+@pytest.mark.parametrize(("has_pktinfo", "expected"), [(True, "127.0.0.9"), (False, "127.0.0.1")])
+def test_reply_leaves_from_the_address_that_was_asked(
+    monkeypatch: pytest.MonkeyPatch, wildcard: str, has_pktinfo: bool, expected: str
+) -> None:
+    if wildcard == "::" and not Path("/proc/net/if_inet6").exists():
+        pytest.skip("no IPv6 here")
+    if not has_pktinfo:
+        monkeypatch.setattr(udp.pktinfo, "IP_PKTINFO", None)
+        monkeypatch.setattr(udp.pktinfo, "IPV6_RECVPKTINFO", None)
+
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        with bind(Address("127.0.0.1", 0)) as client:
+            client.sendto(b"question", ("127.0.0.9", home[1]))
+            await protocol.datagrams.get()
+            transport.sendto(b"reply", protocol.source)
+            assert await asyncio.get_running_loop().sock_recvfrom(client, 100) == (b"reply", (expected, home[1]))
+
+    talk(bind(Address(wildcard, 0)), story)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems do not report errors")
+def test_reply_is_sent_although_the_address_that_was_asked_is_gone() -> None:
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        with bind(Address("127.0.0.1", 0)) as client:
+            endpoint = udp.Endpoint(*client.getsockname())
+            lost = udp.pktinfo.IN_PKTINFO.pack(0, socket.inet_aton("192.0.2.77"), bytes(4))
+            endpoint.control = (socket.IPPROTO_IP, udp.pktinfo.IP_PKTINFO, lost)
+            transport.sendto(b"lost", ("127.0.0.1", free_port()))
+            transport.sendto(b"reply", endpoint)
+            assert await asyncio.get_running_loop().sock_recv(client, 100) == b"reply"
+            assert isinstance(await protocol.errors.get(), ConnectionRefusedError)
+            assert protocol.errors.empty()
+
+    talk(bind(Address("0.0.0.0", 0)), story)
+
+
 def test_a_transport_moves_to_another_socket(bound: socket.socket) -> None:
     async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         with bind(Address("127.0.0.1", 0)) as other:
