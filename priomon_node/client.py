@@ -20,6 +20,8 @@ from urllib.parse import urlsplit
 from priomon_core import __version__
 from priomon_core.errors import PriomonError
 from priomon_core.words import all_for_terminal, for_terminal
+from priomon_node.web import ERROR_CODE_HEADER, NO_SUCH_ROUTE
+from priomon_node.web.tokens import LOCAL_TOKEN_HEADER
 
 Json = dict[str, Any]
 
@@ -62,9 +64,12 @@ class Client:
     """The agent at `url`; `authority` is a file of certificates to trust. Threads take turns. Methods raise `ClientError`.
 
     With `any_name`, the certificate need not name the host of `url`: that of a machine rarely names its loopback address.
+    `local_token` is sent beside `token`; an agent on this machine accepts it even if it has token files (see web/tokens.py).
     """
 
-    def __init__(self, url: str, token: str | None = None, authority: Path | None = None, any_name: bool = False) -> None:
+    def __init__(
+        self, url: str, token: str | None = None, authority: Path | None = None, any_name: bool = False, local_token: str | None = None
+    ) -> None:
         self.url = url.rstrip("/")
         self.authority = authority
         parts = urlsplit(self.url)
@@ -72,6 +77,8 @@ class Client:
         context = _trusting(authority, any_name) if parts.scheme == "https" else None
         self._connection = HTTPSConnection(host, parts.port, context=context) if context else HTTPConnection(host, parts.port)
         self._headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {token}"} if token else {})
+        if local_token:
+            self._headers[LOCAL_TOKEN_HEADER] = local_token
         self.ahead: float | None = None
         """Seconds by which our clock was ahead of the other side's at the last answer, roughly; None if that told no time."""
         self._answered = 0.0  # when, by the monotonic clock
@@ -99,7 +106,7 @@ class Client:
                     kind = content
                 elif field == "data":
                     yield {"event": kind, **json.loads(content)}
-        raise SilentError(f"the agent at {self.url} ended the stream: it stops, or this reader was too slow")
+        raise SilentError(f"the agent at {self.url} ended the stream: it is stopping, the token was revoked, or this reader was too slow")
 
     def close(self) -> None:
         """Close the connection; the next request opens another. A request that another thread waits for goes on."""
@@ -121,7 +128,7 @@ class Client:
             told = parsedate_tz(response.headers.get("Date"))
             self.ahead = None if told is None else time.time() - mktime_tz(told)
             if response.status >= 300:
-                raise self._refusal(path, response.status, response.read())
+                raise self._refusal(path, response.status, response.read(), response.getheader(ERROR_CODE_HEADER))
             yield response
             self._answered = time.monotonic()
         except BaseException as error:
@@ -130,12 +137,13 @@ class Client:
                 raise self._explained(error) from error
             raise
 
-    def _refusal(self, path: str, status: int, body: bytes) -> ClientError:
+    def _refusal(self, path: str, status: int, body: bytes, code: str | None = None) -> ClientError:
         try:
             reason = for_terminal(str(json.loads(body)["error"]))
         except (ValueError, KeyError, TypeError):
             return ClientError(f"{self.url} answered {status}, but not as a PrioMon agent does", "is --url right?")
-        if status == 404 and reason.startswith(("not found: ", "there is no /")):
+        is_old_wording = status == 404 and reason.startswith(("not found: ", "there is no /"))  # agents before 0.3.0 send no code
+        if code == NO_SUCH_ROUTE or is_old_wording:
             return ReleaseError(path)
         if status == 401:
             return ClientError(f"{self.url}: {reason}", "name the file that holds it with --token-file")

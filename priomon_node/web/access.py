@@ -1,20 +1,19 @@
-"""Who may do what over HTTP, for agents and for the orchestrator's pages.
+"""Access control for the HTTP interfaces of agents and of the orchestrator.
 
-Clients need a token. Programs send it as a bearer; a person types it once, and the browser then keeps a cookie made from it. Programs on
-this machine need none, unless there are files of tokens. A ticket of another agent lets its holder read for some minutes.
+Clients need a token (see tokens.py). Programs send it as a bearer token. A person types it once, and the browser keeps a cookie derived
+from it. Programs on this machine need no token unless there are token files.
 
-A proxy on this machine asks for others, so what it passes on counts as theirs. It is known by the headers that proxies add, and nginx
-without any settings by its HTTP/1.0, which programs no longer speak.
+Requests that a local proxy forwards do not count as local. The gate recognizes them by the headers that proxies add, and recognizes an
+unconfigured nginx by its use of HTTP/1.0.
 
-Web pages also run on this machine, in browsers that hold the cookie. So the gate refuses requests that another site's page made, by headers
-that browsers set and pages cannot change. Where no token is needed it also expects a Host of loopback, because any other name may be one
-that a page has pointed here.
+Other websites run in browsers that hold the cookie. The gate refuses their requests by looking at headers that browsers set and scripts
+cannot change. Where no token is needed, it also requires a loopback name in the Host header, which defeats DNS rebinding.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from hashlib import sha256
 from hmac import new as hmac
 from typing import Any
@@ -27,7 +26,7 @@ from starlette.responses import Response
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from priomon_node.settings.values import is_loopback
-from priomon_node.web.tokens import TICKET_LIFE, Right, Tokens
+from priomon_node.web.tokens import LOCAL_TOKEN_HEADER, TICKET_LIFE, Right, Tokens
 
 HEALTH = ("/healthz", "/readyz")  # always answered: health checks have no token and learn no secret
 LOOKS = "/static/"  # of the pages, also of those that refuse
@@ -35,7 +34,7 @@ OPEN = ("/login", LOOKS)  # needed to type the token
 API = ("/v1/", "/api/")  # no link on another site may lead here
 MOST_REQUESTS = 64  # served at one time, without streams, which have a limit of their own in streams.py
 COOKIE = "priomon"  # and the server's port, because browsers have the same cookies for all ports of a host
-OUR_COOKIE = re.compile(rf"\b{COOKIE}[\w-]*=([\w-]+)")
+MAX_COOKIES = 32  # of ours that are checked per request; each costs a hash per token
 FORWARDED = re.compile("forwarded|via|x-(forwarded|real|client)-.*")  # headers of proxies
 FOREIGN = "a page of another site made this request; if you use a proxy, make it pass on the browser's Host header"
 COMMANDS = (
@@ -97,6 +96,7 @@ class Gate:
                 await self._answer(request, HTTPException(*refused))(scope, receive, send_carefully)
                 return
             self._under_way.add(request)
+            scope["is_revoked"] = self._revocation_check(request)
         try:
             await self._app(scope, receive, send_carefully)
         except Exception as error:
@@ -131,19 +131,55 @@ class Gate:
         return None
 
     def _right(self, request: Request) -> Right | None:
-        scheme, _, given = request.headers.get("authorization", "").partition(" ")
+        """Return what the credentials in a request allow, or None if it has no valid ones."""
+        local_token = request.headers.get(LOCAL_TOKEN_HEADER)
+        if local_token and _is_from_this_machine(request) and self._tokens.is_local_token(local_token):
+            return Right.COMMAND
+        scheme, _, bearer = request.headers.get("authorization", "").partition(" ")
         if scheme.lower() == "bearer":
-            return self._tokens.right(given.strip()) or self._as_visitor(request, given.strip())
-        kept = OUR_COOKIE.findall(request.headers.get("cookie", ""))
-        right = max(filter(None, (self._tokens.right(each, cookie) for each in kept)), default=None)
-        return right or next(filter(None, (self._as_visitor(request, each) for each in kept)), None)
+            return self._best_right(request, [bearer.strip()], str)
+        return self._best_right(request, _our_cookies(request), cookie)
 
-    def _as_visitor(self, request: Request, ticket: str) -> Right | None:
-        """To read, if the ticket is valid. A page gets the next ticket with every answer, and its stream ends before the ticket does."""
-        if (since := self._tokens.visiting(ticket)) is None:
-            return None
-        request.scope.update({"since": since, "ticket": self._tokens.ticket(since), "most_seconds": TICKET_LIFE / 2})
-        return Right.READ
+    def _best_right(self, request: Request, credentials: Sequence[str], encode: Callable[[str], str]) -> Right | None:
+        """Return the highest right among `credentials`, each of which may be a token encoded by `encode` or a ticket."""
+        rights = {right: given for given in credentials if (right := self._tokens.right(given, encode))}
+        if rights:
+            best = max(rights)
+            request.scope["key"] = self._tokens.key_behind(rights[best], encode)
+            return best
+        for ticket in credentials:
+            since = self._tokens.visiting(ticket)
+            if since is not None:
+                # A page gets a fresh ticket with every response. Its stream ends early enough for it to reconnect with that ticket.
+                key = self._tokens.signer(ticket)
+                request.scope.update(key=key, since=since, ticket=self._tokens.ticket(since, key), most_seconds=TICKET_LIFE / 2)
+                return Right.READ
+        return None
+
+    def _revocation_check(self, request: Request) -> Callable[[], bool]:
+        """Return a function that tells a long-running response whether the credentials of its request have been revoked."""
+        checked = self._tokens.revocations
+
+        def is_revoked() -> bool:
+            nonlocal checked
+            if checked == self._tokens.revocations:
+                return False
+            if self._refusal(request) is not None:
+                return True
+            checked = self._tokens.revocations
+            return False
+
+        return is_revoked
+
+
+def _our_cookies(request: Request) -> list[str]:
+    """Return the values of PrioMon's cookies. Browsers send those of every port of a host, so there may be several."""
+    values = []
+    for pair in request.headers.get("cookie", "").split(";"):
+        name, _, value = pair.strip().partition("=")
+        if name.startswith(COOKIE):
+            values.append(value)
+    return values[-MAX_COOKIES:]  # browsers list the newest last
 
 
 def cookie(token: str) -> str:
@@ -154,6 +190,12 @@ def cookie(token: str) -> str:
 def let_in(request: Request, answer: Response, token: str) -> None:
     """Set the cookie, which the browser forgets when it is closed."""
     _set_cookie(request, answer.headers, "", cookie(token), path=None)  # that of the login page, also below a path of a proxy
+
+
+def log_out(request: Request, answer: Response) -> None:
+    """Delete the cookies that `let_in` and `admit` set."""
+    _set_cookie(request, answer.headers, "", "", path=None, max_age=0)
+    _set_cookie(request, answer.headers, "-ticket", "", max_age=0)
 
 
 def admit(request: Request, headers: MutableHeaders, ticket: str) -> None:
@@ -197,6 +239,14 @@ def _is_near(request: Request, listens_here: bool) -> bool:
     """
     by_name = is_loopback(_name(request.headers.get("host", ""))) and not _is_forwarded(request)
     return by_name and (listens_here or request.client is None or is_loopback(request.client.host))
+
+
+def _is_from_this_machine(request: Request) -> bool:
+    """Return whether the client runs on this machine. It may connect to any of the machine's addresses, such as that of a VPN."""
+    if request.client is None or _is_forwarded(request):
+        return False
+    server_host, _ = request.scope.get("server") or ("", 0)
+    return is_loopback(request.client.host) or request.client.host == server_host
 
 
 def _is_forwarded(request: Request) -> bool:

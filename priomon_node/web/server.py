@@ -6,6 +6,9 @@ time limit, so one that is slow, silent or gone takes no more than its connectio
 When all connections are taken, a new one replaces the connection that has kept the server waiting longest, of the address that has most of
 them. So idle connections keep nobody else out and never use up the files that the process may open.
 
+The event loop also answers the probes of other agents, so no client may hold it. A request's headers are limited in size, the server yields
+after every piece of a request, and only one request starts per iteration of the loop.
+
 uvicorn would take 3 MB more in every agent. It never closes silent connections, and beyond its limit it refuses everybody, health checks
 included.
 """
@@ -14,18 +17,22 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import resource
 import socket
 import ssl
+import sys
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from email.utils import formatdate
+from errno import EADDRNOTAVAIL
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 from urllib.parse import unquote
+from weakref import WeakKeyDictionary
 
 import h11
 from starlette.exceptions import HTTPException
@@ -37,8 +44,9 @@ from starlette.types import ASGIApp, Message, Scope
 
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address
-from priomon_node.network.udp import ALL, MAPPED
+from priomon_node.network.udp import ALL, FREE_BIND, MAPPED
 from priomon_node.settings import former
+from priomon_node.web import ERROR_CODE_HEADER, NO_SUCH_ROUTE
 from priomon_node.web.access import MOST_REQUESTS, Gate
 from priomon_node.web.tokens import Right, Tokens
 
@@ -51,7 +59,7 @@ PATIENCE: dict[Step, float] = {  # seconds that a client has
     "body": 30.0,  # to send the body
     "answer": 30.0,  # to read more of the answer
 }
-PIECE = 1 << 16  # bytes that are read at a time
+PIECE = 1 << 14  # bytes that are read at a time; h11 refuses headers that are still incomplete after this many
 
 MOST_CONNECTIONS = 4 * MOST_REQUESTS  # half of them for streams, and always room for a health check
 OTHER_FILES = 48  # that the rest of the agent may have open
@@ -59,7 +67,17 @@ BACKLOG = 64  # connections that wait in the kernel
 GRACE = 1.0  # seconds for open requests when the server ends
 PAUSE = 1.0  # seconds until the next try when the process has no more files
 
+ABSOLUTE_TARGET = re.compile(rb"https?://([^/?@]+)((?:[/?].*)?)", re.IGNORECASE)
+
 log = logging.getLogger(__name__)
+
+_turns: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
+
+
+async def wait_for_turn() -> None:
+    """Let one caller continue per iteration of the event loop, so that datagrams and timers are handled between any two responses."""
+    async with _turns.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
+        await asyncio.sleep(0)
 
 
 class Connection:
@@ -106,6 +124,9 @@ class Connection:
         protocol = asyncio.StreamReaderProtocol(self._reader)
         transport = None
         try:
+            # Headers and body are written separately. With Nagle's algorithm the body would wait 40 ms for a delayed acknowledgement.
+            if accepted.family in (socket.AF_INET, socket.AF_INET6):
+                accepted.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             transport, _ = await self._loop.connect_accepted_socket(lambda: protocol, accepted, ssl=context)
             self._writer = asyncio.StreamWriter(transport, protocol, self._reader, self._loop)
             await self._converse()
@@ -124,14 +145,18 @@ class Connection:
     async def _converse(self) -> None:
         """Answer requests until the client goes, makes a mistake, or has to close the connection."""
         try:
-            while isinstance(request := await self._hear(), h11.Request):
+            while isinstance(request := await self._read_request(), h11.Request):
+                # A proxy may disagree with us about where such a request ends, so nothing after it can be trusted (RFC 9112, 6.1).
+                if {b"content-length", b"transfer-encoding"} <= {name for name, _ in request.headers}:
+                    self._is_last = True
                 self._heard = self._http.next_event()  # the end, if there is no body
                 self._await("body" if self._http.their_state is h11.SEND_BODY else None)
                 scope = self._scope(request)
+                await wait_for_turn()
                 try:
                     await self._app(scope, self._receive, partial(self._send, scope["method"] == "HEAD"))
                 except Exception:
-                    if not self._reader.at_eof():  # else it went before its request was complete
+                    if self._http.their_state is not h11.ERROR and not self._reader.at_eof():  # else the client is at fault
                         log.exception("an HTTP request failed")
                     return
                 while self._http.states == {h11.CLIENT: h11.SEND_BODY, h11.SERVER: h11.DONE}:  # the rest of a body that nobody wanted
@@ -139,15 +164,27 @@ class Connection:
                 if self._is_last or self._http.states != {h11.CLIENT: h11.DONE, h11.SERVER: h11.DONE}:
                     return
                 self._heard = h11.NEED_DATA
-                self._http.start_next_cycle()
                 self._await("request")
         except h11.RemoteProtocolError as error:
             if self._http.our_state in (h11.IDLE, h11.SEND_RESPONSE):
                 self._write(h11.Response(status_code=error.error_status_hint, headers=[("content-length", "0"), ("connection", "close")]))
                 self._write(h11.EndOfMessage())
 
+    async def _read_request(self) -> Any:
+        """Return the h11 event that starts the next request. Skip empty lines before it (RFC 9112, 2.2), which h11 would refuse."""
+        data, _ = self._http.trailing_data
+        while not (data := data.lstrip(b"\r\n")):
+            await asyncio.sleep(0)
+            data = await self._reader.read(PIECE)
+            if not data:
+                return h11.ConnectionClosed()
+        self._http = h11.Connection(h11.SERVER, max_incomplete_event_size=PIECE)
+        self._http.receive_data(data)
+        return await self._hear()
+
     async def _hear(self) -> Any:
-        """What the client says next, an event of h11."""
+        """Return the next h11 event from the client."""
+        await asyncio.sleep(0)  # reading buffered data never yields, and a buffer can hold thousands of tiny chunks
         event, self._heard = self._heard, h11.NEED_DATA
         while event is h11.NEED_DATA and (event := self._http.next_event()) is h11.NEED_DATA:
             self._http.receive_data(await self._reader.read(PIECE))
@@ -156,7 +193,11 @@ class Connection:
         return event
 
     def _scope(self, request: h11.Request) -> Scope:
-        path, _, query = request.target.partition(b"?")
+        target, headers = request.target, list(request.headers)
+        if absolute := ABSOLUTE_TARGET.fullmatch(target):  # its host replaces the Host header (RFC 9112, 3.2.2)
+            host, target = absolute[1], b"/" + absolute[2].removeprefix(b"/")
+            headers = [(name, value) for name, value in headers if name != b"host"] + [(b"host", host)]
+        path, _, query = target.partition(b"?")
         ends = (self._writer.get_extra_info(name) for name in ("sockname", "peername"))
         server, client = (None if end is None else tuple(end[:2]) for end in ends)
         return {
@@ -171,7 +212,7 @@ class Connection:
             "path": unquote(path.decode("ascii")),
             "raw_path": path,
             "query_string": query,
-            "headers": list(request.headers),
+            "headers": headers,
         }
 
     async def _receive(self) -> Message:
@@ -190,8 +231,9 @@ class Connection:
         """For the application: send the head or a part of the answer. Nothing happens if the client has gone."""
         if message["type"] == "http.response.start":
             status, headers = message["status"], [*message.get("headers", ()), (b"date", formatdate(usegmt=True).encode())]
-            if self._http.they_are_waiting_for_100_continue:
-                headers.append((b"connection", b"close"))  # nobody can tell whether the body will still come
+            # After an unanswered "Expect: 100-continue", nobody can tell whether the body will still come.
+            if self._is_last or self._http.they_are_waiting_for_100_continue:
+                headers.append((b"connection", b"close"))
             self._write(h11.Response(status_code=status, headers=headers, reason=HTTPStatus(status).phrase))
         else:
             if (body := message.get("body")) and not only_head:
@@ -321,6 +363,8 @@ def application(
             if reason == "Not Found":
                 instead = former.PATHS.get(request.url.path)
                 reason = f"{request.url.path} is gone: {instead}" if instead else f"not found: {request.url.path}; available: {paths}"
+                if not instead:
+                    headers = {ERROR_CODE_HEADER: NO_SUCH_ROUTE}
             if status == 405:
                 reason = f"{request.method} {request.url.path}: use {headers.get('Allow', 'another method')}"
         elif type(error) in refusals:
@@ -351,12 +395,13 @@ async def serve(
     stop: asyncio.Event,
     bound: Callable[[Address], None] = lambda _: None,
     certificate: Certificate | None = None,
+    wait_for_address: bool = False,
 ) -> None:
     """Serve until `stop` is set, then end within a few seconds. `bound` is called with the address, whose port was free if `port` is 0.
 
-    Raises `PriomonError` if the address is not available.
+    Raises `PriomonError` if the address is not available. See `listen` for `wait_for_address`.
     """
-    with listen(host, port) as listener:
+    with listen(host, port, wait_for_address) as listener:
         server = Server(app, listener, certificate)
         bound(Address(*listener.getsockname()[:2]))
         await stop.wait()
@@ -364,15 +409,39 @@ async def serve(
         await server.close()
 
 
-def listen(host: str, port: int) -> socket.socket:
-    """A listening TCP socket that does not block. Raises `PriomonError`."""
+def listen(host: str, port: int, wait_for_address: bool = False) -> socket.socket:
+    """Return a listening, non-blocking TCP socket. Raises `PriomonError`.
+
+    With `wait_for_address`, Linux also accepts an address that the machine does not have yet, such as that of a VPN during boot. The socket
+    starts to receive connections when the address appears.
+    """
     try:
         name = host.encode() if host.isascii() else host  # for a text Python loads tables of Unicode
         family, *_, address = socket.getaddrinfo(name, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
         found = str(address[0])
-        listener = socket.create_server((found, port), family=family, backlog=BACKLOG, dualstack_ipv6=found == ALL)
+        try:
+            listener = socket.create_server((found, port), family=family, backlog=BACKLOG, dualstack_ipv6=found == ALL)
+        except OSError as error:
+            if not (wait_for_address and error.errno == EADDRNOTAVAIL and sys.platform == "linux"):
+                raise
+            listener = _listen_ahead(family, Address(found, port))
+            log.warning("this machine does not have the HTTP address %s yet; waiting for it. Correct --http if it is wrong", found)
     except OSError as error:
         reason = error.strerror or error
         raise PriomonError(f"cannot serve HTTP at {Address(host, port)}: {reason}; choose another address with --http, or off") from error
     listener.setblocking(False)
+    return listener
+
+
+def _listen_ahead(family: socket.AddressFamily, address: Address) -> socket.socket:
+    """Listen at an address that this machine does not have yet. Raises `OSError`."""
+    listener = socket.socket(family, socket.SOCK_STREAM)
+    try:
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listener.setsockopt(*FREE_BIND[family], 1)
+        listener.bind(tuple(address))
+        listener.listen(BACKLOG)
+    except OSError:
+        listener.close()
+        raise
     return listener

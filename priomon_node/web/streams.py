@@ -20,7 +20,7 @@ from starlette.datastructures import Headers
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
-from priomon_node.web.server import GRACE, most_connections
+from priomon_node.web.server import GRACE, most_connections, wait_for_turn
 
 Event = tuple[int, str, str]  # number since the start, kind, fields as JSON
 
@@ -84,7 +84,7 @@ class EventSource:
 
 
 class Stream(Response):
-    """Events as `texts`, until the client goes, `ended` is set, or the `most_seconds` of its right to read are over."""
+    """Events as `texts`, until the client disconnects, `ended` is set, or the client's credentials expire or are revoked."""
 
     media_type = "text/event-stream"
 
@@ -97,6 +97,8 @@ class Stream(Response):
         self._gzip: Any = None
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        is_revoked = scope.get("is_revoked", lambda: False)
+
         async def gone() -> None:
             while (await receive())["type"] != "http.disconnect":
                 pass
@@ -104,12 +106,17 @@ class Stream(Response):
         async def tell() -> None:
             async with aclosing(self._texts):
                 async for text in self._texts:
+                    if is_revoked():
+                        return
                     await send({"type": "http.response.body", "body": self._pack(text, zlib.Z_SYNC_FLUSH), "more_body": True})
 
         if "gzip" in Headers(scope=scope).get("accept-encoding", ""):
             self.headers["content-encoding"] = "gzip"
             self._gzip = zlib.compressobj(*GZIP)
         await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})
+        if scope.get("method") == "HEAD":
+            await send({"type": "http.response.body"})
+            return
         if len(STREAMS) >= most_connections() // 2:
             STREAMS.pop(0)._replaced.set()
         STREAMS.append(self)
@@ -158,6 +165,7 @@ async def news(look: Callable[[int], tuple[int, dict[str, Any]]]) -> AsyncGenera
     """
     turn = 0
     while True:
+        await wait_for_turn()
         turn, found = look(turn)
         yield f"event: news\ndata: {json.dumps(found, separators=(',', ':'))}\n\n"
         await asyncio.sleep(PACE)

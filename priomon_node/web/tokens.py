@@ -1,15 +1,16 @@
-"""Tokens for the HTTP interface: one for reading and one for commands.
+"""Credentials for the HTTP interface.
 
-They come from files with one token per line, each of which is valid. So a token can be replaced without an interruption: add the new one on
-every agent, give it to every client, then remove the old one.
+A *token* allows either reading or commands. The two are separate because Prometheus holds a read token for every agent and should not be
+able to stop them. By default both are derived from the cluster's key and serve as the page's read-only and admin passwords.
 
-Without such files they are made from the cluster's keys. So one password opens the pages of all nodes, and whoever may read the key file
-may give commands.
+*Token files* replace the derived tokens. Every line of a file is a valid token, so one can be rotated without an interruption: add the new
+one on every agent, give it to every client, then remove the old one.
 
-Addresses of other agents come by gossip, so no token is ever sent there. What goes there is a *ticket*: a time, authenticated with the
-cluster's key, with which its holder may read for some minutes at every agent that has the key. Who has the key learns nothing from it.
+The *local token* keeps the command line working when there are token files. It is also derived from the key, but it is never shown, and
+an agent accepts it only from its own machine.
 
-Commands need a token of their own, because Prometheus has the other one on every agent and should not be able to end them.
+A *ticket* is a timestamp signed with the cluster's key. It allows reading at every agent for a few minutes. Agents learn each other's
+addresses by gossip and cannot trust them, so they send each other tickets and never tokens.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from priomon_node.home import home
 from priomon_node.network.keys import Key, Keyring, KeyringError, read_secrets
 
 TOKEN_VARIABLES = ("PRIOMON_HTTP_COMMAND_TOKEN_FILE", "PRIOMON_HTTP_TOKEN_FILE")  # the agent's own
+LOCAL_TOKEN_HEADER = "priomon-local-token"
 MAKE = "make one with `openssl rand -hex 32`"
 TICKET_LIFE = 300  # seconds, also by a clock that is wrong by that much
 LONGEST_VISIT = 43_200  # seconds for which a page without a token gets one ticket after the other
@@ -56,6 +58,9 @@ class Tokens:
         self.keys: tuple[Key, ...] = ()
         """Those that make valid tickets; the first makes new ones."""
         self.warnings: list[str] = []
+        self.revocations = 0
+        """The number of reloads that removed a token or a key. Open streams check their credentials again when it changes."""
+        self._tokens_revoked_at = 0.0  # Unix time at which a token was last removed from a file
         self.load()
 
     def load(self) -> None:
@@ -71,6 +76,11 @@ class Tokens:
         keys = () if ring is None else ring.keys
         if self.trusts_machine:
             found = {token_of(key, right): right for key in keys for right in Right}
+        has_lost_token = not self.rights.keys() <= found.keys()
+        if has_lost_token or not set(self.keys) <= set(keys):
+            self.revocations += 1
+        if has_lost_token and not self.trusts_machine:
+            self._tokens_revoked_at = time.time()
         self.rights, self.keys, self.warnings = found, keys, warnings
 
     def right(self, given: str, made: Callable[[str], str] = str) -> Right | None:
@@ -78,22 +88,49 @@ class Tokens:
         rights = [right for token, right in self.rights.items() if compare_digest(made(token).encode(), given.encode())]
         return max(rights, default=None)
 
-    def ticket(self, since: float | None = None) -> str:
-        """A ticket for a page that has got on without a token `since` a time, by default from now on.
+    def is_local_token(self, given: str) -> bool:
+        """Return whether `given` is the local token of one of the keys."""
+        return any(compare_digest(local_token_of(key).encode(), given.encode()) for key in self.keys)
 
-        Empty if that was too long ago, or without a key: then strangers may take part, and addresses may be theirs.
+    def key_behind(self, given: str, made: Callable[[str], str] = str) -> Key | None:
+        """Return the key that a token was derived from, or None for a token from a file. The arguments are those of `right`."""
+        for key in self.keys:
+            if any(compare_digest(made(token_of(key, right)).encode(), given.encode()) for right in Right):
+                return key
+        return None
+
+    def ticket(self, since: float | None = None, key: Key | None = None) -> str:
+        """Return a ticket for a page that last showed a token at the time `since`, by default now.
+
+        `key` is the key behind the page's credentials. Signing with it ensures that the ticket is revoked together with that key.
+        The result is empty if `since` is too long ago. It is also empty without a key, because any stranger could then pose as an agent.
         """
         now = time.time()
-        since = now if since is None else since
-        return ticket_of(self.keys[0], since) if self.keys and now - since < LONGEST_VISIT else ""
+        if since is None:
+            since = now
+        if not self.keys or now - since >= LONGEST_VISIT:
+            return ""
+        return ticket_of(key or self.keys[0], since)
+
+    def signer(self, ticket: str) -> Key | None:
+        """Return the key that signed a ticket, or None if none of the current keys did."""
+        head, _, proof = ticket.rpartition("-")
+        for key in self.keys:
+            if compare_digest(_proof(key, head).encode(), proof.encode()):
+                return key
+        return None
 
     def visiting(self, ticket: str) -> float | None:
-        """Since when the holder of a valid ticket has got on without a token; None if it is not valid."""
-        head, _, proof = ticket.rpartition("-")
-        if not any(compare_digest(_proof(key, head).encode(), proof.encode()) for key in self.keys):
+        """Return the time at which the holder of a valid ticket last showed a token, or None if the ticket is not valid."""
+        if self.signer(ticket) is None:
             return None
-        made, since = map(float, head.split("-"))
-        return since if abs(time.time() - made) <= TICKET_LIFE else None
+        made, since = map(float, ticket.split("-")[:2])
+        if abs(time.time() - made) > TICKET_LIFE:
+            return None
+        # A ticket does not say which token it was issued for, so removing one token revokes the earlier tickets of all pages.
+        if 0 < since <= self._tokens_revoked_at + 1:  # times in tickets are rounded to seconds
+            return None
+        return since
 
 
 def ticket_of(key: Key, since: float = 0) -> str:
@@ -111,6 +148,19 @@ def token_of(key: Key, right: Right) -> str:
     digest = blake2b(right.name.encode(), key=key.secret, digest_size=10, person=b"priomon http").digest()
     text = b32encode(digest).decode().lower()
     return "-".join(text[i : i + 4] for i in range(0, len(text), 4))
+
+
+def local_token_of(key: Key) -> str:
+    """Return the token with which the command line proves to the agent on its own machine that it can read the key."""
+    return blake2b(key=key.secret, digest_size=16, person=b"priomon local").hexdigest()
+
+
+def find_local_token(environment: Mapping[str, str], file: Path | None = None) -> str | None:
+    """Return the local token, or None if this user cannot read the key or has chosen a token with `file` or a variable."""
+    if file or any(environment.get(name) for name in TOKEN_VARIABLES):
+        return None
+    keys = own_keys(environment)
+    return local_token_of(keys[0]) if keys else None
 
 
 def find_token(environment: Mapping[str, str], right: Right, file: Path | None = None) -> str | None:

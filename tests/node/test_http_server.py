@@ -205,7 +205,7 @@ def test_when_the_system_has_no_more_files_it_tries_again(monkeypatch: pytest.Mo
                 raise OSError(errno.EMFILE, "Too many open files")
             return super().accept()
 
-    def listen(host: str, port: int) -> socket.socket:
+    def listen(host: str, port: int, wait_for_address: bool) -> socket.socket:
         with usual(host, port) as listener:
             return Scarce(fileno=listener.detach())
 
