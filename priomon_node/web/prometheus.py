@@ -67,6 +67,7 @@ COUNTERS = {
     "name_conflicts": ("name_conflicts", "Times that this node had to take another name because another one had its own."),
     "datagrams_returned": ("returned_datagrams", "Datagrams that came back, such as from a port where nobody listens."),
     "datagrams_passed_on": ("passed_on_datagrams", "Datagrams passed on between nodes that cannot reach each other."),
+    "path_validation_datagrams": ("path_validation_datagrams", "Challenges and responses sent to validate addresses of peers."),
     "peers_of_other_strategies": ("peers_of_other_strategies", "Peers that gossip by another strategy."),
     "event_readers_dropped": ("dropped_event_readers", "Readers of /v1/events that were too slow."),
 }
