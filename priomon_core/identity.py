@@ -220,7 +220,7 @@ class Release(NamedTuple):
 
 
 OLDER = Release("", 1, 1)
-THIS = Release(__version__, 1, 2)
+THIS = Release(__version__, 1, 3)
 
 
 LARGEST_BUDGET = 1 << 62  # bytes a month

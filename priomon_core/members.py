@@ -4,14 +4,14 @@ The protocol forgets a node some time after it died, and after a restart it know
 So each node keeps a roll of all members, which its driver stores. Whoever is heard becomes a member, and stays one until a person ends
 that.
 
-*While all are there* nothing is sent: the protocol says who they are. Of a member that is missing the nodes share a note (notes.py), so
-that newcomers, and nodes without a memory, hear of it.
+*While all are there* nothing is sent, because the protocol knows them. A member that is missing gets an entry in the member store
+(cluster/stores.py), so that new nodes, and nodes without a state folder, learn of it. The member removes that entry when it returns.
 
-*Removing a member* is a note as well. It names the last generation that is meant and lasts for a year, so no old roll brings the machine
-back, but its next start makes it a member again. A node that lives and reads that others removed it takes that note away.
+*Removing a member* writes an entry too. It names the last generation that is meant and lasts for a year, so an old list of members cannot
+bring the machine back, but its next start does. A live node that finds itself removed deletes the entry.
 
 *Guests* come and go by design: they have the tag `guest=yes`. A goodbye ends their membership, and so does an absence of an hour. Every
-node knows that by itself.
+node applies that by itself, and entries about guests last no longer.
 
 *Missing or down.* After a power cut machines come back one after the other. So a member that has not been heard since this node started is
 only missed at first, and counts as down after `PATIENCE`, or if others have missed it for as long or told people.
@@ -26,6 +26,8 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from priomon_core.cluster.store import Change
+from priomon_core.cluster.stores import MISSING, REMOVED
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.identity import Address, Identity
@@ -36,7 +38,6 @@ from priomon_core.notes import LONGEST_LIFE, LONGEST_NOTE
 
 GUEST = "guest=yes"  # the tag of machines that come and go
 ABSENCE = 3600  # seconds after which a silent guest is no member any more
-MISSING, REMOVED = "missing ", "removed "  # how the keys of notes begin
 MOST_MEMBERS = 20_000  # beyond, those that have been missing for longest are dropped
 PATIENCE = 180  # seconds that a member may take to come back after a power cut
 QUIET = 60  # seconds for which a member has been missing when the first node writes a note about it,
@@ -67,7 +68,7 @@ class Member(NamedTuple):
         """What a note says of it. Tags that do not fit are left out."""
         words = [str(self.generation), str(self.joined), str(self.heard), "away" if self.away else "silent", self.address]
         room = LONGEST_NOTE - len(f"{MISSING}{self.name} {' '.join(words)}".encode())
-        for tag in self.tags:
+        for tag in sorted(self.tags, key=lambda tag: tag != GUEST):  # the guest tag must fit
             size = len(f" {tag}".encode())
             if " " not in tag and size <= room:
                 words.append(tag)
@@ -105,9 +106,11 @@ class Roll:
         """
         self._began = now if self._began is None else self._began
         self._looked = now, clock
+        stores = self._node.stores
+        stores.set_wall_clock(clock * SECOND, now)
         replica, watch, before = self._node.replica, self._node.watch, dict(self.members)
         beliefs = {} if watch is None else watch.membership.beliefs
-        census = replica.key, replica.roster, self._node.notes.changes, [(key, belief.state) for key, belief in beliefs.items()]
+        census = replica.key, replica.roster, stores.members.changes, [(key, belief.state) for key, belief in beliefs.items()]
         if census != self._census:
             self._census = census
             slots = [slot for slot, version in enumerate(replica.versions) if version or slot == replica.own]
@@ -122,12 +125,16 @@ class Roll:
             while missing and len(self.members) > MOST_MEMBERS:
                 del self.members[missing.pop(0)]
             self._due = {name: self._due.get(name, clock + QUIET + replica.key % SPREAD) for name in missing}
-        for name, due in list(self._due.items()):
-            member = self.members[name]
-            if GUEST in member.tags and (member.away or clock - member.heard > ABSENCE):
-                del self.members[name], self._due[name]
-            elif clock >= due and tells:
-                self._share(member, now)
+        with stores.replicator.batch():  # after a mass failure, one message instead of one for each member
+            for name, due in list(self._due.items()):
+                member = self.members.get(name)
+                if member is None:
+                    del self._due[name]
+                elif GUEST in member.tags and (member.away or clock - member.heard >= ABSENCE):
+                    del self.members[name], self._due[name]
+                elif clock >= due and tells:
+                    self._share(member, now)
+        stores.status.table.retain({*self.members, stores.status.own_name()})
         return self.members != before
 
     def _meet(self, identity: Identity, state: State, clock: int) -> None:
@@ -144,29 +151,39 @@ class Roll:
             self.members[name] = known._replace(generation=identity.generation, heard=heard, away=state == State.LEFT)
 
     def _heed(self, now: int) -> None:
-        """Drop members that were removed elsewhere, and take those that are missing and known elsewhere."""
-        notes, own = self._node.notes, self._node.replica
-        name = own.values.identity(own.own).name
-        mistaken = [
-            note.key for note in (notes.get(REMOVED + name, now), notes.get(MISSING + name, now)) if note and note.writer != own.key
-        ]
-        if mistaken:
-            notes.remove(mistaken, now)
-        removed = {note.key.removeprefix(REMOVED): int(note.text) for note in notes.find(REMOVED, now) if note.text.isdecimal()}
+        """Apply the member store: drop members that were removed, and add missing members that only other nodes know."""
+        store, own = self._node.stores.members, self._node.replica
+        own_name = own.values.identity(own.own).name
+        about_self = (store.get(REMOVED + own_name, now), store.get(MISSING + own_name, now))
+        obsolete = [entry.key for entry in about_self if entry is not None and entry.writer != own.key]
+        removed = {entry.key.removeprefix(REMOVED): int(entry.text) for entry in store.find(REMOVED, now) if entry.text.isdecimal()}
         for name, generation in removed.items():
             if name in self.members and self.members[name].generation <= generation and not self.is_there(name):
                 del self.members[name]
-        for note in notes.find(MISSING, now):
-            member = Member.noted(note.key.removeprefix(MISSING), note.text)
-            if member is not None and member.name not in self.members and member.generation > removed.get(member.name, -1):
-                self.members[member.name] = member
+        for entry in store.find(MISSING, now):
+            name = entry.key.removeprefix(MISSING)
+            member = None if name in self.members else Member.noted(name, entry.text)
+            if member is None:
+                continue
+            if member.generation > removed.get(name, -1):
+                self.members[name] = member
+            else:  # written by a node that had not heard of the removal
+                obsolete.append(entry.key)
+        store.remove(obsolete, now)
 
     def _share(self, member: Member, now: int) -> None:
-        """Write a note about a missing member, unless there is one. Nodes do that one after the other, so that mostly one has to."""
-        note = self._node.notes.get(MISSING + member.name, now)
-        noted = None if note is None else Member.noted(member.name, note.text)
-        if noted is None or noted.generation < member.generation:
-            self._node.notes.put({MISSING + member.name: member.note()}, now, LONGEST_LIFE * SECOND)
+        """Write an entry for a missing member, unless there is one. Nodes are due at different times, so usually only one writes."""
+        store = self._node.stores.members
+        entry = store.get(MISSING + member.name, now)
+        if entry is not None:
+            generation = entry.text.partition(" ")[0]
+            if generation.isdecimal() and int(generation) >= member.generation:
+                return
+        seconds = LONGEST_LIFE
+        if GUEST in member.tags:
+            _, clock = self._looked
+            seconds = min(ABSENCE, member.heard + ABSENCE - clock)
+        store.put({MISSING + member.name: member.note()}, now, seconds * SECOND)
 
     def is_there(self, name: str) -> bool:
         """Whether the protocol holds a node alive, or only suspects it."""
@@ -187,8 +204,8 @@ class Roll:
         """Whether a member counts as down, whatever this node has seen itself: others have missed it for long, or told people."""
         notes = self._node.notes
         told = [Announcements(notes, audience).account(f"{DOWN} {name}", now).known for audience in (MACHINES, CLUSTER)]
-        note = notes.get(MISSING + name, now)
-        return Known.FIRING in told or (note is not None and LONGEST_LIFE - note.life >= PATIENCE)
+        entry = self._node.stores.members.get(MISSING + name, now)
+        return Known.FIRING in told or (entry is not None and entry.age >= PATIENCE)
 
     def since(self, member: Member) -> int:
         """When an absent member was there last, in the time of the node (ns); below 0 if that was before its clock began."""
@@ -201,7 +218,7 @@ class Roll:
         """Whether a machine has gone for good, though the protocol or a note may still know it."""
         if name in self.members or self.is_there(name):
             return False
-        return name in self._states or self._node.notes.get(REMOVED + name, now) is not None
+        return name in self._states or self._node.stores.members.get(REMOVED + name, now) is not None
 
     def stored(self, clock: int) -> list[Member]:
         """All members, for the driver to store; those that are there were heard just now."""
@@ -217,7 +234,8 @@ class Roll:
             raise MemberError(f"{name!r} is no member of this cluster; `priomon nodes` shows all")
         if self.is_there(name) and name != own.values.identity(own.own).name:
             raise MemberError(f"{name} is there, so it would be back at once; end its agent first: `priomon down`, on {name} itself")
-        notes = self._node.notes
-        notes.remove([MISSING + name], now)
-        notes.put({REMOVED + name: str(member.generation)}, now, LONGEST_LIFE * SECOND)
+        store = self._node.stores.members
+        seconds = ABSENCE if GUEST in member.tags else LONGEST_LIFE
+        removal = Change(REMOVED + name, str(member.generation), seconds)
+        store.write([removal, *store.tombstones([MISSING + name], now)], now)
         del self.members[name]

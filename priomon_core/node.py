@@ -8,13 +8,17 @@ such drivers.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from random import Random
 
+from priomon_core.cluster.stores import Stores
+from priomon_core.cluster.sync import Sync
+from priomon_core.compat.notes_bridge import NotesBridge
+from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import NEVER, DetectionSettings, GossipSettings
 from priomon_core.filter import Publisher
 from priomon_core.messages import Answer, Call, Message, Notes, Query, State
 from priomon_core.metrics import Metric
-from priomon_core.notes import Notebook
 from priomon_core.reads import Level, Outcome, Reads
 from priomon_core.relays import Directory
 from priomon_core.replica import Replica
@@ -23,7 +27,7 @@ from priomon_core.watch import Watch
 
 StrategyFactory = Callable[[Replica, GossipSettings], Strategy]
 
-HANDLERS: dict[type[Message], str] = {Call: "watch", Query: "reads", Answer: "reads", Notes: "notes"}
+HANDLERS: dict[type[Message], str] = {Call: "watch", Query: "reads", Answer: "reads", Notes: "notes", Sync: "stores"}
 """Which part of a node takes each kind of message. The strategy (by default tree.py) takes all others, and those for a missing part."""
 
 
@@ -42,7 +46,8 @@ class GossipNode(Receiver):
     With a detector the node has a `watch`, which finds out who is alive and reports it as events. The node then contacts its peers in turn
     instead of at random. A cluster needs detection on all its nodes or on none.
 
-    `reads` is a state machine of its own: the driver calls `read` at `read_due`. `notes` are shared by all nodes.
+    `reads` is a state machine of its own: the driver calls `read` at `read_due`. `stores` hold what all nodes share, and `notes`
+    shows them as releases before 0.3.0 did.
     """
 
     def __init__(
@@ -77,7 +82,8 @@ class GossipNode(Receiver):
         self.strategy = strategy(replica, gossip)
         self.strategy.choose = self._choose
         self.outbox = self.strategy.outbox
-        self.notes = Notebook(replica, self.outbox, self._others, gossip)
+        stores = Stores(replica, self.outbox, partial(self._locate_live, directory), gossip, random)
+        self.notes = NotesView(stores, NotesBridge(stores, replica, self.outbox, gossip))
         self.reads: Reads | None = None
         self.watch: Watch | None = None
         if reads:
@@ -85,6 +91,11 @@ class GossipNode(Receiver):
         if detection.detector != "none":
             self.watch = Watch(replica, self.strategy, directory, gossip, detection, stream("watch"))
             self.strategy.departed = self.watch.membership.departed
+
+    @property
+    def stores(self) -> Stores:
+        """The state that all nodes share."""
+        return self.notes.stores
 
     def set_metrics(self, metrics: Sequence[Metric]) -> None:
         """Expect samples of these metrics from now on. The first value of each is published."""
@@ -167,7 +178,8 @@ class GossipNode(Receiver):
             for key in self.strategy.silent + watch.relays.due(now):
                 watch.probe(key, now)
             self.strategy.silent.clear()
-        if self.notes.entries or self.notes.young:
+        if self.notes.stores.is_active:
+            self.stores.round(now)
             self.notes.round(partners, now)
 
     def _next_sample(self) -> int:
@@ -185,11 +197,11 @@ class GossipNode(Receiver):
             return (peers[int(self._random.random() * len(peers))],)
         return self._random.sample(peers, min(self.fanout, len(peers)))
 
-    def _others(self, count: int) -> Sequence[Peer]:
-        """Some peers at random; where there is a watch, only live ones."""
-        if self.watch is not None:
-            return self.watch.others(count)
-        return self._random.sample(self.peers, min(count, len(self.peers)))
+    def _locate_live(self, directory: Directory, key: int) -> Peer | None:
+        """Return where the node with this key is, or None if it is suspected or gone."""
+        if self.watch is not None and self.watch.membership.state(key) != State.ALIVE:
+            return None
+        return directory.peer_of(key)
 
     def query(self, target: int, level: Level, within: int, now: int) -> int:
         """Start to read what is known of the origin `target` (a key). `ended_reads` has the outcome after at most `within` ns.

@@ -1,4 +1,7 @@
-"""A small dictionary that all nodes share: which incidents people were told of, and which alerts are silenced.
+"""The single table in which releases before 0.3.0 share all their state, and its protocol.
+
+Today's nodes use the stores in cluster/. They keep a copy of this table only while old agents are in the cluster; see
+compat/notes_bridge.py.
 
 *The last writer wins.* A note's counter is one more than the highest that its writer had seen (Lamport's clock), and the writer's key
 decides between equal counters. So notes merge in any order. No clocks are compared: a note travels with the seconds that it has left, and
@@ -163,6 +166,13 @@ class Notebook(Receiver):
             self._keep(note, now)
         if notes:
             self._send(self._others(FANOUT), notes, self.checksum(now))
+
+    def spread(self, notes: Sequence[Note], now: int) -> None:
+        """Store valid notes that already have a version, and send them to peers."""
+        for note in notes:
+            self._keep(note, now)
+        if notes:
+            self._send(self._others(FANOUT), notes)
 
     def restore(self, note: Note, now: int) -> None:
         """Take a note that an earlier life of this node had, unless something is wrong with it."""

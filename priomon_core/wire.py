@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from hashlib import blake2b
 
 from priomon_core import messages
+from priomon_core.cluster.sync import Sync, decode_sync
 from priomon_core.errors import WireError
 from priomon_core.filter import Change
 from priomon_core.identity import KEY_BITS, KEY_BYTES, Identity
@@ -347,6 +348,12 @@ class Codec:
                 raise WireError(f"note {notes[-1].key!r} out of order")
         return messages.Notes(sender, tuple(notes), checksum, reader.end())
 
+    def _put_sync(self, out: bytearray, message: Sync, replica: Replica, now: int) -> None:
+        out += message.body
+
+    def _take_sync(self, reader: Reader, sender: int, replica: AgentReplica) -> Sync:
+        return decode_sync(reader, sender)
+
 
 def _by_key(replica: AgentReplica, keys: Sequence[int], versions: Sequence[int]) -> Row:
     """A row of the replica with these versions of the origins with these `keys`."""
@@ -383,6 +390,7 @@ _FORMS: dict[type, tuple[int, Callable[..., None], Callable[..., Message]]] = { 
     messages.Buckets: (0x53, Codec._put_buckets, Codec._take_buckets),
     messages.Selection: (0x54, Codec._put_selection, Codec._take_selection),
     messages.Notes: (0x55, Codec._put_notes, Codec._take_notes),
+    Sync: (0x56, Codec._put_sync, Codec._take_sync),
 }
 _READERS = {kind: take for kind, _, take in _FORMS.values()} | dict.fromkeys((0x44, 0x45, 0x46), Codec._take_call)
 

@@ -20,6 +20,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, cast
 
 from priomon_core.beliefs import Event, Forgotten, Joined, Refuted, Restarted
+from priomon_core.cluster.replication import STARTUP_COMPARISONS
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
 from priomon_core.errors import QueryError, VersionOverflowError, WireError
 from priomon_core.filter import Publisher
@@ -28,7 +29,6 @@ from priomon_core.members import Roll
 from priomon_core.messages import DETOUR, Ask, Call, Message
 from priomon_core.metrics import Metric
 from priomon_core.node import GossipNode
-from priomon_core.notes import YOUNG
 from priomon_core.reads import Level, Outcome
 from priomon_core.renewal import Renewal
 from priomon_core.replica import AgentReplica
@@ -161,7 +161,7 @@ class Agent(asyncio.DatagramProtocol):
             streams.__getitem__,
             sample_every=sample_every,
         )
-        self.node.notes.young = YOUNG
+        self.node.stores.start(STARTUP_COMPARISONS)
         self.watch = self.node.watch
         if self.watch is not None:
             self.watch.membership.former_names = self.former_names

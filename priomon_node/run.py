@@ -40,7 +40,7 @@ from priomon_node.settings.agent import AgentSettings, show
 from priomon_node.settings.values import heed, is_loopback
 from priomon_node.spending import FILE as DATA
 from priomon_node.spending import Spending
-from priomon_node.state import DISKS, MEMBERS, NOTES, PEERS, Kept, State, end_former_name, kept_of, restore_members, restore_notes
+from priomon_node.state import DISKS, MEMBERS, PEERS, Kept, State, end_former_name, kept_of, restore_members, restore_stores
 from priomon_node.supervisor import Service, Supervisor, Work
 from priomon_node.waiting import Worker, beat
 from priomon_node.web.tokens import Tokens
@@ -159,7 +159,7 @@ class Program:
             self.invitations = Invitations(agent, lambda: self.keyring, lambda: self.own_address.bound, invited)
             agent.answer_stranger = self.invitations.answer
             agent.waits = True
-            restore_notes(agent, await state.read(NOTES))
+            await restore_stores(agent, state)
             restore_members(agent, await state.read(MEMBERS))
             self.called = agent.identity.name
             self.transport = UdpTransport(bound, agent)

@@ -4,7 +4,8 @@
     peers.json          addresses of the nodes that it knew, by which it finds the cluster without a seed
     invitations.json    the codes with which machines may join
     members.json        the machines that belong to the cluster, whether they are there or not
-    notes.json          what the nodes share in notes, such as which alerts people were told of
+    store-NAME.json     its copy of each store that the cluster shares: config, members, incidents, status and custom
+    notes.json          the shared state of releases before 0.3.0; it is imported and left as it is
     data.json           what it has spent of its data budget this month
     disks.json          the folders at which disks were mounted, so that one is missed that is not there after a reboot
 
@@ -29,6 +30,8 @@ from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
+from priomon_core.cluster.entry import Entry
+from priomon_core.cluster.store import Store
 from priomon_core.errors import MemberError, PriomonError
 from priomon_core.identity import LARGEST_GENERATION, ONE_STORAGE, Address, home_of
 from priomon_core.members import Member
@@ -43,6 +46,8 @@ MOST_REMEMBERED = 256  # addresses
 PATIENCE = 5.0  # seconds for a folder to answer
 SAVE = 5.0  # seconds between two looks for changes
 WHO_WAS_THERE = 300  # seconds between two times that the file says who was there last, while nobody comes or goes
+STATUS_SAVE_SECONDS = 300  # the status of a large cluster changes all the time, and peers can supply it
+STORE_REFRESH_SECONDS = 24 * 3600  # an unchanged store is saved this often, so that its file shows how long the agent was down
 
 Result = TypeVar("Result")
 Content = TypeVar("Content", covariant=True)
@@ -174,6 +179,14 @@ class State:
                 if self.trouble is None:
                     self._marks[stored.name] = now
 
+    async def commit(self, kept: Sequence[Kept]) -> str | None:
+        """Save what has changed. Return why that failed, or None once it is on disk."""
+        for each in kept:
+            await self.save([each])
+            if (reason := self._later.get(each.stored.name) or self.trouble) is not None:
+                return reason
+        return None
+
     async def read(self, stored: Stored[Content]) -> Content | None:
         """What a file says; None if there is none, or none that can be used."""
         if self._folder is None:
@@ -295,6 +308,22 @@ def _notes(content: Any) -> SavedNotes:
     return float(content["unix_seconds"]), notes
 
 
+class SavedStore(NamedTuple):
+    """The entries of a store at a time."""
+
+    unix_seconds: float
+    entries: list[Entry]
+
+
+def _store(content: Any) -> SavedStore:
+    entries = [Entry(str(key), str(text), *map(int, numbers)) for key, text, *numbers in content["entries"]]
+    return SavedStore(float(content["unix_seconds"]), entries)
+
+
+STORES = {
+    name: Stored(f"store-{name}.json", _store, (unchanged,), durable=name != "status")
+    for name in ("config", "incidents", "members", "custom", "status")
+}
 MEMBERS = Stored("members.json", _members, (unchanged,), durable=True)
 NOTES = Stored("notes.json", _notes, (unchanged,))
 DISKS = Stored("disks.json", _disks, (unchanged,))
@@ -302,17 +331,51 @@ DISKS = Stored("disks.json", _disks, (unchanged,))
 
 def kept_of(agent: Agent) -> list[Kept]:
     """What an agent itself remembers."""
-    notes, roll = agent.node.notes, agent.roll
+    roll = agent.roll
     return [
         Kept(GENERATION, lambda: agent.identity.generation),
         Kept(PEERS, lambda: peers_of(agent.peers.known)),
-        Kept(NOTES, lambda: {"unix_seconds": time.time(), "notes": notes.lasting(agent.now_ns())}, lambda: notes.checksum(agent.now_ns())),
+        *[kept_store(agent, store) for store in agent.node.stores.persistent],
         Kept(
             MEMBERS,
             lambda: {"name": agent.identity.name, "members": roll.stored(int(time.time()))},
             lambda: ({**roll.members}, time.time() // WHO_WAS_THERE),
         ),
     ]
+
+
+def kept_store(agent: Agent, store: Store) -> Kept:
+    """Return the file of one of the agent's stores."""
+    saved_changes, saved_interval = -1, -1.0
+
+    def content() -> dict[str, object]:
+        return {"unix_seconds": time.time(), "entries": store.dump(agent.now_ns())}
+
+    def mark() -> object:
+        return store.changes, time.time() // STORE_REFRESH_SECONDS
+
+    def throttled_mark() -> object:
+        nonlocal saved_changes, saved_interval
+        interval = time.time() // STATUS_SAVE_SECONDS
+        if interval != saved_interval:
+            saved_changes, saved_interval = store.changes, interval
+        return saved_changes
+
+    return Kept(STORES[store.name], content, throttled_mark if store is agent.node.stores.status.table else mark)
+
+
+async def restore_stores(agent: Agent, state: State) -> None:
+    """Load the stores, and import notes.json unless every store was saved after it."""
+    saved = {name: await state.read(stored) for name, stored in STORES.items()}
+    for name, file in saved.items():
+        if file is not None:
+            downtime = max(0, int(time.time() - file.unix_seconds))
+            agent.node.stores.restore({name: file.entries}, agent.now_ns(), downtime)
+    notes = await state.read(NOTES)
+    if notes is not None:
+        written, _ = notes
+        if any(file is None or file.unix_seconds < written for name, file in saved.items() if name != "status"):
+            restore_notes(agent, notes)
 
 
 def restore_members(agent: Agent, saved: SavedRoll | None) -> None:
@@ -331,7 +394,7 @@ def end_former_name(agent: Agent, name: str) -> None:
 
 
 def restore_notes(agent: Agent, saved: SavedNotes | None) -> None:
-    """Take the notes that were saved, as far as they are not over."""
+    """Import the notes that a release before 0.3.0 saved, unless they have expired."""
     then, notes = saved or (0.0, ())
     away = max(0, int(time.time() - then))
     for note in notes:

@@ -29,7 +29,7 @@ from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.udp import LARGEST_DATAGRAM, bind_towards, for_kernel
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.values import GOSSIP_PORT, parse_address
-from priomon_node.state import CLUSTER, MEMBERS, NOTES, PEERS, replace_file
+from priomon_node.state import CLUSTER, MEMBERS, NOTES, PEERS, STORES, replace_file
 from priomon_node.web.tokens import Right
 
 if TYPE_CHECKING:
@@ -209,7 +209,7 @@ def _settle(settings: AgentSettings, key_file: Path, inviting: Address, found: J
     try:
         for folder in (place.config, key_file.parent):
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-        for stored in (PEERS, MEMBERS, INVITATIONS, NOTES):  # a former cluster's, whose guests must not get these keys
+        for stored in (PEERS, MEMBERS, INVITATIONS, NOTES, *STORES.values()):  # a former cluster's, whose guests must not get these keys
             if settings.state_dir is not None:
                 (settings.state_dir / stored.name).unlink(missing_ok=True)
         replace_file(place.cluster_file, CLUSTER.write(cluster), mode=0o644)

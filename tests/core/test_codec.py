@@ -9,6 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from priomon_core.cluster.entry import FOREVER, Entry
+from priomon_core.cluster.ranges import Range
+from priomon_core.cluster.sync import EntryItem, RangeItem, Step, Sync
 from priomon_core.errors import SettingError, WireError
 from priomon_core.filter import Change
 from priomon_core.identity import LARGEST_GENERATION, Address, Identity, describe
@@ -70,6 +73,24 @@ NOTES = st.lists(
     max_size=5,
     unique_by=lambda note: note.key,
 ).map(lambda notes: tuple(sorted(notes)))
+SPANS = st.integers(0, 7).flatmap(lambda depth: st.builds(Range, st.just(depth), st.integers(0, 16**depth - 1)))
+RANGES = st.lists(
+    st.builds(RangeItem, st.integers(0, 5), st.just(Step.HASH), SPANS, st.tuples(KEYS))
+    | st.builds(RangeItem, st.integers(0, 5), st.just(Step.SPLIT), SPANS, st.tuples(*[KEYS] * 16))
+    | st.builds(RangeItem, st.integers(0, 5), st.sampled_from((Step.HAVE, Step.WANT)), SPANS, st.lists(KEYS, max_size=4).map(tuple)),
+    max_size=3,
+).map(tuple)
+SIMILAR = st.sampled_from(("down é", "down è", "down"))
+ENTRY = st.builds(
+    Entry,
+    NAMES | SIMILAR,
+    SIMILAR | st.just(""),
+    st.sampled_from((1, LARGEST_COUNTER)),
+    st.just(7),
+    st.sampled_from((1, FOREVER)),
+    st.integers(0, 1),
+)
+ENTRIES = st.lists(st.builds(EntryItem, st.integers(0, 5), ENTRY), max_size=5).map(tuple)
 EDITS = st.lists(st.tuples(st.integers(0, 2**16), st.integers(0, 255)), min_size=1, max_size=4)
 
 
@@ -131,7 +152,7 @@ def cases(draw: st.DrawFn) -> Case:
     updates = {key: Update(draw(VERSIONS), draw(st.integers(0, 255)), draw(changes(metrics))) for key in keys}
     sender, claims, flags = draw(KEYS), draw(CLAIMS), [draw(st.booleans()) for _ in range(4)]
     chosen = [slot for slot in range(count) if slot != listener.own and draw(st.booleans())]
-    kind = draw(st.sampled_from((Answer, Buckets, Call, Delta, Digest, Feedback, Notes, Push, Query, Selection, Summary)))
+    kind = draw(st.sampled_from((Answer, Buckets, Call, Delta, Digest, Feedback, Notes, Push, Query, Selection, Summary, Sync)))
     if kind is Digest:
         start = draw(st.integers(0, count - 1))
         length = draw(st.integers(1, count - start))
@@ -172,6 +193,8 @@ def cases(draw: st.DrawFn) -> Case:
         message = Call(sender, ask, *((draw(KEYS), draw(KEYS)) if ask >= Ask.PING_REQUEST else (0, 0)), claims)
     elif kind is Notes:
         message = Notes(sender, draw(NOTES), draw(st.none() | KEYS), claims)
+    elif kind is Sync:
+        message = Sync(sender, draw(RANGES), draw(ENTRIES), *flags[:2], claims)
     elif kind is Query:
         message = Query(sender, draw(st.integers(0, NUMBER_END - 1)), draw(KEYS), draw(VERSIONS | st.just(0)), claims)
     else:
@@ -206,7 +229,7 @@ def test_a_message_survives_the_wire(case: Case) -> None:
     assert type(message) is type(case.message) and message.claims == case.message.claims
     assert message.size == len(case.data)
     assert case.repeat(message, listener) == case.data
-    if isinstance(message, (Answer, Call, Notes, Query, Summary)):
+    if isinstance(message, (Answer, Call, Notes, Query, Summary, Sync)):
         case.message.size = message.size
         assert message == case.message
 

@@ -16,11 +16,12 @@ def test_a_node_that_was_just_cut_off_finds_no_majority() -> None:
     cluster = Cluster(7, loss=0.1)
     cluster.until(cluster.well, 60)
     cluster.split(["n0", "n1", "n2"], ["n3", "n4", "n5", "n6"])
+    cluster.run(0.1)  # datagrams that were under way arrive
     since = cluster.now
     outages = {name: Outages(cluster.members[name].node) for name in ("n0", "n3")}
     for _ in range(4):
         confirmed = {name: each.confirm(since, cluster.now) for name, each in outages.items()}
-        cluster.run(1)
+        cluster.run(0.25)
     assert {name: each.opinions(cluster.now)[CUT_OFF] for name, each in outages.items()} == {"n0": False, "n3": False}  # not yet suspected
     assert confirmed == {"n0": False, "n3": True}
 

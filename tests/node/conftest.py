@@ -5,18 +5,21 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from random import Random
 from types import SimpleNamespace
 from typing import Any, ClassVar, cast
 
 import pytest
 
+from priomon_core.cluster.stores import Stores
+from priomon_core.compat.notes_bridge import NotesBridge
+from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.filter import Change, Publisher
 from priomon_core.identity import Address, Identity, describe
 from priomon_core.members import Roll
 from priomon_core.messages import Update
 from priomon_core.metrics import BUILT_IN, Metric
-from priomon_core.notes import Notebook
 from priomon_core.replica import AgentReplica
 from priomon_core.watch import Watch
 from priomon_node.alerts.alerts import Alerts
@@ -52,7 +55,8 @@ class StillAgent:
         self.routes = Routes(self.replica, Counter())
         self.publisher = Publisher(metrics)
         self.watch: Watch | None = None
-        self.notes = Notebook(self.replica, [], lambda count: (), GossipSettings())
+        self.stores = Stores(self.replica, [], lambda key: None, GossipSettings(), Random(1))
+        self.notes = NotesView(self.stores, NotesBridge(self.stores, self.replica, [], GossipSettings()))
         self.former_names: dict[int, str] = {}
         self.datagram_errors = DatagramErrors()
         self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
@@ -88,7 +92,7 @@ class StillNode:
         self._agent = agent
 
     def __getattr__(self, name: str) -> Any:
-        if name not in ("replica", "watch", "notes"):
+        if name not in ("replica", "watch", "notes", "stores"):
             raise AttributeError(name)
         return getattr(self._agent, name)
 

@@ -12,7 +12,7 @@ from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
 from priomon_core.notes import Note
 from priomon_node import state
-from priomon_node.state import MEMBERS, NOTES, SAVE, WHO_WAS_THERE, State, kept_of, restore_members, restore_notes
+from priomon_node.state import MEMBERS, SAVE, WHO_WAS_THERE, State, kept_of, restore_members, restore_notes
 from tests.node.conftest import StillAgent
 
 NOON = 1_800_000_000
@@ -31,6 +31,9 @@ class Disk(State):
     async def write(self, stored: Any, content: Any) -> bool:
         self.files += [stored.write(content).encode()] if stored is self._wanted else []
         return True
+
+    async def read(self, stored: Any) -> Any:
+        return stored.read(self.files[-1]) if stored is self._wanted else None
 
     def keep(self, agent: Any, seconds: float) -> None:  # type: ignore[override]
         agent.peers, agent.last_round = SimpleNamespace(known=[]), 0
@@ -72,14 +75,14 @@ def test_without_a_file_nobody_is_missed() -> None:
 
 
 def test_notes_outlive_a_restart_less_the_time_that_it_took(virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    agent, disk = StillAgent(), Disk(virtual_loop, monkeypatch, NOTES)
+    agent, disk = StillAgent(), Disk(virtual_loop, monkeypatch, state.STORES["custom"])
     agent.notes.put({"long": "text"}, agent.now, 3600 * SECOND)
     agent.notes.put({"short": "text"}, agent.now, 60 * SECOND)
     disk.keep(agent, 60)
     assert len(disk.files) == 1
     virtual_loop.now = SAVE + 100
     restarted: Any = StillAgent()
-    restore_notes(restarted, NOTES.read(disk.files[0]))
+    virtual_loop.run_until_complete(state.restore_stores(restarted, disk))
     assert [(note.key, note.life) for note in restarted.notes.find("", 0)] == [("long", 3500)]
 
 
