@@ -25,7 +25,7 @@ from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
 from priomon_node.cli.run import flags as agent_flags
 from priomon_node.settings.agent import FILE_ONLY, PREFIX, AgentSettings, former
-from priomon_results.schema import TABLES
+from priomon_results.schema import TABLES, VIEWS
 from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.messages import TAGS
@@ -70,7 +70,7 @@ Agents measure those from `load` on where they exist, see [agents.md](agents.md#
 STORED = """\
 ## What a run stores
 
-Tables of the store, for `priomon sim export` and `run.table(...)`. Times are seconds since the run began.
+Tables and views of the store, for `priomon sim export` and `run.table(...)`. Times are seconds since the run began.
 """
 AGENTS = """\
 ## Agents
@@ -103,6 +103,7 @@ def page() -> str:
         _metrics(),
         STORED,
         _table(("Table", "Has a row for"), ((_code(name), text) for name, text in TABLES.items())),
+        _table(("View", "Has a row for"), ((_code(name), text) for name, text in VIEWS.items())),
     ]
     parts += [AGENTS, _agents(), COMMANDS]
     for program, group in (("priomon", node_cli), ("priomon sim", sim_cli), ("priomon lab", lab_cli)):

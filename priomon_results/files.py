@@ -50,11 +50,8 @@ def export(store: Store, run: int, table: str, form: Format, target: str) -> int
     Numbers keep every digit; a missing value is an empty cell in CSV and null elsewhere. A file is replaced whole or not at all.
     Raises `StoreError` for an unknown run or table, `OutputError` when the target cannot be written or Parquet is not installed.
     """
-    from sqlite_utils import Database  # half as long to import as a short run takes
-
     number, names = store.run(run).id, list(store.columns(table))
-    tables = Database(store.connection, recursive_triggers=False, execute_plugins=False)
-    rows = list(tables.table(table).rows_where("run = ?", [number], order_by=", ".join(tables.table(table).pks)))
+    rows = store.select(table, "run = ?", number, order_by=", ".join(store.db.table(table).pks))
     columns = {name: [row[name] for row in rows] for name in names}
     write_columns(columns, form, target)
     return len(next(iter(columns.values())))

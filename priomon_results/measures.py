@@ -280,7 +280,30 @@ def lines(summaries: Sequence[Summary]) -> list[Line]:
     parts = [part for part in SOMETIMES if all(summary.get(part) for summary in summaries)]
     if "alarm_seconds" in parts and not any(map(_alarms, summaries)):
         parts.remove("alarm_seconds")
-    return [*cold, *start, *ALWAYS, *(line for part in parts for line in SOMETIMES[part])]
+    return [*cold, *start, *ALWAYS, *(line for part in parts for line in SOMETIMES[part]), *custom_lines(summaries)]
+
+
+def custom_lines(summaries: Sequence[Summary]) -> list[Line]:
+    """Return a line for each measure that a user's protocol or process recorded in any of these runs (see custom.py)."""
+    described = {name: about for summary in summaries for name, about in summary.get("custom_measures", {}).items()}
+    return [_custom_line(name, about["kind"], about["unit"]) for name, about in described.items()]
+
+
+def _custom_line(name: str, kind: str, unit: str) -> Line:
+    def recorded(summary: Summary) -> Any:
+        return summary.get("custom_measures", {}).get(name, {})
+
+    if kind == "counter":
+        return Line(lambda summary: recorded(summary).get("total", 0), name, unit, "A custom counter: its total over the whole run.")
+    parts = {"mean": " mean", "min": " min", "max": " max"}
+    return Line(recorded, name, unit, "A custom measure, over all values recorded in the run.", parts=parts)
+
+
+def built_in_identifiers() -> set[str]:
+    """Return the identifiers that a custom measure cannot have."""
+    table = [*COLD, *START, *ALWAYS, *(line for group in SOMETIMES.values() for line in group)]
+    names = [*(line.name for line in table), *(measure.name for measure in measures(table)), *OTHER_NAMES]
+    return {identifier(name) for name in (*names, "saving", "point", "role", "seed")}  # the last four are columns of a sweep
 
 
 def about_start(summary: Summary) -> str:

@@ -167,6 +167,39 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
         "UPDATE OR REPLACE measure SET name = 'every update once' WHERE name = 'lower bound'",
         "UPDATE OR REPLACE measure SET name = 'bytes over every update once' WHERE name = 'bytes over the lower bound'",
     ),
+    (
+        # What a user's protocol or process recorded between the previous probe and `t`.
+        """CREATE TABLE custom_sample (
+            run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
+            t REAL NOT NULL, measure TEXT NOT NULL, count INTEGER NOT NULL, total REAL NOT NULL, min REAL NOT NULL, max REAL NOT NULL,
+            PRIMARY KEY (run, t, measure)) WITHOUT ROWID""",
+        # The views in VIEWS.
+        """CREATE VIEW runs AS
+            SELECT id AS run, scenario, mode, seed, nodes, strategy, status, virtual_seconds AS duration_seconds,
+                json_extract(summary, '$.convergence_seconds') AS convergence_seconds,
+                json_extract(summary, '$.coverage_final') AS coverage,
+                json_extract(summary, '$.lag_seconds.p50') AS lag_p50_seconds,
+                json_extract(summary, '$.lag_seconds.p99') AS lag_p99_seconds,
+                json_extract(summary, '$.bytes_per_node_per_second') AS bytes_per_node_per_second
+            FROM run""",
+        """CREATE VIEW node_timeline AS
+            SELECT s.run, s.t, s.node, n.name, s.known AS nodes_known, s.lag AS lag_seconds, s.bytes_sent, s.bytes_received
+            FROM node_sample AS s JOIN node AS n USING (run, node)""",
+        """CREATE VIEW node_totals AS
+            SELECT run, node, name,
+                (SELECT count(*) FROM edge AS e WHERE e.run = s.run AND s.node IN (e.a, e.b)) AS edges,
+                max(bytes_sent) AS bytes_sent, max(bytes_received) AS bytes_received,
+                avg(lag_seconds) AS mean_lag_seconds, max(lag_seconds) AS max_lag_seconds
+            FROM node_timeline AS s GROUP BY run, node""",
+        """CREATE VIEW updates AS
+            SELECT u.run, n.name AS origin, u.version, u.published_t AS t, u.alarm,
+                u.t50 AS seconds_to_half, u.t99 AS seconds_to_99_percent, u.t100 AS seconds_to_all
+            FROM update_spread AS u JOIN node AS n ON (n.run, n.node) = (u.run, u.origin)""",
+        """CREATE VIEW failures AS
+            SELECT d.run, d.t, n.name, d.kind,
+                d.suspected AS seconds_to_suspicion, d.first AS seconds_to_first_detection, d.t100 AS seconds_to_all
+            FROM detection AS d JOIN node AS n USING (run, node)""",
+    ),
 )
 
 TABLES = {
@@ -183,8 +216,18 @@ TABLES = {
     "false_positive": "a suspicion or verdict about a node that lived and could be reached: who accused whom, and the circumstances",
     "belief": "a probe: how many nodes the nodes consider alive; least, median and most",
     "query": "a quorum read: who read whom, and whether the level was met",
+    "custom_sample": "a probe and custom measure: the count, sum, minimum and maximum of what was recorded since the previous probe",
 }
 """The tables with rows of runs, and what they have a row for."""
+
+VIEWS = {
+    "runs": "a run: its scenario, seed and main results",
+    "node_timeline": "a probe and node: the node's name, how many nodes it knows, its mean lag, and its bytes so far",
+    "node_totals": "a node: its name, its number of edges, its bytes over the whole run, and its mean and largest lag",
+    "updates": "a followed update: its origin's name, and the seconds until half, 99% and all of the other nodes had it",
+    "failures": "a node that crashed or left: its name, and the seconds until it was suspected and detected",
+}
+"""The views that join the tables for people, with node names and with units in the column names, and what they have a row for."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -5,6 +5,9 @@ more than its rows. A power cut may lose the last seconds but never leaves a dam
 
 The writer holds an SQLite lock on the empty file `NAME-lock` from open to close. The kernel drops it when the process dies, however
 it dies, so whoever gets it next knows that every run still marked `running` was left by a process that was killed.
+
+Tables are read and written through sqlite-utils (`Store.db`). The bulk paths, `RunWriter.flush` and `Store.rows`, use plain cursors, which
+are several times as fast (benchmarks/store_paths.py). The schema is plain SQL, because a released migration must never change.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ import json
 import os
 import sqlite3
 import time
+import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import fields, replace
@@ -23,6 +27,8 @@ from types import TracebackType
 from typing import Any, Self
 
 import numpy as np
+from sqlite_utils import Database
+from sqlite_utils.db import Column
 
 from priomon_core.errors import PriomonError
 from priomon_results.schema import APPLICATION_ID, MIGRATIONS, TABLES, Rows, Run, RunHeader, RunRows, Status
@@ -32,7 +38,7 @@ LOOK_SECONDS = 0.1  # in which a reader has found out whether somebody holds the
 BATCH_ROWS = 20_000
 BATCH_SECONDS = 1.0
 JSON_COLUMNS = ("parameters", "machine", "notes", "summary")
-DTYPES = {"INTEGER": np.int64, "REAL": np.float64, "TEXT": np.str_}
+DTYPES = {"INTEGER": np.int64, "REAL": np.float64, "TEXT": np.object_}
 
 _ADVICE = {
     sqlite3.SQLITE_BUSY: "another program is writing to it; wait until that has finished, or choose another file",
@@ -66,14 +72,14 @@ class Store:
         if readonly and not self.path.is_file():
             raise StoreError(f"{self.path}: there is no such file; run a scenario first, or give the path of a store")
         with self._explained(), ExitStack() as opened:
-            self.connection = opened.enter_context(closing(self._connect()))
+            self._use(opened.enter_context(closing(self._connect())))
             self._check_owner()
             if readonly:
                 if self._pragma("user_version") < len(MIGRATIONS):
                     # Older files stay as they are. Without a name, SQLite makes a temporary database, on the disk if it is large.
                     copy = opened.enter_context(closing(sqlite3.connect("", isolation_level=None)))
                     self.connection.backup(copy)
-                    self.connection = copy
+                    self._use(copy)
                     self._migrate()
                 # SQLite's own read-only mode would leave its helper files behind.
                 self.connection.execute("PRAGMA query_only=ON")
@@ -82,6 +88,11 @@ class Store:
                 lock.execute("BEGIN EXCLUSIVE")
                 self._prepare()
             self._opened = opened.pop_all()
+
+    def _use(self, connection: sqlite3.Connection) -> None:
+        self.connection = connection
+        self.db = Database(connection, recursive_triggers=False, execute_plugins=False)
+        self._schemas: dict[str, list[Column]] = {}
 
     def _connect(self) -> sqlite3.Connection:
         mode = "rw" if self.readonly else "rwc"
@@ -106,8 +117,8 @@ class Store:
         for pragma in ("journal_mode=WAL", "synchronous=NORMAL", "foreign_keys=ON"):
             self.connection.execute(f"PRAGMA {pragma}")
         self._migrate()
-        with self.transaction() as connection:
-            connection.execute("UPDATE run SET status = 'interrupted' WHERE status = 'running'")
+        with self.transaction():
+            self.db.execute("UPDATE run SET status = 'interrupted' WHERE status = 'running'")
 
     def _migrate(self) -> None:
         """Lift the database to the newest schema, or leave it as it is if that fails."""
@@ -145,7 +156,7 @@ class Store:
     def each(self, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
         """The same rows one by one, for more of them than should be in memory. Raises `StoreError`."""
         with self._explained():
-            yield from self.connection.execute(sql, values)
+            yield from self.db.execute(sql, values)
 
     def begin(self, header: RunHeader, *, clock: Callable[[], float] = time.monotonic) -> RunWriter:
         """Store a new run as `running`. `clock` gives seconds and decides when batches are committed."""
@@ -153,16 +164,17 @@ class Store:
         values |= {name: json.dumps(value) for name, value in values.items() if name in JSON_COLUMNS}
         values |= {"started": datetime.now(UTC).isoformat(timespec="seconds"), "status": "running"}
         with self._explained():
-            cursor = self.connection.execute(
-                f"INSERT INTO run ({', '.join(values)}) VALUES ({', '.join('?' * len(values))})", tuple(values.values())
-            )
-        return RunWriter(self, int(cursor.lastrowid or 0), clock)
+            inserted = self.db.table("run").insert(values)
+        return RunWriter(self, int(inserted.last_rowid or 0), clock)
+
+    def select(self, table: str, where: str | None = None, *values: Any, order_by: str | None = None) -> list[dict[str, Any]]:
+        """Return the rows of a table or view as dicts. Raises `StoreError`."""
+        with self._explained():
+            return list(self.db[table].rows_where(where, values, order_by=order_by))
 
     def runs(self) -> list[Run]:
         """All runs, oldest first."""
-        names = [name for name, _, _ in self._described("run")]
-        rows = (zip(names, row, strict=True) for row in self.query("SELECT * FROM run ORDER BY id"))
-        found = [Run(**{name: json.loads(value) if name in JSON_COLUMNS else value for name, value in row}) for row in rows]
+        found = [Run(**row | {name: json.loads(row[name]) for name in JSON_COLUMNS}) for row in self.select("run", order_by="id")]
         if self.readonly and any(run.status == "running" for run in found) and not self._has_writer():
             return [replace(run, status="interrupted") if run.status == "running" else run for run in found]
         return found
@@ -195,25 +207,29 @@ class Store:
         """Column -> INTEGER, REAL or TEXT of a table of rows, without the column `run`. Raises `StoreError` for another table."""
         if table not in TABLES:
             raise StoreError(f"{self.path}: there is no table {table!r}; tables are {', '.join(TABLES)}")
-        return {name: kind for name, kind, _ in self._described(table) if name != "run"}
+        return {column.name: column.type for column in self._schema(table) if column.name != "run"}
 
     def rows(self, run: int, table: str, *only: str) -> Rows:
         """Column -> array of all rows of a run, in the order of the table's key; some columns, or all. `NULL` becomes nan."""
         columns = {name: kind for name, kind in self.columns(table).items() if name in only or not only}
-        order = ", ".join(name for name, _, in_key in self._described(table) if in_key)
+        order = ", ".join(column.name for column in self._schema(table) if column.is_pk)
+        layout = np.dtype([(name, DTYPES[kind]) for name, kind in columns.items()])
         with self._explained():
-            cursor = self.connection.execute(f"SELECT {', '.join(columns)} FROM {table} WHERE run = ? ORDER BY {order}", (run,))
-            values = list(zip(*cursor, strict=True)) or [()] * len(columns)
-        return {name: np.array(column, dtype=DTYPES[columns[name]]) for name, column in zip(columns, values, strict=True)}
+            cursor = self.db.execute(f"SELECT {', '.join(columns)} FROM {table} WHERE run = ? ORDER BY {order}", (run,))
+            records = np.fromiter(cursor, layout)  # row by row: a list of all tuples would take ten times the memory
+        return {name: records[name].astype(np.str_) if kind == "TEXT" else records[name] for name, kind in columns.items()}
 
     def recording(self, run: int) -> bytes | None:
         """The recording of a run (see recording.py), None if it has none. Raises `StoreError`."""
-        rows = self.query("SELECT data FROM recording WHERE run = ?", run)
-        return rows[0][0] if rows else None
+        rows = self.select("recording", "run = ?", run)
+        return rows[0]["data"] if rows else None
 
-    def _described(self, table: str) -> list[tuple[Any, ...]]:
-        """(Name, type, whether it is part of the key) of every column."""
-        return self.query("SELECT name, type, pk FROM pragma_table_info(?)", table)
+    def _schema(self, table: str) -> list[Column]:
+        """Return the columns of a table."""
+        if table not in self._schemas:
+            with self._explained():
+                self._schemas[table] = self.db.table(table).columns
+        return self._schemas[table]
 
     def load(self, number: int | None = None) -> RunRows:
         """A run (as `run` finds it) with its rows, each table read when it is first asked for."""
@@ -242,6 +258,31 @@ class Store:
         self.close()
 
 
+class MemoryStore(Store):
+    """A private copy of a store in memory: of one `run`, or of everything if that is None. It outlives the store and needs no closing."""
+
+    def __init__(self, store: Store, run: int | None = None) -> None:
+        self.path = store.path
+        self.readonly = True
+        self._opened = ExitStack()
+        self._use(sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False))
+        weakref.finalize(self.db, self.connection.close)
+        with self._explained():
+            if run is None:
+                store.connection.backup(self.connection)
+            else:
+                self._copy_run(store, run)
+
+    def _copy_run(self, store: Store, run: int) -> None:
+        self._migrate()
+        with self.transaction() as connection:
+            self.db.table("run").insert_all(store.select("run", "id = ?", run))
+            for table in TABLES:
+                columns = ["run", *self.columns(table)]
+                rows = store.each(f"SELECT {', '.join(columns)} FROM {table} WHERE run = ?", run)
+                connection.executemany(f"INSERT INTO {table} VALUES ({', '.join('?' * len(columns))})", rows)
+
+
 class RunWriter:
     """Takes the rows of one run and commits them in batches: one transaction per second of `clock` or per 20,000 rows.
 
@@ -267,8 +308,8 @@ class RunWriter:
 
     def keep(self, recording: bytes) -> None:
         """Store the recording of the run. Raises `StoreError`."""
-        with self._store.transaction() as connection:
-            connection.execute("INSERT OR REPLACE INTO recording VALUES (?, ?)", (self.run, recording))
+        with self._store.transaction():
+            self._store.db.table("recording").insert({"run": self.run, "data": recording}, replace=True)
 
     def flush(self) -> None:
         """Commit what is pending. Raises `StoreError`; the rows committed before are kept."""
@@ -296,19 +337,13 @@ class RunWriter:
     ) -> None:
         """Store the end of the run. A complete run replaces all earlier ones of its mode, scenario hash, seed and code version."""
         self.flush()
-        connection = self._store.connection
-        with self._store._explained(), connection:
-            connection.execute("BEGIN IMMEDIATE")
+        runs = self._store.db.table("run")
+        with self._store.transaction():
             if status == "complete":
-                connection.execute(
-                    "DELETE FROM run WHERE id < ?1 AND (mode, scenario_hash, seed, code_version) ="
-                    " (SELECT mode, scenario_hash, seed, code_version FROM run WHERE id = ?1)",
-                    (self.run,),
-                )
-            connection.execute(
-                "UPDATE run SET status = ?, wall_seconds = ?, virtual_seconds = ?, trace_hash = ?, summary = ? WHERE id = ?",
-                (status, wall_seconds, virtual_seconds, trace_hash, json.dumps(summary), self.run),
-            )
+                key = "mode, scenario_hash, seed, code_version"
+                runs.delete_where(f"id < :id AND ({key}) = (SELECT {key} FROM run WHERE id = :id)", {"id": self.run})
+            times = {"wall_seconds": wall_seconds, "virtual_seconds": virtual_seconds}
+            runs.update(self.run, {"status": status, **times, "trace_hash": trace_hash, "summary": json.dumps(summary)})
         self.commits += 1
         self._finished = True
 

@@ -110,6 +110,7 @@ def summarise(observer: Observer, ending: Ending) -> Summary:
         "examination": ending.examination,
         "budget_used": {"p50": median(ending.budget_used), "max": max(ending.budget_used)} if ending.budget_used else None,
         "saving_vs_baseline": None,
+        "custom_measures": {},
     }
 
 

@@ -22,17 +22,21 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, cast
 
+from sqlite_utils import Database
+
 from priomon_core.errors import SettingError
 from priomon_results.files import Frame, frame
 from priomon_results.measures import reported
 from priomon_results.plots.chart import Chart
-from priomon_results.plots.pictures import save_as, svg
+from priomon_results.plots.custom import custom_measures
+from priomon_results.plots.groups import by_scenario
+from priomon_results.plots.pictures import save, save_as, svg
 from priomon_results.plots.run import PLOTS
 from priomon_results.plots.sweep import chosen, overview
 from priomon_results.recording import page, write_page
 from priomon_results.report import sentences
-from priomon_results.schema import TABLES, RunRows
-from priomon_results.store import Store, StoreError
+from priomon_results.schema import TABLES, VIEWS, RunRows
+from priomon_results.store import MemoryStore, Store, StoreError
 from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import columns, point_section, read_runs, read_table
 from priomon_results.words import counted
@@ -62,11 +66,14 @@ class Picture:
         return svg(self._chart)
 
     def save(self, path: str | Path, width: str = "", title: bool = True) -> None:
-        """Write it as SVG, PDF or PNG, whichever the name ends in.
+        """Write the chart as SVG, PDF or PNG, depending on the extension. A name without one gives both SVG and PNG.
 
         `save("lag.pdf", width="85 mm", title=False)` fits a column of a paper. Raises `SettingError` and `OutputError`.
         """
-        save_as(self._chart, Path(path), width, title)
+        if Path(path).suffix:
+            save_as(self._chart, Path(path), width, title)
+        else:
+            save(self._chart, Path(path), width=width, title=title)
 
 
 class Film:
@@ -88,9 +95,14 @@ class Film:
 
 
 class Run:
-    """What a run came to. Its measures are attributes: `run.summary` has all, under the names of `--json`."""
+    """The result of a run. Its measures are attributes; `run.summary` has them all, under the names of `--json`.
 
-    def __init__(self, rows: RunRows, recording: bytes) -> None:
+    `run.db` is a `sqlite_utils.Database` with the tables and views of this run. It is a copy in memory, so you can change it freely.
+    """
+
+    def __init__(self, rows: RunRows, recording: bytes, db: Database | None = None) -> None:
+        if db is not None:
+            self.db = db
         self._rows = rows
         self._recording = recording
         self.summary: Mapping[str, Any] = rows.run.summary
@@ -111,17 +123,24 @@ class Run:
         return _page(repr(self), [], [(line.name, line.show(self.summary), line.meaning) for line in reported([self.summary])])
 
     def table(self, name: str) -> Frame:
-        """The rows of a table, such as "sample"; see docs/settings.md for all. Raises `StoreError` for an unknown one."""
+        """Return a table or view, such as "sample"; docs/settings.md lists them. Raises `StoreError` for an unknown one."""
+        if name in VIEWS:
+            rows = list(self.db.view(name).rows)
+            return frame({column.name: [row[column.name] for row in rows] for column in self.db.view(name).columns})
         if name not in TABLES:
-            raise StoreError(f"there is no table {name!r}; expected one of {', '.join(TABLES)}")
+            raise StoreError(f"there is no table {name!r}; expected one of {', '.join([*TABLES, *VIEWS])}")
         return frame(self._rows.rows(name))
 
     def plot(self, name: str, *others: Run) -> Picture:
-        """A plot of the report, such as "lag", with other runs beside this one. Raises `SettingError` for an unknown one."""
+        """Draw a plot of the report, such as "lag", or a custom measure, with other runs beside this one. Raises `SettingError`."""
+        runs = [self._rows, *(run._rows for run in others)]
         plots = {plot.name: plot for plot in PLOTS}
+        custom = self.summary.get("custom_measures", {})
+        if name in custom:
+            return Picture(custom_measures(by_scenario(runs), only=name))
         if name not in plots:
-            raise SettingError(f"there is no plot {name!r}; expected one of {', '.join(plots)}")
-        return Picture(plots[name].draw([self._rows, *(run._rows for run in others)]))
+            raise SettingError(f"there is no plot {name!r}; expected one of {', '.join([*plots, *custom])}")
+        return Picture(plots[name].draw(runs))
 
     def play(self) -> Film:
         """The run to watch: how news travels from node to node."""
@@ -131,10 +150,11 @@ class Run:
 class Sweep:
     """What many runs came to, as `table`: a row per point and measure, with median, quartiles and 95 % interval over the seeds.
 
-    `runs` has a row per point and seed instead, with a column per measure.
+    `runs` has a row per point and seed instead, with a column per measure. `db` is a copy of the store as a `sqlite_utils.Database`.
     """
 
     def __init__(self, store: Store) -> None:
+        self.db = MemoryStore(store).db
         self._found = read_table(store)
         self.table: Frame = frame(columns(self._found))
         self.runs: Frame = frame(read_runs(store))
@@ -158,22 +178,22 @@ def _page(text: str, headings: Sequence[str], rows: Iterable[Sequence[str]]) -> 
     return f"<p>{escape(text)}</p><table>{''.join(f'<tr>{line}</tr>' for line in lines if line)}</table>"
 
 
-def load(file: str | Path | None = None, /, **settings: Any) -> Scenario:
-    """A scenario: that of a file with other `settings`, or one of settings alone. Raises `ScenarioError` with all that is wrong."""
+def load(file: str | Path | Scenario | None = None, /, **settings: Any) -> Scenario:
+    """Return the scenario of a file, or a loaded one, with `settings` applied. Raises `ScenarioError` that lists every problem."""
     source, folder = _written(file, settings)
     return checked(source, folder)
 
 
 def run(file: str | Path | Scenario | None = None, /, *, folder: str | Path | None = None, quiet: bool = False, **settings: Any) -> Run:
     """Run a scenario, as `load` makes it. With a `folder` it is kept there, for `reopen`. Raises `PriomonError`."""
-    chosen = file if isinstance(file, Scenario) else load(file, **settings)
+    chosen = file if isinstance(file, Scenario) and not settings else load(file, **settings)
     with _kept(folder, f"{chosen.name}.db") as store, show_progress(chosen, quiet) as progress:
         number, _ = execute(chosen, store, progress, witness=Witness())
         return _held(store, number)
 
 
 def sweep(
-    file: str | Path | None = None,
+    file: str | Path | Scenario | None = None,
     /,
     *,
     grid: Mapping[str, Sequence[Any]],
@@ -222,9 +242,8 @@ def reopen(path: str | Path) -> Run | Sweep:
 
 def _held(store: Store, number: int) -> Run:
     """A run with all its rows, which outlive the store."""
-    rows = store.load(number)
-    held = {name: rows.rows(name) for name in TABLES}
-    return Run(RunRows(rows.run, lambda table, *_: held[table]), store.recording(number) or b"")
+    copy = MemoryStore(store, number)
+    return Run(copy.load(number), store.recording(number) or b"", copy.db)
 
 
 @contextmanager
@@ -236,16 +255,20 @@ def _kept(folder: str | Path | None, name: str) -> Iterator[Store]:
         yield opened.enter_context(Store(place / name))
 
 
-def _written(file: str | Path | None, settings: Mapping[str, Any]) -> tuple[Source, Path]:
-    """Settings as if they stood in a file, and the folder from which they name others."""
-    source = Source({}, {}, {(): Place("settings")}) if file is None else read(Path(file))
-    if file is None:
+def _written(file: str | Path | Scenario | None, settings: Mapping[str, Any]) -> tuple[Source, Path]:
+    """Return the settings of a file or scenario with `settings` applied, and the folder that their paths are relative to."""
+    if isinstance(file, Scenario):
+        source, folder = file.source(), file.locate("")
+    elif file is None:
+        source, folder = Source({"name": "notebook"}, {}, {(): Place("settings")}), Path()
         source.put(("workload",), {"kind": "synthetic"}, Place("workload"), Place("workload"))
-    source.data.setdefault("name", "notebook" if file is None else Path(file).stem)
+    else:
+        source, folder = read(Path(file)), Path(file).parent
+        source.data.setdefault("name", Path(file).stem)
     for path, value in _leaves((), settings):
         source.put(cast(tuple[str, ...], path), _plain(value), Place("settings"), Place("settings"))
     doubt(source)
-    return source, Path() if file is None else Path(file).parent
+    return source, folder
 
 
 def _leaves(path: YamlPath, settings: Any) -> Iterator[tuple[YamlPath, Any]]:

@@ -41,6 +41,7 @@ class Watch:
         verdicts = world.chronicle.verdicts
         self.observer = Observer(writer, world.plan.metrics, world.scenario.nodes, settings.spread_origins, verdicts, stretches)
         self._world = world
+        self._writer = writer
         self._progress = progress
         self._origins = np.array(self.observer.spread.origins)
         self._tracks = [driver.lives.slots[origin][0] for origin in self.observer.spread.origins]
@@ -62,6 +63,7 @@ class Watch:
         _tell(world, self.observer)
         world.driver.traffic.hash()  # it takes the trace in, which would else grow with every delivery
         self.observer.probe(replace(seen, believed=believed(world.driver)), world.driver.truth(), _traffic(world))
+        self._writer.add("custom_sample", world.driver.measures.take_rows(world.driver.now))
         self._progress()
 
     def _count(self) -> None:
@@ -126,7 +128,7 @@ def summary(world: World, observer: Observer) -> Summary:
     budgets, spent, share = driver.traffic.budgets, driver.traffic.spent, driver.traffic.share
     counted["budget_used"] = [100 * spent(i) / share(i, driver.now) for i, budget in enumerate(budgets) if budget and driver.now]
     about = ending(world.scenario, now=driver.now, traffic=_traffic(world), trace_hash=driver.traffic.hash(), **counted)
-    return summarise(observer, about)
+    return summarise(observer, about) | {"custom_measures": driver.measures.summary()}
 
 
 def _repeat(world: World, interval: int, act: Callable[[], None]) -> Generator[simpy.Event, Any, None]:

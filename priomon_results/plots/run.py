@@ -12,6 +12,7 @@ import numpy as np
 
 from priomon_results.plots.by_node import lag_by_node, traffic_by_node
 from priomon_results.plots.chart import MUTED, PALETTE, Axis, Chart, Panel, Shape
+from priomon_results.plots.custom import custom_measures, has_custom_measures
 from priomon_results.plots.distribution import alarms, distribution, errors, errors_in_bounds, had_alarms, queries, spread
 from priomon_results.plots.faults import alive, detection
 from priomon_results.plots.groups import Groups, by_scenario, chart_of, started_cold
@@ -148,6 +149,12 @@ PLOTS = (
         lambda runs: errors_in_bounds(runs[-1]),
     ),
     Plot("error", "The same errors in the units of the metrics.", lambda runs: errors(runs[-1])),
+    Plot(
+        "custom",
+        "The measures that your protocol or process recorded. A counter shows its running total; a value shows its mean between probes.",
+        lambda runs: custom_measures(by_scenario(runs)),
+        has_custom_measures,
+    ),
     Plot(
         "topology",
         "Dark nodes were reached late. Edges are the pairs that may gossip, or the network's links. A large random graph is a disc around"

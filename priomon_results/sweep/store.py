@@ -14,7 +14,7 @@ from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 from priomon_core.errors import PriomonError
-from priomon_results.measures import ALWAYS, COLD, SOMETIMES, error_of, lines, measures
+from priomon_results.measures import ALWAYS, COLD, SOMETIMES, custom_lines, error_of, lines, measures
 from priomon_results.store import Store
 
 PointStatus = Literal["pending", "complete", "failed"]
@@ -72,19 +72,22 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
     """Store the plan of a sweep; returns its id. What is known of a sweep with the same key stays. Raises `StoreError`."""
     units = [*measures([*COLD, *ALWAYS, *chain(*SOMETIMES.values())])]
     units += [error_of(name, metric.get("unit", "")) for name, metric in sweep.parameters.get("metrics", {}).items()]
-    key = (sweep.scenario_hash, json.dumps([*sweep.units]), sweep.code_version)
-    started = datetime.now(UTC).isoformat(timespec="microseconds")
-    about = (sweep.scenario, *map(json.dumps, (dict(sweep.units), sweep.parameters, sweep.machine)), started)
+    key = {"scenario_hash": sweep.scenario_hash, "paths": json.dumps([*sweep.units]), "code_version": sweep.code_version}
+    about = {
+        "scenario": sweep.scenario,
+        "units": json.dumps(dict(sweep.units)),
+        "parameters": json.dumps(sweep.parameters),
+        "machine": json.dumps(sweep.machine),
+        "started": datetime.now(UTC).isoformat(timespec="microseconds"),
+    }
     with store.transaction() as connection:
-        known = {measure.name: measure.unit for measure in units} | {"saving": "times"}  # a view computes this one from two runs
-        connection.executemany("INSERT OR IGNORE INTO measure VALUES (?, ?)", known.items())
-        connection.execute(
-            "INSERT INTO sweep (scenario_hash, paths, code_version, scenario, units, parameters, machine, started)"
-            " VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET (scenario, units, parameters, machine, started) ="
-            " (excluded.scenario, excluded.units, excluded.parameters, excluded.machine, excluded.started)",
-            (*key, *about),
-        )
-        (number,) = connection.execute("SELECT id FROM sweep WHERE (scenario_hash, paths, code_version) = (?, ?, ?)", key).fetchone()
+        _add_units(store, {measure.name: measure.unit for measure in units} | {"saving": "times"})  # a view computes the saving
+        sweeps = store.db.table("sweep")
+        if earlier := store.select("sweep", "(scenario_hash, paths, code_version) = (?, ?, ?)", *key.values()):
+            number = earlier[0]["id"]
+            sweeps.update(number, about)
+        else:
+            number = sweeps.insert(key | about).last_rowid
         connection.execute("UPDATE point SET number = NULL WHERE sweep = ?", (number,))
         connection.executemany(
             "INSERT INTO point (sweep, number, is_baseline, baseline, parameters, axes, seed) VALUES (?, ?, ?, ?, ?, ?, ?)"
@@ -95,19 +98,47 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
     return int(number)
 
 
+def _add_units(store: Store, units: Mapping[str, str]) -> None:
+    """Store the unit of each measure."""
+    store.db.table("measure").insert_all(({"name": name, "unit": unit} for name, unit in units.items()), replace=True)
+
+
 def record(store: Store, outcomes: Iterable[Outcome]) -> None:
     """Store what became of points. Raises `StoreError`."""
-    with store.transaction() as connection:
+    with store.transaction():
         for point, status, wall_seconds, summary, error in outcomes:
-            connection.execute(
-                "UPDATE point SET status = ?, wall_seconds = ?, summary = ?, error = ? WHERE id = ?",
-                (status, wall_seconds, summary.decode(), error, point),
-            )
+            result = {"status": status, "wall_seconds": wall_seconds, "summary": summary.decode(), "error": error}
+            store.db.table("point").update(point, result)
             if status == "complete":
                 known = json.loads(summary)
+                _declare_custom_measures(store, point, known)
                 found = [*measures(lines([known])), *(error_of(metric, "") for metric in known["error"])]
-                values = [(point, measure.name, measure.read(known)) for measure in found]
-                connection.executemany("INSERT OR REPLACE INTO point_value VALUES (?, ?, ?)", values)
+                values = ({"point": point, "measure": measure.name, "value": measure.read(known)} for measure in found)
+                store.db.table("point_value").insert_all(values, replace=True)
+
+
+def _declare_custom_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:
+    """Store the units of a run's custom measures, and start each new counter at 0 in all runs of the sweep.
+
+    A run that never adds to a counter does not report it. Without the zeros, medians would leave such runs out.
+    """
+    _add_units(store, {measure.name: measure.unit for measure in measures(custom_lines([summary]))})
+    for name, custom in summary.get("custom_measures", {}).items():
+        if custom["kind"] == "counter" and not store.select("point_value", "point = ? AND measure = ?", point, name):
+            store.db.execute(
+                "INSERT OR IGNORE INTO point_value SELECT id, ?, 0 FROM point WHERE sweep = (SELECT sweep FROM point WHERE id = ?)",
+                (name, point),
+            )
+
+
+def custom_measure_names(store: Store, sweep: int) -> list[str]:
+    """Return the main measure of each counter or value that a user's protocol recorded in a sweep: its total or its mean."""
+    rows = store.query(
+        "SELECT DISTINCT custom.key, json_extract(custom.value, '$.kind') FROM point, json_each(summary, '$.custom_measures') AS custom"
+        " WHERE sweep = ? AND status = 'complete' ORDER BY 1",
+        sweep,
+    )
+    return [name if kind == "counter" else f"{name} mean" for name, kind in rows]
 
 
 def forget_failures(store: Store, sweep: int) -> None:
@@ -119,7 +150,7 @@ def forget_failures(store: Store, sweep: int) -> None:
 def find_sweep(store: Store, number: int | None = None) -> Sweep:
     """The sweep with this id, or the one that was begun last. Raises `SweepError` if there is none."""
     names = [field.name for field in fields(Sweep)]
-    rows = [dict(zip(names, row, strict=True)) for row in store.query(f"SELECT {', '.join(names)} FROM sweep ORDER BY started, id")]
+    rows = [{name: row[name] for name in names} for row in store.select("sweep", order_by="started, id")]
     found = [row for row in rows if number in (None, row["id"])]
     if not found:
         there = ", ".join(str(row["id"]) for row in rows) or "none"

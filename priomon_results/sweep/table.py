@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from priomon_results.quantiles import ENOUGH, Estimate, interval_name, median_interval, or_none, quartiles
 from priomon_results.store import Store
-from priomon_results.sweep.store import Sweep, find_sweep
+from priomon_results.sweep.store import Sweep, custom_measure_names, find_sweep
 from priomon_results.words import NOTHING, Section, class_name, estimate
 
 Value = float | str | bool
@@ -58,6 +58,7 @@ class SweepTable:
 
     sweep: Sweep
     rows: Sequence[Row]
+    custom: Sequence[str] = ()  # the names of the measures that a user's protocol recorded
 
     @property
     def paths(self) -> list[str]:
@@ -119,7 +120,7 @@ def read_table(store: Store, number: int | None = None) -> SweepTable:
         interval = median_interval(values[point, measure])
         names = sys.intern(measure), sys.intern(unit)
         rows.append(Row(point, bool(is_baseline), axes[text], *names, seeds, low, median, high, interval))
-    return SweepTable(sweep, rows)
+    return SweepTable(sweep, rows, custom_measure_names(store, sweep.id))
 
 
 def read_runs(store: Store, number: int | None = None) -> dict[str, list[Any]]:
@@ -200,7 +201,7 @@ def shown(table: SweepTable) -> list[str]:
     """
     of_metric = next((path.split(".")[1] for path in table.paths if path.startswith("metrics.") and path.endswith(".bound")), None)
     names = [f"{of_metric}: {measure}" if of_metric and measure == "error p99" else measure for measure in SHOWN]
-    return [name for name in names if len({row.median for row in table.of(name)} - {None}) > 1]
+    return [name for name in (*names, *table.custom) if len({row.median for row in table.of(name)} - {None}) > 1]
 
 
 def titled(title: str, table: SweepTable) -> str:

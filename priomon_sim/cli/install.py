@@ -6,7 +6,9 @@ import json
 import os
 import shlex
 import sys
+import tomllib
 from functools import cache
+from importlib.machinery import PathFinder
 from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
 from typing import Any
@@ -38,11 +40,26 @@ def _how() -> str:
     folder = Path(unquote(urlsplit(url).path))
     if not url or (url.startswith("file:") and not folder.exists()):
         return "in a clone of PrioMon: pip install '.[sim]'"
+    if "vcs_info" in source:
+        url = f"{source['vcs_info']['vcs']}+{url}"
+        if revision := source["vcs_info"].get("commit_id"):  # without it, the installer would fetch the default branch
+            url += f"@{revision}"
+    installer, extras = _installer()
     if source.get("dir_info", {}).get("editable"):
-        wanted = ["--editable", f"{folder}[sim]"]
-    else:
-        wanted = [f"priomon[sim] @ {source['vcs_info']['vcs']}+{url}" if "vcs_info" in source else f"priomon[sim] @ {url}"]
-    return shlex.join([sys.executable, "-m", "pip", "install", *wanted])
+        return shlex.join([*installer, "--editable", f"{folder}[{extras}]"])
+    return shlex.join([*installer, f"priomon[{extras}] @ {url}"])
+
+
+def _installer() -> tuple[list[str], str]:
+    """Return the command that installs into this environment, and the extras to ask for."""
+    receipt = Path(sys.prefix, "uv-receipt.toml")
+    if receipt.is_file():  # `uv tool install` removes the extras that it is not asked for again
+        requirements = tomllib.loads(receipt.read_text("utf-8")).get("tool", {}).get("requirements", [])
+        extras = {extra for one in requirements if isinstance(one, dict) and one["name"] == "priomon" for extra in one.get("extras", [])}
+        return ["uv", "tool", "install"], ",".join(sorted({"sim", *extras}))
+    if PathFinder.find_spec("pip") is None:  # as in an environment made by `uv venv`
+        return ["uv", "pip", "install", "--python", sys.executable], "sim"
+    return [sys.executable, "-m", "pip", "install"], "sim"
 
 
 @cache
@@ -55,6 +72,10 @@ def tell_if_slow() -> None:
 @click.command("compile")
 def compile_() -> None:
     """Compile the simulator, which makes it several times as fast. It takes minutes, needs a C compiler, and changes no result."""
+    for library in ("Cython", "setuptools"):
+        if PathFinder.find_spec(library) is None:
+            raise click.ClickException(f"{library} is not installed; compiling needs it: {_how()}")
+
     from priomon_sim.compiling import compile_in_place
 
     click.echo("compiling; this takes some minutes", err=True)

@@ -11,6 +11,8 @@ import re
 import sys
 import warnings
 from collections.abc import Callable, Iterable, Sequence
+from copy import deepcopy
+from dataclasses import dataclass, field
 from hashlib import blake2b
 from inspect import getfile
 from json import dumps
@@ -38,7 +40,7 @@ from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.topology import Complete, Topology
 from priomon_sim.scenario.units import DURATION, PositiveDuration
 from priomon_sim.scenario.workload import Workload
-from priomon_sim.scenario.yaml_source import Source, dotted, read, scalar
+from priomon_sim.scenario.yaml_source import Place, Source, dotted, read, scalar
 
 UNHASHED = {"name", "description", "seed"}  # what does not change what is run (the seed is recorded on its own)
 SOURCES = "inputs"  # the folder beside a run's scenario.yaml with copies of what it needs, classes among them
@@ -46,6 +48,14 @@ GOSSIP = Gossip()
 LATENCY = re.compile(r"\b(hop_)?latency\b(?!.*sigma)")
 LOSS = re.compile(r"\bloss(\.share)?$")
 STAND_IN = {"nodes": 2, "duration": "1 s"}  # for required values that turned out to be wrong
+
+
+@dataclass(frozen=True, slots=True)
+class _Written:
+    """The `source` that a scenario was read from, and the `fields` that it gave. It plays no part when scenarios are compared."""
+
+    source: Source = field(compare=False)
+    fields: dict[str, Any] = field(compare=False)
 
 
 class Scenario(Settings):
@@ -104,6 +114,7 @@ class Scenario(Settings):
     """Which variants of this scenario the verb `sweep` runs; a run of the scenario itself ignores it. Default: none."""
 
     _folder: Path = PrivateAttr(default=Path())
+    _written: _Written = PrivateAttr(default=_Written(Source({}), {}))
 
     @field_validator("metrics", mode="before")
     @classmethod
@@ -128,6 +139,12 @@ class Scenario(Settings):
     def locate(self, path: str) -> Path:
         """Where a file that this scenario names is."""
         return self._folder / path
+
+    def source(self) -> Source:
+        """Return a copy of the settings as they were written, without the defaults that follow from them, as a base for changes."""
+        if self._written.fields == vars(self):  # `model_copy` may have changed some since
+            return deepcopy(self._written.source)
+        return Source(self.dump(), {}, {(): Place("settings")})
 
     def dump(self, folder: Path | None = None, keep: Callable[[Path], Path] = Path) -> dict[str, Any]:
         """All settings as plain values, quantities with their units; loading them again gives an equal scenario.
@@ -254,6 +271,7 @@ def checked(source: Source, folder: Path, problems: Iterable[Problem] = ()) -> S
             wrong |= {str(detail["loc"][0]) for detail in error.errors()}
             data = STAND_IN | {key: value for key, value in source.data.items() if key not in wrong}
     scenario._folder = folder
+    scenario._written = _Written(source, dict(vars(scenario)))
     problems += (source.place(place).problem(place, message) for place, message in findings(scenario, wrong))
     if problems:
         raise ScenarioError(problems)

@@ -171,6 +171,9 @@ SAID = {
 }
 """What errors say instead of the words of PyYAML with these signs."""
 
+KEY_BEFORE_NO_BREAK_SPACE = re.compile(r"^(?:[ -]*[\w.-]+:| *)[\N{NO-BREAK SPACE}\N{NARROW NO-BREAK SPACE}]", re.MULTILINE)
+NO_BREAK_SPACE = "found a no-break space, as in text copied from a web page; replace it with an ordinary space"
+
 
 def _merges(key: yaml.Node) -> bool:
     return bool(key.tag == PLAIN and key.value == "<<")
@@ -196,6 +199,9 @@ class _Builder:
             mark, problem = error.problem_mark, str(error.problem)
             for sign, said in SAID.items():
                 problem = said if sign in problem else problem
+            if no_break := KEY_BEFORE_NO_BREAK_SPACE.search(text):
+                before = text[: no_break.end() - 1].split("\n")
+                raise self._not_yaml(len(before) - 1, len(before[-1]), NO_BREAK_SPACE) from None
             raise self._not_yaml(mark.line if mark else 0, mark.column if mark else 0, problem) from None
         except yaml.reader.ReaderError as error:
             lines = text[: error.position].split("\n")

@@ -19,6 +19,7 @@ from priomon_core.errors import PriomonError
 from priomon_sim.scenario.units import shares
 from priomon_sim.tune.space import Candidate, Scores, SearchSpace
 
+MIN_OPTUNA = 5  # the first major version with Trial.set_constraint
 BATCH = 8
 EXPLORED = 2 / 3  # of the trials, before the steps
 MOST_REPEATS = 100  # suggestions in a row that are known already, after which the estimator has no new ones
@@ -34,15 +35,22 @@ def candidates(sampler: str | None, space: SearchSpace, trials: int, seed: int, 
 
     `sampler` is `tpe` or `latin`; None: the first of them that can be used. Raises `SamplerError`.
     """
-    explored, optuna = math.ceil(EXPLORED * trials), None
-    if sampler != "latin":
-        try:
-            optuna = import_module("optuna")
-        except ImportError as error:
-            if sampler is not None:
-                raise SamplerError("--sampler tpe needs Optuna; in a clone of PrioMon: pip install '.[tune]'") from error
+    explored = math.ceil(EXPLORED * trials)
+    optuna = None if sampler == "latin" else _usable_optuna()
+    if optuna is None and sampler == "tpe":
+        raise SamplerError(f"--sampler tpe needs Optuna {MIN_OPTUNA} or later; in a clone of PrioMon: pip install '.[tune]'")
     first = estimated(optuna, space, explored, seed, scores) if optuna else latin(space, explored, seed)
     return chain(first, steps(space, trials, scores))
+
+
+def _usable_optuna() -> Any:
+    """Return the module `optuna`, or None if it is missing or too old."""
+    try:
+        optuna = import_module("optuna")
+    except ImportError:
+        return None
+    major = int(optuna.__version__.partition(".")[0])
+    return optuna if major >= MIN_OPTUNA else None
 
 
 def latin(space: SearchSpace, trials: int, seed: int) -> Iterator[list[Candidate]]:

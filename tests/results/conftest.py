@@ -162,6 +162,7 @@ def summary(header: RunHeader, seconds: int, bytes_per_second: float) -> dict[st
             "lag_seconds": {"p50": 0.2, "p99": 1.5, "max": 3.0},
             "error_in_bounds": {metric: {"p50": 0.0, "p99": 0.6, "max": 1.25} for metric in METRICS},
         },
+        "custom_measures": {"hops": {"kind": "value", "unit": "", "count": 2, "total": 5.0, "mean": 2.5, "min": 2.0, "max": 3.0}},
         "database": "fake.sqlite",
         "report": "report.html",
     }
@@ -181,6 +182,7 @@ def make_run(tmp_path: Path) -> MakeRun:
         with Store(tmp_path / "fake.sqlite") as store:
             with store.begin(start) as writer:
                 rows = tables(start.seed, start.nodes, seconds, bytes_per_second)
+                rows["custom_sample"] = [(1.0, "hops", 2, 5.0, 2.0, 3.0)]
                 for table, batch in rows.items():
                     writer.add(table, batch)
                 end = summary(start, seconds, bytes_per_second)

@@ -148,7 +148,7 @@ def test_plot_and_report_draw_what_is_stored(results: tuple[Path, Result], tmp_p
     assert (tmp_path / "report.html").is_file()
 
 
-EMPTY = {"false_positive", "query"}  # nobody is accused falsely in this run, and nobody reads
+EMPTY = {"custom_sample", "false_positive", "query"}  # nobody is accused falsely in this run, and nobody reads
 
 
 @pytest.mark.parametrize("table", TABLES)

@@ -56,3 +56,14 @@ def test_installed_packages_are_compiled_in_place_and_an_upgrade_removes_that(tm
     script = "from priomon_tiny import twice; print(twice.__file__, twice.twice(21))"
     told = subprocess.run([sys.executable, "-c", script], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert told.stdout == f"{built} 42\n"
+
+
+def test_advice_under_uv_tool_keeps_the_extras_and_the_revision(tmp_path, monkeypatch):
+    source = {"url": "https://git.example/priomon", "vcs_info": {"vcs": "git", "commit_id": "abc123"}}
+    monkeypatch.setattr(install, "distribution", lambda name: SimpleNamespace(read_text=lambda file: json.dumps(source)))
+    monkeypatch.setattr(install, "PathFinder", SimpleNamespace(find_spec=lambda name: None))
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    assert f"uv pip install --python {shlex.quote(sys.executable)} 'priomon[sim] @" in CliRunner().invoke(install.compile_).output
+    (tmp_path / "uv-receipt.toml").write_text('[tool]\nrequirements = [{ name = "priomon", extras = ["apprise"] }]\n')
+    advice = "uv tool install 'priomon[apprise,sim] @ git+https://git.example/priomon@abc123'"
+    assert CliRunner().invoke(install.compile_).output == f"Error: Cython is not installed; compiling needs it: {advice}\n"

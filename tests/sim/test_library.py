@@ -12,6 +12,7 @@ from typing import Any
 
 import numpy as np
 import pytest
+import sqlite_utils
 
 import priomon_sim as sim
 from priomon_core.errors import PriomonError, SettingError
@@ -201,3 +202,36 @@ def test_runs_and_sweeps_can_be_kept_continued_and_opened_again(tmp_path: Path) 
     opened = sim.reopen(database)
     assert isinstance(opened, library.Sweep)
     assert len(opened.runs["seed"]) == len(first.runs["seed"]) == 4
+
+
+def test_settings_beside_a_loaded_scenario_apply_as_they_do_beside_its_file():
+    written = {"nodes": 6, "duration": "3 s", "network": {"links": [{"from": "node0", "to": "*", "loss": "50%"}]}}
+    changes = {"seed": 5, "nodes": 12, "filter": "none", "network": {"latency": "30 ms"}}
+    loaded = sim.load(**written)
+    assert sim.load(loaded, **changes) == sim.load(**written | changes | {"network": written["network"] | changes["network"]})
+    run = sim.run(loaded, **changes, quiet=True)
+    assert (run.seed, run.nodes, loaded.seed, loaded.nodes) == (5, 12, 1, 6)
+    assert sim.load(loaded.model_copy(update={"seed": 9}), nodes=7).seed == 9
+    assert len(sim.sweep(loaded, grid={"gossip.fanout": [1, 2]}, seeds=1, quiet=True).runs["seed"]) == 2
+
+
+def test_db_holds_only_this_run_and_its_views_name_the_nodes(tmp_path):
+    settings = {"nodes": 5, "duration": "15 s", "topology": {"kind": "ring"}, "detection": {"detector": "swim"}, "quiet": True}
+    sim.run(**settings, folder=tmp_path)
+    run = sim.run(**settings, folder=tmp_path, faults=[{"kind": "crash", "at": "3 s", "nodes": "node2"}])
+    assert isinstance(run.db, sqlite_utils.Database)
+    (row,) = run.db["runs"].rows
+    assert (row["run"], row["lag_p99_seconds"]) == (2, pytest.approx(run.lag_seconds["p99"]))
+    assert [(row["name"], row["kind"]) for row in run.db["failures"].rows] == [("node2", "crash")]
+    totals = list(run.db["node_totals"].rows)
+    assert [row["edges"] for row in totals] == [2] * 5
+    assert sum(row["bytes_sent"] for row in totals) == list(run.table("sample")["bytes_sent"])[-1]
+    assert run.db["updates"].count == run.db["update_spread"].count > 0
+    assert len(run.table("node_timeline")["name"]) == run.db["node_sample"].count
+    run.db["sample"].delete_where()
+    assert sim.reopen(tmp_path / "notebook.db").db["sample"].count > 0
+
+
+def test_picture_saved_without_an_extension_is_written_as_svg_and_png(tmp_path):
+    sim.run(nodes=3, duration="2 s", quiet=True).plot("lag").save(tmp_path / "lag")
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["lag.png", "lag.svg"]

@@ -11,7 +11,10 @@ from typing import Any, ClassVar
 import pytest
 
 import priomon_sim as sim
+from examples.plumtree import Plumtree
 from examples.protocols import Feedback, Median, Push, PushSum, Views
+from priomon_core.errors import SettingError
+from priomon_results.custom import CustomMeasures
 
 WORLD: dict[str, Any] = {"nodes": 20, "duration": "20 s", "network": {"latency": "20 ms"}, "quiet": True}
 
@@ -82,3 +85,177 @@ def test_results_keep_the_source_and_can_be_run_again(tmp_path: Path) -> None:
     (tmp_path / "own.py").unlink()
     run(tmp_path / "results", "scenario.yaml", "again")
     assert (tmp_path / "results/again/inputs/own.py").is_file()
+
+
+class Alarm(sim.Protocol):
+    """Sets three timers in its first round and cancels one of them."""
+
+    fired: ClassVar[list[tuple[int, str, int]]] = []
+    heard: ClassVar[list[tuple[int, int]]] = []
+
+    def begin(self, peers):
+        if self.now == 0:
+            self.set_timer(1.5, self.ring, "seconds")
+            self.set_timer("250 ms", self.ring, "text")
+            self.set_timer(1, self.ring, "cancelled").cancel()
+
+    def ring(self, label):
+        self.fired.append((self.me, label, self.now))
+        self.send(1 - self.me, label, size=10)
+
+    def received(self, peer, message):
+        self.heard.append((self.me, self.now))
+
+
+@pytest.mark.parametrize(
+    ("faults", "rings_at"),
+    [
+        ([], [1_500_000_000]),
+        ([{"kind": "pause", "at": "1 s", "lasts": "2 s", "nodes": "all"}], [3_000_000_000]),
+        ([{"kind": "crash", "at": "1 s", "back_after": "100 ms", "nodes": "all"}], []),
+    ],
+    ids=["running", "paused", "restarted"],
+)
+def test_timers_fire_on_time_wait_during_a_pause_and_end_with_the_node(faults, rings_at):
+    Alarm.fired.clear()
+    Alarm.heard.clear()
+    sim.run(**WORLD | {"nodes": 2, "duration": "4 s"}, gossip={"strategy": Alarm}, faults=faults)
+    expected = [("text", 250_000_000), *(("seconds", at) for at in rings_at)]
+    assert [(label, at) for me, label, at in Alarm.fired if me == 0] == expected
+    assert [at for me, at in Alarm.heard if me == 1] == [at + 20_000_000 for _, at in expected]  # sent at once
+
+
+class Recording(sim.Protocol):
+    def begin(self, peers):
+        if self.now == 0:
+            self.record_value("offset", self.me - 1, unit="m")
+            if len(peers) > 1:
+                self.count_event("extra peers", len(peers) - 1)
+
+
+def test_custom_measures_reach_the_summary_the_tables_and_the_plots():
+    run = sim.run(nodes=4, duration="2 s", gossip={"strategy": Recording, "fanout": 3}, quiet=True)
+    assert run.custom_measures == {
+        "extra peers": {"kind": "counter", "unit": "", "total": 8},
+        "offset": {"kind": "value", "unit": "m", "count": 4, "total": 2, "mean": 0.5, "min": -1, "max": 2},
+    }
+    assert list(run.db.execute("SELECT measure, sum(total) FROM custom_sample GROUP BY 1")) == [("extra peers", 8), ("offset", 2)]
+    assert "0.5 m (mean)" in run._repr_html_()
+    counter, value = (panel.shapes[0].y for panel in run.plot("custom")._chart.panels)
+    assert (counter[0], counter[-1], value[0]) == (0, 8, 0.5)
+    assert [panel.title for panel in run.plot("offset")._chart.panels] == ["offset"]
+
+
+def test_sweep_reports_zero_for_a_counter_that_a_run_never_touched():
+    sweep = sim.sweep(nodes=4, duration="2 s", gossip={"strategy": Recording}, grid={"gossip.fanout": [1, 3, 2]}, seeds=1, quiet=True)
+    assert list(sweep.runs["extra peers"]) == [0, 8, 4]
+    assert list(sweep.runs["offset max"]) == [2, 2, 2]
+    assert "extra peers" in sweep._repr_html_()
+    assert list(sweep.db.execute("SELECT DISTINCT unit FROM point_table WHERE measure = 'offset mean'")) == [("m",)]
+
+
+@pytest.mark.parametrize(
+    ("calls", "message"),
+    [
+        ([("value", "lag", 1, "")], "a built-in measure has this name"),
+        ([("value", "hops", float("nan"), "")], "expected a finite number"),
+        ([("value", "hops", "3", "")], "expected a finite number"),
+        ([("value", "hops", 1, ""), ("counter", "hops", 1, "")], "either count_event or record_value"),
+        ([("counter", f"node {number}", 1, "") for number in range(101)], "at most 100"),
+    ],
+)
+def test_bad_custom_measures_are_refused(calls, message):
+    measures = CustomMeasures()
+    with pytest.raises(SettingError, match=message):
+        for call in calls:
+            measures.add(*call)
+
+
+def test_plumtree_builds_shortest_path_trees_and_repairs_them_under_loss():
+    grid = {"nodes": 16, "duration": "10 s", "topology": {"kind": "grid"}, "gossip": {"strategy": Plumtree}, "quiet": True}
+    reliable = sim.run(**grid, network={"latency": "20 ms"})
+    assert reliable.coverage_final == 1
+    assert reliable.custom_measures["hops"]["max"] == 6  # the diameter of the grid
+    assert "grafts" not in reliable.custom_measures
+    assert reliable.db.execute("SELECT max(t) FROM custom_sample WHERE measure = 'duplicates'").fetchone()[0] < 2
+    lossy = sim.run(**grid, network={"latency": "20 ms", "loss": "10%"})
+    assert lossy.custom_measures["grafts"]["total"] > 0
+
+
+class WrittenForFirstRelease(sim.Protocol):
+    """Uses names that `Protocol` took later, and overrides `send` with its signature of 0.1.0."""
+
+    views: ClassVar[list[int]] = []
+    deltas: ClassVar[list[int]] = []
+
+    def __init__(self, replica, settings):
+        super().__init__(replica, settings)
+        self.neighbours, self.me, self.measured, self._nodes = [], "me", 0, None
+
+    def join(self, peers):
+        if len(self.neighbours) < 2:
+            self.neighbours.extend(peers)
+
+    def begin(self, peers):
+        assert (self.me, self.measured, self._nodes) == ("me", 0, None)
+        self.join(peers)
+        self.views.append(len(self.neighbours))
+        for peer in self.neighbours:
+            self.ask(peer)
+
+    def asked(self, peer, known):
+        self.tell(peer, known)
+
+    def send(self, draft, peer, now):
+        self.deltas.append(now)
+        super().send(draft, peer, now)
+
+
+def test_subclass_written_for_0_1_keeps_its_attributes_and_its_send():
+    sim.run(**WORLD | {"duration": "5 s"}, start="known", gossip={"strategy": WrittenForFirstRelease})
+    assert max(WrittenForFirstRelease.views) == 2
+    assert WrittenForFirstRelease.deltas
+
+
+class WrittenForSecondRelease(sim.Protocol):
+    joined: ClassVar[list[int]] = []
+    sizes: ClassVar[set[int]] = set()
+
+    def join(self, me, neighbours, random, lives, measured):
+        super().join(me, neighbours, random, lives, measured)
+        self.joined.append(self.me)
+
+    def begin(self, peers):
+        self.ask(peers[0])
+        self.send(peers[0], "hello", size=7)
+
+    def asked(self, peer, known):
+        self.tell(peer, known)
+
+    def send(self, peer, message, size):
+        self.sizes.add(size)
+        super().send(peer, message, size)
+
+
+def test_subclass_written_for_0_2_is_joined_and_its_send_sees_only_its_own_messages():
+    sim.run(nodes=3, duration="3 s", gossip={"strategy": WrittenForSecondRelease}, quiet=True)
+    assert (WrittenForSecondRelease.joined, WrittenForSecondRelease.sizes) == ([0, 1, 2], {7})
+
+
+@pytest.mark.filterwarnings("ignore:.* has moved to :DeprecationWarning")
+@pytest.mark.parametrize(
+    ("setting", "module", "name"),
+    [
+        ("gossip.strategy", "priomon_core.strategies.rumor", "Rumor"),
+        ("gossip.strategy", "priomon_sim.demon", "Demon"),
+        ("gossip.strategy", "priomon_core.strategies.scuttlebutt", "Scuttlebutt"),
+        ("detection.detector", "priomon_core.membership.phi", "Phi"),
+        ("detection.detector", "priomon_core.membership.count", "Count"),
+        ("filter", "priomon_core.knowledge.filter", "Schedule"),
+    ],
+)
+def test_subclass_of_a_built_in_class_at_its_0_1_path_runs(setting, module, name, scenario, tmp_path, monkeypatch):
+    source = f"from priomon_core.strategies.base import Exchange\nfrom {module} import {name}\nclass Mine({name}): pass\n"
+    (tmp_path / f"my_{name}.py").write_text(source)
+    monkeypatch.syspath_prepend(tmp_path)
+    assert sim.run(scenario(f"{setting}=my_{name}:Mine"), quiet=True).coverage_final > 0.5

@@ -117,3 +117,10 @@ def test_without_optuna_the_hypercube_is_searched(space: SearchSpace, monkeypatc
     assert asked(None) == plain
     with pytest.raises(SamplerError, match=r"pip install '\.\[tune\]'"):
         asked("tpe")
+
+
+def test_optuna_before_version_5_counts_as_missing(space, monkeypatch):
+    monkeypatch.setattr(optuna, "__version__", "4.5.0")
+    assert next(tune_candidates.candidates(None, space, 12, 1, {})) == next(tune_candidates.latin(space, 8, 1))
+    with pytest.raises(tune_candidates.SamplerError, match="needs Optuna 5 or later"):
+        tune_candidates.candidates("tpe", space, 12, 1, {})

@@ -207,3 +207,10 @@ def test_overrides_reach_into_lists(tmp_path: Path) -> None:
     assert found.place(("faults", 0, "nodes")) == Place("--set faults.0.nodes")
     assert found.place(("faults", 0, "kind")).line == 2
     assert found.place(("faults", 1, "kind")) == Place("--set faults.1")
+
+
+def test_no_break_space_after_a_key_is_named(tmp_path):
+    path = tmp_path / "copied.yaml"
+    path.write_text("nodes:\N{NO-BREAK SPACE}10\nduration: 5 s\n", "utf-8")
+    with pytest.raises(ScenarioError, match=r"copied\.yaml:1:7: not YAML: found a no-break space"):
+        read(path)

@@ -1,0 +1,52 @@
+"""Support for users' classes that were written for earlier releases."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import cache
+from inspect import signature
+from typing import Any
+
+from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
+
+
+class _IncludesStrategies(type):
+    def __instancecheck__(cls, instance: object) -> bool:
+        return cls.__subclasscheck__(type(instance))
+
+    def __subclasscheck__(cls, subclass: type) -> bool:
+        return super().__subclasscheck__(subclass) or (cls is Exchange and issubclass(subclass, Strategy))
+
+
+class Exchange(Receiver, metaclass=_IncludesStrategies):
+    """In 0.1.0, the base class of `Strategy` and of layers in front of one. It appends (peer, message) to `outbox`."""
+
+    outbox: Outbox
+
+    def greet(self, peer: Peer, now: int) -> None:
+        """Begin an exchange with a node that has just become known."""
+        raise NotImplementedError
+
+    def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
+        """Ask the node `key` at `peer` for its newer versions of the origins in `slots`."""
+        raise NotImplementedError
+
+
+@cache
+def takes_deltas(send: Callable[..., Any]) -> bool:
+    """Return whether a `send` method has the signature of 0.1.0, `send(draft, peer, now)`, and so expects to see every delta.
+
+    Since 0.2.0 the signature is `send(peer, message, size)`. Both have three parameters, so only their names tell them apart.
+    """
+    names = [*signature(send).parameters][1:]
+    return names[:1] in (["draft"], ["delta"]) or names[1:2] == ["peer"] or names[2:3] == ["now"]
+
+
+@cache
+def is_join_hook(join: Callable[..., Any]) -> bool:
+    """Return whether a `join` method overrides `Protocol.join`. In 0.1.0, subclasses were free to use the name for something else."""
+    try:
+        signature(join).bind("self", "me", "neighbours", "random", "lives", "measured")
+    except TypeError:
+        return False
+    return True
