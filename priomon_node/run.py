@@ -38,6 +38,7 @@ from priomon_node.network.peers import LOOK_UP, Neighbours, Peers, look_up_seeds
 from priomon_node.network.udp import EVERYBODY, UdpTransport, bind, family
 from priomon_node.settings.agent import AgentSettings, show
 from priomon_node.settings.values import heed, is_loopback
+from priomon_node.shared_state import SharedState
 from priomon_node.spending import FILE as DATA
 from priomon_node.spending import Spending
 from priomon_node.state import DISKS, MEMBERS, PEERS, Kept, State, end_former_name, kept_of, restore_members, restore_stores
@@ -176,6 +177,8 @@ class Program:
         self.alerts = Alerts(agent, settings.alerts, log.report, past, ask)
         self.messenger = Messenger(agent, self.alerts, settings.notify, log, self._page)
         self.shared = Shared(agent, self.alerts, self.messenger, lambda: self.keyring)
+        self.shared_state = SharedState(agent, state)
+        self.alerts.complaints.append(self.shared_state.warnings)
         self.alerts.complaints += [self.complaints, self.supervisor.complaints, state.complaints, self.samples.complaints]
         if self.history is not None:
             self.history.begin(agent)
@@ -189,6 +192,7 @@ class Program:
             "seeds": partial(look_up_seeds, agent, self.log),
             "own address": partial(self.address_tracker.follow, fixed),
             "state folder": partial(self.state.keep, self.kept()),
+            "saving incidents": self.shared_state.save_incidents,
             "devices": self._find_devices,
             "search": self._search,
             "problems": partial(tell, lambda: self.agent, self.log),
@@ -215,6 +219,7 @@ class Program:
         """What is done once a second, by the names under which people hear of a failure."""
         return {
             "members": self._see_members,
+            "file systems": lambda: self.shared_state.publish(self.samples.machine.disks, self.samples.missing),
             "data budget": self.spending.look,
             "alerts": self.alerts.evaluate,
             "shared alerting": self.shared.look,
@@ -289,7 +294,14 @@ class Program:
 
         events = EventSource()
         self.log.listeners.append(events.publish)
-        await serve(create_app(self, self.tokens, events, self.stop.set, more), *self.settings.http, self.stop, begin, self.certificate)
+        await serve(
+            create_app(self, self.tokens, events, self.stop.set, more),
+            *self.settings.http,
+            self.stop,
+            begin,
+            self.certificate,
+            wait_for_address=True,
+        )
 
     async def until_over(self, serving: Coroutine[None, None, None]) -> None:
         """Wait until somebody stops the agent, while it answers requests.

@@ -93,16 +93,23 @@ class StatusStore:
         self._topics: dict[str, dict[str, StatusItem]] = {}
         self._reconciled = ("", 0)  # the machine's name, and the table's `changes`
         self._reassert_at = 0
+        self._cache: dict[tuple[str, str], dict[str, str]] = {}  # the page and the alerts read every machine every second
+        self._cached_changes = 0
 
     @property
     def changes(self) -> int:
         """Grows whenever the status of any machine changes."""
         return self.table.changes
 
-    def get(self, machine: str, topic: str) -> dict[str, str]:
+    def get(self, machine: str, topic: str) -> Mapping[str, str]:
         """Return the texts that a machine has published under a topic, sorted by key."""
-        prefix = f"{machine}\t{topic}\t"
-        return {entry.key.removeprefix(prefix): entry.text for entry in self.table.find(prefix, now=0)}  # only tombstones expire
+        if self._cached_changes != self.changes:
+            self._cache, self._cached_changes = {}, self.changes
+        if (machine, topic) not in self._cache:
+            prefix = f"{machine}\t{topic}\t"
+            entries = self.table.find(prefix, now=0)  # the time does not matter, because only tombstones expire
+            self._cache[machine, topic] = {entry.key.removeprefix(prefix): entry.text for entry in entries}
+        return self._cache[machine, topic]
 
     def machines(self) -> set[str]:
         """Return the machines that have published anything."""

@@ -15,7 +15,7 @@ import os
 import re
 import stat
 from collections.abc import Container, Iterable, Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from errno import ENOTDIR
 from functools import partial
 from pathlib import Path
@@ -42,6 +42,7 @@ class FileSystem:
     used: int
     size: int
     percent: float
+    inodes_percent: float | None = field(default=None, compare=False)
 
 
 def called(path: str) -> str:
@@ -64,7 +65,8 @@ def ask(path: str) -> FileSystem:
     used, free = told.f_blocks - told.f_bfree, told.f_bavail  # as df: blocks reserved for root are nobody's
     inodes, free_inodes = told.f_files - told.f_ffree, told.f_favail
     percent = max(_percent(used, free), _percent(inodes, free_inodes))
-    return FileSystem(_shown(path), used * told.f_frsize, (used + free) * told.f_frsize, percent)
+    inodes_percent = _percent(inodes, free_inodes) if told.f_files else None
+    return FileSystem(_shown(path), used * told.f_frsize, (used + free) * told.f_frsize, percent, inodes_percent)
 
 
 class Storage(Collector):

@@ -209,6 +209,13 @@ def _agent(agent: Agent) -> Iterator[Family]:
     yield "priomon_agent_live_nodes", "gauge", "Nodes that this agent considers alive, itself included.", [({}, live)]
     text = "Whether this agent knows no other living node, though it has seeds or knew others once."
     yield "priomon_agent_cut_off", "gauge", text, [({}, int(agent.cut_off))]
+    usage = agent.node.stores.usage()
+    text = "Share of its limit that a store of shared state uses."
+    yield "priomon_agent_store_used_ratio", "gauge", text, [({"store": each.store}, each.percent / 100) for each in usage]
+    text = "Entries in a store of shared state, tombstones included."
+    yield "priomon_agent_store_entries", "gauge", text, [({"store": each.store}, each.entries) for each in usage]
+    text = "Entries from peers that did not fit in a store of shared state."
+    yield "priomon_agent_store_rejected_total", "counter", text, [({"store": each.store}, each.rejected) for each in usage]
     replica = agent.replica
     updates = [({"kind": "new"}, replica.useful), ({"kind": "known"}, replica.delivered - replica.useful)]
     yield "priomon_agent_received_updates_total", "counter", "Updates received: new ones, and ones known already.", updates

@@ -18,6 +18,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from priomon_core import __version__
+from priomon_core.cluster.filesystems import FileSystem, read_filesystems
 from priomon_core.config import SECOND
 from priomon_core.identity import Address, machine_of, read, router_of, usual
 from priomon_core.incidents import CUT_OFF, is_missed
@@ -53,7 +54,7 @@ class Machine(NamedTuple):
 
     `version` is 0 if it has published nothing since the agent started; else `sampled` is when its newest sample was taken (ns). It has been
     in its `state` since `since` (ns), None if it was never suspected. `witnesses` is how many nodes found a dead one silent.
-    `answers` says that the machine itself does, though no agent runs there.
+    `answers` says that the machine itself does, though no agent runs there. `filesystems` are those that it published last.
     """
 
     name: str
@@ -68,6 +69,7 @@ class Machine(NamedTuple):
     since: int | None = None
     witnesses: int = 0
     answers: bool = False
+    filesystems: tuple[FileSystem, ...] = ()
 
     @property
     def lives(self) -> bool:
@@ -87,7 +89,7 @@ Machines = Mapping[Key, Machine]
 def machines(agent: Agent, before: Machines = MappingProxyType({})) -> dict[Key, Machine]:
     """All members. Those that are as they were `before` are the same objects."""
     roll, now, found = agent.roll, agent.now_ns(), dict[Key, Machine]()
-    values, own = agent.replica.values, agent.replica.own
+    values, own, status = agent.replica.values, agent.replica.own, agent.node.stores.status
     beliefs = {} if agent.watch is None else agent.watch.membership.beliefs
     for slot, version in enumerate(agent.replica.versions):
         if not version and slot != own:
@@ -103,7 +105,8 @@ def machines(agent: Agent, before: Machines = MappingProxyType({})) -> dict[Key,
                 witnesses = len(belief.suspicion.accusers) if belief.suspicion else 0
                 standing = belief.state, belief.since, witnesses, agent.refusing(str(identity.address))
         known = before.get(key)
-        if known is None or known.version != version or known[-4:] != standing:
+        filesystems = tuple(read_filesystems(status, values.identity(slot).name))
+        if known is None or known.version != version or known[-5:] != (*standing, filesystems):
             identity = values.identity(slot)
             about, times = read(identity.about), values.sampled(slot, version)
             metrics = about.metrics
@@ -117,6 +120,7 @@ def machines(agent: Agent, before: Machines = MappingProxyType({})) -> dict[Key,
                 now - values.age(slot, version, now),
                 {metrics[i].name: Reading(metrics[i], level, times[i]) for i, level in values.changes(slot, 0, version)},
                 *standing,
+                filesystems,
             )
         else:
             found[key] = known
@@ -127,7 +131,7 @@ def machines(agent: Agent, before: Machines = MappingProxyType({})) -> dict[Key,
             continue
         tags = {name: value for name, _, value in (tag.partition("=") for tag in member.tags)}
         machine = Machine(member.name, member.generation, member.place, tags, state=roll.state(member, now), since=roll.since(member))
-        machine = machine._replace(answers=agent.refusing(member.address))
+        machine = machine._replace(answers=agent.refusing(member.address), filesystems=tuple(read_filesystems(status, member.name)))
         known = before.get(member.name, machine)
         found[member.name] = known if known._replace(since=machine.since) == machine else machine  # that clock has whole seconds only
     return found
@@ -155,7 +159,8 @@ def _declared(descriptions: Collection[str]) -> tuple[Metric, ...]:
 def nodes(agent: Agent, name: str | None = None) -> list[Json]:
     """The members in the order of their names, or those of one `name`.
 
-    {name, generation, address, behind, tags, release, version, age_seconds, state, state_seconds, self, metrics}
+    {name, generation, address, behind, tags, release, version, age_seconds, state, state_seconds, self, metrics, filesystems,
+    status_dropped}
 
     `release` is that of PrioMon, None if the node is too old to say it. `age_seconds` is the age of the newest sample, None if there is
     none. `state` is alive, suspect, dead or left, None without failure detection, and `state_seconds` its age, None for a node that was
@@ -164,10 +169,18 @@ def nodes(agent: Agent, name: str | None = None) -> list[Json]:
     `metrics` are {value, unit, bound, scale, low, high, age_seconds, missing_seconds} by name. `low` and `high` are as in `interval`;
     `age_seconds` is the age of the sample that the value comes from. A metric that is no longer measured has none of the first, and
     `missing_seconds` says for how long; one that the node never measured is left out.
+
+    `filesystems` are {path, size_bytes, used_bytes, percent, inodes_percent, metric}. `status_dropped` is the number of status entries,
+    such as file systems, that the machine leaves out because of its quota.
     """
     now = agent.now_ns()
     found = [
-        _described(agent, machine, now) | {"metrics": {of: _reading(each, now) for of, each in machine.readings.items()}}
+        _described(agent, machine, now)
+        | {
+            "metrics": {of: _reading(each, now) for of, each in machine.readings.items()},
+            "filesystems": [_filesystem(each) for each in machine.filesystems],
+            "status_dropped": agent.node.stores.status.dropped(machine.name),
+        }
         for machine in machines(agent).values()
         if name in (None, machine.name)
     ]
@@ -189,6 +202,17 @@ def _described(agent: Agent, machine: Machine, now: int) -> Json:
         "state": machine.state.name.lower() if is_judged else None,
         "state_seconds": None if machine.since is None else (now - machine.since) / SECOND,
         "self": (machine.name, machine.generation) == (agent.identity.name, agent.identity.generation),
+    }
+
+
+def _filesystem(filesystem: FileSystem) -> Json:
+    return {
+        "path": filesystem.mount,
+        "size_bytes": filesystem.size,
+        "used_bytes": filesystem.used,
+        "percent": filesystem.percent,
+        "inodes_percent": filesystem.inodes_percent,
+        "metric": filesystem.metric or None,
     }
 
 

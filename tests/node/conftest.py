@@ -33,6 +33,8 @@ from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import Room
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.nat import Routes
+from priomon_node.shared_state import SharedState
+from priomon_node.state import State
 from tests.node.virtual_cluster import VirtualLoop
 
 
@@ -115,6 +117,7 @@ def program_of(agent: Any, *channels: str) -> Any:
         messenger=messenger,
         history=None,
         state=SimpleNamespace(trouble=None),
+        shared_state=SharedState(agent, State(None, cast(Log, log))),
         spending=spending,
         invitations=None,
         http=None,

@@ -28,6 +28,8 @@ def test_nodes_are_listed_by_name_with_their_ages(still_agent: New) -> None:
     a, me, z = view.nodes(agent)
     assert a.pop("metrics").keys() == {"cpu"}
     assert a == {
+        "filesystems": [],
+        "status_dropped": 0,
         "name": "a",
         "generation": 2,
         "address": "10.0.0.1:7946",
