@@ -204,11 +204,12 @@ def _overview(url: str | None) -> Json:
 def connect(url: str | None = None) -> Iterator[Client]:
     """A client that may read from the agent at `url`, by default the one that the environment names."""
     from priomon_node.client import Client
-    from priomon_node.web.tokens import Right, find_token
+    from priomon_node.web.tokens import Right, find_local_token, find_token
 
     authority = os.environ.get("PRIOMON_CA_FILE")
     address = url or home.url(os.environ)
-    with closing(Client(address, find_token(os.environ, Right.READ), Path(authority) if authority else None)) as client:
+    token, local_token = find_token(os.environ, Right.READ), find_local_token(os.environ)
+    with closing(Client(address, token, Path(authority) if authority else None, local_token=local_token)) as client:
         yield client
 
 

@@ -22,14 +22,15 @@ from priomon_core.config import OWN, Kind
 from priomon_core.errors import SettingError
 from priomon_node.alerts import ChannelError
 from priomon_node.network.keys import KeyringError, read_secrets
+from priomon_node.redaction import redact
 from priomon_node.settings.values import Written, text
 from priomon_node.waiting import output
 
 CHANNELS = Kind(
     "priomon.channels",
     {
-        "http": "priomon_node.alerts.send:post",
-        "https": "priomon_node.alerts.send:post",
+        "http": "priomon_node.alerts.send:webhook",
+        "https": "priomon_node.alerts.send:webhook",
         "ntfy": "priomon_node.alerts.send:ntfy",
         "alertmanager": "priomon_node.alerts.send:alertmanager",
         "smtp": "priomon_node.alerts.send:mail",
@@ -58,6 +59,8 @@ class Part(TypedDict):
     text: str
     since_unix_seconds: float
     url: NotRequired[str]  # of the machine's page
+    subject: NotRequired[dict[str, str]]  # the kind and name of what the alert is about, such as a file system
+    reason: NotRequired[str]  # why it fires or was resolved
 
 
 class Message(TypedDict):
@@ -134,10 +137,16 @@ class Channel:
         except TimeoutError:
             raise ChannelError(f"no answer within {TIMEOUT:g} s") from None
         except (OSError, ValueError) as error:
-            raise ChannelError(str(error)) from None
+            raise ChannelError(self._redact(str(error))) from None
         if "error" in answer:
-            raise ChannelError(answer.pop("error"), **answer)
-        return str(answer["answer"])
+            raise ChannelError(self._redact(answer.pop("error")), **answer)
+        return self._redact(str(answer["answer"]))
+
+    def _redact(self, text: str) -> str:
+        """Remove this channel's secrets from a response or an error. Every such text passes through here before it is shown."""
+        if self.name == "ntfy" and "://" not in self.target:
+            return redact(text, f"https://ntfy.sh/{self.target}")
+        return redact(text, self.target)
 
     async def listens(self) -> bool:
         """Whether the server in the channel's URL accepts connections."""

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shlex
 import smtplib
 import socket
@@ -37,12 +38,16 @@ from priomon_core.config import Kind
 from priomon_core.incidents import CUT_OFF
 from priomon_core.words import for_header, time_in_words
 from priomon_node.alerts import ChannelError
+from priomon_node.alerts.webhooks import body_for, shortened
+from priomon_node.redaction import redact
 
 if TYPE_CHECKING:
-    from priomon_node.alerts.channel import Message
+    from priomon_node.alerts.channel import Message, Part
 
 TIMEOUT = 20.0  # seconds
 LONGEST_ANSWER = 200  # characters
+MAX_RESPONSE_BYTES = 8192
+TERMINAL_CODES = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
 BUSY = (429, 503)  # answers that may say when to try again
 NTFY = "https://ntfy.sh/"
 LONGEST_TEXT = 4000  # bytes of a message; ntfy takes longer ones for files
@@ -63,18 +68,6 @@ def look_again() -> None:
     """To be called by a channel that is connected, right before it hands the message over. Raises `ChannelError`."""
     if patience is not None and select([sys.stdin], [], [], patience)[0]:
         raise ChannelError("the message is out of date", is_outdated=True)
-
-
-def shortened(message: Message, most: int) -> str:
-    """The text of a message in at most so many bytes of UTF-8: whole lines, and how many are missing."""
-    if len(message["text"].encode()) <= most:
-        return message["text"]
-    lines = [part["text"] for part in message["alerts"]]
-    for shown in range(len(lines) - 1, 0, -1):
-        text = "\n".join([*lines[:shown], f"And {len(lines) - shown} more."])
-        if len(text.encode()) <= most:
-            return text
-    return message["text"].encode()[: most - 3].decode(errors="ignore") + "…"
 
 
 class _Stay(HTTPRedirectHandler):
@@ -125,11 +118,11 @@ def post(url: str, document: Any) -> str:
     body = json.dumps(document, ensure_ascii=False).encode()
     try:
         with build_opener(_Stay, _Http).open(Request(plain, body, headers), timeout=TIMEOUT) as response:
-            return _told(response)
+            return _describe_response(response, url)
     except HTTPError as error:
         with error:
-            moved = f"; it moved to {error.headers['Location']}" if "Location" in error.headers else ""
-            reason = f"{parts.hostname} answered {_told(error)}{moved}"
+            moved = f"; it moved to {redact(error.headers['Location'])}" if "Location" in error.headers else ""
+            reason = f"{parts.hostname} answered {_describe_response(error, url)}{moved}"
             if error.code in BUSY and (seconds := _pause(error.headers.get("Retry-After", ""))):
                 raise ChannelError(f"{reason}; it asks for a pause of {time_in_words(seconds)}", seconds) from None
             raise OSError(reason) from None
@@ -140,9 +133,15 @@ def post(url: str, document: Any) -> str:
         raise OSError(f"{parts.hostname} does not speak HTTP: {error}") from None
 
 
-def _told(response: Any) -> str:
-    text = response.read(LONGEST_ANSWER).decode(errors="replace")
-    return " ".join([str(response.status), response.reason, *text.split()])
+def _describe_response(response: Any, url: str) -> str:
+    """Return the status and the start of the body. Secrets are removed before the body is cut, or half of one could remain."""
+    body = redact(response.read(MAX_RESPONSE_BYTES).decode(errors="replace"), url)
+    return " ".join([str(response.status), response.reason, *body[:LONGEST_ANSWER].split()])
+
+
+def webhook(url: str, message: Message) -> str:
+    """Post a message in the format of the service at `url`, and return the response. Raises `OSError`."""
+    return post(url, body_for(url, message))
 
 
 def _pause(after: str) -> float:
@@ -160,7 +159,7 @@ def ntfy(target: str, message: Message) -> str:
     url = urlsplit(target if "://" in target else NTFY + target)
     server, _, topic = url.path.rpartition("/")
     firing = message["state"] == "firing"
-    return post(
+    response = post(
         url._replace(scheme="http" if url.scheme == "http" else "https", path=server or "/").geturl(),
         {
             "topic": topic,
@@ -171,6 +170,7 @@ def ntfy(target: str, message: Message) -> str:
             **({"click": message["url"]} if message["url"] else {}),
         },
     )
+    return response.partition(" {")[0]  # the body repeats the topic and the message
 
 
 def alertmanager(target: str, message: Message) -> str:
@@ -181,7 +181,7 @@ def alertmanager(target: str, message: Message) -> str:
     now = datetime.now(UTC)
     alerts = [
         {
-            "labels": {"alertname": alert["rule"], "node": alert["node"], "severity": alert["severity"], "cluster": message["cluster"]},
+            "labels": _labels(alert, message["cluster"]),
             "annotations": {"summary": alert["text"]},
             "startsAt": min(datetime.fromtimestamp(alert["since_unix_seconds"], UTC), now).isoformat(),
             "endsAt": (now + STANDS if alert["state"] == "firing" else now).isoformat(),
@@ -190,6 +190,14 @@ def alertmanager(target: str, message: Message) -> str:
         for alert in message["alerts"]
     ]
     return post(f"{target.rstrip('/')}/api/v2/alerts", alerts)
+
+
+def _labels(alert: Part, cluster: str) -> dict[str, str]:
+    labels = {"alertname": alert["rule"], "node": alert["node"], "severity": alert["severity"], "cluster": cluster}
+    subject = alert.get("subject")
+    if subject and subject["kind"] != "machine":
+        labels["subject"] = subject["name"]
+    return labels
 
 
 class _Server(smtplib.SMTP):
@@ -225,11 +233,12 @@ def mail(target: str, message: Message) -> str:
     if not to:
         raise OSError("it has no recipient; add ?to=ADDRESS")
     letter = EmailMessage()
-    letter["Subject"] = for_header(message["title"])
+    letter["Subject"] = for_header(TERMINAL_CODES.sub("", message["title"]))
     letter["From"], letter["To"] = (asked.get("from") or [_sender(user, to[0])])[0], ", ".join(to)
     letter["Date"], letter["Message-ID"] = formatdate(), make_msgid(domain="priomon")
     letter["Auto-Submitted"] = "auto-generated"
-    letter.set_content("\n\n".join(filter(None, [message["text"], message["url"]])) + "\n")
+    body = "\n\n".join(filter(None, [message["text"], message["url"]]))
+    letter.set_content(TERMINAL_CODES.sub("", body) + "\n")
     context = ssl.create_default_context()
     try:
         server = (
@@ -278,7 +287,7 @@ def command(target: str, message: Message) -> str:
     words = shlex.split(target)
     told = {f"ALERT_{name.upper()}": str(message[name]) for name in ("title", "text", "severity", "state")}
     done = subprocess.run(words, input=json.dumps(message), capture_output=True, text=True, errors="replace", env=os.environ | told)
-    answer = " ".join((done.stdout or done.stderr).split())[:LONGEST_ANSWER]
+    answer = " ".join(redact(done.stdout or done.stderr, target).split())[:LONGEST_ANSWER]
     if done.returncode:
         raise OSError(f"{words[0]} ended with exit code {done.returncode}: {answer}")
     return answer or f"{words[0]} ended with exit code 0"

@@ -24,7 +24,7 @@ from priomon_node.cli import examples
 from priomon_node.cluster import choose, connect, host_of, place_of
 from priomon_node.network.keys import Keyring
 from priomon_node.settings.values import Written, duration, in_megabytes
-from priomon_node.web.tokens import TOKEN_VARIABLES, Right, find_token, token_of
+from priomon_node.web.tokens import TOKEN_VARIABLES, Right, find_local_token, find_token, local_token_of, token_of
 
 if TYPE_CHECKING:
     from priomon_node.client import Client, Json
@@ -79,7 +79,8 @@ def asking(command: Callable[..., None]) -> Callable[..., None]:
             raise click.UsageError(f"--url {url}: expected something like {home.URL}")
         ring = Keyring.load(key_file, {}) if key_file else None
         token = token_of(ring.keys[0], Right.COMMAND) if ring else find_token(os.environ, Right.COMMAND, token_file)
-        with closing(Client(url, token, ca_file)) as client:
+        local_token = local_token_of(ring.keys[0]) if ring else find_local_token(os.environ, token_file)
+        with closing(Client(url, token, ca_file, local_token=local_token)) as client:
             command(client, **arguments)
 
     return wrapped

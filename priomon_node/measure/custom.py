@@ -32,6 +32,7 @@ from priomon_core.config import FILTERS
 from priomon_core.errors import SettingError
 from priomon_core.metrics import BUILT_IN, FAILING, MAX_METRICS, USUAL, Metric, Priority, Scale
 from priomon_node.measure import Value
+from priomon_node.redaction import redact
 from priomon_node.settings.values import SettingsError, Written, between, ignore, name_of, number, one_of, path, read_keys, text, truth
 from priomon_node.waiting import LARGEST_ANSWER, Worker, bounded, output
 
@@ -60,7 +61,7 @@ class MetricSource:
     _failed: bool = False  # whether the last check did
 
     def __str__(self) -> str:
-        return f"{self.metric.name} ({self.metric.unit}, bound {self.metric.bound:g}, {self.kind} {' '.join(self.target)})"
+        return f"{self.metric.name} ({self.metric.unit}, bound {self.metric.bound:g}, {self.kind} {redact(' '.join(self.target))})"
 
     async def read(self) -> Value:
         """The value now, in the metric's unit, or why it cannot be read in time. A check may wait for its turn first."""
@@ -97,9 +98,12 @@ class MetricSource:
         return 0.0
 
     def _reason(self, error: Exception) -> str:
+        """Describe a failed measurement, without the secrets in its URL."""
+        source = redact(self.target[0])
         if isinstance(error, TimeoutError):
-            return f"no answer within {self.timeout:g} s from {self.target[0]}"
-        return f"{self.target[0]}: {getattr(error, 'strerror', None) or error or type(error).__name__}"
+            return f"no answer within {self.timeout:g} s from {source}"
+        cause = str(getattr(error, "strerror", None) or error) or type(error).__name__
+        return f"{source}: {redact(cause, *self.target)}"
 
     async def _measure(self) -> float:
         if self.kind == "command":
@@ -178,7 +182,7 @@ def _command(written: Written) -> tuple[str, ...]:
 def _url(written: Written) -> tuple[str, ...]:
     parts = urlsplit(url := text(written))
     if parts.scheme not in ("http", "https") or not parts.hostname:
-        raise SettingError(f"expected an address such as http://127.0.0.1:9000/status, found {url!r}")
+        raise SettingError(f"expected an address such as http://127.0.0.1:9000/status, found {redact(url)!r}")
     return (url,)
 
 

@@ -50,6 +50,7 @@ from priomon_node.web.view import Changes, Json, machines, metrics, overview
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
     from priomon_node.history.keeper import History
+    from priomon_node.network.keys import Key
     from priomon_node.run import Program
 
 LARGEST_BODY = 4 << 10  # bytes
@@ -132,17 +133,17 @@ class Api:
     @answers("GET /v1/live")
     def live(self, request: Request) -> Json | Response:
         """The same as server-sent events: all of it, then what changes, once a second; with ?once as JSON."""
-        look = partial(self._news, request.scope.get("since"))
+        look = partial(self._news, request.scope.get("since"), request.scope.get("key"))
         return look(0)[1] if "once" in request.query_params else Stream(news(look), self._program.stop)
 
-    def _news(self, since: float | None, turn: int) -> tuple[int, Json]:
+    def _news(self, since: float | None, key: Key | None, turn: int) -> tuple[int, Json]:
         turn, news = self._changes.since(turn, self._agent, self._program.alerts.notices())
         return turn, news | {
             "version": __version__,
             "cost": self._cost(self._agent),
             "data": self._program.spending.status(),
             "has_history": self._program.history is not None,
-            "ticket": self._tokens.ticket(since),
+            "ticket": self._tokens.ticket(since, key),
             "port": self._program.http and self._program.http.port,
         }
 

@@ -137,7 +137,7 @@ def test_apprise_knows_many_more(hook: str, heard: list[Any]) -> None:
     ("line", "reason"),
     [
         ("http://{hook}/500", "127.0.0.1 answered 500 Internal Server Error I see"),
-        ("http://{hook}/301", "127.0.0.1 answered 301 Moved Permanently I see; it moved to https://example.org/new"),
+        ("http://{hook}/301", "127.0.0.1 answered 301 Moved Permanently I see; it moved to https://example.org/***"),
         ("http://127.0.0.1:1/", "127.0.0.1: Connection refused"),
         ("command:false", "false ended with exit code 1"),
         ("command:/no/such/program", "No such file or directory: '/no/such/program'"),

@@ -260,7 +260,7 @@ def test_nobody_answers() -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # bound and not listening, so that nobody else can be
         url = f"http://127.0.0.1:{taken.getsockname()[1]}/"
-        assert problem(MetricSource(METRIC, "http", (url,), field="a", timeout=PATIENCE)) == f"{url}: [Errno 111] Connection refused"
+        assert problem(MetricSource(METRIC, "http", (url,), field="a", timeout=PATIENCE)) == f"{url[:-1]}: [Errno 111] Connection refused"
 
 
 def test_process_1_of_a_container_leaves_no_dead_children() -> None:

@@ -1,0 +1,93 @@
+"""Builds the JSON body of a webhook for the service that its URL belongs to.
+
+A service is recognized by the shape of its path, because several of them can be self-hosted or put behind a proxy. Any other URL gets the
+message unchanged. Limits are counted in bytes of UTF-8, which also satisfies services that count characters.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
+
+if TYPE_CHECKING:
+    from priomon_node.alerts.channel import Message
+
+Body = dict[str, Any]
+
+MAX_DISCORD_BYTES = 2000
+MAX_CHAT_BYTES = 4000  # fits Slack, Mattermost, Telegram and Google Chat
+MAX_TEAMS_ALERTS = 20  # Teams limits the whole request to 28 kB
+GOTIFY_PRIORITIES = {"critical": 8, "warning": 5, "resolved": 2}
+
+
+def shortened(message: Message, most: int) -> str:
+    """Return the text of a message in at most `most` bytes of UTF-8: whole lines, then the number of lines left out."""
+    if len(message["text"].encode()) <= most:
+        return message["text"]
+    lines = [part["text"] for part in message["alerts"]]
+    for shown in range(len(lines) - 1, 0, -1):
+        text = "\n".join([*lines[:shown], f"And {len(lines) - shown} more."])
+        if len(text.encode()) <= most:
+            return text
+    return message["text"].encode()[: most - 3].decode(errors="ignore") + "…"
+
+
+def _text_with_link(message: Message, most: int) -> str:
+    link = f"\n{message['url']}" if message["url"] else ""
+    return shortened(message, most - len(link.encode())) + link
+
+
+def _discord(message: Message) -> Body:
+    # Without allowed_mentions, a machine called @everyone would ping the whole server.
+    return {"content": _text_with_link(message, MAX_DISCORD_BYTES), "allowed_mentions": {"parse": []}}
+
+
+def _google_chat(message: Message) -> Body:
+    return {"text": _text_with_link(message, MAX_CHAT_BYTES)}  # Google Chat rejects unknown keys
+
+
+def _gotify(message: Message) -> Body:
+    level = message["severity"] if message["state"] == "firing" else "resolved"
+    body: Body = {**message, "message": message["text"], "priority": GOTIFY_PRIORITIES[level]}
+    if message["url"]:
+        body["extras"] = {"client::notification": {"click": {"url": message["url"]}}}
+    return body
+
+
+def _teams(message: Message) -> Body:
+    """Add an Adaptive Card. The usual keys stay, because other Power Automate flows have URLs of the same shape and may read them."""
+    text = shortened(message, MAX_CHAT_BYTES)
+    blocks = [{"type": "TextBlock", "text": message["title"], "weight": "Bolder", "wrap": True}]
+    blocks += [{"type": "TextBlock", "text": line, "wrap": True} for line in text.splitlines()]
+    card: Body = {"type": "AdaptiveCard", "version": "1.2", "body": blocks}
+    if message["url"]:
+        card["actions"] = [{"type": "Action.OpenUrl", "title": "Open PrioMon", "url": message["url"]}]
+    attachment = {"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
+    return {**message, "text": text, "alerts": message["alerts"][:MAX_TEAMS_ALERTS], "type": "message", "attachments": [attachment]}
+
+
+def _short_text(message: Message) -> Body:
+    return {**message, "text": shortened(message, MAX_CHAT_BYTES)}
+
+
+# Each pattern is matched against the end of the URL's path.
+SERVICES: dict[str, Callable[[Message], Body]] = {
+    r"/api(/v\d+)?/webhooks/\d+/[^/]+": _discord,
+    r"/v1/spaces/[^/]+/messages": _google_chat,
+    r"/message": _gotify,
+    r"/workflows/[^/]+/triggers/[^/]+/paths/invoke": _teams,
+    r"/services/T\w+/B\w+/\w+": _short_text,  # Slack
+    r"/hooks/[a-z0-9]{26}": _short_text,  # Mattermost
+    r"/bot\d+:[^/]+/sendMessage": _short_text,  # Telegram
+}
+
+
+def body_for(url: str, message: Message) -> Body:
+    """Return the JSON body that the service at `url` expects."""
+    path = urlsplit(url).path.rstrip("/")
+    for pattern, build in SERVICES.items():
+        if re.search(f"{pattern}$", path):
+            return build(message)
+    return dict(message)

@@ -1,0 +1,120 @@
+"""Webhook bodies for common services, and secrets in what channels and metrics report."""
+
+import asyncio
+from unittest.mock import MagicMock
+
+import pytest
+
+from priomon_node.alerts import ChannelError
+from priomon_node.alerts.channel import Channel
+from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
+from priomon_node.measure.custom import read_metrics
+from priomon_node.redaction import redact
+from priomon_node.settings.values import Written
+from tests.node.alerts.conftest import Hook
+
+
+def message_about(count):
+    part = {"rule": "down", "node": "m", "severity": "critical", "state": "firing", "since_unix_seconds": 1.7e9}
+    alerts = [part | {"text": f"größe-{number} is down. {'Call the data center. ' * 12}"} for number in range(count)]
+    text = "\n".join(alert["text"] for alert in alerts)
+    keys = {"title": "down", "severity": "critical", "state": "firing", "cluster": "lab", "sender": "web-1"}
+    return keys | {"text": text, "url": "http://10.0.0.1:7947", "alerts": alerts}
+
+
+def card_text(body):
+    return "\n".join(block["text"] for block in body["attachments"][0]["content"]["body"][1:])
+
+
+@pytest.mark.parametrize(
+    ("path", "shown", "limit"),
+    [
+        ("/api/webhooks/1/abc", lambda body: body["content"], 2000),
+        ("/v1/spaces/abc/messages?key=k&token=t", lambda body: body.pop("text") if len(body) == 1 else "", 4000),
+        ("/gotify/message?token=abc", lambda body: body["message"], 20_000),
+        ("/workflows/abc/triggers/manual/paths/invoke?sig=s", card_text, 4000),
+        ("/services/T0/B0/abc", lambda body: body["text"], 4000),
+        (f"/hooks/{'a' * 26}", lambda body: body["text"], 4000),
+        ("/bot1:abc/sendMessage?chat_id=1", lambda body: body["text"], 4000),
+    ],
+    ids=["Discord", "Google Chat", "Gotify", "Teams", "Slack", "Mattermost", "Telegram"],
+)
+def test_service_gets_its_format_within_its_limit(hook, heard, path, shown, limit):
+    webhook(f"http://{hook}{path}", message_about(40))
+    ((_, _, body),) = heard
+
+    text = shown(body)
+    assert text.startswith("größe-0 is down.")
+    assert len(text.encode()) <= limit
+
+
+def test_channel_chooses_the_format_and_other_urls_get_the_whole_message(hook, heard):
+    for path in ("/api/webhook/abc", "/api/webhooks/1/abc"):
+        asyncio.run(Channel.parse(f"http://{hook}{path}").send(message_about(40)))
+    assert heard[0][2] == message_about(40)
+    assert "content" in heard[1][2]
+
+
+def test_alertmanager_gets_a_subject_label_for_file_systems_only(hook, heard):
+    message = message_about(2)
+    message["alerts"][0]["subject"] = {"kind": "machine", "name": "m"}
+    message["alerts"][1]["subject"] = {"kind": "filesystem", "name": "/srv"}
+    alertmanager(f"http://{hook}", message)
+    assert [alert["labels"].get("subject") for alert in heard[0][2]] == [None, "/srv"]
+
+
+def test_mail_has_no_escape_codes(monkeypatch):
+    server = MagicMock()
+    server.return_value.send_message.return_value = {}
+    monkeypatch.setattr("priomon_node.alerts.send._SecureServer", server)
+    mail("smtps://mail.example/?to=a@example.org", message_about(1) | {"text": "\x1b[31mred\x1b[0m\x07\nnext", "url": ""})
+    assert server.return_value.send_message.call_args.args[0].get_content() == "red\nnext\n"
+
+
+@pytest.fixture
+def echoing(monkeypatch):
+    """Make the test server repeat the request: in a redirect for webhooks, and in JSON as ntfy does."""
+
+    def echo(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(200 if self.path == "/" else 301)
+        self.send_header("Location", f"https://example.org{self.path}")
+        self.end_headers()
+        self.wfile.write(body if self.path == "/" else f"Cannot POST {self.path}".encode())
+
+    monkeypatch.setattr(Hook, "do_POST", echo)
+
+
+def test_responses_do_not_reveal_a_topic_or_a_path(hook, echoing):
+    assert ntfy(f"http://{hook}/SECRET", message_about(1)) == "200 OK"
+    for path in ("/hooks/SECRET", "/hook?token=SECRET", "/hooks/SECRET/ä"):
+        with pytest.raises(ChannelError) as caught:
+            asyncio.run(Channel.parse(f"http://{hook}{path}").send(message_about(1)))
+        assert "SECRET" not in str(caught.value)
+
+
+@pytest.mark.parametrize("url", ["http://{}/status?token=SECRET", "http://admin:SECRET@{}/"])
+def test_failing_metric_does_not_reveal_its_url(hook, url, monkeypatch):
+    def refuse(url, timeout):
+        raise ValueError(f"cannot open {url.partition('//')[2]}")
+
+    monkeypatch.setattr("priomon_node.measure.custom._answer", refuse)
+    keys = {"unit": "jobs", "bound": "1", "field": "length", "http": url.format(hook)}
+    source = read_metrics(Written({"queue": Written({key: Written(value, "x") for key, value in keys.items()}, "x")}, "x"))[-1]
+    shown = f"{source} {asyncio.run(source.read())}"
+    assert hook in shown
+    assert "SECRET" not in shown
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("see https://me:SECRET@host:8443/a?b=c now", "see https://host:8443/*** now"),
+        ("http://me:SEC/RET@host/", "http://host"),
+        ("http://[::1]:80/SECRET", "http://[::1]:80/***"),
+        ("tgram://123:SECRET/chat", "tgram://***"),
+        ("no URL", "no URL"),
+    ],
+)
+def test_urls_are_cut_after_the_host(text, expected):
+    assert redact(text) == expected
