@@ -24,6 +24,7 @@ from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import BaseRoute, Route
 
 from priomon_core import __version__
+from priomon_core.cluster.store import StoreFullError
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError, QueryError, SettingError
 from priomon_core.identity import home_of
@@ -60,7 +61,8 @@ MOST_POINTS = 2000
 DAY = 86_400.0  # seconds
 WILDCARD = re.compile(r"[*?\[]")
 ORDER = ("firing", "pending", "resolved")
-REFUSALS: dict[type[Exception], int] = {SettingError: 400, MemberError: 409, QueryError: 409, InvitationError: 409}
+REFUSALS: dict[type[Exception], int] = {SettingError: 400, StoreFullError: 409, MemberError: 409, QueryError: 409, InvitationError: 409}
+SAVED_PATHS = ("/v1/alerts/channels", "/v1/alerts/rules", "/v1/silences", "/v1/nodes/")  # changes here are confirmed once they are on disk
 
 Handler = TypeVar("Handler", bound=Callable[..., Any])
 ROUTES: list[tuple[str, str, str]] = []  # method, path, and the name of what answers
@@ -459,10 +461,12 @@ def _number(asked: QueryParams, name: str, otherwise: float, most: float) -> flo
     return number
 
 
-def _as_response(handler: Callable[[Request], Any]) -> Callable[[Request], Awaitable[Response]]:
+def _as_response(handler: Callable[[Request], Any], program: Program, is_saved: bool) -> Callable[[Request], Awaitable[Response]]:
     async def answer(request: Request) -> Response:
         found = handler(request)
         found = await found if isawaitable(found) else found
+        if request.method not in ("GET", "HEAD") and is_saved and (reason := await program.shared_state.commit()) is not None:
+            raise HTTPException(507, f"the change is in effect, but this machine could not save it: {reason}; check its state folder")
         return found if isinstance(found, Response) else JSONResponse(found)
 
     return answer
@@ -471,7 +475,7 @@ def _as_response(handler: Callable[[Request], Any]) -> Callable[[Request], Await
 def create_app(program: Program, tokens: Tokens, events: EventSource, leave: Callable[[], None], more: Sequence[BaseRoute] = ()) -> App:
     """The application for the agent of `program`, with `more` routes. `leave` makes the agent leave and returns at once."""
     api = Api(program, tokens, events, leave)
-    paths = [(method, path, _as_response(getattr(api, name))) for method, path, name in ROUTES]
+    paths = [(method, path, _as_response(getattr(api, name), program, path.startswith(SAVED_PATHS))) for method, path, name in ROUTES]
     paths += [(method, former_path, answer) for method, path, answer in paths for former_path, now in former.PATHS.items() if now == path]
     routes = [Route(path, answer, methods=[method]) for method, path, answer in paths]
     pages = Pages(lambda: overview(program.agent, program.alerts.notices()), tokens)
