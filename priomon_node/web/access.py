@@ -74,6 +74,7 @@ class Gate:
 
         request, has_begun = Request(scope), False
         scope["app"] = self  # so that routes raise what they refuse
+        scope["has_token_files"] = not self._tokens.trusts_machine  # for the hint on the login form
 
         async def send_carefully(message: Message) -> None:
             nonlocal has_begun

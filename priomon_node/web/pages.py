@@ -2,7 +2,7 @@
 
     GET  /                     the page; its script follows /v1/live. Programs such as curl get the text
     GET  /text                 all machines as text, for browsers without JavaScript
-    GET  /login                the form for the password; POST /login lets the browser in, and so does a ticket of another agent
+    GET  /login                the form for the password; POST /login logs in or out. A ticket of another agent also logs in
     GET  /static/...           style, scripts and pictures
 
 When the agent dies, the page goes on at another one, so it may ask others for their health.
@@ -22,7 +22,7 @@ from starlette.requests import Request
 from starlette.responses import HTMLResponse, JSONResponse, PlainTextResponse, RedirectResponse, Response
 from starlette.routing import BaseRoute, Mount, Route
 
-from priomon_node.web.access import HEADERS, admit, let_in
+from priomon_node.web.access import HEADERS, admit, let_in, log_out
 from priomon_node.web.server import read_body
 from priomon_node.web.tokens import Tokens
 from priomon_node.web.view import Json
@@ -32,6 +32,11 @@ POLICY = HEADERS["content-security-policy"].replace("connect-src 'self'", "conne
 AGAIN = 5  # seconds until a browser asks for the text again
 LARGEST_FORM = 4 << 10  # bytes
 ESCAPED = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})  # `html.escape` takes 0.3 MB
+PASSWORD_HINT = (
+    "Enter the read-only password, or the admin password to make changes."
+    " To see them, run <code>priomon up</code> in a terminal on any machine of the cluster."
+)
+TOKEN_HINT = "This machine uses token files. Enter a read token, or a command token to make changes."
 TYPES = {".css": "text/css", ".js": "text/javascript", ".mjs": "text/javascript"}  # else text, which browsers do not run
 
 
@@ -89,6 +94,10 @@ class Pages:
 
     async def login(self, request: Request) -> Response:
         form = parse_qs((await read_body(request, LARGEST_FORM)).decode(errors="replace"))
+        if "logout" in form:
+            leaving = RedirectResponse(_root(request), 303)
+            log_out(request, leaving)
+            return leaving
         given = form.get("password", [""])[0].strip()
         if self._tokens.right(given) is None:
             return HTMLResponse(_read(request, "login").replace('role="alert" hidden', 'role="alert"'), 401)
@@ -112,7 +121,8 @@ def explain(request: Request, status: int, reason: str) -> Response:
 
 
 def _read(request: Request, name: str) -> str:
-    return (FOLDER / f"{name}.html").read_text("utf-8").replace("{root}", _root(request).translate(ESCAPED))
+    hint = TOKEN_HINT if request.scope.get("has_token_files") else PASSWORD_HINT
+    return (FOLDER / f"{name}.html").read_text("utf-8").replace("{hint}", hint).replace("{root}", _root(request).translate(ESCAPED))
 
 
 def _root(request: Request) -> str:

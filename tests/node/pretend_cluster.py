@@ -17,6 +17,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import click
 
+from priomon_core.cluster.filesystems import FileSystem, publish_filesystems
+from priomon_core.cluster.status import StatusStore
 from priomon_core.config import SECOND
 from priomon_core.filter import Change, Publisher
 from priomon_core.identity import Address, Identity, describe
@@ -35,6 +37,11 @@ if TYPE_CHECKING:
 PAST = 6 * 3600  # seconds
 STEP = 10  # seconds between two samples in the past
 DIED = 380  # seconds ago
+FULL_DISKS = [
+    FileSystem("/", 64 * 10**9, 25 * 10**9, 39.1),
+    FileSystem("/srv/films", 4 * 10**12, 3860 * 10**9, 96.5),
+    FileSystem("/srv/photos", 10**12, 997 * 10**9, 99.7),
+]
 GPUS = GPU, GPU_MEMORY, GPU_TEMPERATURE
 
 
@@ -179,7 +186,14 @@ class Pretence:
                 membership.hear(Claim(machine.identity.key, state, 0, accuser), now)
         self.agent.flush()
 
-    async def live(self) -> None:
+    def fill_disks(self, name):
+        """Publish file systems, two of them full, in the name of another machine."""
+        status = self.agent.node.stores.status
+        theirs = StatusStore(None, lambda: name)
+        theirs.table = status.table
+        publish_filesystems(theirs, FULL_DISKS, self.agent.now_ns())
+
+    async def live(self, full_disks=False) -> None:
         """Go on in the present."""
         if self.history is not None:
             self.remember(self.history)
@@ -190,6 +204,8 @@ class Pretence:
                 self._hear(machine)
             self.agent.replica.survey()
             self.agent.last_heard = self.agent.now_ns()
+            if full_disks:
+                self.fill_disks("web-4")
             await asyncio.sleep(1)
 
 
@@ -200,7 +216,8 @@ class Pretence:
 @click.option("--http-command-token-file")
 @click.option("--key-file")
 @click.option("--restless", is_flag=True, help="All machines publish every second, and there is no past.")
-def main(count: int, restless: bool, **serving: str | None) -> None:
+@click.option("--full-disks", is_flag=True, help="Two file systems of web-4 are full.")
+def main(count: int, restless: bool, full_disks: bool, **serving: str | None) -> None:
     """Run the agent. Its rounds are an hour apart, so that it does not find out."""
     with TemporaryDirectory() as folder:
         given = {
@@ -215,7 +232,7 @@ def main(count: int, restless: bool, **serving: str | None) -> None:
         tasks: set[asyncio.Task[None]] = set()
 
         def extend(program: Program) -> Sequence[Route]:
-            tasks.add(asyncio.ensure_future(Pretence(program, count, restless).live()))
+            tasks.add(asyncio.ensure_future(Pretence(program, count, restless).live(full_disks)))
             return ()
 
         asyncio.run(run(settings, {}, Log("text", "warning"), extend=extend))

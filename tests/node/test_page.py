@@ -240,14 +240,14 @@ def test_an_alert_is_silenced_by_those_who_may(visitor: Visitor, start: Start, t
     visitor.keep("silence")
     visitor.tab_to("1 day")
     visitor.strike(Keys.ENTER)
-    visitor.until("#silence", "Nobody is told of web-3 for 24 h")
+    visitor.until("#silence", "web-3 is silenced for 24 h")
     assert visitor.driver.switch_to.active_element.text == visitor.read("#silence summary")
     visitor.strike(Keys.ENTER)
     for colours in ("light", "dark"):
         visitor.emulate(colours, **PHONE)
         visitor.until_legible()
         visitor.keep(f"silenced-{colours}")
-    visitor.press("Tell people again")
+    visitor.press("End silence")
     visitor.until("#silence", "Silence web-3")
 
 
@@ -262,7 +262,7 @@ def test_a_link_leads_to_its_machine_through_the_password_and_the_list_says_what
     until(lambda: answers("127.0.0.1", port))
     visitor.open("/#machine=web-3")
     for guess in ("guess", "reader"):
-        visitor.until("#hint", "All machines")
+        visitor.until("#hint", "This machine uses token files")
         visitor.driver.switch_to.active_element.send_keys(f"{guess}\n")
     visitor.until("#headline", "web-3")
     visitor.driver.find_element(By.ID, "back").click()
@@ -330,9 +330,9 @@ def test_who_is_told_of_what_is_set_on_the_page(visitor: Visitor, start: Start, 
         visitor.driver.delete_all_cookies()
         visitor.open("/login")
         visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
-        visitor.until("#alerting", "Who is told of alerts")
+        visitor.until("#alerting", "Notifications")
         visitor.driver.find_element(By.CSS_SELECTOR, "#alerting summary").click()
-        visitor.until("#alerting ul", "Nobody is told")
+        visitor.until("#alerting ul", "No channels yet")
 
     enter("reader")
     assert "priomon alerts notify ntfy:my-secret-topic" in visitor.read("#alerting")
@@ -345,10 +345,13 @@ def test_who_is_told_of_what_is_set_on_the_page(visitor: Visitor, start: Start, 
     visitor.until("#alerting ul", "http 127.0.0.1")
     visitor.press("Test")
     until(lambda: "127.0.0.1: Connection refused" in visitor.read("#alerting ul"))
+    visitor.press("Add rule")
     for name, words in {"rule": "memory_full", "above": "90", "nodes": "db-*"}.items():
         visitor.driver.find_element(By.NAME, name).send_keys(words)
-    visitor.press("Set this rule")
+    visitor.press("Save rule")
     until(lambda: "warning: memory is 90 % or above, for 5 min (db-*)" in visitor.read("#alerting").replace("\n", " "))
+    visitor.driver.find_element(By.XPATH, "//li[contains(., 'db-*')]/button[.='Edit']").click()
+    assert visitor.driver.find_element(By.NAME, "nodes").get_property("value") == "db-*"
     for colours in ("light", "dark"):
         visitor.emulate(colours)
         visitor.until_legible()
@@ -363,7 +366,7 @@ def test_who_is_told_of_what_is_set_on_the_page(visitor: Visitor, start: Start, 
     assert visitor.driver.execute_script("return document.documentElement.scrollWidth") == PHONE["width"]
     visitor.keep("alerting-phone")
     visitor.press("Remove")
-    visitor.until("#alerting ul", "Nobody is told")
+    visitor.until("#alerting ul", "No channels yet")
     enter("reader")  # who sees commands in the place of forms
     assert visitor.driver.execute_script("return document.documentElement.scrollWidth") == PHONE["width"]
 

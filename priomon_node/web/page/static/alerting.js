@@ -1,95 +1,100 @@
-// Below the list: who is told of alerts, and by which rules. Both hold for all machines. Those who may not change them get the commands.
+// The cluster's notification channels and alert rules. Admins get forms, and readers get the equivalent commands.
 
-import { at } from "./agent.js";
 import { make, say } from "./elements.js";
-import { command, order } from "./orders.js";
+import { button, forReaders, get, order } from "./orders.js";
+import { RuleForm } from "./ruleform.js";
 import { duration } from "./words.js";
 
-const AGAIN = 5000; // ms until the agent is asked again while this is open
-const RULE = [ // the fields of a rule, with what somebody may write
-  ["rule", "memory_full"], ["metric", "as it is"], ["above", "90"], ["below", ""], ["for", "10m"], ["nodes", "all, or db-*"],
-];
+const REFRESH_MS = 5000; // while the section is open
+const CHANNEL_HELP = "Paste a webhook URL of Slack, Discord, Teams, Google Chat, Gotify or Mattermost, or enter ntfy:TOPIC or "
+  + "smtps://USER:PASSWORD@SERVER/?to=ADDRESS.";
 
-const button = (textContent, onclick) => make("button", { type: "button", textContent, onclick });
-const input = (name, more) => make("input", { name, autocomplete: "off", spellcheck: false, ...more });
-const field = (name, placeholder) => make("label", {}, `${name} `, input(name, { placeholder }));
-
-function inWords({ severity, condition, for_seconds: wait, nodes }) {
-  return `${severity}: ${condition}${wait ? `, for ${duration(wait)}` : ""}${nodes.length ? ` (${nodes.join(", ")})` : ""}`;
+function describeRule({ severity, condition, for_seconds: wait, nodes, subjects = [] }) {
+  const scope = [...nodes, ...subjects].join(", ");
+  return `${severity}: ${condition}${wait ? `, for ${duration(wait)}` : ""}${scope ? ` (${scope})` : ""}`;
 }
 
-function result({ arrived, answer, seconds }) {
-  if (arrived === null) return "not used from here yet";
-  return `${arrived ? "worked" : "failed"} ${duration(seconds)} ago: ${answer}`;
+// `arrived` is null if this machine has not used the channel, which says nothing about other machines.
+function describeChannel({ id, arrived, answer, seconds }) {
+  const result = arrived === null ? "" : `${arrived ? "worked" : "failed"} ${duration(seconds)} ago: ${answer}`;
+  return id ? result : `${result} (from this machine's settings)`;
 }
+
+const item = (name, text, buttons) => make("li", {}, make("b", { textContent: name }), make("span", { textContent: text }), ...buttons);
 
 export class Alerting {
   #due = 0;
-  #offered = null; // whether somebody may change this here
+  #isAdmin = null;
 
   constructor(place) {
     this.place = place;
-    this.summary = make("summary", { textContent: "Who is told of alerts" });
     [this.channels, this.rules] = [make("ul"), make("ul")];
-    this.trouble = make("p", { role: "alert" });
-    [this.adding, this.ruling] = [make("form"), make("form")];
-    const [people, rules] = ["Through these channels", "By these rules"].map((textContent) => make("h2", { textContent }));
-    place.append(this.summary, people, this.channels, this.adding, rules, this.rules, this.ruling, this.trouble);
+    [this.channelError, this.ruleError] = [make("p", { role: "alert" }), make("p", { role: "alert" })];
+    [this.channelForm, this.ruleActions] = [make("form"), make("form")];
+    this.ruleForm = new RuleForm((rule) => this.#change("v1/alerts/rules", rule, this.ruleError));
+    place.append(
+      make("summary", { textContent: "Notifications and alert rules" }),
+      make("h2", { textContent: "Notifications" }), this.channels, this.channelForm, this.channelError,
+      make("h2", { textContent: "Alert rules" }), this.rules, this.ruleActions, this.ruleForm.element, this.ruleError,
+    );
     place.addEventListener("toggle", () => this.show());
   }
 
-  // Bring it up to date if it is open.
+  // Refresh the lists if the section is open.
   async show() {
-    this.place.hidden = false;
     if (!this.place.open || performance.now() < this.#due) return;
-    this.#due = performance.now() + AGAIN;
-    const answer = await fetch(at("v1/alerts")).catch(() => null);
-    if (!answer?.ok) return;
-    const { channels, rules, may_change: may } = await answer.json();
-    const change = (path, wanted) => () => this.#change(path, wanted);
-    this.channels.replaceChildren(...channels.map((each) => make("li", {},
-      make("b", { textContent: each.channel }),
-      make("span", { textContent: `${result(each)}${each.id ? "" : " (in the settings of this machine)"}` }),
-      ...(may ? [button("Test", change("v1/alerts/test", { channel: each.channel }))] : []),
-      ...(may && each.id ? [button("Remove", change("v1/alerts/channels", { remove: each.id }))] : []),
-    )));
-    if (!channels.length) this.channels.append(make("li", { textContent: "Nobody is told." }));
-    this.rules.replaceChildren(...rules.map((each) => make("li", {},
-      make("b", { textContent: each.rule }),
-      make("span", { textContent: inWords(each) }),
-      ...(may && each.shared ? [button("Remove", change("v1/alerts/rules", { remove: each.rule, nodes: each.nodes }))] : []),
-    )));
-    if (may !== this.#offered) this.#offer(may);
+    this.#due = performance.now() + REFRESH_MS;
+    const response = await get("v1/alerts");
+    if (!response) return;
+    if (response.may_change !== this.#isAdmin) this.#drawForms(response.may_change);
+    this.channels.replaceChildren(...response.channels.map((channel) => this.#channelItem(channel)));
+    if (!response.channels.length) this.channels.append(make("li", { textContent: "No channels yet, so alerts are not sent anywhere." }));
+    this.rules.replaceChildren(...response.rules.map((rule) => this.#ruleItem(rule)));
   }
 
-  #offer(may) {
-    this.#offered = may;
-    if (!may) {
-      this.adding.replaceChildren("Run this on any machine:", ...command("priomon alerts notify ntfy:my-secret-topic"));
-      this.ruling.replaceChildren("Run this on any machine:", ...command("priomon alerts rule memory_full --above 90 --for 10m"));
+  #channelItem(channel) {
+    const label = channel.label ?? channel.channel;
+    const buttons = [];
+    if (this.#isAdmin) {
+      buttons.push(button("Test", () => this.#change("v1/alerts/test", { channel: label }, this.channelError)));
+      if (channel.id) buttons.push(button("Remove", () => this.#change("v1/alerts/channels", { remove: channel.id }, this.channelError)));
+    }
+    return item(label, describeChannel(channel), buttons);
+  }
+
+  #ruleItem(rule) {
+    const removal = { remove: rule.rule, nodes: rule.nodes, subjects: rule.subjects };
+    const buttons = [];
+    if (this.#isAdmin) {
+      buttons.push(button("Edit", () => this.ruleForm.open(rule)));
+      if (rule.shared) buttons.push(button("Remove", () => this.#change("v1/alerts/rules", removal, this.ruleError)));
+    }
+    return item(rule.rule, describeRule(rule), buttons);
+  }
+
+  #drawForms(isAdmin) {
+    this.#isAdmin = isAdmin;
+    if (!isAdmin) {
+      this.channelForm.replaceChildren(...forReaders("priomon alerts notify ntfy:my-secret-topic"));
+      this.ruleActions.replaceChildren(...forReaders("priomon alerts rule memory_full --above 90 --for 10m"));
       return;
     }
-    const channel = input("add", { placeholder: "ntfy:my-secret-topic", ariaLabel: "Channel", required: true });
-    this.adding.replaceChildren(channel, make("button", { textContent: "Tell people here too" }));
-    const options = ["", "critical", "warning", "off"].map((value) => make("option", { value, textContent: value || "as it is" }));
-    const severity = make("select", { name: "severity" }, ...options);
-    const [name, ...fields] = RULE.map((each) => field(...each));
-    const set = make("button", { textContent: "Set this rule" });
-    this.ruling.replaceChildren(name, make("label", {}, "severity ", severity), ...fields, set);
-    for (const [form, path] of [[this.adding, "v1/alerts/channels"], [this.ruling, "v1/alerts/rules"]]) {
-      form.onsubmit = async (event) => {
-        event.preventDefault();
-        const wanted = Object.fromEntries([...new FormData(form)].filter(([, value]) => value.trim()));
-        if (await this.#change(path, wanted)) form.reset();
-      };
-    }
+    const address = make("input", { name: "add", placeholder: "ntfy:my-secret-topic", ariaLabel: "Channel", required: true });
+    Object.assign(address, { autocomplete: "off", autocapitalize: "off", spellcheck: false });
+    this.channelForm.replaceChildren(address, make("button", { textContent: "Add channel" }), make("small", { textContent: CHANNEL_HELP }));
+    this.channelForm.onsubmit = async (event) => {
+      event.preventDefault();
+      if (await this.#change("v1/alerts/channels", { add: address.value.trim() }, this.channelError)) this.channelForm.reset();
+    };
+    this.ruleActions.replaceChildren(button("Add rule", () => this.ruleForm.open()));
   }
 
-  async #change(path, wanted) {
-    const trouble = await order(path, wanted);
-    say(this.trouble, trouble);
+  // Send a change, show any error in `errorPlace`, and return whether it succeeded.
+  async #change(path, body, errorPlace) {
+    const error = await order(path, body);
+    say(errorPlace, error);
     this.#due = 0;
     await this.show();
-    return !trouble;
+    return !error;
   }
 }

@@ -2,7 +2,7 @@
 
 import { Chart } from "./charts.js";
 import { fill, make, say } from "./elements.js";
-import { between, quantity, reading, title } from "./words.js";
+import { between, percentage, quantity, reading, title, usage } from "./words.js";
 
 export class Card {
   #chart = null;
@@ -14,12 +14,14 @@ export class Card {
     this.about = make("span");
     this.bar = make("i", { className: "bar" });
     this.course = make("div", { className: "course", hidden: true });
-    const heading = make("h2", { textContent: title(metric.name) });
-    this.element = make("section", { className: "card" }, heading, this.value, this.about, this.bar, this.course);
+    this.heading = make("h2", { textContent: title(metric.name) });
+    this.element = make("section", { className: "card" }, this.heading, this.value, this.about, this.bar, this.course);
   }
 
   // Show the newest [value, low, high], null if it is not measured; `concern` is the severity of a notice about it, or "".
-  show(value, age, concern) {
+  // If the metric measures a file system, its mount point and exact usage are shown, so that the card agrees with the list.
+  show(value, age, concern, filesystem) {
+    if (filesystem) say(this.heading, `Storage: ${filesystem.path}`);
     if (this.element.dataset.concern !== concern) {
       this.element.dataset.concern = concern;
       this.#chart?.draw(); // in another colour
@@ -27,6 +29,11 @@ export class Card {
     this.bar.hidden = value === null || this.metric.unit !== "%" || this.#chart !== null;
     if (!this.bar.hidden) fill(this.bar, value);
     if (this.#pointed) return;
+    if (filesystem && value !== null) {
+      say(this.value, percentage(filesystem.percent));
+      say(this.about, usage(filesystem));
+      return;
+    }
     say(this.value, value === null ? "not measured" : reading(value[0], this.metric));
     const isExact = value !== null && value[1] !== null && this.metric.unit !== "failing";
     say(this.about, isExact ? `${between(value, this.metric)}, ${age}` : age);

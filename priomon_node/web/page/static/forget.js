@@ -2,7 +2,7 @@
 
 import { at, segment } from "./agent.js";
 import { make, say } from "./elements.js";
-import { command, order, quoted } from "./orders.js";
+import { forReaders, order, quoted } from "./orders.js";
 
 export class Forget {
   #name = "";
@@ -33,8 +33,8 @@ export class Forget {
     const may = answer?.ok && (await answer.json()).may_change;
     if (name !== this.#name) return;
     const button = make("button", { type: "button", textContent: `Remove ${name}`, onclick: () => this.#forget(name) });
-    const choice = may ? [button] : ["Run this on any machine:", ...command(`priomon forget ${quoted(name)}`)];
-    this.actions.replaceChildren("For a machine that will not come back. If it starts again, it is a member again. ", ...choice);
+    const choice = may ? [button] : forReaders(`priomon forget ${quoted(name)}`);
+    this.actions.replaceChildren("Remove a machine that is gone for good. If its agent starts again, it rejoins. ", ...choice);
   }
 
   async #forget(name) {

@@ -1,19 +1,20 @@
-// One machine opened: the course of its metrics, what happened to it, its file systems if it serves the page, and who reached it last.
+// One machine opened: the course of its metrics, what happened to it, its file systems, and who reached it last.
 
-import { at, segment } from "./agent.js";
+import { segment } from "./agent.js";
 import { Card } from "./card.js";
 import { load } from "./charts.js";
 import { fill, make } from "./elements.js";
-import { duration, moment, quantity } from "./words.js";
+import { get } from "./orders.js";
+import { duration, moment, percentage, usage } from "./words.js";
 
 const AGAIN = 10000; // ms until all this is asked for again
 const POINTS = 240;
 const SPANS = { Hour: 3600, Day: 86400, Week: 604800, Month: 2592000 }; // seconds
 
-// The answer of the agent, null if it has none.
-async function ask(path) {
-  const answer = await fetch(at(path)).catch(() => null);
-  return answer?.ok ? answer.json() : null;
+// Return the file system that a metric measures, if any. The built-in metric "storage" follows the fullest one.
+function measuredBy(name, filesystems) {
+  if (name === "storage") return [...filesystems].sort((a, b) => b.percent - a.percent)[0];
+  return filesystems.find(({ metric }) => metric === name);
 }
 
 // Why a machine counts as alive or down, in sentences; see why.py.
@@ -51,6 +52,7 @@ export class Machine {
   #asked = 0;
   #known = 0; // seconds of history that there are
   #cards = [];
+  #filesystems = [];
   #past = new Set(); // the metrics that it has a history of
 
   constructor(place) {
@@ -75,6 +77,7 @@ export class Machine {
       this.#shown = `${node.name} ${span}`;
       this.#asked = -Infinity;
       this.#known = Infinity;
+      this.#filesystems = [];
       this.#past = new Set();
       this.#cards = metrics.map((metric) => new Card(metric));
       this.cards.replaceChildren(...this.#cards.map(({ element }) => element));
@@ -85,20 +88,20 @@ export class Machine {
     const concerns = new Map(notices.filter((notice) => notice.node === node.name).map(({ metric, severity }) => [metric, severity]));
     this.#cards.forEach((card, index) => {
       card.element.hidden = node.values[index] === null && !this.#past.has(card.metric.name); // it never measured this
-      card.show(node.values[index], age, concerns.get(card.metric.name) ?? "");
+      card.show(node.values[index], age, concerns.get(card.metric.name) ?? "", measuredBy(card.metric.name, this.#filesystems));
     });
     if (now - this.#asked < AGAIN) return;
     this.#asked = now;
     this.#refresh(node, past, span);
   }
 
-  async #refresh({ name, self }, past, span) {
+  async #refresh({ name }, past, span) {
     const [shown, path] = [this.#shown, segment(name)];
     const seconds = Math.ceil(Math.min(this.#known, span));
-    const [history, why, status] = await Promise.all([
-      past ? ask(`v1/history/${path}?seconds=${seconds}&points=${POINTS}`) : null,
-      ask(`v1/why/${path}`),
-      self ? ask("v1/status") : null,
+    const [history, why, details] = await Promise.all([
+      past ? get(`v1/history/${path}?seconds=${seconds}&points=${POINTS}`) : null,
+      get(`v1/why/${path}`),
+      get(`v1/nodes/${path}`),
       past ? load() : null,
     ]);
     if (shown !== this.#shown) return; // something else was opened meanwhile
@@ -107,9 +110,12 @@ export class Machine {
     const events = history?.events.map(({ unix_seconds: at, text }) => ({ label: tell(at), text })) ?? [];
     list(this.events, "What happened", events.reverse());
     list(this.why, "Who reached it", why ? reasons(why.why).map((text) => ({ text })) : []);
-    const size = (bytes) => quantity(bytes, { unit: "B", scale: "log" });
-    const used = ({ used_bytes: bytes, size_bytes: all }) => `${size(bytes)} of ${size(all)}`;
-    const disks = status?.machine.storage.map((disk) => ({ label: disk.path, text: used(disk), percent: disk.percent })) ?? [];
+    this.#filesystems = details?.nodes.at(-1)?.filesystems ?? [];
+    const disks = this.#filesystems.map((disk) => ({
+      label: disk.path,
+      text: `${usage(disk)} (${percentage(disk.percent)})`,
+      percent: disk.percent,
+    }));
     list(this.disks, "File systems", disks);
   }
 

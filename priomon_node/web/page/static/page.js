@@ -1,5 +1,6 @@
 // The page of all machines. What is looked at is in its address: the machine that is open, or how the list is sorted and searched.
 
+import { setUpAdmin } from "./admin.js";
 import { Agent } from "./agent.js";
 import { Alerting } from "./alerting.js";
 import { Day } from "./day.js";
@@ -7,7 +8,8 @@ import { say } from "./elements.js";
 import { Forget } from "./forget.js";
 import { Machine } from "./machine.js";
 import { Machines } from "./machines.js";
-import { Silence } from "./silence.js";
+import { button } from "./orders.js";
+import { Silence, subjectOf } from "./silence.js";
 import { duration, moment, quantity, tagsOf } from "./words.js";
 
 const $ = (id) => document.getElementById(id);
@@ -90,7 +92,9 @@ function show() {
   $("alone").hidden = !alone;
   const notices = cluster.notices.filter(({ node }) => !opened || node === opened.name);
   showNotices(notices);
-  silence.show(opened && notices.length ? opened.name : "");
+  silence.show(opened?.name ?? "", notices);
+  $("alerting").hidden = $("invite").hidden = Boolean(opened) && !alone;
+  if (!$("alerting").hidden) alerting.show();
   forget.show(["dead", "left"].includes(opened?.state) ? opened.name : "");
   if (opened) {
     say($("lead"), lead(opened));
@@ -98,7 +102,6 @@ function show() {
   } else {
     machine.close();
     if (cluster.has_history) day.show();
-    alerting.show();
     machines.show(cluster);
     say($("found"), machines.find && (machines.found ? `${machines.found} found` : "No machine has this in its name, address or tags"));
   }
@@ -110,7 +113,10 @@ function lead(node) {
   const states = { alive: "Alive", suspect: "Does not answer", dead: "Down", left: "Away" };
   const lasting = state !== "alive" && since !== null ? ` for ${duration((performance.now() - since) / 1000)}` : "";
   const tags = tagsOf(node).length ? ` Its tags are ${tagsOf(node).join(", ")}.` : "";
-  const runs = ` It ${state === "dead" || state === "left" ? "ran" : "runs"} ${release ? `PrioMon ${release}` : "an older PrioMon"}.`;
+  const verb = state === "dead" || state === "left" ? "ran" : "runs";
+  let runs = ""; // the release is unknown if the machine has sent nothing since this agent started
+  if (release) runs = ` It ${verb} PrioMon ${release}.`;
+  else if (node.sampled !== null) runs = ` It ${verb} an older PrioMon.`;
   if (self) return `${name} at ${host(address)} serves this page.${runs}${tags}`;
   return `${states[state] ?? "Known"}${lasting}, ${state === "alive" || !state ? "at" : "was at"} ${host(address)}.${runs}${tags}`;
 }
@@ -126,9 +132,16 @@ function showNotices(all) {
     let line = place.children[index];
     if (!line) {
       place.append((line = document.createElement("li")));
-      line.append(document.createElement("a"), document.createElement("span"), document.createElement("time"));
+      line.append(document.createElement("a"), document.createElement("span"), document.createElement("time"), button("Silence"));
     }
-    const [text, more, time] = line.children;
+    const [text, more, time, silenceButton] = line.children;
+    silenceButton.hidden = notice.rule === "agent"; // the agent's own problems send no notifications
+    say(silenceButton, notice.silenced ? "Silenced" : "Silence");
+    silenceButton.onclick = () => {
+      silence.request(notice.node, subjectOf(notice));
+      location.hash = text.hash;
+      show();
+    };
     const [first, ...rest] = notice.text.replaceAll(" %", "\u00a0%").split(/(?<=[.]) /);
     line.className = notice.severity;
     text.href = `#${new URLSearchParams({ machine: notice.node })}`;
@@ -148,12 +161,12 @@ function showFooter() {
   const spent = data.budget_bytes ? ` It has used ${bytes(data.spent_bytes, "B")} of its ${bytes(data.budget_bytes, "B")} this month.` : "";
   $("footer").hidden = false;
   say($("served"), `Served by ${cluster.self}.${others().length ? " Every other machine shows the same." : ""}`);
-  say($("cost"), `PrioMon here sends ${sent}, receives ${received}, and takes ${core} % of a core and ${memory} of memory.${spent}`);
+  say($("cost"), `This agent sends ${sent}, receives ${received}, and uses ${core}% of a core and ${memory} of memory.${spent}`);
 }
 
 // Bring the page to where its address says.
 function go() {
-  for (const button of document.querySelectorAll(".choice button")) button.ariaPressed = chosen(button.name) === button.value;
+  for (const choice of document.querySelectorAll(".choice button")) choice.ariaPressed = chosen(choice.name) === choice.value;
   if (!place().has("machine")) {
     list = location.hash;
     if ($("find").value !== chosen("find")) $("find").value = chosen("find");
@@ -197,3 +210,4 @@ const lost = (seconds, reason) => {
   say($("connection"), `${reason}.${cluster.headline ? ` What you see is ${duration(seconds)} old.` : ""}`);
 };
 new Agent(take, lost);
+setUpAdmin($("invite"), $("session"));

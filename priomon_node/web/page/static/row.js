@@ -42,7 +42,7 @@ export class Row {
     const { node } = this;
     const look = `${node.severity} ${node.state ?? ""}`;
     if (this.element.className !== look) this.element.className = look;
-    say(this.state, STATES[node.state] ?? (node.severity === "fine" ? "" : "needs you"));
+    say(this.state, STATES[node.state] ?? (node.severity === "fine" ? "" : "has a problem"));
     this.meters.forEach(({ cell, bar, text, metric }) => {
       const value = node.values[metric.index];
       const concern = concerns.get(`${metric.name} ${node.name}`) ?? "";

@@ -40,8 +40,8 @@ export class Trends {
     this.#busy = true;
     for (const [place, name] of this.#waiting) {
       this.#waiting.delete(place);
-      if (!place.clientWidth) {
-        this.#due.delete(place); // tiles and narrow screens have no room for it
+      if (!place.closest("tr").row.visible || !place.clientWidth) {
+        this.#due.delete(place); // the row is off screen, or the layout has no room for the curve
         continue;
       }
       const answer = await fetch(at(`v1/history/${segment(name)}?points=${POINTS}&metric=${this.metric}`)).catch(() => null);

@@ -14,7 +14,13 @@ export function quantity(value, { unit, bound, scale }, brief = false) {
   return value.toFixed(digits) + (brief && unit.length > LONGEST_SIGN ? "" : ` ${unit}`);
 }
 
-// The same for people, who want to know of a check whether it works.
+export const percentage = (percent) => `${Math.round(percent * 10) / 10} %`; // as in alerts
+
+// Describe the space used on a file system, such as "1.2 TB of 4 TB".
+export const usage = ({ used_bytes: used, size_bytes: size }) =>
+  [used, size].map((bytes) => quantity(bytes, { unit: "B", scale: "log" })).join(" of ");
+
+// A value for people, who want to know of a check whether it works.
 export const reading = (value, metric) => (metric.unit === "failing" ? (value ? "fails" : "works") : quantity(value, metric));
 
 // Where the true value lies, of a [value, low, high].
