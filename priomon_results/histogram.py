@@ -59,6 +59,8 @@ class Histogram:
 
     def merge(self, other: Histogram) -> None:
         """Count all that `other` has counted."""
+        if math.isnan(other.maximum):
+            return  # it is empty, and adding its zeros would make the system allocate pages for ours
         self.counts += other.counts
         self.maximum = float(np.fmax(self.maximum, other.maximum))
 

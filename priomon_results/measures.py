@@ -13,7 +13,8 @@ from difflib import get_close_matches
 from typing import Any
 
 from priomon_core.errors import SettingError
-from priomon_results.words import NOTHING, counted, in_bytes, number, quantiles, seconds
+from priomon_core.metrics import Priority
+from priomon_results.words import NOTHING, counted, in_bytes, number, percent, quantiles, seconds
 
 Summary = Mapping[str, Any]
 
@@ -32,7 +33,7 @@ class Tolerance:
         return a == b or abs(b - a) <= self.limit * (1 if self.unit else a) < math.inf
 
     def __str__(self) -> str:
-        return f"{self.limit:g} {self.unit}" if self.unit else f"{self.limit * 100:g} %"
+        return f"{self.limit:g} {self.unit}" if self.unit else f"{self.limit * 100:g}%"
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,6 +95,8 @@ class Line:
             return seconds(value)
         if value is not None and self.unit in ("B", "B/s"):
             return in_bytes(value) + self.unit[1:]
+        if value is not None and self.unit == "%":
+            return percent(value / 100)
         return NOTHING if value is None else f"{number(value)} {self.unit}".strip()
 
 
@@ -141,7 +144,7 @@ def _crashes(detection: Mapping[str, Any]) -> str:
 
 
 def _percent(share: float | None) -> str:
-    return NOTHING if share is None else f"{share * 100:.5g} %"
+    return NOTHING if share is None else f"{share * 100:.5g}%"
 
 
 def _alarms(summary: Summary) -> Summary | None:
@@ -151,9 +154,9 @@ def _alarms(summary: Summary) -> Summary | None:
 
 
 def _in_time(alarms: Mapping[str, float | None]) -> str:
-    """ "94 % of 57 within 5 s"."""
+    """ "94% of 57 within 5 s"."""
     share = alarms.get("in_time")
-    return NOTHING if share is None else f"{number(share * 100)} % of {alarms['count']:,} within {seconds(alarms['within'])}"
+    return NOTHING if share is None else f"{percent(share)} of {alarms['count']:,} within {seconds(alarms['within'])}"
 
 
 def _once(summary: Summary) -> float | None:
@@ -161,6 +164,17 @@ def _once(summary: Summary) -> float | None:
     former = summary.get("lower_bound_bytes_per_node_per_second")
     found: float | None = summary.get("every_update_once_bytes_per_node_per_second", former)
     return found
+
+
+def _in_percent(key: str) -> Callable[[Summary], float | None]:
+    """Return a function that reads a share from a summary and converts it to percent."""
+    share_of = Line(key, "", "").value
+
+    def read(summary: Summary) -> float | None:
+        share = share_of(summary)
+        return None if share is None else 100 * share
+
+    return read
 
 
 BYTES, MESSAGES = "bytes_per_node_per_second", "messages_per_node_per_second"
@@ -183,23 +197,26 @@ COLD = (
 """Of runs whose nodes did not know each other at first."""
 
 START = (
-    Line("start_up.seconds", "start", "s", "Until traffic and lag had settled. What follows leaves this time out."),
-    Line("start_up.bytes_per_node", "bytes in the start", "B", "What a node sent until then."),
-    Line("start_up.lag_seconds", "lag in the start", "s", "Lag until then.", parts=QUANTILES),
+    Line("start_up.seconds", "start", "s", "The warm-up: time until traffic had settled. Rates and percentiles leave it out."),
+    Line("start_up.bytes_per_node", "bytes in the start", "B", "Bytes that a node sent during the warm-up."),
+    Line("start_up.lag_seconds", "lag in the start", "s", "Lag during the warm-up.", parts=QUANTILES),
 )
 """Of runs whose start is told apart."""
 
 ALWAYS = (
     Line("coverage_final", "coverage at the end", "", "Share of pairs of live nodes in which one knows the other.", form=_percent),
-    Line(BYTES, "bytes per node", "B/s", "What a node sends on average, with all headers down to those of IPv4.", Tolerance(0.05)),
-    Line(
-        "busiest_node_bytes_per_second", "busiest node", "B/s", "What the node sends that sends most: it decides what its line must bear."
-    ),
+    Line(BYTES, "bytes per node", "B/s", "Mean traffic that a node sends, with UDP and IPv4 headers.", Tolerance(0.05)),
+    Line("busiest_node_bytes_per_second", "busiest node", "B/s", "Traffic of the node that sends the most."),
     Line(_once, "every update once", "B/s"),
     Line(lambda s: _ratio(s[BYTES], _once(s)), "bytes over every update once", "times"),
     Line(MESSAGES, "messages per node", "/s", "Messages that a node sends on average."),
     Line(lambda s: _ratio(s[BYTES], s[MESSAGES]), "bytes per message", "B"),
-    Line("redundancy", "redundancy", "", "Deliveries of an update over those that are needed, which is one per other node."),
+    Line(
+        "redundancy",
+        "redundancy",
+        "",
+        "Copies of an update that a node receives. It is below 1 when newer updates replace older ones on the way.",
+    ),
     Line(
         "loss",
         "datagrams lost",
@@ -209,7 +226,7 @@ ALWAYS = (
     ),
     Line("lag_seconds", "lag", "s", "Time since the oldest update that an observer lacks; 0 if it lacks none.", Tolerance(0.15), QUANTILES),
     Line("age_seconds", "age", "s", "Age of Information: time since the sample behind a held value was taken.", parts=QUANTILES),
-    Line("dissemination_seconds", "dissemination", "s", "Until so many live nodes hold an update; median over updates.", parts=SHARES),
+    Line("dissemination_seconds", "dissemination", "s", "Median time until 50%, 99% and 100% of the nodes have an update.", parts=SHARES),
     Line(_published, "published", "%"),
     Line(_worst("error_in_bounds"), "error", "bounds", parts=QUANTILES),
     Line(_worst("settled_error_in_bounds"), SETTLED_ERROR, "bounds", parts={"max": ""}),
@@ -217,11 +234,11 @@ ALWAYS = (
 """Of every run."""
 
 DETECTION = (
-    Line("detection", "crashes", "", "Nodes that stopped without a word.", parts={"crashes": ""}, form=_crashes),
-    Line("detection.unnoticed", "unnoticed crashes", "", "Crashed nodes that no other node held dead by the end."),
+    Line("detection", "crashes", "", "Nodes that stopped without notice.", parts={"crashes": ""}, form=_crashes),
+    Line("detection.unnoticed", "unnoticed crashes", "", "Crashed nodes that no node had declared dead by the end."),
     Line("detection.seconds.suspected", "crash suspected", "s", "From a crash until the first node suspects it.", parts=MEDIAN),
-    Line("detection.seconds.first", "first holds it dead", "s", "From a crash until the first node holds it dead.", parts=MEDIAN),
-    Line("detection.seconds.t99", "99 % hold it dead", "s", "The same for 99 % of the nodes that ran and knew it then.", parts=MEDIAN),
+    Line("detection.seconds.first", "first holds it dead", "s", "From a crash until the first node declares it dead.", parts=MEDIAN),
+    Line("detection.seconds.t99", "99 % hold it dead", "s", "The same for 99% of the nodes that knew it.", parts=MEDIAN),
     Line("detection.seconds.t100", "all hold it dead", "s", "The same for all of them.", parts=MEDIAN),
     Line(
         _accused("suspicions", "suspicion"),
@@ -235,7 +252,7 @@ DETECTION = (
         _accused("deaths", "death"),
         "false deaths",
         "",
-        "Nodes held dead that ran and could be reached, counted at each observer.",
+        "Running, reachable nodes that were declared dead, counted at each observer.",
         parts=ACCUSED,
         form=_counts,
     ),
@@ -253,8 +270,8 @@ QUERIES = (
 """Of runs whose nodes read each other."""
 
 ALARMS = (
-    Line(_alarms, "alarm", "s", "From the crossing of an alarm until 99 % of the nodes know it.", parts=QUANTILES),
-    Line("alarm_seconds", "alarms", "", "Share of the alarms that 99 % of the nodes know in time.", parts=IN_TIME, form=_in_time),
+    Line(_alarms, "alarm", "s", "From the crossing of an alarm until 99% of the nodes know it.", parts=QUANTILES),
+    Line("alarm_seconds", "alarms", "", "Share of the alarms that 99% of the nodes know in time.", parts=IN_TIME, form=_in_time),
 )
 """Of runs whose metrics have alarms."""
 
@@ -269,7 +286,28 @@ BUDGETS = (
 )
 """Of runs with data budgets."""
 
-SOMETIMES = {"budget_used": BUDGETS, "detection": DETECTION, "queries": QUERIES, "alarm_seconds": ALARMS}
+DELIVERY = (
+    Line(_in_percent("delivery.rate"), "delivery rate", "%", "Share of updates that reach a node, or are replaced there, by the deadline."),
+    Line("delivery", "latency", "s", "Time from the publication of an update until a node has it.", parts=QUANTILES),
+)
+ACCURACY = (Line(_in_percent("within_bound.share"), "within bound", "%", "Share of the held values that are within their error bound."),)
+BOTTLENECK = (
+    Line(_in_percent("bottleneck.utilization"), "line utilization", "%", "Share of the time in which the busiest line is in use."),
+    Line(_in_percent("bottleneck.queue_loss"), "queue loss", "%", "Share of the datagrams that a full queue dropped."),
+)
+"""Of runs with limited bandwidth."""
+
+PRIORITIES = tuple(priority.name.lower() for priority in Priority)
+
+SOMETIMES = {
+    "delivery": DELIVERY,
+    "within_bound": ACCURACY,
+    "bottleneck": BOTTLENECK,
+    "budget_used": BUDGETS,
+    "detection": DETECTION,
+    "queries": QUERIES,
+    "alarm_seconds": ALARMS,
+}
 """Lines that not all runs have, by the part of a summary that they are in."""
 
 
@@ -280,7 +318,11 @@ def lines(summaries: Sequence[Summary]) -> list[Line]:
     parts = [part for part in SOMETIMES if all(summary.get(part) for summary in summaries)]
     if "alarm_seconds" in parts and not any(map(_alarms, summaries)):
         parts.remove("alarm_seconds")
-    return [*cold, *start, *ALWAYS, *(line for part in parts for line in SOMETIMES[part]), *custom_lines(summaries)]
+    found = [*cold, *start, *ALWAYS, *(line for part in parts for line in SOMETIMES[part])]
+    for priority in PRIORITIES:
+        if all(priority in (summary.get("delivery") or {}).get("by_priority", {}) for summary in summaries):
+            found += of_priority(priority)
+    return [*found, *custom_lines(summaries)]
 
 
 def custom_lines(summaries: Sequence[Summary]) -> list[Line]:
@@ -302,17 +344,31 @@ def _custom_line(name: str, kind: str, unit: str) -> Line:
 def built_in_identifiers() -> set[str]:
     """Return the identifiers that a custom measure cannot have."""
     table = [*COLD, *START, *ALWAYS, *(line for group in SOMETIMES.values() for line in group)]
+    table += [line for priority in PRIORITIES for line in of_priority(priority)]
     names = [*(line.name for line in table), *(measure.name for measure in measures(table)), *OTHER_NAMES]
     return {identifier(name) for name in (*names, "saving", "point", "role", "seed")}  # the last four are columns of a sweep
 
 
+def of_priority(priority: str) -> list[Line]:
+    """Return the lines for the updates of one priority, such as "critical"."""
+    key = f"delivery.by_priority.{priority}"
+    return [
+        Line(_in_percent(f"{key}.rate"), f"{priority} delivery rate", "%", f"Delivery rate of {priority}-priority updates."),
+        Line(key, f"{priority} latency", "s", f"Latency of {priority}-priority updates.", parts=QUANTILES),
+    ]
+
+
 def about_start(summary: Summary) -> str:
-    """What readers of the figures must know of the start of the run; nothing of runs whose release told no start apart."""
+    """Say how the warm-up affects the figures. Return "" for runs of releases that did not separate it."""
     start = summary.get("start_up")
     if start:
-        told = f"All figures are of the time after the start, which took {seconds(start['seconds'])}."
-        return told if summary["settled"] is not False else f"{told} The run is too short to be sure that it was over."
-    return "The run is too short to have a steady state, so its start counts in all figures." if summary.get("settled") is False else ""
+        text = f"Rates and percentiles leave out the warm-up, the first {seconds(start['seconds'])}."
+        if summary["settled"] is False:
+            text += " The run is too short to be sure that the warm-up was over by then."
+        return text
+    if summary.get("settled") is False:
+        return "The run is too short to reach a steady state, so all figures include the warm-up."
+    return ""
 
 
 def apart_in_start(a: Iterable[Summary], b: Iterable[Summary]) -> str:

@@ -15,13 +15,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.metrics import Metric
+from priomon_results.delivery import DeliveryTracker
 from priomon_results.detection import Verdicts
 from priomon_results.histogram import Histogram
+from priomon_results.latency import histograms
 from priomon_results.pairs import Publications, Versions, count_known, measure
 from priomon_results.quantiles import median, or_none
 from priomon_results.queries import Query
 from priomon_results.spread import SHARES, Arrivals, SpreadTracker, crossings
-from priomon_results.steady import Counts, Stretch, Stretches, Traffic
+from priomon_results.steady import Counts, Split, Stretch, Stretches, Traffic
 from priomon_results.store import RunWriter
 
 
@@ -73,6 +75,7 @@ class Observer:
         self.stretches = stretches or Stretches(len(metrics))
         origins = np.linspace(0, nodes - 1, min(nodes, followed)).round().astype(int)
         self.spread = SpreadTracker(origins.tolist(), nodes)
+        self._deliveries = DeliveryTracker(origins.tolist(), nodes, metrics)
         self.verdicts = verdicts
         self.queries: list[Query] = []
         self.unaware = 0
@@ -90,9 +93,11 @@ class Observer:
         if look.lives is not None:
             for origin in [] if self._lives is None else np.flatnonzero(look.lives != self._lives).tolist():
                 self.spread.drop(origin)
+                self._deliveries.drop(origin)
             self._lives = look.lives
         self.publications = look.publications
         self.spread.look(look.versions, look.publications.newest, look.publications.times, look.live, look.now, arrivals)
+        self._deliveries.update(look.versions, look.publications, look.live, look.now, arrivals)
         if self.converged_at is None and self._has_converged(look):
             self.converged_at = look.now
 
@@ -131,6 +136,7 @@ class Observer:
         measured.lag = self._lags_until(look.now, measured.lag)
         absent = 0 if self.verdicts is None else self.verdicts.lost(look.now)
         self.stretches.add(Stretch(look.now, measured, traffic, absent))
+        self._file_deliveries()
         known = count_known(look.versions).tolist()
         lags = np.full(len(known), np.nan)
         lags[look.live] = measured.by_observer
@@ -156,6 +162,18 @@ class Observer:
             self._writer.add("belief", [(t, int(held.min()), median(held), int(held.max()))])
         self._write_false_positives()
 
+    def split(self) -> Split:
+        """Return the measurements so far, split at the end of the warm-up, including the deliveries that are still pending."""
+        self._file_deliveries()
+        split = self.stretches.split(self.converged_at)
+        pending = self._deliveries.pending()
+        pending.add_to(split.after.deliveries, pending.published >= (0 if split.start is None else split.start.end))
+        return split
+
+    def _file_deliveries(self) -> None:
+        for batch in self._deliveries.take():
+            self.stretches.add_deliveries(batch)
+
     def _lags_until(self, now: int, seen: Histogram) -> Histogram:
         """The lags since the last probe: those of the followed origins in every microsecond, or else those `seen` by the probe at `now`.
 
@@ -164,6 +182,8 @@ class Observer:
         lasted, self._probed_at = now - self._probed_at, now
         if (exact := self.spread.take_lags()) is not None:
             self._had_exact_lags = True
+            if seen.maximum > exact.maximum:  # the probe covers all origins, so it may have seen a longer lag
+                exact.add(np.array([seen.maximum]), np.ones(1, np.int64))
             return exact
         if self._had_exact_lags:
             seen.counts *= max(1, round(lasted / 1000 * self._followed_share))
@@ -193,13 +213,14 @@ class Observer:
             "metric_count",
             [(node, name, *counts) for node, row in enumerate(samples) for name, counts in zip(metrics, row, strict=True)],
         )
-        start, seen, _ = self.stretches.split(self.converged_at)
+        start, seen, _ = self.split()
         since = 0 if start is None else start.end
         distributions = [("lag", "", seen.lag), ("age", "", seen.age)]
         distributions += [("error", name, errors) for name, errors in zip(metrics, seen.units, strict=True)]
         distributions += [("error_in_bounds", name, errors) for name, errors in zip(metrics, seen.bounds, strict=True)]
         distributions += [("settled_error", name, errors) for name, errors in zip(metrics, seen.settled, strict=True)]
         distributions += [("spread", f"t{share * 100:g}", self.spread.histogram(share, since)) for share in SHARES]
+        distributions += [("spread", name, histogram) for name, histogram in histograms(seen.deliveries)]
         for measured, metric, histogram in distributions:
             writer.add("distribution", [(measured, metric, *row) for row in histogram.bins()])
         spreads = self.spread.all()

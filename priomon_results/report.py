@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -10,16 +10,20 @@ import yaml
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from priomon_results.files import replace_file
-from priomon_results.measures import Measure, Summary, about_start, measures, of_metric, reported
+from priomon_results.measures import PRIORITIES, Measure, Summary, custom_lines, measures, of_metric, reported
+from priomon_results.overview import footnotes, rows
+from priomon_results.overview import sentences as sentences
 from priomon_results.plots.groups import caption, unit_of
 from priomon_results.plots.run import PLOTS
 from priomon_results.quantiles import interval_name, median, median_interval
-from priomon_results.saving import saving_of_run
+from priomon_results.saving import saving_of_run, with_saving_runs
 from priomon_results.schema import Run
 from priomon_results.store import Store
 from priomon_results.sweep.table import with_unit
-from priomon_results.words import NOTHING, Section, class_name, counted, estimate, in_bytes, less_or_more, number, quantiles, seconds
+from priomon_results.words import NOTHING, Section, estimate, in_bytes, number, percent, quantiles, seconds
 
+MAIN_PLOTS = ("convergence", "delivery", "saving", "priorities")  # shown right below the summary
+MAIN_MEASURES = ("convergence time", "delivery rate", "lag p99", "bytes per node", "within bound", "alarms in time", "99 % hold it dead")
 MOST_SEEDS = 6  # with a column each; --json has all
 
 
@@ -33,19 +37,23 @@ def write_report(
     and `OutputError` when `path` cannot be written.
     """
     stored = [store.run(number) for number in runs]
-    run = stored[-1]
+    run = with_saving_runs(stored[-1], store)
+    plots = _plots(pictures)
     summaries = [one.summary for one in stored if one.summary and one.scenario_hash == run.scenario_hash]
     environment = Environment(loader=PackageLoader("priomon_results"), autoescape=True, undefined=StrictUndefined, trim_blocks=True)
     html = environment.get_template("report.html").render(
         run=run,
         summary=run.summary,
         sentences=sentences(run),
+        overview=rows(run),
+        footnotes=footnotes(run),
         seeds=over_seeds(summaries) if len(summaries) > 1 else None,
         measures=[(line.name, line.meaning, line.show(run.summary)) for line in reported([run.summary])] if run.summary else [],
         metrics=_metrics(run),
         sections=saving.sections if (saving := saving_of_run(run, store)) else [],
         baseline=_baseline(run.summary),
-        plots=_plots(pictures),
+        main_plots=[plot for plot in plots if plot["name"] in MAIN_PLOTS],
+        other_plots=[plot for plot in plots if plot["name"] not in MAIN_PLOTS],
         caption=caption(stored),
         parameters=yaml.safe_dump(dict(run.parameters), sort_keys=False, allow_unicode=True),
         machine=run.machine,
@@ -55,63 +63,26 @@ def write_report(
     replace_file(path, html.encode())
 
 
-def over_seeds(summaries: Sequence[Summary], title: str = "Over the seeds") -> Section:
-    """The median of every measure over runs that differ in the seed alone, its interval, and each run if they are few."""
+def over_seeds(summaries: Sequence[Summary], title: str = "Over the seeds", details: bool = True) -> Section:
+    """The median of every measure over runs that differ in the seed alone, its interval, and each run if they are few.
+
+    Without `details`, only the main measures are included.
+    """
     each = summaries if len(summaries) <= MOST_SEEDS else []
     found = [*measures(reported(summaries)), *(measure for metric in summaries[0]["published"] for measure in of_metric(metric))]
+    if not details:
+        main = {*MAIN_MEASURES, *(f"{priority} latency p50" for priority in PRIORITIES)}
+        main |= {measure.name for measure in measures(custom_lines(summaries))}
+        found = [measure for measure in found if measure.name in main and any(measure.read(summary) is not None for summary in summaries)]
     if baseline := summaries[0]["saving_vs_baseline"]:
         found.append(Measure(f"bytes of {baseline['scenario']}", "times", lambda summary: summary["saving_vs_baseline"]["bytes_ratio"]))
-    rows = []
+    table = []
     for measure in found:
         values = [measure.read(summary) for summary in summaries]
         singles = ("never" if value is None else number(value) for value in values[: len(each)])
-        rows.append([with_unit(measure.name, measure.unit), estimate(median(values), median_interval(values)), *singles])
+        table.append([with_unit(measure.name, measure.unit), estimate(median(values), median_interval(values)), *singles])
     heading = f"median of {len(summaries)} seeds\n[{interval_name(len(summaries))}]"
-    return Section(title, ["measure", heading, *(f"seed\n{summary['seed']}" for summary in each)], rows)
-
-
-def sentences(run: Run) -> list[str]:
-    """The run in plain words."""
-    what = f"{run.nodes:,} nodes gossiped for {number(run.virtual_seconds)} s by {class_name(run.strategy)} (seed {run.seed})."
-    if run.status != "complete":
-        what += f" The run is {run.status}: what follows covers what was computed."
-    if not run.summary:
-        return [what]
-    summary, lag = run.summary, run.summary["lag_seconds"]
-    when = summary["convergence_seconds"]
-    result = [what]
-    if when is None:
-        result.append(f"At the end {summary['coverage_final'] * 100:.4g} % of the pairs of nodes knew each other, so not all.")
-    elif summary.get("start") != "known":
-        result.append(f"Every node knew every other after {seconds(when)}.")
-    if start := about_start(summary):
-        result.append(start)
-    result.append(f"A node sent {in_bytes(summary['bytes_per_node_per_second'])} per second.")
-    if lag["p99"] is not None:
-        result.append(f"In 99 of 100 cases an observer had all news of another node that was older than {seconds(lag['p99'])}.")
-    alarms = summary.get("alarm_seconds")
-    if alarms and alarms["count"] and "in_time" in alarms:  # the first release did not count those
-        share, known = number((alarms["in_time"] or 0) * 100), f"known to 99 % of the nodes within {seconds(alarms['within'])}"
-        result.append(f"{share} % of {counted(alarms['count'], 'alarm')} were {known}.")
-    if detection := summary.get("detection"):
-        result += _of_detection(detection)
-    if examination := summary.get("examination"):
-        result.append(f"Checkers: {examination['verdict']}.")
-    if saving := summary["saving_vs_baseline"]:
-        less = less_or_more(saving["bytes_ratio"])
-        result.append(f"That is {less} traffic than {saving['scenario']} on the same workload; lag and error of both are below.")
-    return result
-
-
-def _of_detection(detection: Mapping[str, Any]) -> list[str]:
-    result = []
-    if (known := detection["seconds"]["t99"]) and known["p50"] is not None:
-        result.append(f"Half of {detection['crashes']:,} crashes were known to 99 % of the nodes within {seconds(known['p50'])}.")
-    healthy = detection["false_deaths"]["healthy"]
-    result.append(
-        f"Healthy nodes held healthy ones dead in {counted(healthy, 'case')}." if healthy else "No healthy node held another one dead."
-    )
-    return result
+    return Section(title, ["measure", heading, *(f"seed\n{summary['seed']}" for summary in each)], table)
 
 
 def _exactly(value: float | None) -> str:
@@ -128,7 +99,8 @@ def _metrics(run: Run) -> list[dict[str, str]]:
             {
                 "name": name,
                 "published": f"{published:,} of {total:,}",
-                "share": f"{published / total * 100:.3g} %" if total else NOTHING,
+                "share": percent(published / total) if total else NOTHING,
+                "within": percent((run.summary.get("within_bound") or {}).get("by_metric", {}).get(name)),
                 "error": f"{quantiles(run.summary['error'].get(name), number)} {unit_of(run, name)}",
                 "bounds": quantiles(run.summary["error_in_bounds"].get(name), number),
                 "settled": _exactly(run.summary["settled_error_in_bounds"][name]["max"]),

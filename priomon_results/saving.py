@@ -1,21 +1,24 @@
-"""What a run saves over the prototype's protocol on the same workload, and which part of it comes from what.
+"""The bandwidth saving of a run over the baseline, split into what the encoding, the protocol and the priority filter contribute.
 
-The saving is a ladder. Each rung is a protocol that differs from the one before in one idea; the bytes of one rung over those of the next
-are what that idea saves, and the product over all rungs is the saving. A saving is worth only what lag and error allow, so they stand
-beside it. The order of the rungs is a choice: with fewer updates to send, a digest is a larger part of what is sent.
+The baseline is the original prototype (the strategy `demon`): in every round, each node exchanges every node's record as JSON with three
+others, whether or not anything changed. Three steps lead from there to the run, and their factors multiply to the total:
 
-The first two rungs can be computed for every run, at no cost: in a round, every node of the prototype exchanges with three others, and an
-exchange takes every node's record once, whether or not anything changed (see the strategy `demon`, which runs it). In our codec that is a
-digest, and an entry with all values for each node, in full datagrams. All nodes run and know each other; retransmissions are not counted.
+1. encoding: the same exchange in PrioMon's binary format;
+2. protocol: the run's strategy, with every sample published;
+3. filter: the run itself.
 
-The other rungs are what the verb `saving` measures: a sweep over these protocols with the run's nodes, network, workload and seed. A rung
-that is not there leaves its idea to the next one.
+The baseline and the first step are computed, assuming that all nodes run and nothing is retransmitted. Separating the other two takes a
+run without the filter, which the command `saving` makes. The factors depend on the order of the steps, so that command also measures
+a second order (the "rungs" of its JSON), in which the filter comes before the change from digests to pushing.
+
+Less traffic can cost accuracy, so every saving is reported with the lag and the share of values within their bound.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from typing import Any
 
@@ -27,36 +30,124 @@ from priomon_results.measures import ALWAYS, BYTES, Summary
 from priomon_results.pairs import Publications
 from priomon_results.schema import Run
 from priomon_results.store import Store
-from priomon_results.words import NOTHING, Findings, Section, in_bytes, less_or_more, number
+from priomon_results.words import NOTHING, Findings, Section, class_name, factor, in_bytes, less_or_more, number, percent
 
 PROTOTYPE, DIGESTS = "demon", "scuttlebutt"
 CODEC, RESENDING, FILTER, DIGEST = "binary codec", "nothing sent twice", "filter", "no digest"
 WORST = next(line for line in ALWAYS if line.name == "error")  # of the metric in which it is largest
-HEADINGS = (
-    *("protocol", "what it does beside", "sent per node", "times"),
-    *("lag p50 (s)", "lag p99 (s)", "error p50 (bounds)", "error p99 (bounds)"),
-)
-ORDER = """Each line does one thing that the one above does not, and sends so many times less or more; the figures depend on this order. A
-saving is worth only what the lag and the error (of the worst metric) beside it allow. What is computed has all nodes up and known, and no
-retransmissions."""
+BASELINE = "which sends all state as JSON in every round"
+HEADINGS = ("step", "sent per node", "saving", "within bound", "lag p99 (s)", "error p99 (bounds)")
+ORDER = """Each row adds one change to the row above, and the savings multiply. Within bound is the share of held values that are within
+their error bound; the error is that of the worst metric, in multiples of its bound. Computed rows assume no failures or retransmissions."""
+SAVING_RUNS = "saving_runs"  # the key under which `with_saving_runs` adds summaries to a run's own
 
 Protocol = tuple[str, bool]
 """A strategy, and whether samples are filtered."""
 
 
-def saving_of(strategy: str, measured: Mapping[Protocol, Summary]) -> Findings | None:
-    """The ladder of a run by this strategy, which is among those that were measured; None where there is nothing to tell."""
-    own = (strategy, True) if (strategy, True) in measured else (strategy, False)
-    summary = measured.get(own, {})
+@dataclass(frozen=True, slots=True)
+class Step:
+    """The traffic per node after one step from the baseline to the run. `summary` is empty if the traffic was computed."""
+
+    name: str
+    bytes_per_second: float
+    summary: Summary
+
+    @property
+    def within_bound(self) -> float | None:
+        """The share of held values that were within their error bound."""
+        return (self.summary.get("within_bound") or {}).get("share")
+
+
+@dataclass(frozen=True, slots=True)
+class Saving:
+    """The steps from the baseline to a run. `by_filter` is None if no run without the filter was measured."""
+
+    steps: Sequence[Step]
+    by_filter: float | None
+
+    @property
+    def total(self) -> float:
+        """The baseline's traffic divided by the run's."""
+        return self.steps[0].bytes_per_second / self.steps[-1].bytes_per_second
+
+    @property
+    def by_encoding(self) -> float:
+        """The part of the total that the binary format gives."""
+        return self.steps[0].bytes_per_second / self.steps[1].bytes_per_second
+
+    def breakdown(self) -> str:
+        """Name the factors, such as "180x from the encoding and the protocol, 2.2x from the filter"."""
+        if self.by_filter is None:
+            return f"{factor(self.by_encoding)} from the encoding, {factor(self.total / self.by_encoding)} from the protocol and the filter"
+        return f"{factor(self.total / self.by_filter)} from the encoding and the protocol, {factor(self.by_filter)} from the filter"
+
+
+def find_saving(strategy: str, measured: Mapping[Protocol, Summary]) -> Saving | None:
+    """Return the saving of the `measured` run with this strategy; None for the baseline itself and for a run that sent nothing."""
+    filtered, unfiltered = measured.get((strategy, True)), measured.get((strategy, False))
+    summary = filtered or unfiltered or {}
     computed = summary.get("prototype_bytes_per_node_per_second")
-    if strategy == PROTOTYPE or not computed or not summary[BYTES]:
+    encoded = summary.get("prototype_in_our_codec_bytes_per_node_per_second")
+    if strategy == PROTOTYPE or not computed or not encoded or not summary[BYTES]:
         return None
-    prototype, every = measured.get((PROTOTYPE, False)), measured.get((strategy, False))
-    rungs = [_rung("the prototype", prototype) if prototype else _rung("the prototype (computed)", {BYTES: computed})]
-    ideas = [CODEC]
-    if codec := summary.get("prototype_in_our_codec_bytes_per_node_per_second"):
-        rungs.append(_rung("the same in our codec (computed)", {BYTES: codec}, CODEC))
-        ideas = []
+    if baseline := measured.get((PROTOTYPE, False)):
+        steps = [Step("baseline: all state as JSON", baseline[BYTES], baseline)]
+    else:
+        steps = [Step("baseline: all state as JSON (computed)", computed, {})]
+    steps.append(Step("+ binary encoding (computed)", encoded, {}))
+    if not unfiltered:
+        return Saving([*steps, Step(f"+ {class_name(strategy)} protocol and priority filter", summary[BYTES], summary)], None)
+    steps.append(Step(f"+ {class_name(strategy)} protocol", unfiltered[BYTES], unfiltered))
+    if filtered:
+        steps.append(Step("+ priority filter", filtered[BYTES], filtered))
+    return Saving(steps, unfiltered[BYTES] / summary[BYTES])
+
+
+def saving_of(strategy: str, measured: Mapping[Protocol, Summary]) -> Findings | None:
+    """Return `find_saving` as a sentence, a table and a JSON document."""
+    saving = find_saving(strategy, measured)
+    if saving is None:
+        return None
+    within_bound = saving.steps[-1].within_bound
+    sentence = f"A node sends {less_or_more(saving.total)} than the baseline, {BASELINE}: {saving.breakdown()}."
+    if within_bound is not None:
+        sentence += f" {percent(within_bound)} of the held values are within their error bound."
+    rows = [_cells(saving.steps[0], None)]
+    rows += [_cells(step, before.bytes_per_second / step.bytes_per_second) for before, step in pairwise(saving.steps)]
+    rows.append(_cells(replace(saving.steps[-1], name="total"), saving.total))
+    note = ORDER
+    if saving.by_filter is None:
+        note += " To measure the protocol and the filter separately: python -m priomon_sim saving SCENARIO"
+
+    both_measured = (strategy, True) in measured and (strategy, False) in measured
+    document = {
+        "total": saving.total,
+        "by_encoding": saving.by_encoding,
+        "by_encoding_and_protocol": None if saving.by_filter is None else saving.total / saving.by_filter,
+        "by_filter": saving.by_filter if both_measured else None,
+        "within_bound": within_bound,
+        "rungs": _rungs(strategy, measured),
+        "unfiltered": _rung(f"beside: {strategy}, every sample", measured[strategy, False]) if both_measured else None,
+    }
+    return Findings([sentence], [Section("Saving", HEADINGS, rows, note)], document)
+
+
+def _cells(step: Step, saved: float | None) -> list[str]:
+    lag = step.summary.get("lag_seconds", {}).get("p99")
+    error = WORST.value(step.summary)["p99"] if step.summary else None
+    traffic = f"{in_bytes(step.bytes_per_second)}/s"
+    return [step.name, traffic, NOTHING if saved is None else factor(saved), percent(step.within_bound), number(lag), number(error)]
+
+
+def _rungs(strategy: str, measured: Mapping[Protocol, Summary]) -> list[dict[str, Any]]:
+    """Return the steps in the second order: encoding, digests, filter, pushing. An unmeasured step is merged into the next one."""
+    own = (strategy, (strategy, True) in measured)
+    summary, prototype = measured[own], measured.get((PROTOTYPE, False))
+    computed = {BYTES: summary["prototype_bytes_per_node_per_second"]}
+    rungs = [_rung("the prototype", prototype) if prototype else _rung("the prototype (computed)", computed)]
+    rungs.append(_rung("the same in our codec (computed)", {BYTES: summary["prototype_in_our_codec_bytes_per_node_per_second"]}, CODEC))
+    ideas: list[str] = []
     before = ""
     for protocol in dict.fromkeys([(DIGESTS, False), (DIGESTS, own[1]), own]):
         ideas.append(RESENDING if not before else FILTER if protocol[0] == before else DIGEST)
@@ -67,18 +158,7 @@ def saving_of(strategy: str, measured: Mapping[Protocol, Summary]) -> Findings |
             ideas = []
     for one, other in pairwise(rungs):
         other["factor"] = one[BYTES] / other[BYTES]
-    total, unfiltered = rungs[0][BYTES] / summary[BYTES], None
-    rows = [*map(_cells, rungs), ["all together", "", "", _times(total), *[NOTHING] * 4]]
-    if own[1] and every:
-        unfiltered = _rung(f"beside: {strategy}, every sample", every, f"with its filter: {less_or_more(every[BYTES] / summary[BYTES])}")
-        rows.append(_cells(unfiltered))
-    less = f"{number(total)} times fewer bytes than" if total >= 1 else f"{number(1 / total)} times the bytes of"
-    sentence = f"A node sends {less} the prototype's protocol ({'measured on the same workload' if prototype else 'computed'})."
-    complete = prototype and all(len(rung["ideas"]) <= 1 for rung in rungs)
-    note = f"{sentence} {ORDER}" + ("" if complete else " The rest is measured by: python -m priomon_sim saving SCENARIO")
-    by_filter = every[BYTES] / summary[BYTES] if unfiltered and every else None
-    document = {"total": total, "by_filter": by_filter, "rungs": rungs, "unfiltered": unfiltered}
-    return Findings([sentence], [Section("Saving", HEADINGS, rows, note, texts=2)], document)
+    return rungs
 
 
 def _rung(name: str, summary: Summary, *ideas: str) -> dict[str, Any]:
@@ -86,16 +166,6 @@ def _rung(name: str, summary: Summary, *ideas: str) -> dict[str, Any]:
     errors = WORST.value(summary) if "error_in_bounds" in summary else {}
     figures = {"lag_seconds": summary.get("lag_seconds", {}), "error_in_bounds": errors}
     return {"name": name, "ideas": ideas, "computed": not errors, BYTES: summary[BYTES], "factor": None, **figures}
-
-
-def _cells(rung: Mapping[str, Any]) -> list[str]:
-    figures = [number(rung[part].get(name)) for part in ("lag_seconds", "error_in_bounds") for name in ("p50", "p99")]
-    return [rung["name"], " + ".join(rung["ideas"]), f"{in_bytes(rung[BYTES])}/s", _times(rung["factor"]), *figures]
-
-
-def _times(factor: float | None) -> str:
-    """ "1.35 more", in a column that is called "times"."""
-    return less_or_more(factor).replace(" times", "") if factor else NOTHING
 
 
 def measured(store: Store, scenario_hash: str, code_version: str, seed: int) -> dict[Protocol, Summary]:
@@ -108,12 +178,24 @@ def measured(store: Store, scenario_hash: str, code_version: str, seed: int) -> 
     return {(summary["strategy"], _filters(summary)): summary for summary in (json.loads(text) for (text,) in rows)}
 
 
-def saving_of_run(run: Run, store: Store) -> Findings | None:
-    """The ladder of a stored run, with what was measured beside it. The simulator says nothing of what real agents would have sent."""
+def with_saving_runs(run: Run, store: Store) -> Run:
+    """Return the run with what the command `saving` has measured of its scenario. Live runs are not compared with simulated ones."""
+    if not run.summary or run.mode != "sim":
+        return run
+    others = measured(store, run.scenario_hash, run.code_version, run.seed)
+    return replace(run, summary={**run.summary, SAVING_RUNS: others})
+
+
+def protocols_of(run: Run) -> dict[Protocol, Summary]:
+    """Return the run's own summary and those that `with_saving_runs` has added."""
     if not run.summary:
-        return None
-    beside = measured(store, run.scenario_hash, run.code_version, run.seed) if run.mode == "sim" else {}
-    return saving_of(run.strategy, beside | {(run.strategy, _filters(run.summary)): run.summary})
+        return {}
+    return {**run.summary.get(SAVING_RUNS, {}), (run.strategy, _filters(run.summary)): run.summary}
+
+
+def saving_of_run(run: Run, store: Store) -> Findings | None:
+    """Return the saving of a stored run, using what the command `saving` has measured."""
+    return saving_of(run.strategy, protocols_of(with_saving_runs(run, store)))
 
 
 def _filters(summary: Summary) -> bool:

@@ -18,6 +18,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_results.delivery import Batch
 from priomon_results.pairs import Distributions
 from priomon_results.quantiles import median, quantiles
 
@@ -34,7 +35,8 @@ class Traffic:
     """What nodes have sent, received and sampled since the start of the run.
 
     Per node: `bytes_sent` and `bytes_received` on the wire, with headers, and `datagrams_sent`. In total: `messages_sent` (datagrams and
-    stream messages), updates `published` and `delivered`, also repeated ones, the `samples` of each metric, and the datagrams `lost`.
+    stream messages), updates `published` and `delivered`, also repeated ones, the `samples` of each metric, the datagrams `lost`,
+    and how many of those were `queue_drops`.
     """
 
     bytes_sent: Sequence[int]
@@ -45,6 +47,7 @@ class Traffic:
     delivered: int
     samples: Mapping[str, Counts]
     lost: int = 0
+    queue_drops: int = 0
 
     def since(self, before: Traffic) -> Traffic:
         """The difference from an earlier moment of the same run."""
@@ -61,6 +64,7 @@ class Traffic:
             self.delivered - before.delivered,
             {name: (now[0] - before.samples[name][0], now[1] - before.samples[name][1]) for name, now in self.samples.items()},
             self.lost - before.lost,
+            self.queue_drops - before.queue_drops,
         )
 
 
@@ -120,6 +124,15 @@ class Stretches:
             for one, other in zip(known[first::2], known[first + 1 :: 2], strict=False):
                 one.extend(other)
             del known[first + 1 :: 2]
+
+    def add_deliveries(self, batch: Batch) -> None:
+        """Count each delivery in the stretch in which its update was published, so that the warm-up's updates can be left out."""
+        if not self._stretches:
+            return
+        ends = [stretch.end for stretch in self._stretches[:-1]]
+        indexes = np.searchsorted(ends, batch.published, side="right")
+        for index in np.flatnonzero(np.bincount(indexes)).tolist():
+            batch.add_to(self._stretches[index].seen.deliveries, indexes == index)
 
     def split(self, converged: int | None = 0) -> Split:
         """What belongs to the start so far, and what does not, if all nodes knew each other when the run had `converged` (ns)."""

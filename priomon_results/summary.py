@@ -7,8 +7,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from priomon_results.bottleneck import Bandwidth, find_bottleneck
 from priomon_results.every_update_once import every_update_once
 from priomon_results.histogram import Histogram
+from priomon_results.latency import Latencies, combined
 from priomon_results.observer import Observer
 from priomon_results.pairs import Distributions
 from priomon_results.quantiles import PERCENTILES, median, or_none
@@ -28,7 +30,7 @@ class Ending:
     `detects` whether nodes judge each other. `budget_used` says what each node with a data budget has spent of it for this time (%).
     `events` and `trace_hash` are the simulator's: real time has none. `examination` is what checkers said of a live run's history.
     Operators want to know of an alarm within `alarm_within` ns. With the `start` "known" all nodes knew each other from the beginning.
-    `names` are those of the nodes.
+    `names` are those of the nodes, and `bandwidths` those of their lines. The delivery rate counts what arrives within `deadline` ns.
     """
 
     scenario: str
@@ -48,6 +50,8 @@ class Ending:
     start: str = "cold"
     names: Sequence[str] = ()
     budget_used: Sequence[float] = ()
+    deadline: int = 5_000_000_000
+    bandwidths: Sequence[Bandwidth] = ()
 
 
 def summarise(observer: Observer, ending: Ending) -> Summary:
@@ -58,7 +62,7 @@ def summarise(observer: Observer, ending: Ending) -> Summary:
     `Verdicts.summary` says, None if nodes do not judge each other; `queries` as `totals` says.
     """
     converged = observer.converged_at
-    start, seen, settled = observer.stretches.split(converged)
+    start, seen, settled = observer.split()
     since = 0 if start is None else start.end
     traffic = ending.traffic if start is None else ending.traffic.since(start.traffic)
     seconds = (ending.now - since) / 1e9
@@ -98,9 +102,12 @@ def summarise(observer: Observer, ending: Ending) -> Summary:
         "error_in_bounds": _by_metric(names, seen.bounds),
         "settled_error_in_bounds": _by_metric(names, seen.settled),
         "error": _by_metric(names, seen.units),
+        "within_bound": _within_bound(names, seen),
         "published": {name: traffic.samples[name][0] for name in names},
         "filtered": {name: traffic.samples[name][1] for name in names},
         "dissemination_seconds": spread,
+        "delivery": _delivery(observer, seen, ending.deadline / 1e9),
+        "bottleneck": find_bottleneck(ending.bandwidths, traffic, seconds, ending.names),
         **_classes(observer, ending, seen, since),
         "lost": dict(ending.lost),
         "loss": traffic.lost / sum(traffic.datagrams_sent) if sum(traffic.datagrams_sent) else None,
@@ -129,6 +136,23 @@ def _start_up(start: Stretch, nodes: int) -> Summary:
     """How long the start of a run took (s), what a node sent in it (B), and the lags."""
     sent = sum(start.traffic.bytes_sent) / nodes
     return {"seconds": start.end / 1e9, "bytes_per_node": sent, "lag_seconds": _quantiles(start.seen.lag, with_maximum=True)}
+
+
+def _within_bound(names: Sequence[str], seen: Distributions) -> Summary | None:
+    """Return the share of held values that were within their error bound, overall and by metric; None if no node held any."""
+    totals = [histogram.total for histogram in seen.bounds]
+    if not sum(totals):
+        return None
+    by_metric = {name: within / total for name, within, total in zip(names, seen.within_bound, totals, strict=True) if total}
+    return {"share": sum(seen.within_bound) / sum(totals), "by_metric": by_metric}
+
+
+def _delivery(observer: Observer, seen: Distributions, deadline: float) -> Summary:
+    """Return the delivery rate and the latency of all updates, and of each priority that the metrics have."""
+    by_priority = {
+        priority.name.lower(): seen.deliveries.get(priority, Latencies()).summary(deadline) for priority in present(observer.metrics)
+    }
+    return {"deadline": deadline, **combined(seen.deliveries.values()).summary(deadline), "by_priority": by_priority}
 
 
 def _prototype_in_our_codec(observer: Observer, ending: Ending) -> float | None:

@@ -17,6 +17,26 @@ def number(value: float | None) -> str:
     return NOTHING if value is None else f"{float(f'{value:.3g}'):,.12g}"
 
 
+def percent(share: float | None) -> str:
+    """Format a share, such as "20%" or "99.97%". It shows 0% and 100% only if they are exact."""
+    if share is None:
+        return NOTHING
+    digits = 3
+    while digits < 8 and share < 1 and f"{share * 100:.{digits}g}" == "100":
+        digits += 1
+    return f"{float(f'{share * 100:.{digits}g}'):.12g}%"
+
+
+def factor(ratio: float) -> str:
+    """Format a ratio, such as "25x" or "0.74x"."""
+    return f"{number(ratio)}x"
+
+
+def in_bits_per_second(value: float) -> str:
+    """Format the speed of a line, such as "64 kbit/s"."""
+    return in_bytes(value).replace("B", "bit/s")
+
+
 def estimate(median: float | None, interval: tuple[float, float]) -> str:
     """ "12 [10 14]": a median and the ends of the interval around it, if it has a width."""
     middle, low, high = ("never" if value is None or math.isinf(value) else number(value) for value in (median, *interval))

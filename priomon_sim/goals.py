@@ -23,7 +23,9 @@ QUANTITIES: dict[str, tuple[Quantity, int]] = {"s": (DURATION, SECOND), "B/s": (
 
 def measures(scenario: Scenario) -> dict[str, Measure]:
     """What can be a goal in variants of a scenario, by identifier."""
-    lines = [*(table.COLD if scenario.start == "cold" else ()), *table.ALWAYS]
+    lines = [*(table.COLD if scenario.start == "cold" else ()), *table.ALWAYS, *table.DELIVERY, *table.ACCURACY]
+    for priority in sorted({metric.priority for metric in scenario.enabled_metrics()}):
+        lines += table.of_priority(priority.name.lower())
     if any(metric.alarm is not None for metric in scenario.enabled_metrics()):
         lines += table.ALARMS
     if scenario.detection.detector != "none":

@@ -26,7 +26,7 @@ from sqlite_utils import Database
 
 from priomon_core.errors import SettingError
 from priomon_results.files import Frame, frame
-from priomon_results.measures import reported
+from priomon_results.overview import rows as main_rows
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.custom import custom_measures
 from priomon_results.plots.groups import by_scenario
@@ -120,7 +120,7 @@ class Run:
         return " ".join([*sentences(self._rows.run), *(f"Note: {note}." for note in self._rows.run.notes)])
 
     def _repr_html_(self) -> str:
-        return _page(repr(self), [], [(line.name, line.show(self.summary), line.meaning) for line in reported([self.summary])])
+        return _page(repr(self), [], main_rows(self._rows.run))
 
     def table(self, name: str) -> Frame:
         """Return a table or view, such as "sample"; docs/settings.md lists them. Raises `StoreError` for an unknown one."""

@@ -15,6 +15,7 @@ import numpy as np
 import simpy
 from numpy.typing import NDArray
 
+from priomon_results.bottleneck import Bandwidth
 from priomon_results.observer import Look, Observer
 from priomon_results.pairs import Publications
 from priomon_results.steady import Stretches, Traffic
@@ -26,7 +27,7 @@ from priomon_sim.faults.actions import Freezes, Starts, Stops, Thaws
 from priomon_sim.lives import identities
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.traffic import Deliveries
-from priomon_sim.world import World
+from priomon_sim.world import Blueprint, World
 
 MILLISECOND = 1_000_000  # ns
 
@@ -115,10 +116,19 @@ def ending(scenario: Scenario, **counted: Any) -> Ending:
         period=scenario.gossip.period,
         detects=scenario.detection.detector != "none",
         alarm_within=scenario.measure.alarm_within,
+        deadline=scenario.measure.deadline,
         start=scenario.start,
         names=[identity.name for identity in identities(scenario.nodes)],
         **counted,
     )
+
+
+def bandwidths(scenario: Scenario, plan: Blueprint) -> list[Bandwidth]:
+    """Return the speed of each node's line. In an underlay, bandwidths belong to the cables instead, and the list is empty."""
+    if scenario.topology.role == "underlay":
+        return []
+    nodes = range(scenario.nodes)
+    return [Bandwidth(plan.lines.get(node, plan.link).bandwidth, plan.lines.get(~node, plan.link).bandwidth) for node in nodes]
 
 
 def summary(world: World, observer: Observer) -> Summary:
@@ -127,6 +137,7 @@ def summary(world: World, observer: Observer) -> Summary:
     counted = {"lost": driver.links.lost, "faults": len(world.chronicle.faults()), "events": driver.clock.events}
     budgets, spent, share = driver.traffic.budgets, driver.traffic.spent, driver.traffic.share
     counted["budget_used"] = [100 * spent(i) / share(i, driver.now) for i, budget in enumerate(budgets) if budget and driver.now]
+    counted["bandwidths"] = bandwidths(world.scenario, world.plan)
     about = ending(world.scenario, now=driver.now, traffic=_traffic(world), trace_hash=driver.traffic.hash(), **counted)
     return summarise(observer, about) | {"custom_measures": driver.measures.summary()}
 
@@ -182,4 +193,5 @@ def _traffic(world: World) -> Traffic:
         driver.delivered(),
         samples,
         sum(driver.links.lost.values()),
+        driver.links.lost["queue"],
     )

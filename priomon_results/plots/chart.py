@@ -32,8 +32,8 @@ def plainly(value: float) -> str:
 
 
 def in_percent(share: float) -> str:
-    """ "50 %" of 0.5."""
-    return f"{share * 100:.6g} %"
+    """ "50%" of 0.5."""
+    return f"{share * 100:.6g}%"
 
 
 class Shape(NamedTuple):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -13,11 +13,14 @@ import numpy as np
 from priomon_results.plots.by_node import lag_by_node, traffic_by_node
 from priomon_results.plots.chart import MUTED, PALETTE, Axis, Chart, Panel, Shape
 from priomon_results.plots.custom import custom_measures, has_custom_measures
+from priomon_results.plots.delivery import delivery, has_deliveries, has_several_priorities, priorities
 from priomon_results.plots.distribution import alarms, distribution, errors, errors_in_bounds, had_alarms, queries, spread
 from priomon_results.plots.faults import alive, detection
 from priomon_results.plots.groups import Groups, by_scenario, chart_of, started_cold
 from priomon_results.plots.pictures import save
+from priomon_results.plots.saving import saving
 from priomon_results.plots.traffic import convergence, published_filtered, published_over_time, traffic, traffic_by_strategy
+from priomon_results.saving import BASELINE, find_saving, protocols_of, with_saving_runs
 from priomon_results.schema import RunRows
 from priomon_results.store import Store
 
@@ -68,22 +71,47 @@ def _has_shape(run: RunRows) -> bool:
     return edges > 0 and (nodes <= MOST_LINKED_TO_ALL or edges < nodes * (nodes - 1) // 2)
 
 
+def _same_scenario(one: RunRows, other: RunRows) -> bool:
+    return (one.run.mode, one.run.scenario_hash) == (other.run.mode, other.run.scenario_hash)
+
+
 PLOTS = (
-    Plot("spread", "Dissemination time of the updates that were followed.", lambda runs: spread(by_scenario(runs))),
+    Plot(
+        "convergence",
+        "Coverage is the share of node pairs in which one node knows a value of the other. The cluster has converged when coverage reaches"
+        " 100%, which the dot marks. Before the first measurement, the curve is estimated from a sample of the updates.",
+        lambda runs: convergence(by_scenario(runs)),
+        started_cold,
+    ),
+    Plot(
+        "delivery",
+        "An update counts as delivered when a node has it or a newer one. The delivery rate is where the curve crosses the deadline"
+        " (the setting measure.deadline).",
+        lambda runs: delivery(by_scenario(runs)),
+        has_deliveries,
+    ),
+    Plot(
+        "saving",
+        f"The baseline is the original prototype, {BASELINE}. Each bar adds one change to the bar above. The priority filter skips samples"
+        " that are within the error bound of the last published value; that bound holds at another node once the update has arrived.",
+        lambda runs: saving(runs[-1]),
+        lambda runs: find_saving(runs[-1].run.strategy, protocols_of(runs[-1].run)) is not None,
+    ),
+    Plot(
+        "priorities",
+        "The further left a curve is, the sooner those updates arrive. An update has the priority of its most urgent changed metric."
+        " The curves move apart when bandwidth is short.",
+        lambda runs: priorities([run for run in runs if _same_scenario(run, runs[-1])]),
+        lambda runs: has_several_priorities(runs[-1]),
+    ),
+    Plot("spread", "Dissemination time: how long an update takes to reach a share of the nodes.", lambda runs: spread(by_scenario(runs))),
     Plot(
         "alarms",
         "Where a curve crosses the dashed line is the share of the alarms that were known in time.",
         lambda runs: alarms(by_scenario(runs)),
         had_alarms,
     ),
-    Plot(
-        "convergence",
-        "Coverage: the share of all pairs of nodes in which one knows a value of the other. The dot marks when it is complete. Before the"
-        " first probe the curve is an estimate from the updates that were followed.",
-        lambda runs: convergence(by_scenario(runs)),
-        started_cold,
-    ),
-    Plot("traffic", "What a node sends, with all headers down to those of IPv4.", lambda runs: traffic(by_scenario(runs))),
+    Plot("traffic", "Bytes that a node sends, with UDP and IPv4 headers.", lambda runs: traffic(by_scenario(runs))),
     Plot(
         "traffic_by_node",
         "A flat line is a load that all nodes share. Where it rises at its end, a few nodes need better lines than the mean says.",
@@ -170,7 +198,7 @@ def draw_all(store: Store, runs: Sequence[int], folder: Path, **how: Any) -> lis
 
     Plots of a single run show the last one; plots that the runs are not worth are left out.
     """
-    loaded = [store.load(run) for run in runs]
+    loaded = [replace(rows, run=with_saving_runs(rows.run, store)) for rows in map(store.load, runs)]
     folder.mkdir(parents=True, exist_ok=True)
     return [path for plot in PLOTS if plot.worth(loaded) for path in save(plot.draw(loaded), folder / plot.name, **how)]
 
@@ -178,6 +206,7 @@ def draw_all(store: Store, runs: Sequence[int], folder: Path, **how: Any) -> lis
 OVERLAYS: dict[str, Callable[[Groups], Chart]] = {
     "alarms": alarms,
     "coverage": convergence,
+    "delivery": delivery,
     "dissemination": spread,
     "lag": lambda groups: distribution(groups, "lag"),
     "age": lambda groups: distribution(groups, "age"),
@@ -192,5 +221,5 @@ def draw_comparison(groups: Groups, folder: Path) -> list[Path]:
     """
     folder.mkdir(parents=True, exist_ok=True)
     runs = [*chain(*groups.values())]
-    missing = {"coverage": not started_cold(runs), "alarms": not had_alarms(runs)}
+    missing = {"coverage": not started_cold(runs), "alarms": not had_alarms(runs), "delivery": not has_deliveries(runs)}
     return [path for name, draw in OVERLAYS.items() if not missing.get(name) for path in save(draw(groups), folder / name)]

@@ -14,7 +14,7 @@ from priomon_results.measures import find_name
 from priomon_results.plots.chart import PALETTE, Axis, Chart, Panel
 from priomon_results.quantiles import interval_name
 from priomon_results.sweep.store import SweepError
-from priomon_results.sweep.table import Row, SweepTable, Value, grouped, is_number, level, shown, told, with_unit
+from priomon_results.sweep.table import Row, SweepTable, Value, grouped, is_number, shown, told, with_unit
 from priomon_results.words import counted, number
 
 MOST_LINES = 6  # in one panel; a setting with more values makes a heat map
@@ -57,7 +57,7 @@ def lines_over(table: SweepTable, rows: Sequence[Row], x: str, by: str | None) -
     numeric = all(map(is_number, levels))
     places = {value: float(value) if numeric else float(index) for index, value in enumerate(levels)}
     values = [value for row in rows for value in (row.median, *row.interval) if value is not None]
-    names = {places[value]: level(value) for value in levels} if len(levels) <= MOST_TICKS else None
+    names = {places[value]: table.label(x, value) for value in levels} if len(levels) <= MOST_TICKS else None
     across = axis_of(with_unit(x, table.sweep.units[x]), places.values(), WIDE_AXIS, names) if numeric else _names(table, x, levels)
     panel = Panel(across, axis_of("", values))
     panel.y.label = with_unit(rows[0].measure, rows[0].unit) if rows else ""
@@ -124,7 +124,7 @@ def axis_of(label: str, values: Iterable[float], wide: float = WIDE, names: dict
 def _names(table: SweepTable, path: str, levels: Sequence[Value]) -> Axis:
     """The axis of a heat map, on which every value has as much room."""
     step = math.ceil(len(levels) / MOST_TICKS)
-    names = {float(index): level(levels[index]) for index in range(0, len(levels), step)}
+    names = {float(index): table.label(path, levels[index]) for index in range(0, len(levels), step)}
     return Axis(with_unit(path, table.sweep.units[path]), -0.5, len(levels) - 0.5, names=names)
 
 

@@ -72,7 +72,7 @@ LARGEST_GRID = 8  # panels for more metrics than this would be too small to read
 
 def convergence(groups: Groups) -> Chart:
     """Coverage over time, with a dot where it is complete."""
-    title = "How fast every node comes to know every other"
+    title = "Convergence: how soon every node knows every other node"
     found = with_rows(groups, "sample")
     if not found:
         return chart_of(title, groups, reason="No samples of the coverage were stored.")

@@ -14,7 +14,7 @@ from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 from priomon_core.errors import PriomonError
-from priomon_results.measures import ALWAYS, COLD, SOMETIMES, custom_lines, error_of, lines, measures
+from priomon_results.measures import ALWAYS, COLD, PRIORITIES, SOMETIMES, custom_lines, error_of, lines, measures, of_priority
 from priomon_results.store import Store
 
 PointStatus = Literal["pending", "complete", "failed"]
@@ -70,7 +70,7 @@ class Outcome(NamedTuple):
 
 def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
     """Store the plan of a sweep; returns its id. What is known of a sweep with the same key stays. Raises `StoreError`."""
-    units = [*measures([*COLD, *ALWAYS, *chain(*SOMETIMES.values())])]
+    units = [*measures([*COLD, *ALWAYS, *chain(*SOMETIMES.values()), *chain(*map(of_priority, PRIORITIES))])]
     units += [error_of(name, metric.get("unit", "")) for name, metric in sweep.parameters.get("metrics", {}).items()]
     key = {"scenario_hash": sweep.scenario_hash, "paths": json.dumps([*sweep.units]), "code_version": sweep.code_version}
     about = {

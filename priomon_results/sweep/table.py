@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from priomon_results.measures import PRIORITIES
 from priomon_results.quantiles import ENOUGH, Estimate, interval_name, median_interval, or_none, quartiles
 from priomon_results.store import Store
 from priomon_results.sweep.store import Sweep, custom_measure_names, find_sweep
@@ -23,6 +24,7 @@ Value = float | str | bool
 Key = tuple[Value, ...]
 
 SHOWN = ("bytes per node", "lag p99", "error p99", "convergence", "alarms in time", "99 % hold it dead", "saving")  # unless one is chosen
+BY_PRIORITY = tuple(f"{priority} latency p50" for priority in PRIORITIES)
 MOST_LEVELS = 8  # of a setting in an estimate of its weight; more values are put together by rank
 
 
@@ -90,6 +92,17 @@ class SweepTable:
         """The values that a setting takes: numbers in their order, then texts as they come."""
         found = dict.fromkeys(row.axes[path] for row in self.rows if not row.is_baseline and path in row.axes)
         return sorted(found, key=lambda value: (0, value) if is_number(value) else (1, 0.0))
+
+    def label(self, path: str, value: Value | None) -> str:
+        """Format a value of a setting. A setting that the scenario writes in percent is shown in percent."""
+        written: Any = self.sweep.parameters
+        for key in path.split("."):
+            written = written.get(key) if isinstance(written, Mapping) else None
+        if isinstance(written, Mapping):
+            written = written.get("share")
+        if is_number(value) and isinstance(written, str) and written.endswith(" %"):
+            return f"{float(value or 0) * 100:.6g}%"
+        return level(value)
 
     def dimensions(self) -> list[str]:
         """Settings that vary on their own: of those that always change together, the first one."""
@@ -180,12 +193,12 @@ def _in_words(value: Any) -> str:
 
 
 def told(path: str, value: Value, unit: str = "") -> str:
-    """A value of a setting in words: "100 nodes", "20 % loss", "period 0.5 s"."""
+    """A value of a setting in words: "100 nodes", "20% loss", "period 0.5 s"."""
     name = path.removesuffix(".kind").rpartition(".")[2]
     if path == "nodes":
         return f"{value:,} {name}"
     if name == "loss" and is_number(value):
-        return f"{float(value) * 100:g} % {name}"
+        return f"{float(value) * 100:g}% {name}"
     return f"{name} {level(value)} {unit}".rstrip()
 
 
@@ -201,6 +214,8 @@ def shown(table: SweepTable) -> list[str]:
     """
     of_metric = next((path.split(".")[1] for path in table.paths if path.startswith("metrics.") and path.endswith(".bound")), None)
     names = [f"{of_metric}: {measure}" if of_metric and measure == "error p99" else measure for measure in SHOWN]
+    if table.of("critical latency p50") or table.of("line utilization") or any(path.endswith(".priority") for path in table.paths):
+        names += BY_PRIORITY
     return [name for name in (*names, *table.custom) if len({row.median for row in table.of(name)} - {None}) > 1]
 
 
@@ -218,7 +233,7 @@ def point_section(table: SweepTable, most: int | None = None) -> Section:
     rows = []
     for figures in points[:most]:
         first = next(iter(figures.values()))
-        axes = [level(first.axes.get(path, "baseline" if first.is_baseline else None)) for path in table.paths]
+        axes = [table.label(path, first.axes.get(path, "baseline" if first.is_baseline else None)) for path in table.paths]
         rows.append(axes + [str(figures.get(name, NOTHING)) for name in measures])
     more = len(points) - len(rows)
     note = f"{more:,} more points are in the store: python -m priomon_sim points." if more else ""

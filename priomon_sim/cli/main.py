@@ -113,6 +113,7 @@ def main(debug: bool) -> None:
     "--baseline", type=click.Path(path_type=Path), help="Compare bytes, lag and error with this scenario, which runs first unless stored."
 )
 @OUTPUT
+@click.option("--details", is_flag=True, help="Print all measures instead of the short summary.")
 @AS_JSON
 @QUIET
 def run(
@@ -124,6 +125,7 @@ def run(
     output: Path | None,
     as_json: bool,
     quiet: bool,
+    details: bool = False,
 ) -> None:
     """Run SCENARIO (the default verb): rows into a store, plots, a report, and a summary on the screen.
 
@@ -147,9 +149,12 @@ def run(
     if as_json:
         click.echo(json.dumps(summaries[0] if seeds is None else {"runs": summaries}, allow_nan=False))
     elif not quiet:
-        from priomon_sim.cli.tables import summary_table
+        from priomon_sim.cli.tables import print_overview, summary_table
 
-        summary_table(summaries)
+        if details:
+            summary_table(summaries)
+        else:
+            print_overview(summaries)
         click.echo(f"report: {summaries[0]['report']}")
 
 

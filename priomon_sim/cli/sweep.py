@@ -76,10 +76,10 @@ tournament = click.Command(
 @running
 @click.pass_context
 def saving(context: click.Context, /, scenario: Path, overrides: tuple[str, ...], **how: Any) -> None:
-    """Run SCENARIO and, on the same workload and seed, what it is measured against: its protocol without a filter, digests, the prototype.
+    """Measure how much of the bandwidth saving of SCENARIO comes from the encoding, the protocol and the priority filter.
 
-    Tells what each idea saves, with lag and error beside it. It is a sweep over these protocols: what is stored is not run again. The
-    scenario's own report has the same table from then on.
+    Runs the scenario with and without the filter, and the baseline, on the same workload and seed. Prints each factor with the accuracy
+    and the lag. Stored runs are not repeated, and later reports of the scenario include the result.
 
     \b
     python -m priomon_sim saving scenarios/loss20.yaml
@@ -119,7 +119,8 @@ def _run(
         with closing(make_pool(planned.base, on, workers(on, jobs))) as pool, sweep_progress(planned.scenario.name, quiet) as progress:
             state = run_sweep(number, store, pool, progress, ["failed"] if only_failed else ["pending", "failed"])
         from priomon_results.plots.frontier import charts_of
-        from priomon_results.saving import measured, saving_of
+        from priomon_results.plots.saving import saving_chart
+        from priomon_results.saving import find_saving, measured, saving_of
         from priomon_results.sweep.report import write_sweep_report
         from priomon_results.sweep.store import planned_points
         from priomon_results.sweep.table import point_section, read_table
@@ -131,6 +132,8 @@ def _run(
         if verb == "saving":
             beside = measured(store, scenario.hash, planned.base.code_version, scenario.seed)
             findings = saving_of(scenario.gossip.strategy, beside) or findings
+            if found := find_saving(scenario.gossip.strategy, beside):
+                charts = {"saving": saving_chart(found, f"{scenario.name} · {scenario.nodes:,} nodes · seed {scenario.seed}")}
         elif verb == "tournament" or len(table.levels(STRATEGY)) > 1:
             verdict = judge(table, planned.goals)
             findings, charts = verdict.findings(), charts_of(verdict)

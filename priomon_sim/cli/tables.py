@@ -4,23 +4,52 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from textwrap import wrap
 from typing import Any
 
 import click
+from rich import box
 from rich.console import Console
 from rich.markup import escape
 from rich.table import Table
 
+from priomon_results import overview
 from priomon_results.compare import settings_of
 from priomon_results.measures import about_start, reported
+from priomon_results.saving import with_saving_runs
 from priomon_results.schema import Run
+from priomon_results.store import Store
 from priomon_results.words import NOTHING, Findings, Section, less_or_more
 
 WIDTH = 120  # characters, where no terminal says how many it has
 
 
+def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
+    """Print the short summary of a run that was just stored. For several seeds, add the medians of the main measures."""
+    from priomon_results.report import over_seeds
+
+    with Store(summaries[-1]["database"], readonly=True) as store:
+        run = with_saving_runs(store.run(), store)
+    console = _console()
+    for line in wrap(" ".join(overview.sentences(run)), console.width):
+        click.echo(line)
+    table = Table(box=box.SIMPLE_HEAD, pad_edge=False)
+    table.add_column(escape(run.scenario), no_wrap=True)
+    table.add_column(f"seed {run.seed}", justify="right", style="bold", no_wrap=True)
+    table.add_column("meaning")
+    for row in overview.rows(run):
+        table.add_row(*map(escape, row))
+    console.print(table)
+    if len(summaries) > 1:
+        show(over_seeds(summaries, "All seeds", details=False))
+    for note in overview.footnotes(run):
+        click.echo(note)
+    click.echo("Add --details for all measures.")
+    _print_notes(summaries)
+
+
 def summary_table(summaries: Sequence[dict[str, Any]]) -> None:
-    """Print what a run came to, or the runs of several seeds."""
+    """Print all measures of a run, or of the runs of several seeds."""
     from priomon_results.report import over_seeds
 
     first = summaries[0]
@@ -28,6 +57,10 @@ def summary_table(summaries: Sequence[dict[str, Any]]) -> None:
     show(over_seeds(summaries, title) if len(summaries) > 1 else _of_run(title, first))
     for told in dict.fromkeys(about_start(summary) for summary in summaries if summary["settled"] is False):
         click.echo(told)
+    _print_notes(summaries)
+
+
+def _print_notes(summaries: Sequence[dict[str, Any]]) -> None:
     for note in dict.fromkeys(note for summary in summaries for note in summary["notes"]):
         click.echo(f"note: {note}")
 
@@ -77,8 +110,11 @@ def show(section: Section) -> None:
         table.add_column(name, justify="left" if index < section.texts else "right", no_wrap=index == 0, overflow="fold")
     for row in section.rows:
         table.add_row(*(escape(row[index]) for index in told))
-    console = Console()
-    Console(width=None if console.is_terminal else WIDTH).print(table)
+    _console().print(table)
+
+
+def _console() -> Console:
+    return Console(width=None if Console().is_terminal else WIDTH)
 
 
 def _published(summary: dict[str, Any], metric: str) -> str:

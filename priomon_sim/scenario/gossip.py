@@ -162,3 +162,5 @@ class Measure(Settings):
     new. Default: 32."""
     alarm_within: PositiveDuration = written("5 s")
     """Within which time operators want to know of an alarm: the results say how many were in time. Default: 5 s."""
+    deadline: PositiveDuration = written("5 s")
+    """The delivery rate is the share of updates that reach a node within this time. Default: 5 s."""

@@ -92,6 +92,7 @@ def tables(seed: int, nodes: int, seconds: int, bytes_per_second: float) -> dict
         )
         rows["distribution"] += [("error_in_bounds", metric, low, high, count) for low, high, count in bins]
         rows["distribution"] += [("error", metric, low * 5, high * 5, count) for low, high, count in bins]
+    rows["distribution"] += [("spread", "complete high", 0.9, 1.0, 90), ("spread", "complete low", 6.9, 7.0, 10)]
     angle = 2 * np.pi * np.arange(nodes) / nodes
     rows["node"] = [
         (node, f"node-{node}", float(np.cos(angle[node])), float(np.sin(angle[node])), None if node == 7 else node / 4)
@@ -154,6 +155,15 @@ def summary(header: RunHeader, seconds: int, bytes_per_second: float) -> dict[st
         "published": dict.fromkeys(METRICS, 100),
         "filtered": dict.fromkeys(METRICS, 900),
         "alarm_seconds": {"count": 23, "p50": 6.0, "p99": 9.0, "max": 9.5, "in_time": 0.25, "within": 5.0},
+        "prototype_bytes_per_node_per_second": 90_000.0,
+        "prototype_in_our_codec_bytes_per_node_per_second": 3_000.0,
+        "delivery": {
+            **{"deadline": 5.0, "count": 100, "rate": 0.9, "p50": 1.0, "p99": 7.0, "longest": 7.0},
+            "by_priority": {
+                "high": {"count": 90, "rate": 1.0, "p50": 1.0, "p99": 1.0, "longest": 1.0},
+                "low": {"count": 10, "rate": 0.0, "p50": 7.0, "p99": 7.0, "longest": 7.0},
+            },
+        },
         "busiest_node_bytes_per_second": 3 * bytes_per_second,
         "dissemination_seconds": {"t50": 4.0, "t99": 6.0, "t100": None},
         "saving_vs_baseline": {

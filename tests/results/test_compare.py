@@ -70,7 +70,7 @@ def test_tolerances(tolerance: Tolerance, a: float, b: float, holds: bool) -> No
 
 def test_the_tolerances_are_those_that_were_promised() -> None:
     held = {measure.name: str(measure.tolerance) for measure in MEASURES if measure.tolerance}
-    assert held == {"convergence": "1 round", "bytes per node": "5 %", "lag p50": "15 %", "lag p99": "15 %"}
+    assert held == {"convergence": "1 round", "bytes per node": "5%", "lag p50": "15%", "lag p99": "15%"}
 
 
 def test_medians_are_compared_and_differences_are_of_the_first(one: Run) -> None:

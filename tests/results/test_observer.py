@@ -171,6 +171,8 @@ def test_the_ending_has_counts_distributions_spreads_and_the_picture() -> None:
     totals = {name: sum(row[4] for row in rows["distribution"] if row[:2] == name) for name in {row[:2] for row in rows["distribution"]}}
     assert totals == {
         ("lag", ""): 6,
+        ("spread", "complete high"): 1,
+        ("spread", "pending high"): 1,
         ("age", ""): 2,  # one pair with knowledge, of two metrics
         **{(measure, metric.name): 1 for measure in ("error", "error_in_bounds", "settled_error") for metric in METRICS},
         ("spread", "t50"): 1,

@@ -13,6 +13,7 @@ import pytest
 
 from priomon_results.files import OutputError
 from priomon_results.measures import lines
+from priomon_results.overview import rows
 from priomon_results.plots.run import PLOTS
 from priomon_results.report import sentences, write_report
 from priomon_results.schema import RunRows
@@ -83,7 +84,7 @@ def test_the_report_stands_alone_and_has_every_part(make_run: MakeRun, tmp_path:
 
 def test_a_saving_stands_beside_lag_and_error_of_both(make_run: MakeRun, tmp_path: Path) -> None:
     page = write(tmp_path, [make_run().run.id])
-    (section,) = re.findall(r"Beside the baseline(.*)Plots", page.text, re.DOTALL)
+    (section,) = re.findall(r"Beside the baseline(.*)More plots", page.text, re.DOTALL)
     for part in ("1 kB/s", "25 kB/s (25 times this run)", "0.2 s (p50), 1.5 s (p99), 3 s (max)", "0 (p50), 0.6 (p99), 1.25 (max)"):
         assert part in section, part
 
@@ -107,19 +108,17 @@ def test_an_interrupted_run_gets_a_report_that_says_so(make_header: Callable[...
         writer.add("sample", [(float(t), t / 100, 40, t * 900, t, t, t, t, None, None, None, None, None) for t in range(24)])
         raise KeyboardInterrupt
     page = write(tmp_path, [writer.run])
-    assert "40 nodes gossiped for 23 s by scuttlebutt (seed 1). The run is interrupted" in page.text
-    assert "Measures" not in page.text
+    assert "40 nodes gossiped for 23 s with the scuttlebutt strategy (seed 1). The run is interrupted" in page.text
+    assert "All measures" not in page.text
 
 
 def test_the_words_follow_the_numbers(make_run: MakeRun) -> None:
     run = make_run().run
     assert sentences(run) == [
-        "40 nodes gossiped for 30 s by scuttlebutt (seed 1).",
-        "Every node knew every other after 14 s.",
-        "A node sent 1 kB per second.",
-        "In 99 of 100 cases an observer had all news of another node that was older than 2.5 s.",
-        "25 % of 23 alarms were known to 99 % of the nodes within 5 s.",
-        "That is 25 times less traffic than baseline-demon on the same workload; lag and error of both are below.",
+        "40 nodes gossiped for 30 s with the scuttlebutt strategy (seed 1).",
+        "Every node knew every other node after 14 s.",
+        "90% of the updates arrived within 5 s.",
+        "A node sent 1 kB/s, 25 times less than in baseline-demon.",
     ]
     worse = {
         **run.summary,
@@ -128,8 +127,8 @@ def test_the_words_follow_the_numbers(make_run: MakeRun) -> None:
         "saving_vs_baseline": {"scenario": "b", "bytes_ratio": 0.5},
     }
     told = sentences(replace(run, summary=worse))
-    assert told[1] == "At the end 87.5 % of the pairs of nodes knew each other, so not all."
-    assert told[-1].startswith("That is 2 times more traffic than b ")
+    assert told[1] == "The cluster did not converge: at the end, 87.5% of the node pairs knew each other."
+    assert told[-1].endswith("2 times more than in b.")
 
 
 DETECTION = {
@@ -148,9 +147,9 @@ DETECTION = {
 def test_detection_is_in_the_words_and_in_the_table(make_run: MakeRun) -> None:
     run = make_run().run
     judged = {**run.summary, "detection": DETECTION}
-    told = " ".join(sentences(replace(run, summary=judged)))
-    assert "Half of 5 crashes were known to 99 % of the nodes within 6.25 s." in told
-    assert "Healthy nodes held healthy ones dead in 2 cases." in told
+    found = {row.name: row for row in rows(replace(run, summary=judged))}
+    assert found["Crashes"][1:] == ("5", "nodes stopped without notice; 99% of the others knew after 6.25 s (median); 1 went unnoticed")
+    assert found["False deaths"][1:] == ("1,002", "times a running node was declared dead; 2 between healthy nodes")
     shown = {line.name: line.show(judged) for line in lines([judged])}
     assert (shown["crashes"], shown["unnoticed crashes"]) == ("5", "1")
     assert shown["first holds it dead"] == "4 s (p50), 5 s (max)"
@@ -168,9 +167,7 @@ def test_detection_without_a_crash_has_no_times(make_run: MakeRun) -> None:
     run = make_run().run
     calm = DETECTION | {"crashes": 0, "seconds": dict.fromkeys(("suspected", "first", "t99")), "false_deaths": {"healthy": 0}}
     judged = {**run.summary, "detection": calm}
-    told = " ".join(sentences(replace(run, summary=judged)))
-    assert "crashes" not in told
-    assert "No healthy node held another one dead." in told
+    assert not {"Crashes", "False deaths"} & {row.name for row in rows(replace(run, summary=judged))}
     assert {line.name: line.show(judged) for line in lines([judged])}["99 % hold it dead"] == "-"
 
 

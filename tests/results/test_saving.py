@@ -23,6 +23,7 @@ def summary(sent: float) -> dict[str, Any]:
         "prototype_in_our_codec_bytes_per_node_per_second": 3_000.0,
         "lag_seconds": {"p50": 0.5, "p99": 2.0, "max": 3.0},
         "error_in_bounds": errors,
+        "within_bound": {"share": 0.75},
     }
 
 
@@ -72,20 +73,26 @@ def test_the_prototype_and_a_silent_run_save_nothing() -> None:
 def test_it_is_told_in_words_and_cells() -> None:
     found = saving_of("tree", {("tree", True): summary(50), ("tree", False): summary(400)})
     assert found is not None
-    assert found.sentences == ["A node sends 1,800 times fewer bytes than the prototype's protocol (computed)."]
+    assert found.sentences[0].endswith(
+        "225x from the encoding and the protocol, 8x from the filter. 75% of the held values are within their error bound."
+    )
     (section,) = found.sections
-    assert section.rows[0] == ["the prototype (computed)", "", "90 kB/s", "-", "-", "-", "-", "-"]
-    assert section.rows[2] == ["tree (this run)", "nothing sent twice + filter + no digest", "50 B/s", "60 less", "0.5", "2", "0.5", "1.5"]
-    assert section.rows[3][3] == "1,800 less"
-    assert section.rows[4][:2] == ["beside: tree, every sample", "with its filter: 8 times less"]
-    assert "python -m priomon_sim saving SCENARIO" in section.note
+    assert [row[:3] for row in section.rows] == [
+        ["baseline: all state as JSON (computed)", "90 kB/s", "-"],
+        ["+ binary encoding (computed)", "3 kB/s", "30x"],
+        ["+ tree protocol", "400 B/s", "7.5x"],
+        ["+ priority filter", "50 B/s", "8x"],
+        ["total", "50 B/s", "1,800x"],
+    ]
+    assert section.rows[3][3:] == ["75%", "2", "1.5"]
+    assert "python -m priomon_sim saving SCENARIO" not in section.note
 
 
 def test_a_protocol_that_sends_more_is_said_to() -> None:
     found = saving_of("tree", {("tree", True): summary(4_050)})
     assert found is not None
-    assert found.sections[0].rows[2][3] == "1.35 more"
-    assert found.document["rungs"][2]["factor"] == pytest.approx(0.741, abs=0.001)
+    assert found.sections[0].rows[2][:3] == ["+ tree protocol and priority filter", "4.05 kB/s", "0.741x"]
+    assert found.document["by_filter"] is None
 
 
 def test_what_the_prototype_sends_is_what_was_measured() -> None:

@@ -96,7 +96,7 @@ def test_readers_are_told_of_the_start() -> None:
     left_out: dict[str, Any] = {"start_up": {"seconds": 10.8}, "settled": True}
     too_short: dict[str, Any] = {"start_up": None, "settled": False}
     former: dict[str, Any] = {}
-    assert "took 10.8 s" in about_start(left_out)
+    assert "the first 10.8 s" in about_start(left_out)
     assert "too short" in about_start(too_short)
     assert about_start(former) == about_start({"start_up": None, "settled": None}) == ""
     assert apart_in_start([left_out], [left_out]) == apart_in_start([former], [too_short]) == ""

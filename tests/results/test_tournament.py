@@ -137,7 +137,7 @@ def test_the_report_has_the_verdict_every_entry_and_the_pictures(make_sweep: Mak
 
 def test_the_frontier_has_a_panel_per_setting_with_every_update_once_and_the_goal(make_sweep: MakeSweep) -> None:
     panels = frontier(hold(make_sweep, **{LOSS: [0.0, 0.2]})).panels
-    assert [panel.title for panel in panels] == ["0 % loss, 10 nodes", "0 % loss, 40 nodes", "20 % loss, 10 nodes", "20 % loss, 40 nodes"]
+    assert [panel.title for panel in panels] == ["0% loss, 10 nodes", "0% loss, 40 nodes", "20% loss, 10 nodes", "20% loss, 40 nodes"]
     shapes = {shape.label: shape for shape in panels[1].shapes}
     assert shapes["every update once"].x.tolist() == [200.0, 200.0]
     assert shapes["goal: lag_p99 <= 3 s"].y.tolist() == [3.0, 3.0]
@@ -160,7 +160,7 @@ def test_growth_has_a_line_per_strategy_and_every_update_once(make_sweep: MakeSw
     ("path", "value", "unit", "words"),
     [
         (NODES, 1000, "", "1,000 nodes"),
-        (LOSS, 0.2, "", "20 % loss"),
+        (LOSS, 0.2, "", "20% loss"),
         ("gossip.period", 0.5, "s", "period 0.5 s"),
         ("workload.kind", "trace", "", "workload trace"),
     ],

@@ -69,16 +69,16 @@ def test_the_factors_make_the_whole_and_the_report_has_them(small: Path, tmp_pat
     assert document["by_filter"] > 1
     assert [rung["computed"] for rung in document["rungs"]] == [False, True, False, False, False]
     html = Path(document["report"]).read_text("utf-8")
-    assert "<h2>Saving</h2>" in html and "beside: tree, every sample" in html
+    assert "<h2>Saving</h2>" in html and "+ priority filter" in html
     assert "python -m priomon_sim saving SCENARIO" not in html  # nothing is left to measure
 
 
 def test_what_is_stored_is_not_run_again_and_a_later_run_has_the_table(small: Path, tmp_path: Path) -> None:
     told = run("saving", small, "-o", tmp_path / "out", "--on", "serial")
-    assert "all together" in told.stdout and "times fewer bytes than the prototype's protocol" in told.stdout
+    assert "from the encoding and the protocol" in told.stdout and "within their error bound" in told.stdout
     assert json.loads(run("saving", small, "-o", tmp_path / "out", "--on", "serial", "--json").stdout)["runs"] == 0
     assert run("run", small, "-o", tmp_path / "out", "--quiet").exit_code == 0
-    assert "scuttlebutt, every sample" in (tmp_path / "out" / "report.html").read_text("utf-8")
+    assert "+ priority filter" in (tmp_path / "out" / "report.html").read_text("utf-8")
     with Store(tmp_path / "out" / "small.db", readonly=True) as store:
         assert not holds_sweeps(store)  # so that `compare` looks at its runs
         beside, alone = (saving_of_run(replace(store.run(), mode=mode), store) for mode in ("sim", "live"))
@@ -92,7 +92,7 @@ def test_what_is_stored_is_not_run_again_and_a_later_run_has_the_table(small: Pa
 def test_a_run_alone_computes_what_it_can_and_says_how_to_measure_the_rest(small: Path, tmp_path: Path) -> None:
     assert run("run", small, "-o", tmp_path / "out", "--quiet").exit_code == 0
     html = (tmp_path / "out" / "report.html").read_text("utf-8")
-    assert "the prototype (computed)" in html
+    assert "all state as JSON (computed)" in html
     assert "python -m priomon_sim saving SCENARIO" in html
 
 

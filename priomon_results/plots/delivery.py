@@ -1,0 +1,90 @@
+"""Plots of delivery: the share of updates that have reached a node over the time since their publication, overall and by priority."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+
+import numpy as np
+
+from priomon_core.metrics import Priority
+from priomon_results.latency import delivered_by, series_name
+from priomon_results.plots.chart import TEXT, Axis, Chart, Panel, in_percent
+from priomon_results.plots.groups import Curve, Groups, bands, chart_of
+from priomon_results.quantiles import median
+from priomon_results.schema import RunRows
+from priomon_results.words import percent, seconds
+
+SHOWN_SHARE = 0.999  # the time axis ends where every curve has reached this share
+LOG_AXIS_FACTOR = 4  # a time axis that is longer than this many deadlines is logarithmic
+NO_DATA = "No delivery of an update was stored."
+
+
+def delivery(groups: Groups) -> Chart:
+    """Plot the delivery rate for every deadline, with one curve per group of runs."""
+    title = "Delivery rate: the share of updates that have reached a node"
+    curves = {}
+    for label, runs in groups.items():
+        if found := _curves(runs, Priority):
+            rate = median([run.run.summary.get("delivery", {}).get("rate") for run in runs])
+            curves[f"{label}: {percent(rate)} in time" if math.isfinite(rate) else label] = found
+    if not curves:
+        return chart_of(title, groups, reason=NO_DATA)
+    return chart_of(title, groups, [_panel(curves, [run for runs in groups.values() for run in runs])])
+
+
+def priorities(runs: Sequence[RunRows]) -> Chart:
+    """Plot one delivery curve per priority, for runs that differ only in their seed."""
+    title = "Latency by priority: the share of updates that have reached a node"
+    curves = {priority.name.lower(): found for priority in Priority if (found := _curves(runs, [priority]))}
+    if not curves:
+        return chart_of(title, {"": runs}, reason=NO_DATA)
+    return chart_of(title, {"": runs}, [_panel(curves, runs)])
+
+
+def has_deliveries(runs: Iterable[RunRows]) -> bool:
+    """Return whether any of the runs measured a delivery."""
+    return any(run.run.summary.get("delivery", {}).get("count") for run in runs)
+
+
+def has_several_priorities(run: RunRows) -> bool:
+    """Return whether a run delivered updates of more than one priority."""
+    by_priority = run.run.summary.get("delivery", {}).get("by_priority", {})
+    return sum(1 for latencies in by_priority.values() if latencies["count"]) > 1
+
+
+def _curves(runs: Iterable[RunRows], wanted: Iterable[Priority]) -> list[Curve]:
+    """Return the delivery curve of each run that has updates of the `wanted` priorities."""
+    complete, pending = ([series_name(priority, done) for priority in wanted] for done in (True, False))
+    curves = []
+    for run in runs:
+        rows = run.rows("distribution")
+        selected = (rows["measure"] == "spread") & np.isin(rows["metric"], complete + pending)
+        if selected.any():
+            times, shares = delivered_by(rows["high"][selected], rows["count"][selected], np.isin(rows["metric"][selected], complete))
+            curves.append((np.append([0.0, times[0]], times), np.append([0.0, 0.0], shares)))
+    return curves
+
+
+def _panel(curves: Mapping[str, Sequence[Curve]], runs: Sequence[RunRows]) -> Panel:
+    deadline = max(run.run.summary.get("delivery", {}).get("deadline", 0.0) for run in runs)
+    end = 1.2 * deadline
+    for found in curves.values():
+        for times, shares in found:
+            end = max(end, float(times[shares >= SHOWN_SHARE].min(initial=times[-1])))
+    time_axis = Axis("time since the update was published (s)", high=end)
+    if end > LOG_AXIS_FACTOR * deadline > 0:
+        time_axis.log, time_axis.low = True, deadline / 100
+    panel = Panel(time_axis, Axis("updates delivered", high=1.02, form=in_percent))
+    # A curve that has reached 100% stays there; any other ends where its observations end.
+    bands(panel, {label: [_extended(curve, end) for curve in found] for label, found in curves.items()})
+    panel.line([deadline, deadline], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
+    panel.notes.append((deadline, 0.05, f"deadline: {seconds(deadline)}"))
+    return panel
+
+
+def _extended(curve: Curve, end: float) -> Curve:
+    times, shares = curve
+    if shares[-1] < 1 or times[-1] >= end:
+        return curve
+    return np.append(times, end), np.append(shares, 1.0)
