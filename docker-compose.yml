@@ -25,6 +25,7 @@ services:
       PRIOMON_HTTP: 0.0.0.0:7947
       PRIOMON_HTTP_COMMAND_TOKEN_FILE: /etc/priomon/http.token
       PRIOMON_KEY_FILE: /etc/priomon/cluster.key
+      PRIOMON_LOG_LEVEL: warning  # so that the orchestrator's link to the results is the last line
       PRIOMON_SEEDS: gossip-node  # a name of the gossip network alone, so that the address which leads there is the one to advertise
       PRIOMON_TAGS: guest=yes  # `--scale` takes agents away that nobody has to miss
     deploy: {replicas: 10}

@@ -17,6 +17,7 @@ from typing import Any
 
 from priomon_core.errors import PriomonError
 from priomon_results.measures import Measure, Summary, apart_in_start, lines, measures, of_metric
+from priomon_results.overload import overload_reason
 from priomon_results.quantiles import Estimate, interval_name, median_interval, or_none, quartiles
 from priomon_results.schema import Run
 from priomon_results.store import Store
@@ -150,8 +151,18 @@ class Comparison:
         return not self.outside
 
     @property
+    def inconclusive(self) -> str | None:
+        """The reason why the live runs cannot be trusted, or None."""
+        return overload_reason(run.summary for group in self.groups for run in group)
+
+    @property
     def verdict(self) -> str:
         """The judgement in a sentence."""
+        if reason := self.inconclusive:
+            return f"inconclusive: {reason}. As measured, {self._measured_verdict()}"
+        return self._measured_verdict()
+
+    def _measured_verdict(self) -> str:
         told = [f"outside: {', '.join(self.outside)}"] if self.outside else []
         if unsure := self.unsure:
             names = ", ".join(row.measure.name for row in unsure)
@@ -193,7 +204,8 @@ class Comparison:
             plain.append({"measure": row.measure.name, "unit": unit, **figures, **more_of_it})
         run = self.groups[0][0]
         section = Section(f"{run.nodes:,} nodes, {run.virtual_seconds:g} s", ["measure", *headings, "difference", "tolerance", ""], table)
-        document = {**sides, "rows": plain, "inside": self.inside, "pictures": [str(path) for path in self.pictures]}
+        document: dict[str, Any] = {**sides, "rows": plain, "inside": self.inside, "pictures": [str(path) for path in self.pictures]}
+        document["inconclusive"] = self.inconclusive
         beware = apart_in_start(*([run.summary for run in group] for group in self.groups))
         return Findings(
             [*([beware] if beware else []), self.verdict, *(f"pictures: {path.parent}" for path in self.pictures[:1])], [section], document

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from priomon_results.measures import BYTES, Summary, about_start, custom_lines
+from priomon_results.overload import overload_reason
 from priomon_results.saving import BASELINE, Saving, find_saving, protocols_of
 from priomon_results.schema import Run
 from priomon_results.words import class_name, counted, factor, in_bits_per_second, in_bytes, less_or_more, number, percent, seconds
@@ -42,6 +43,8 @@ def sentences(run: Run) -> list[str]:
     if summary[BYTES] is not None:
         result.append(_traffic_sentence(run))
     result += _bottleneck_sentences(summary)
+    if reason := overload_reason([summary]):
+        result.append(f"This run is inconclusive: {reason}.")
     if examination := summary.get("examination"):
         result.append(f"Checkers: {examination['verdict']}.")
     return result

@@ -31,6 +31,7 @@ class Ending:
     `events` and `trace_hash` are the simulator's: real time has none. `examination` is what checkers said of a live run's history.
     Operators want to know of an alarm within `alarm_within` ns. With the `start` "known" all nodes knew each other from the beginning.
     `names` are those of the nodes, and `bandwidths` those of their lines. The delivery rate counts what arrives within `deadline` ns.
+    `timers` says how late real agents ran, see overload.py.
     """
 
     scenario: str
@@ -52,6 +53,7 @@ class Ending:
     budget_used: Sequence[float] = ()
     deadline: int = 5_000_000_000
     bandwidths: Sequence[Bandwidth] = ()
+    timers: Mapping[str, float] | None = None
 
 
 def summarise(observer: Observer, ending: Ending) -> Summary:
@@ -115,6 +117,7 @@ def summarise(observer: Observer, ending: Ending) -> Summary:
         "detection": observer.verdicts.summary(ending.period, ending.names) if observer.verdicts is not None and ending.detects else None,
         "queries": totals(observer.queries, since),
         "examination": ending.examination,
+        "timers": ending.timers,
         "budget_used": {"p50": median(ending.budget_used), "max": max(ending.budget_used)} if ending.budget_used else None,
         "saving_vs_baseline": None,
         "custom_measures": {},

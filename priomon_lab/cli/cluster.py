@@ -16,7 +16,7 @@ from priomon_core.errors import PriomonError
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
 
-OUTSIDE, INTERRUPTED = 1, 130
+OUTSIDE, INCONCLUSIVE, INTERRUPTED = 1, 3, 130
 
 
 @click.command(
@@ -49,25 +49,27 @@ def cluster(
     Afterwards the checkers of `python -m priomon_sim check` examine what the agents recorded.
 
     Exit codes: 0 all is well, 1 a measure is outside its tolerance, a checker objects or the run failed, 2 usage or a bad scenario,
-    130 interrupted.
+    3 a measure is outside but the host was overloaded, 130 interrupted.
     """
     try:
+        from priomon_lab.orchestrator.validation import repetitions
         from priomon_sim.cli.main import EXIT_CODES, chosen_scenarios
     except ImportError as error:
         raise click.ClickException(f"{error}; install the simulator as well, in a clone of PrioMon: pip install '.[sim]'") from None
     try:
-        sound = _run(chosen_scenarios(scenario, overrides, seeds), output, as_json, quiet)
+        chosen = chosen_scenarios(scenario, overrides, seeds)
+        exit_code = _run(chosen if seeds else repetitions(chosen[0]), output, as_json, quiet)
     except PriomonError as error:
         click.echo(f"error: {error}" if "\n" not in str(error) else str(error), err=True)
         context.exit(EXIT_CODES.get(type(error).__name__, OUTSIDE))
     except KeyboardInterrupt:
         click.echo("interrupted; no agent is left", err=True)
         context.exit(INTERRUPTED)
-    context.exit(0 if sound else OUTSIDE)
+    context.exit(exit_code)
 
 
-def _run(scenarios: Sequence[Scenario], output: Path | None, as_json: bool, quiet: bool) -> bool:
-    """Run, compare and tell; returns whether all measures are inside their tolerances and no checker objects."""
+def _run(scenarios: Sequence[Scenario], output: Path | None, as_json: bool, quiet: bool) -> int:
+    """Run, compare and print the result. Return the exit code."""
     from priomon_lab.orchestrator.fleet import check_size, start_agents
     from priomon_lab.orchestrator.live import check
     from priomon_lab.orchestrator.validation import validate
@@ -91,4 +93,8 @@ def _run(scenarios: Sequence[Scenario], output: Path | None, as_json: bool, quie
         for scenario, examination in zip(scenarios, examinations, strict=True):
             click.echo(f"checkers, seed {scenario.seed}: {examination['verdict']}")
         click.echo(f"report: {report}")
-    return found.inside and all(examination["finding"] is None for examination in examinations)
+    if any(examination["finding"] is not None for examination in examinations):
+        return OUTSIDE
+    if found.inside:
+        return 0
+    return INCONCLUSIVE if found.inconclusive else OUTSIDE

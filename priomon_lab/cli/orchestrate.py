@@ -107,9 +107,17 @@ def orchestrate(
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
         app = create_app(runs, scenarios, results, events, Tokens() if unguarded else tokens)
         telling = asyncio.create_task(tell(runs, events))
-        try:
+
+        def announce(bound: object) -> None:
             scheme = "http" if certificate is None else "https"
-            await serve(app, *http, stop, lambda bound: click.echo(f"pages at {scheme}://{bound}", err=True), certificate)
+            address = str(bound)
+            if http.host in ("0.0.0.0", "::"):  # a browser cannot open the address that stands for all addresses
+                address = f"localhost:{address.rpartition(':')[2]}"
+            runs.url = f"{scheme}://{address}"
+            click.echo(f"pages at {runs.url}", err=True)
+
+        try:
+            await serve(app, *http, stop, announce, certificate)
         finally:
             telling.cancel()
             await asyncio.to_thread(runs.close)

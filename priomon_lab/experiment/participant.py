@@ -8,6 +8,7 @@ of entries, and each begins with its kind:
     ["noticed", ns, kind, {...}]                        an event of the core about another node
     ["look", ns, {"held": [key, version, ...], ...}]    the version that it has of every origin, at each `follow_every` and `probe_every`;
                                                         at the latter also all that it did and measured; null while it is down
+    ["late", ns, delay]                                 the look at this time was late by `delay` ns, and no fault explains it
     ["sampled", [value, ...]]                           what it measured of its machine, if it was given no samples
     ["over", ns, {...}]                                 the last look of a life that ended before the run
     ["ending", ns, {...}]                               the last look of the run, or null
@@ -34,6 +35,7 @@ from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.traced_agent import Trace, TracedAgent
 from priomon_node.agent import Agent
 from priomon_node.waiting import now_ns
+from priomon_results.overload import LATE_SECONDS
 from priomon_sim.faults.actions import Action, Freezes, Planned, Skews, Starts, Stops, Thaws, change_links
 
 if TYPE_CHECKING:
@@ -95,6 +97,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self._links = assignment.new_links()
         self._numbers = {address: number for number, address in enumerate(assignment.nodes)}
         self._closed = False
+        self._thawed = 0  # when the last pause of the scenario ended
         self._looked = max(0, self._arrived)  # the instant of the last look
         self._due: deque[Planned] = deque([(0, Starts(assignment.node, 1)), *assignment.actions])
         self._looking: asyncio.TimerHandle | None = None
@@ -165,6 +168,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
                 ends = (then for then, later in self._due if isinstance(later, Thaws | Stops))
                 left = next(ends, self.assignment.duration) - self.now()
                 self._sleep(min(max(0, left), self.assignment.patience) / SECOND)
+                self._thawed = self.now()
             case Skews(_, rate):
                 self._rate = rate
                 if self._living and self.current is not None:
@@ -213,6 +217,9 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             self.close()
             self.trace.append(["ending", due, None if agent is None else agent.snapshot()])
             return
+        delay = self.now() - due
+        if delay > LATE_SECONDS * SECOND and due > self._thawed:
+            self.trace.append(["late", due, delay])
         if self.now() - due < min(plan.follow_every, plan.probe_every):
             told = None if agent is None else agent.snapshot() if due % plan.probe_every == 0 else {"held": agent.held()}
             self.trace.append(["look", due, told])

@@ -30,7 +30,7 @@ from priomon_sim.chronicle import Chronicle, fault_rows, longest_suspicion
 from priomon_sim.examine import cluster_of
 from priomon_sim.experiment import code_version
 from priomon_sim.lives import Lives
-from priomon_sim.probes import ending
+from priomon_sim.probes import bandwidths, ending
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.witness import describe
 from priomon_sim.world import Blueprint
@@ -156,6 +156,7 @@ class LiveRun:
     def summary(self) -> Summary:
         """What the run came to so far."""
         counted = {"lost": self.traces.lost(), "faults": len(self._chronicle.faults()), "examination": self.traces.examine().document()}
+        counted |= {"timers": self.traces.timers(), "bandwidths": bandwidths(self._scenario, self._blueprint)}
         return summarise(self.observer, ending(self._scenario, now=self.now, traffic=self.traces.traffic(), **counted))
 
     def write_ending(self) -> None:

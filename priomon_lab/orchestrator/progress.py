@@ -40,6 +40,7 @@ class Progress:
     folder: str = ""
     problem: str | None = None
     inside: bool | None = None
+    inconclusive: str | None = None
     picture: Json | None = None
     points: Sequence[Point] = ()
     since: float = 0.0

@@ -9,12 +9,13 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from pathlib import Path
 from threading import Event, Lock, Thread
+from urllib.parse import quote
 
 from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator.agents import Member, Say
 from priomon_lab.orchestrator.live import SILENCE, LiveRun, check
 from priomon_lab.orchestrator.progress import Phase, Progress
-from priomon_lab.orchestrator.validation import validate
+from priomon_lab.orchestrator.validation import repetitions, validate
 from priomon_results.files import OutputError
 from priomon_sim.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario, load
@@ -31,6 +32,8 @@ class Runs:
 
     def __init__(self, results: Path, agents: Agents, echo: Say = lambda line: None) -> None:
         self.progress = Progress()
+        self.url = ""
+        """The address of the pages, once they are served."""
         self._results = results
         self._agents = agents
         self._echo = echo
@@ -51,6 +54,7 @@ class Runs:
                 raise ConflictError(f"{self.progress.scenario} is running already; stop it first, or wait until it has ended")
             scenario = load(path, overrides, trusted=False)
             check(scenario)
+            scenarios = [scenario] if "seed" in dict(overrides) else repetitions(scenario)
             folder = self._results / scenario.name
             check_writable(folder)
             self._stop = Event()
@@ -65,7 +69,7 @@ class Runs:
             self._enter("gathering", f"waiting for {scenario.nodes} agents")
             settings = [word for setting in overrides for word in ("--set", "=".join(setting))]
             command = ["python", "-m", "priomon_lab", "cluster", str(path), *settings]
-            self._thread = Thread(target=self._run, args=(scenario, folder, command), name="run")
+            self._thread = Thread(target=self._run, args=(scenarios, folder, command), name="run")
             self._thread.start()
             return self.progress
 
@@ -81,9 +85,9 @@ class Runs:
         if self._thread is not None:
             self._thread.join()
 
-    def _run(self, scenario: Scenario, folder: Path, command: Sequence[str]) -> None:
+    def _run(self, scenarios: Sequence[Scenario], folder: Path, command: Sequence[str]) -> None:
         try:
-            ((live, _),), found = validate([scenario], self._provide, folder, self._watch, self._stop, command, self._begin)
+            pairs, found = validate(scenarios, self._provide, folder, self._watch, self._stop, command, self._begin)
         except InterruptedRunError as error:
             self._enter("interrupted", str(error))
         except Exception as error:
@@ -94,11 +98,16 @@ class Runs:
             if not ours:
                 raise  # for its traceback
         else:
-            examination = live["examination"]
-            self._say(f"checkers: {examination['verdict']}")
-            objection = None if examination["finding"] is None else examination["verdict"]
-            self.progress = replace(self.progress, inside=found.inside, problem=objection)
+            objection = None
+            for live, _ in pairs:
+                examination = live["examination"]
+                self._say(f"checkers: {examination['verdict']}")
+                if examination["finding"] is not None:
+                    objection = examination["verdict"]
+            self.progress = replace(self.progress, inside=found.inside, inconclusive=found.inconclusive, problem=objection)
             self._enter("complete", f"live and simulated are compared; {found.verdict}")
+            if self.url:
+                self._echo(f"see the comparison at {self.url}/runs/{quote(folder.name)}")
         finally:
             self._live = None
 
@@ -108,6 +117,9 @@ class Runs:
     @contextmanager
     def _watch(self, scenario: Scenario, mode: str) -> Iterator[Callable[[int], None]]:
         if mode == "live":
+            if scenario.seed != self.progress.seed:
+                self.progress = replace(self.progress, seed=scenario.seed, coverage=None, nodes=(), points=())
+                self._say(f"the run is repeated with seed {scenario.seed}")
             self._enter("live", "the agents begin")
             yield self._look_on
             self._say("the agents have ended")

@@ -9,11 +9,12 @@ from typing import Any
 from priomon_core.errors import PriomonError
 from priomon_lab.orchestrator.archive import AbsentError
 from priomon_lab.orchestrator.live import check
+from priomon_lab.orchestrator.validation import repetitions
 from priomon_sim.scenario.document import load
 
 
 def choices(folder: Path) -> list[dict[str, Any]]:
-    """All scenarios in `folder`, {name, description, nodes, seconds, seed, problem}: first those that agents can run, the smallest first.
+    """All scenarios in `folder`, {name, description, nodes, seconds, seed, seeds, problem}: runnable ones first, by size.
 
     `problem` is None if real agents can run it, else why they cannot.
     """
@@ -31,10 +32,11 @@ def locate(folder: Path, name: str) -> Path:
 
 
 def _choice(path: Path) -> dict[str, Any]:
-    found = {"name": path.stem, "description": "", "nodes": 0, "seconds": 0.0, "seed": 0, "problem": None}
+    found = {"name": path.stem, "description": "", "nodes": 0, "seconds": 0.0, "seed": 0, "seeds": 1, "problem": None}
     try:
         scenario = load(path)
         found |= {"description": scenario.description, "nodes": scenario.nodes, "seconds": scenario.duration / 1e9, "seed": scenario.seed}
+        found["seeds"] = len(repetitions(scenario))
         check(scenario)
     except PriomonError as error:
         found["problem"] = str(error)

@@ -41,6 +41,7 @@ from priomon_sim.scenario.problems import ScenarioError
 
 EVERY = 1.0  # seconds between two looks at the run for those who listen
 LARGEST_FORM = 64 << 10  # bytes
+MAIN_OVERLAYS = ("coverage", "delivery", "traffic")  # shown first
 STATIC = Path(__file__).parent / "page" / "static"
 RESULT_POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"  # a report is one file
 FILM_POLICY = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:"
@@ -122,7 +123,8 @@ class Site:
 
     def results(self, request: Request) -> Response:
         found = self._archive.results(request.path_params["name"])
-        pictures = sorted(file for file in found.files if file.startswith("compare/") and file.endswith(".svg"))
+        pictures = [file for file in found.files if file.startswith("compare/") and file.endswith(".svg")]
+        pictures.sort(key=lambda file: (Path(file).stem not in MAIN_OVERLAYS, file))
         return page("results", results=found, comparison=found.comparison(), pictures=pictures)
 
     def result(self, request: Request) -> Response:
@@ -149,7 +151,11 @@ async def _fields(request: Request) -> dict[str, Any]:
         if request.headers.get("content-type", "").startswith("application/json"):
             given = json.loads(body)
             return given if isinstance(given, dict) else {}
-        return dict(parse_qsl(body.decode(), keep_blank_values=True))
+        pairs = parse_qsl(body.decode(), keep_blank_values=True)
+        fields = dict(pairs)
+        if "set" in fields:  # it may be repeated, like --set
+            fields["set"] = "\n".join(value for name, value in pairs if name == "set")
+        return fields
     except (ValueError, RecursionError):
         raise SettingError("the body is neither a form nor a JSON object") from None
 

@@ -79,6 +79,9 @@ class Traces:
         self._last_snapshots: dict[int, tuple[int, dict[str, Any]]] = {}  # of lives that are over, and when
         self.endings: dict[int, tuple[int, dict[str, Any] | None]] = {}  # what nodes that rest told at their end, and in which life
         self.shown = 0
+        self._looks_taken = 0
+        self._looks_late = 0
+        self._longest_delay = 0  # ns
         self._is_over = False  # whether all that nodes recorded was shown, so that their endings count
         self._noticed: list[Noticed] = []
         self._sampled: list[list[list[float]]] = [[] for _ in range(nodes)]
@@ -104,7 +107,11 @@ class Traces:
                     self._last_snapshots[slot] = content[0], content[1]
                 case "ending":
                     self.endings[node] = slot, content[1]
+                case "late":
+                    self._looks_late += 1
+                    self._longest_delay = max(self._longest_delay, content[1])
                 case "look":
+                    self._looks_taken += 1
                     instant, said = content
                     self._until[node] = instant
                     if instant > self.shown:  # a node that was silent may come back with what nobody waited for
@@ -191,7 +198,13 @@ class Traces:
         totals = np.array(self.samples()).sum(axis=0).tolist()
         samples = {metric.name: (published, filtered) for metric, (published, filtered) in zip(self._metrics, totals, strict=True)}
         published, delivered = int(self._newest.sum()), sum(self._by_node("delivered"))
-        return Traffic(sent, datagrams, received, sum(datagrams), published, delivered, samples, sum(self.lost().values()))
+        lost = self.lost()
+        return Traffic(sent, datagrams, received, sum(datagrams), published, delivered, samples, sum(lost.values()), lost.get("queue", 0))
+
+    def timers(self) -> dict[str, float]:
+        """Return how late the agents ran. A very late look is skipped, so there can be more late looks than recorded ones."""
+        looks = max(1, self._looks_taken, self._looks_late)
+        return {"late_share": self._looks_late / looks, "longest_delay_seconds": self._longest_delay / 1e9}
 
     def examine(self) -> Examination:
         """What all checkers say of the run."""

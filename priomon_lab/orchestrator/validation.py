@@ -24,6 +24,13 @@ Agents = Callable[[Scenario], AbstractContextManager[Sequence[Member]]]  # provi
 Watch = Callable[[Scenario, str], AbstractContextManager[Progress]]  # (scenario, "live" or "simulated")
 
 
+def repetitions(scenario: Scenario) -> list[Scenario]:
+    """Return the scenario once per seed if its `sweep` asks only for several seeds, and otherwise once."""
+    if scenario.sweep is None or scenario.sweep.paths():
+        return [scenario]
+    return [scenario.model_copy(update={"seed": scenario.seed + offset}) for offset in range(scenario.sweep.seeds)]
+
+
 def validate(
     scenarios: Sequence[Scenario],
     agents: Agents,

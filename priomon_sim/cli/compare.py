@@ -31,7 +31,7 @@ def compare(context: click.Context, first: Path, second: Path | None, numbers: t
     python -m priomon_sim compare results/before/quick.db results/after/quick.db --json
 
     Exit codes: 0 all measures inside their tolerances, 1 one is outside, 2 there is nothing that can be compared, 3 one is beyond its
-    tolerance, but so few seeds may differ as much by chance.
+    tolerance, but so few seeds may differ as much by chance, or the host of a live run was overloaded.
     """
     if second is not None and numbers:
         raise click.UsageError("--run chooses runs of one store; with two stores leave it out")
@@ -50,4 +50,6 @@ def compare(context: click.Context, first: Path, second: Path | None, numbers: t
                 context.exit(OUTSIDE if sweeps.exceeding else 0)
     found = comparison(first, second, numbers, output or first.parent / "compare")
     tell(found.findings(), as_json)
+    if found.outside and found.inconclusive:
+        context.exit(UNSURE)
     context.exit(OUTSIDE if found.outside else UNSURE if found.unsure else 0)

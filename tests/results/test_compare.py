@@ -154,7 +154,7 @@ def test_detection_is_compared_where_all_runs_have_it(one: Run) -> None:
         "false_deaths": counts,
     }
     rows = compare(summaries(one, "detection", found), summaries(one, "detection", found | {"seconds": times}))
-    medians = {row.measure.name: (row.a.median, row.b.median) for row in rows[len(MEASURES) : len(MEASURES) + len(measures(DETECTION))]}
+    medians = {row.measure.name: (row.a.median, row.b.median) for row in rows if row.measure in measures(DETECTION)}
     assert medians == {
         "crashes": (3, 3),
         "unnoticed crashes": (1, 1),

@@ -213,7 +213,7 @@ def test_a_run_that_sends_more_than_its_baseline_says_so(small: Path, tmp_path: 
     baseline = tmp_path / "old.yaml"
     baseline.write_text(small.read_text() + "filter: none\n")
     told = run(small, "--set", "filter=none", "--set", "gossip.strategy=demon", "--baseline", baseline, "-o", tmp_path / "out")
-    assert re.search(r"bytes against \w+ .* times more ", told.stdout)
+    assert re.search(r"times more than in \w+", " ".join(told.stdout.split()))
 
 
 @pytest.mark.usefixtures("quickly")
@@ -232,7 +232,7 @@ def test_baseline_is_run_first_and_compared(small: Path, tmp_path: Path) -> None
 @pytest.mark.usefixtures("quickly")
 def test_results_are_under_the_scenarios_name_and_a_table_sums_them_up(small: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(small.parent)
-    told = run(small)
+    told = run(small, "--details")
     assert told.exit_code == 0
     assert (small.parent / "results/small/small.db").is_file()
     for word in ("small: 8 nodes, 6 s, tree", "seed 1", "cpu: published", "wall time", "report: results/small/report.html"):

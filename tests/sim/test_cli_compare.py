@@ -60,7 +60,7 @@ def test_a_measure_outside_its_tolerance_exits_with_1(tmp_path: Path) -> None:
     assert (done.exit_code, done.stderr) == (1, "")
     assert "gossip.fanout=1" in done.stdout and "gossip.fanout=2" in done.stdout
     (traffic,) = [line for line in done.stdout.splitlines() if "bytes per node" in line and "│" in line]
-    assert "OUTSIDE" in traffic and "5 %" in traffic
+    assert "OUTSIDE" in traffic and "5%" in traffic
     assert "outside: " in done.stdout
     assert {path.name for path in (tmp_path / "compare").iterdir()} == PICTURES
 

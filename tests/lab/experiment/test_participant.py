@@ -458,3 +458,14 @@ def noticed(participant: Participant) -> Iterator[tuple[int, int, Any]]:
             generation = content[0]
         elif kind == "noticed":
             yield generation, content[0], content[2] | {"event": content[1]}
+
+
+@pytest.mark.parametrize(("stall", "is_late"), [(0.0, False), (0.73, True)])
+def test_a_late_timer_is_recorded(virtual_loop, stall, is_late):
+    def pause():
+        virtual_loop.now += stall
+
+    (participant,) = Cluster(virtual_loop, assignments(1)).run(meanwhile=pause).participants
+    delays = [delay / SECOND for _, delay in entries(participant, "late")]
+    assert bool(delays) is is_late
+    assert max(delays, default=0.0) == pytest.approx(stall, abs=0.1)

@@ -92,7 +92,7 @@ def test_a_run_is_live_then_simulated_then_compared(scenario: Path, tmp_path: Pa
 
 def test_a_run_to_which_a_checker_objects_has_failed(scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     examination = {"finding": {"checker": "VersionsGrow"}, "verdict": "VersionsGrow at 3 s: a version went back"}
-    found = SimpleNamespace(inside=True, verdict="all is inside")
+    found = SimpleNamespace(inside=True, inconclusive=None, verdict="all is inside")
     monkeypatch.setattr(runs_module, "validate", lambda *arguments: ([({"examination": examination}, {})], found))
     with running(never, tmp_path) as runs:
         runs.start(scenario)

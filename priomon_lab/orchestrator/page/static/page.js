@@ -48,9 +48,11 @@ function showNews(state) {
   document.title = `${state.scenario} · PrioMon`;
   say("title", state.scenario);
   say("what", `${state.node_count} nodes, ${seconds(state.duration_seconds)}, seed ${state.seed}`);
-  const verdict = state.inside == null ? "" : state.inside ? ": live and simulated agree" : ": live and simulated differ by more than they may";
+  let verdict = "";
+  if (state.inconclusive) verdict = `, but inconclusive: ${state.inconclusive}`;
+  else if (state.inside != null) verdict = state.inside ? ": live and simulated agree" : ": live and simulated differ by more than the tolerance";
   say("phase", state.problem ? `Failed: ${state.problem}` : PHASES[state.phase] + verdict);
-  $("phase").classList.toggle("warning", state.phase === "failed" || state.phase === "interrupted" || state.inside === false);
+  $("phase").classList.toggle("warning", state.phase === "failed" || state.phase === "interrupted" || state.inside === false || Boolean(state.inconclusive));
   $("stop").hidden = !state.running;
   showBar(state);
   showLinks(state);
