@@ -108,6 +108,11 @@ class Stretches:
         self._stretches: list[Stretch] = []
         self._sent = array("q")  # times, each with the bytes that all nodes had sent by then
 
+    def disturb(self, now: int) -> None:
+        """Note a fault at `now` (ns) that was not known in advance. The warm-up ends before the first fault."""
+        if self._disturbed is None or now < self._disturbed:
+            self._disturbed = now
+
     def count(self, now: int, sent: int) -> None:
         """Note what all nodes have sent so far, once a round. Without that, the end of the start is sought in the stretches."""
         self._sent.extend((now, sent))

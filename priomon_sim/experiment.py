@@ -14,12 +14,14 @@ import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
+from dataclasses import replace
 from functools import cache, partial
 from hashlib import blake2b
 from importlib.metadata import version
 from itertools import zip_longest
 from pathlib import Path
 from typing import Any, Literal
+from uuid import uuid4
 
 import yaml
 
@@ -31,6 +33,7 @@ from priomon_results.schema import RunHeader, Status
 from priomon_results.store import RunWriter, Store
 from priomon_results.summary import Summary, saving
 from priomon_sim import probes
+from priomon_sim.processes import Processes
 from priomon_sim.scenario.document import SOURCES, Scenario, source_of
 from priomon_sim.topology import layout
 from priomon_sim.witness import Witness
@@ -104,21 +107,28 @@ def execute(
     begun: Callable[[], None] = lambda: None,
     witness: Witness | None = None,
     known_as: Scenario | None = None,
+    processes: Processes | None = None,
 ) -> tuple[int, Summary]:
     """Run a scenario to its end; returns the id of the stored run and its summary. `series` replaces its workload (see `world.build`).
-    It is stored as a run of the scenario `known_as`, if that is given.
+    It is stored as a run of the scenario `known_as`, if that is given. `processes` run beside the nodes.
 
     `begun` is called when the scenario has proved to be sound, and the store has accepted the run. With a `witness` the run can be watched
     later. Raises `PriomonError` if it cannot be built or stored, and `InterruptedRunError`.
     """
     began = time.perf_counter()
     gc.collect(1)  # what the run before has left is young; looking at everything takes longer than a short run
-    world = build(scenario, series)
+    world = build(scenario, series, 0 if processes is None else processes.restarts)
     if witness is not None:
         witness.attach(world)
-    with store.begin(describe(known_as or scenario, "sim", world.plan.notes)) as writer:
+    header = describe(known_as or scenario, "sim", world.plan.notes)
+    if processes is not None:
+        header = _with_processes(header, processes)
+    with store.begin(header) as writer:
         begun()
-        observer = probes.Watch(world, writer, lambda: progress(world.driver.now)).observer
+        watch = probes.Watch(world, writer, lambda: progress(world.driver.now))
+        observer = watch.observer
+        if processes is not None:
+            processes.start(world, watch)
         try:
             run_to(world, world.scenario.duration)
         except KeyboardInterrupt:
@@ -157,6 +167,12 @@ def describe(scenario: Scenario, mode: Literal["sim", "live"], notes: Sequence[s
         machine=machine(),
         notes=notes,
     )
+
+
+def _with_processes(header: RunHeader, processes: Processes) -> RunHeader:
+    """Give a run with processes a hash of its own: they can do anything, so it must neither replace nor stand for another run."""
+    names = ", ".join(getattr(function, "__name__", type(function).__name__) for function in processes.functions)
+    return replace(header, scenario_hash=uuid4().hex[:12], notes=[*header.notes, f"SimPy processes took part in this run: {names}"])
 
 
 def run_to(world: World, horizon: int) -> None:

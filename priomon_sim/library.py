@@ -42,6 +42,7 @@ from priomon_results.sweep.table import columns, point_section, read_runs, read_
 from priomon_results.words import counted
 from priomon_sim.cli.progress import show_progress, sweep_progress
 from priomon_sim.experiment import execute
+from priomon_sim.processes import Process, Processes
 from priomon_sim.protocol import Protocol as Protocol
 from priomon_sim.scenario.document import Scenario, checked, doubt
 from priomon_sim.scenario.yaml_source import Place, Source, YamlPath, read
@@ -184,11 +185,27 @@ def load(file: str | Path | Scenario | None = None, /, **settings: Any) -> Scena
     return checked(source, folder)
 
 
-def run(file: str | Path | Scenario | None = None, /, *, folder: str | Path | None = None, quiet: bool = False, **settings: Any) -> Run:
-    """Run a scenario, as `load` makes it. With a `folder` it is kept there, for `reopen`. Raises `PriomonError`."""
+def run(
+    file: str | Path | Scenario | None = None,
+    /,
+    *,
+    processes: Sequence[Process] = (),
+    restarts: int = 1,
+    folder: str | Path | None = None,
+    quiet: bool = False,
+    **settings: Any,
+) -> Run:
+    """Run the scenario that `load` returns. With a `folder`, the run is stored there for `reopen`. Raises `PriomonError`.
+
+    `topology` may be a networkx graph. `processes` are SimPy generator functions of `(env, cluster)`; they may restart each node up to
+    `restarts` times. See docs/python.md.
+    """
+    if not isinstance(processes, Sequence) or not isinstance(restarts, int) or restarts < 0:
+        raise SettingError("expected processes as a list of generator functions, and restarts as a whole number from 0")
     chosen = file if isinstance(file, Scenario) and not settings else load(file, **settings)
     with _kept(folder, f"{chosen.name}.db") as store, show_progress(chosen, quiet) as progress:
-        number, _ = execute(chosen, store, progress, witness=Witness())
+        started = Processes(processes, restarts) if processes else None
+        number, _ = execute(chosen, store, progress, witness=Witness(), processes=started)
         return _held(store, number)
 
 
@@ -265,10 +282,26 @@ def _written(file: str | Path | Scenario | None, settings: Mapping[str, Any]) ->
     else:
         source, folder = read(Path(file)), Path(file).parent
         source.data.setdefault("name", Path(file).stem)
-    for path, value in _leaves((), settings):
+    for path, value in _leaves((), _with_graph(settings)):
         source.put(cast(tuple[str, ...], path), _plain(value), Place("settings"), Place("settings"))
     doubt(source)
     return source, folder
+
+
+def _with_graph(settings: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Write out a networkx graph, given as `topology=G` or `topology={"graph": G, ...}`. It also sets the default for `nodes`."""
+    topology = settings.get("topology")
+    options = dict(topology) if isinstance(topology, Mapping) else {"graph": topology}
+    graph = options.pop("graph", None)
+    if graph is None or not hasattr(graph, "is_directed"):
+        return settings
+    names = {vertex: vertex if isinstance(vertex, int) else str(vertex) for vertex in graph}
+    edges = []
+    for a, b, data in graph.edges(data=True):
+        attributes = {str(name): value if isinstance(value, int | float) else str(value) for name, value in data.items()}
+        edges.append([names[a], names[b], attributes])
+    written = {"kind": "graph", "vertices": [*names.values()], "edges": edges, "directed": graph.is_directed()}
+    return {"nodes": len(graph), **settings, "topology": written | options}
 
 
 def _leaves(path: YamlPath, settings: Any) -> Iterator[tuple[YamlPath, Any]]:

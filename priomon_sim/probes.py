@@ -23,8 +23,7 @@ from priomon_results.store import RunWriter
 from priomon_results.summary import Ending, Summary, summarise
 from priomon_sim import topology
 from priomon_sim.driver import Driver
-from priomon_sim.faults.actions import Freezes, Starts, Stops, Thaws
-from priomon_sim.lives import identities
+from priomon_sim.faults.actions import Action, Freezes, Starts, Stops, Thaws
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.traffic import Deliveries
 from priomon_sim.world import Blueprint, World
@@ -57,6 +56,12 @@ class Watch:
         driver.clock.process(_repeat(world, settings.every, self._probe))
         driver.clock.process(_repeat(world, world.plan.gossip.period, self._count))
         driver.clock.process(self._await_convergence())
+
+    def note_fault(self, action: Action) -> None:
+        """Take account of an action that a process has just carried out."""
+        self.observer.stretches.disturb(self._world.driver.now)
+        if isinstance(action, Stops | Starts):
+            self._follow(look(self._world))
 
     def _probe(self) -> None:
         world, seen = self._world, look(self._world)
@@ -118,7 +123,7 @@ def ending(scenario: Scenario, **counted: Any) -> Ending:
         alarm_within=scenario.measure.alarm_within,
         deadline=scenario.measure.deadline,
         start=scenario.start,
-        names=[identity.name for identity in identities(scenario.nodes)],
+        names=scenario.node_names(),
         **counted,
     )
 

@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -53,6 +53,10 @@ class Graph:
 
     neighbours: Sequence[Sequence[int]]
     places: Places | None = None
+    names: Sequence[str] | None = None  # of a user's graph
+    conditions: Mapping[Edge, Mapping[str, float]] = field(default_factory=dict)  # latency (ns), loss and bandwidth (B/s), by direction
+    successors: Sequence[Sequence[int]] | None = None  # in a directed graph, the neighbours that each node can send to
+    notes: Sequence[str] = ()  # what was ignored in a user's graph
 
     @staticmethod
     def of(nodes: int, edges: Iterable[Edge], places: Places | None = None) -> Graph:
@@ -81,13 +85,13 @@ class TopologyError(PriomonError, ValueError):
 
 def check_connected(graph: Graph, allow: bool) -> None:
     """Raises `TopologyError` if the graph falls into parts, unless that is allowed."""
-    if max(map(len, graph.neighbours)) == len(graph.neighbours) - 1:
-        return  # somebody is linked to all
-    parts, left = [], np.arange(len(graph.neighbours))
-    while len(left) and not allow:
-        reached = distances(left[:1], *_links(graph))[0, left] != UNREACHABLE
-        parts.append(left[reached].tolist())
-        left = left[~reached]
+    rows = graph.successors or graph.neighbours
+    if allow or (graph.successors is None and max(map(len, rows)) == len(rows) - 1):  # some node is linked to all others
+        return
+
+    import networkx as nx
+
+    parts = [sorted(part) for part in nx.strongly_connected_components(nx.DiGraph(dict(enumerate(rows))))]
     if len(parts) < 2:
         return
     members = min(parts, key=len)
@@ -111,61 +115,12 @@ def layout(graph: Graph, seed: int) -> list[tuple[float, float]]:
     return [(float(x), float(y)) for x, y in places]
 
 
-def read_graph(path: Path, nodes: int) -> Graph:
-    """The graph in a GraphML file if its name ends so, else in a list of links, two names per line. Raises `TopologyError`.
+def read_graph(path: Path, nodes: int, attributes: Mapping[str, str] | None = None) -> Graph:
+    """Return the topology in an edge list, GML or GraphML file. See `import_graph` for `attributes`. Raises `TopologyError`."""
+    from priomon_sim.graph_files import read_file  # these two import this module
+    from priomon_sim.graph_import import import_graph
 
-    Names from 0 to n-1 are the nodes' numbers; others are numbered as they appear.
-    """
-    try:
-        places, edges = _read_graphml(path) if path.suffix.lower() == ".graphml" else _read_edges(path)
-    except OSError as error:
-        raise TopologyError(f"{path}: cannot be read ({error.strerror}); expected a GraphML file or an edge list") from error
-    except UnicodeDecodeError as error:
-        raise TopologyError(f"{path}: byte {error.start} is not UTF-8; expected text in UTF-8") from error
-    if len(places) != nodes:
-        raise TopologyError(f"{path}: found {len(places)} nodes, expected {nodes}; make the scenario's number of nodes the same")
-    if loops := {a for a, b in edges if a == b}:
-        raise TopologyError(f"{path}: {len(loops)} of its nodes are linked to themselves; remove those links")
-    if places.keys() == {str(node) for node in range(nodes)}:
-        places = {str(node): places[str(node)] for node in range(nodes)}
-    number = {name: at for at, name in enumerate(places)}
-    known = [place for place in places.values() if place is not None]
-    return Graph.of(nodes, ((number[a], number[b]) for a, b in edges), np.array(known) if len(known) == nodes else None)
-
-
-Named = tuple[dict[str, tuple[float, float] | None], list[tuple[str, str]]]  # nodes with their places, and links
-
-
-def _read_graphml(path: Path) -> Named:
-    from xml.etree.ElementTree import ParseError
-
-    import networkx
-
-    try:
-        found = networkx.read_graphml(path)
-    except ParseError as error:
-        raise TopologyError(f"{path}:{error.position[0]}: not XML; expected a GraphML file") from error
-    except (networkx.NetworkXError, ValueError, KeyError) as error:
-        raise TopologyError(f"{path}: not GraphML; expected nodes and links as GraphML has them") from error
-    places: dict[str, tuple[float, float] | None] = {}
-    for number, (name, data) in enumerate(found.nodes(data=True), 1):
-        try:
-            x, y = (float(data[axis]) if axis in data else None for axis in ("x", "y"))
-        except ValueError as error:
-            raise TopologyError(f"{path}: node {number} has a place that is no number") from error
-        places[str(name)] = None if x is None or y is None else (x, y)
-    return places, [(str(a), str(b)) for a, b in found.edges()]
-
-
-def _read_edges(path: Path) -> Named:
-    edges = []
-    for line, text in enumerate(path.read_text("utf-8").splitlines(), 1):
-        match text.partition("#")[0].split():
-            case [a, b]:
-                edges.append((a, b))
-            case [_, *_] as names:
-                raise TopologyError(f"{path}:{line}: found {len(names)} words, expected the names of two nodes, or a # comment")
-    return dict.fromkeys(name for edge in edges for name in edge), edges
+    return import_graph(read_file(path), nodes, str(path), attributes)
 
 
 def _links(graph: Graph) -> tuple[NDArray[np.int64], NDArray[np.int64]]:

@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from priomon_core.config import SEAL_OVERHEAD, UDP_IPV4_HEADERS, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.metrics import Metric
-from priomon_core.strategy import create
+from priomon_core.strategy import create, needs_streams
 from priomon_sim import links, topology
 from priomon_sim.chronicle import Chronicle, longest_suspicion
 from priomon_sim.clock import Clock
@@ -23,7 +23,7 @@ from priomon_sim.driver import Driver
 from priomon_sim.faults.actions import Action, Freezes, Skews, Starts, Stops, Thaws, change_links
 from priomon_sim.faults.targets import called
 from priomon_sim.faults.timeline import Timeline
-from priomon_sim.lives import identities
+from priomon_sim.latency import CONSTANT
 from priomon_sim.queries import QueryLoad
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.problems import listed
@@ -32,6 +32,11 @@ from priomon_sim.workload import true_values
 
 Series = Sequence[NDArray[np.float64]]
 PAIR, LIFE = 32, 80_000  # bytes for what one life knows of another, and for a life itself: measured with `tree`, which takes most
+PROCESS_BYTES = 100_000_000  # the interpreter and its libraries
+SAMPLE_BYTES = 64  # for each value that a node samples: the workload, and its publication in the ledger
+PROBE_BYTES = 100  # for each node at each probe: its row, which the plots read back
+EDGE_BYTES = 1000  # for each edge of a random graph while networkx builds and checks it
+MAX_ESTIMATE = 10**12  # bytes of samples above which a scenario is refused on any machine
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,11 +67,19 @@ class Blueprint:
     notes: list[str]
     budgets: list[int]
 
+    names: Sequence[str] = ()
+    history_bytes: int = 0  # what grows with the duration: samples, publications and stored rows
+
+    @property
+    def per_cable(self) -> bool:
+        """Whether this is an underlay whose edges have conditions of their own."""
+        return self.hops is not None and bool(self.graph.conditions)
+
     @property
     def memory(self) -> int:
-        """Bytes that a simulation takes for what each life of a node knows of every other one."""
+        """An estimate of the peak memory of a process that runs this simulation, in bytes."""
         lives = sum(self.timeline.generations)
-        return PAIR * lives**2 + LIFE * lives
+        return PROCESS_BYTES + PAIR * lives**2 + LIFE * lives + self.history_bytes * lives // len(self.peers)
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,6 +98,7 @@ def draft(scenario: Scenario, series: Series | None = None) -> Blueprint:
 
     Nodes replay `series` instead of the workload, if it is given: what live nodes measured, float64 [samples, metrics] for each.
     """
+    _check_size(scenario, series is None and scenario.workload is not None)
     graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
     topology.check_connected(graph, scenario.topology.allow_disconnected)
     metrics = scenario.enabled_metrics()
@@ -95,10 +109,11 @@ def draft(scenario: Scenario, series: Series | None = None) -> Blueprint:
     elif scenario.workload is not None:
         series, note = true_values(scenario, scenario.workload, metrics, sample_every)
     gossip = scenario.gossip.settings()
-    names = [identity.name for identity in identities(scenario.nodes)]
+    names = graph.names or scenario.node_names()
     homes = scenario.network.homes(names, scenario.seed)
     link = scenario.network.model(scenario.locate, scenario.topology.hop_latency, names)
     overrides, lines = _exceptions(scenario, names, link)
+    overrides = _edge_models(scenario, graph, link) | overrides
     seal = SEAL_OVERHEAD if scenario.gossip.sealed else 0
     return Blueprint(
         metrics=metrics,
@@ -121,26 +136,82 @@ def draft(scenario: Scenario, series: Series | None = None) -> Blueprint:
             scenario.duration,
             lambda changed: changed.model(scenario.locate, names=names),
         ),
-        notes=[note] if note else [],
+        notes=[*filter(None, [note]), *graph.notes],
+        names=names,
+        history_bytes=_history_bytes(scenario),
         budgets=[0] * scenario.nodes if scenario.data is None else scenario.data.of(names, scenario.seed),
     )
 
 
 def memory_left() -> int:
     """Bytes that a program may still take on this machine."""
-    return int(psutil.virtual_memory().available + psutil.swap_memory().free)
+    left = int(psutil.virtual_memory().available + psutil.swap_memory().free)
+    if hasattr(psutil, "RLIMIT_AS"):  # ulimit -v
+        process = psutil.Process()
+        limit, _ = process.rlimit(psutil.RLIMIT_AS)
+        if limit != psutil.RLIM_INFINITY:
+            left = min(left, limit - process.memory_info().vms)
+    return left
 
 
-def build(scenario: Scenario, series: Series | None = None) -> World:
-    """The world of a scenario; `series` and errors are those of `draft`. Raises `SettingError`, too, if it takes too much memory."""
+def _history_bytes(scenario: Scenario) -> int:
+    samples = scenario.duration // (scenario.sample_every or scenario.gossip.period)
+    probes = scenario.duration // scenario.measure.every
+    return scenario.nodes * (samples * len(scenario.enabled_metrics()) * SAMPLE_BYTES + probes * PROBE_BYTES)
+
+
+def _check_size(scenario: Scenario, has_workload: bool) -> None:
+    """Raise `SettingError` if the samples or the graph alone exceed the memory, before anything is built."""
+    left = memory_left()
+    history = _history_bytes(scenario)
+    if history > (max(left, PROCESS_BYTES) if has_workload else MAX_ESTIMATE):
+        raise SettingError(
+            f"{scenario.name}: {scenario.nodes:,} nodes for {scenario.duration / 1e9:g} s need {history / 1e9:,.1f} GB of memory for their "
+            f"samples, and {left / 1e9:.1f} GB are available; shorten the duration, or raise sample_every and measure.every"
+        )
+    edges = scenario.nodes * getattr(scenario.topology, "degree", 2 * getattr(scenario.topology, "attach", 0)) // 2
+    if edges * EDGE_BYTES > max(left, PROCESS_BYTES):
+        raise SettingError(f"{scenario.name}: a graph of {edges:,} edges does not fit into {left / 1e9:.1f} GB of memory; lower its degree")
+
+
+def _edge_models(scenario: Scenario, graph: topology.Graph, usual: links.LinkModel) -> dict[tuple[int, int], links.LinkModel]:
+    """Return the models of the links that edge attributes change. The missing direction of a directed edge loses everything."""
+    if scenario.topology.role == "underlay":
+        if graph.successors is not None:
+            raise SettingError("topology: an underlay cannot be directed; use role: overlay, or an undirected graph")
+        if graph.conditions and needs_streams(scenario.gossip.strategy):
+            raise SettingError(f"topology: {scenario.gossip.strategy} uses TCP, for which an underlay cannot have edge attributes")
+    models = {}
+    for edge, values in graph.conditions.items():
+        model = usual
+        if "latency" in values:
+            model = replace(model, latency=(CONSTANT, values["latency"]))
+        if "loss" in values:
+            model = replace(model, loss=links.Loss(values["loss"]))
+        if "bandwidth" in values:
+            model = replace(model, bandwidth=round(values["bandwidth"] * 8))
+        models[edge] = model
+    blocked = replace(usual, loss=links.Loss(1.0))
+    for source, targets in enumerate(graph.successors or ()):
+        models |= {(source, target): blocked for target in {*graph.neighbours[source]} - {*targets}}
+    return models
+
+
+def build(scenario: Scenario, series: Series | None = None, restarts: int = 0) -> World:
+    """The world of a scenario; `series` and errors are those of `draft`. Raises `SettingError`, too, if it takes too much memory.
+
+    `restarts` reserves that many more generations of each node, for processes to start.
+    """
+    _check_size(scenario, has_workload=True)
     plan = draft(scenario, series)
+    plan.timeline.generations = [planned + restarts for planned in plan.timeline.generations]
     measured = plan.series
     if measured is None:
         usual = Synthetic.model_validate({"kind": "synthetic"})
         if unknown := [metric.name for metric in plan.metrics if metric.name not in usual.metrics]:
             raise SettingError(f"{scenario.name}: there is no built-in model of {listed(unknown)}; give workload: to simulate it")
         measured, _ = true_values(scenario, usual, plan.metrics, plan.sample_every)
-    needed, left = plan.memory, memory_left()
+    needed, left = plan.memory - PROCESS_BYTES, memory_left()
     if needed > left:
         lives = sum(plan.timeline.generations)
         size = f"{scenario.nodes:,} nodes{f' that start {lives:,} times' if lives > scenario.nodes else ''}"
@@ -163,6 +234,7 @@ def build(scenario: Scenario, series: Series | None = None) -> World:
             plan.homes,
             plan.lines,
             None if plan.hops is None else plan.graph.neighbours,
+            plan.per_cable,
         ),
         measured,
         plan.sample_every,
@@ -175,6 +247,7 @@ def build(scenario: Scenario, series: Series | None = None) -> World:
         homes=plan.homes,
         older=plan.older,
         budgets=plan.budgets,
+        names=plan.names,
     )
     inject(driver, plan.timeline)
     if scenario.start == "known":
@@ -188,10 +261,11 @@ def build(scenario: Scenario, series: Series | None = None) -> World:
 def inject(driver: Driver, timeline: Timeline) -> None:
     """Schedule the actions of a timeline."""
     for when, action in timeline.actions:
-        driver.clock.call_at(when, partial(_happen, driver, action))
+        driver.clock.call_at(when, partial(apply_action, driver, action))
 
 
-def _happen(driver: Driver, action: Action, event: Any) -> None:
+def apply_action(driver: Driver, action: Action, event: Any = None) -> None:
+    """Carry out an action now."""
     match action:
         case Stops(node, announced):
             driver.stop(node, announced)
@@ -211,7 +285,7 @@ def _peers(scenario: Scenario, graph: topology.Graph) -> Sequence[Sequence[int]]
     """Whom each node gossips with: its neighbours in an overlay, everybody over an underlay."""
     if scenario.topology.role == "underlay":
         return [topology.Others(scenario.nodes, node) for node in range(scenario.nodes)]
-    peers = graph.neighbours
+    peers = graph.successors or graph.neighbours
     poorest = min(range(len(peers)), key=lambda node: len(peers[node]))
     if len(peers[poorest]) < scenario.gossip.fanout and not scenario.topology.allow_disconnected:
         raise SettingError(

@@ -94,7 +94,9 @@ class LiveRun:
         self._members = members
         self._progress = progress
         self._writer = writer
-        self._lives = lives = Lives.of(blueprint.timeline.generations)
+        if blueprint.per_cable:
+            raise SettingError("topology: real agents cannot apply edge attributes to an underlay; use role: overlay, or simulate it")
+        self._lives = lives = Lives.of(blueprint.timeline.generations, labels=blueprint.names)
         measure, detection = scenario.measure, scenario.detection.settings()
         lately = longest_suspicion(detection, scenario.nodes, blueprint.gossip.period)
         self._chronicle = Chronicle(blueprint.timeline.actions, lives, lately)
@@ -192,7 +194,7 @@ class LiveRun:
             duration=scenario.duration,
             patience=round(self._patience * SECOND),
             seed=scenario.seed,
-            name=self._lives.names[node],
+            name=self._lives.identity_names[node],
             node=node,
             nodes=tuple(member.gossip for member in members),
             peers=tuple(plan.peers[node]),

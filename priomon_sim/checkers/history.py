@@ -47,7 +47,8 @@ class Cluster:
     def name(self, slot: int) -> str:
         """How a life is called in a message."""
         identity = self.lives.origins[slot]
-        return identity.name if identity.generation == 1 else f"{identity.name} (generation {identity.generation})"
+        name = self.lives.names[self.lives.node[slot]]
+        return name if identity.generation == 1 else f"{name} (generation {identity.generation})"
 
 
 @dataclass(frozen=True, slots=True)

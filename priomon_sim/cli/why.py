@@ -53,5 +53,9 @@ def why(scenario: Path, node: str, overrides: tuple[str, ...], observer: str, wh
         raise SettingError(f"{chosen.name}: its nodes do not judge each other; set detection.detector, for example to swim")
     if not driver.running[index]:
         raise SettingError(f"{observer} does not run at {DURATION.format(at)}; ask another node, or at another time")
-    reasons = reasons_of(watch, node, driver.clocks.of(index, driver.now))
+    identity_names = driver.lives.identity_names
+    reasons = reasons_of(watch, identity_names[names.index(node)], driver.clocks.of(index, driver.now))
+    shown = dict(zip(identity_names, names, strict=True))
+    for entry in (reasons, *reasons.get("accusers", ()), *reasons.get("contacts", ())):
+        entry |= {key: shown.get(entry[key], entry[key]) for key in ("name", "path") if key in entry}
     click.echo(json.dumps(reasons) if as_json else "\n".join(told(reasons)))

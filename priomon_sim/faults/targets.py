@@ -52,13 +52,23 @@ class Targets:
 
 def called(pattern: str, names: Sequence[str]) -> list[int]:
     """The indexes of the names that match a pattern, where `node3` is also `node03`. Raises `SettingError` if none does."""
-    found = [i for i, name in enumerate(names) if fnmatchcase(name, pattern)]
-    found = found or [i for i, name in enumerate(names) if ZEROS.sub("", name) == ZEROS.sub("", pattern)]
+    found = _matching(pattern, names) or _matching(pattern, numbered_names(len(names)))  # node3 works beside a graph's own names
     if not found:
         near = get_close_matches(pattern, names, 1)
         hint = f"; did you mean {near[0]}?" if near else f"; names go from {min(names)} to {max(names)}"
         raise SettingError(f"no node is called {pattern!r}{hint}")
     return found
+
+
+def numbered_names(count: int) -> list[str]:
+    """Return node0, node1 and so on, padded with zeros to one length."""
+    digits = len(str(count - 1))
+    return [f"node{number:0{digits}}" for number in range(count)]
+
+
+def _matching(pattern: str, names: Sequence[str]) -> list[int]:
+    found = [i for i, name in enumerate(names) if fnmatchcase(name, pattern)]
+    return found or [i for i, name in enumerate(names) if ZEROS.sub("", name) == ZEROS.sub("", pattern)]
 
 
 def parse_targets(text: str) -> Targets:

@@ -22,6 +22,7 @@ from priomon_sim.scenario.network import Conditions
 from priomon_sim.scenario.units import DURATION
 
 AWAKE = -1
+MAX_STEPS = 1_000_000  # that the faults of one run may schedule
 
 
 class TimelineError(SettingError):
@@ -64,6 +65,9 @@ class Timeline:
             raise TimelineError(findings)
 
     def _at(self, when: int, act: Callable[[int], None]) -> None:
+        if len(self._due) > MAX_STEPS:
+            self._due.clear()
+            raise SettingError(f"found faults that strike more than {MAX_STEPS:,} times; lower their rate or shorten the run")
         if when < self._duration:
             heappush(self._due, (when, next(self._numbers), self._fault, act))
 

@@ -72,35 +72,28 @@ def _queue_fed(scenario: Scenario) -> Iterator[Finding]:
         yield ("network", "queue"), IDLE_QUEUE
 
 
-@check("network", "nodes")
+@check("network", "nodes", "topology")
 def _somebody_behind_routers(scenario: Scenario) -> Iterator[Finding]:
     if scenario.network.routers:
-        from priomon_sim.lives import identities
-
         try:
-            scenario.network.homes([identity.name for identity in identities(scenario.nodes)], scenario.seed)
+            scenario.network.homes(scenario.node_names(), scenario.seed)
         except SettingError as error:
             yield ("network", "routers"), str(error)
 
 
-@check("network", "nodes")
+@check("network", "nodes", "topology")
 def _groups_have_members(scenario: Scenario) -> Iterator[Finding]:
-    from priomon_sim.lives import identities
 
     try:
-        scenario.network.loss.model(
-            [identity.name for identity in identities(scenario.nodes)] if scenario.network.loss.kind == "bursts" else []
-        )
+        scenario.network.loss.model(scenario.node_names() if scenario.network.loss.kind == "bursts" else [])
     except SettingError as error:
         yield ("network", "loss", "of"), str(error)
 
 
-@check("network", "nodes")
+@check("network", "nodes", "topology")
 def _links_join_somebody(scenario: Scenario) -> Iterator[Finding]:
     if scenario.network.links:
-        from priomon_sim.lives import identities
-
-        names = [identity.name for identity in identities(scenario.nodes)]
+        names = scenario.node_names()
         for number, link in enumerate(scenario.network.links):
             for end, name in (("from", link.source), ("to", link.target)):
                 try:
@@ -109,12 +102,10 @@ def _links_join_somebody(scenario: Scenario) -> Iterator[Finding]:
                     yield ("network", "links", number, end), str(error)
 
 
-@check("older", "network", "nodes", "seed")
+@check("older", "network", "nodes", "seed", "topology")
 def _somebody_older(scenario: Scenario) -> Iterator[Finding]:
     if scenario.older is not None:
-        from priomon_sim.lives import identities
-
-        names = [identity.name for identity in identities(scenario.nodes)]
+        names = scenario.node_names()
         try:
             scenario.older_nodes(names, scenario.network.homes(names, scenario.seed))
         except SettingError as error:
@@ -131,30 +122,28 @@ def _long_enough(scenario: Scenario) -> Iterator[Finding]:
         yield ("measure", "after"), f"found {DURATION.format(scenario.measure.after)}, expected less than the duration"
 
 
-@check("faults", "nodes", "duration", "seed")
+@check("faults", "nodes", "duration", "seed", "topology")
 def _faults_can_strike(scenario: Scenario) -> Iterator[Finding]:
     if not scenario.faults:
         return
     from priomon_sim.faults.timeline import Timeline, TimelineError
-    from priomon_sim.lives import identities
 
-    names = [identity.name for identity in identities(scenario.nodes)]
+    names = scenario.node_names()
     try:
         Timeline(scenario.faults, names, scenario.seed, scenario.duration, lambda conditions: LinkModel((CONSTANT, 0)))
     except TimelineError as error:
         yield from ((("faults", number), message) for number, message in error.findings.items())
 
 
-@check("data", "gossip", "nodes", "seed")
+@check("data", "gossip", "nodes", "seed", "topology")
 def _budgets_can_hold(scenario: Scenario) -> Iterator[Finding]:
     if scenario.data is None:
         return
-    from priomon_sim.lives import identities
 
     if scenario.gossip.strategy != "tree":
         yield ("data",), f"found a data budget with the strategy {scenario.gossip.strategy}, expected tree, which alone keeps to one"
     try:
-        scenario.data.of([identity.name for identity in identities(scenario.nodes)], scenario.seed)
+        scenario.data.of(scenario.node_names(), scenario.seed)
     except SettingError as error:
         yield ("data", "nodes"), str(error)
 

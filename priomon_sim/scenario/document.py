@@ -136,6 +136,10 @@ class Scenario(Settings):
         reached = [not home for home in homes or [0] * len(names)]
         return [] if self.older is None else parse_targets(str(self.older)).choose(names, reached, Random(f"{self.seed} older"))
 
+    def node_names(self) -> Sequence[str]:
+        """Return the name of each node, by its number. Raises `TopologyError` for a bad graph."""
+        return self.topology.names(self.nodes, self.locate)
+
     def locate(self, path: str) -> Path:
         """Where a file that this scenario names is."""
         return self._folder / path

@@ -26,6 +26,14 @@ NOT_VARIED = {
 }
 
 
+MAX_POINTS = 1_000_000  # of one range or one draw
+
+
+def _check_count(points: int) -> None:
+    if points > MAX_POINTS:
+        raise SettingError(f"found {points:,} points in one range or draw, expected at most {MAX_POINTS:,}")
+
+
 def _may_vary(path: str) -> str:
     first = path.partition(".")[0]
     if not all(path.split(".")):
@@ -85,6 +93,7 @@ class Axis(Settings):
             raise SettingError(
                 f"found a range from {show(self.start)} to {show(self.stop)} without points, expected how many values it has"
             )
+        _check_count(self.points)
         return list(dict.fromkeys(self.at(step / (self.points - 1)) for step in range(self.points)))
 
 
@@ -105,6 +114,7 @@ class Drawn(Settings):
         """The points. Raises `SettingError` for a range with points of its own."""
         if any(axis.points for axis in self.over.values()):
             raise SettingError("found a range with points to draw from, expected none: the part says how many are drawn")
+        _check_count(self.points)
         drawn = shares(self.over, self.points, self.seed, latin=latin)
         return [{path: self.over[path].at(share) for path, share in point.items()} for point in drawn]
 

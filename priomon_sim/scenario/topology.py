@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import math
 from abc import abstractmethod
-from collections.abc import Iterable
+from collections.abc import Sequence
 from dataclasses import replace
-from random import Random
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 import numpy as np
 from pydantic import Field, field_validator
 
 from priomon_core.errors import SettingError
+from priomon_sim.faults.targets import numbered_names
+from priomon_sim.graph_import import DEFAULT_ATTRIBUTES, import_graph
+from priomon_sim.lives import identities
 from priomon_sim.scenario.network import Latency, Locate
 from priomon_sim.scenario.settings import FilePath, OrAuto, OrNone, Settings, written
 from priomon_sim.scenario.units import Share
-from priomon_sim.topology import CROWD, Edge, Graph, Others, by_distance, circle, disc, read_graph
+from priomon_sim.topology import CROWD, Graph, Others, by_distance, circle, disc, read_graph
 
 MOST_ELONGATED = 4  # columns per row of a grid whose sides nobody named
 
@@ -41,6 +43,10 @@ class Shape(Settings):
         """The parameter that does not fit this number of nodes and why, if one does not."""
         return None
 
+    def names(self, nodes: int, locate: Locate) -> Sequence[str]:
+        """Return the name of each vertex. In complete and random graphs, names are in the order of their keys. Raises `TopologyError`."""
+        return [identity.name for identity in identities(nodes)]
+
     def graph(self, nodes: int, seed: int, locate: Locate) -> Graph:
         """The graph of so many nodes. Raises `SettingError` if there is none, and `TopologyError` for a bad file."""
         if misfit := self.misfit(nodes):
@@ -50,6 +56,13 @@ class Shape(Settings):
     @abstractmethod
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         """The graph, of a number of nodes that fits."""
+
+
+class Numbered(Shape):
+    """A fixed shape in which the position of a vertex matters, so vertex i is called node<i>."""
+
+    def names(self, nodes: int, locate: Locate) -> Sequence[str]:
+        return numbered_names(nodes)
 
 
 class Complete(Shape):
@@ -79,10 +92,7 @@ class RandomRegular(Shape):
         return None
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        random = Random(seed)
-        while (links := _paired(nodes, self.degree, random)) is None:
-            pass
-        graph = Graph.of(nodes, links)
+        graph = Graph.of(nodes, _networkx().random_regular_graph(self.degree, nodes, seed=seed).edges())
         return replace(graph, places=by_distance(graph)) if nodes > CROWD else graph
 
 
@@ -108,7 +118,7 @@ class WattsStrogatz(Shape):
         return None
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return _generated("watts_strogatz_graph", seed, nodes, nodes, self.degree, self.rewire)
+        return Graph.of(nodes, _networkx().watts_strogatz_graph(nodes, self.degree, self.rewire, seed=seed).edges())
 
 
 class BarabasiAlbert(Shape):
@@ -122,10 +132,10 @@ class BarabasiAlbert(Shape):
         return ("attach", f"found {self.attach}, expected fewer links than the {nodes} nodes") if self.attach >= nodes else None
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return _generated("barabasi_albert_graph", seed, nodes, nodes, self.attach)
+        return Graph.of(nodes, _networkx().barabasi_albert_graph(nodes, self.attach, seed=seed).edges())
 
 
-class Grid(Shape):
+class Grid(Numbered):
     """A rectangular lattice: every node talks with up to four others beside it."""
 
     kind: Literal["grid"]
@@ -150,10 +160,10 @@ class Grid(Shape):
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         columns = self.columns or nodes // (self.rows or _most_square(nodes))
-        beside = [(node, node + 1) for node in range(nodes) if (node + 1) % columns]
-        below = [(node, node + columns) for node in range(nodes - columns)]
+        lattice = _networkx().grid_2d_graph(nodes // columns, columns)
+        edges = _networkx().convert_node_labels_to_integers(lattice, ordering="sorted").edges()
         row, column = np.divmod(np.arange(nodes), columns)
-        return Graph.of(nodes, beside + below, np.column_stack((column, -row)).astype(np.float64))
+        return Graph.of(nodes, edges, np.column_stack((column, -row)).astype(np.float64))
 
 
 class RandomGeometric(Shape):
@@ -166,21 +176,21 @@ class RandomGeometric(Shape):
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         radius = self.radius or math.sqrt(2 * math.log(nodes) / (math.pi * nodes))  # Gupta and Kumar (1998)
         places = np.random.default_rng(seed).random((nodes, 2))
-        near = (np.flatnonzero(np.hypot(*(places[node + 1 :] - places[node]).T) <= radius) + node + 1 for node in range(nodes))
-        return Graph.of(nodes, ((node, other) for node, row in enumerate(near) for other in row.tolist()), places)
+        graph = _networkx().random_geometric_graph(nodes, radius, pos=dict(enumerate(places.tolist())))
+        return Graph.of(nodes, graph.edges(), places)
 
 
-class Star(Shape):
+class Star(Numbered):
     """One hub that all others are linked to."""
 
     kind: Literal["star"]
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
         places = np.vstack((np.zeros((1, 2)), circle(nodes - 1))) if nodes <= CROWD else None
-        return Graph.of(nodes, ((0, node) for node in range(1, nodes)), places)
+        return Graph.of(nodes, _networkx().star_graph(nodes - 1).edges(), places)
 
 
-class Ring(Shape):
+class Ring(Numbered):
     """Every node has one neighbour on each side: the slowest connected graph, for comparison."""
 
     kind: Literal["ring"]
@@ -189,65 +199,81 @@ class Ring(Shape):
         return 2
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return Graph.of(nodes, ((node, (node + 1) % nodes) for node in range(nodes)), circle(nodes))
+        return Graph.of(nodes, _networkx().cycle_graph(nodes).edges(), circle(nodes))
+
+
+EdgeAttributes = bool | dict[Literal["latency", "loss", "bandwidth"], str]
+
+
+def _attribute_names(chosen: EdgeAttributes) -> dict[str, str] | None:
+    if chosen is False:
+        return None
+    renamed = {} if chosen is True else chosen
+    return DEFAULT_ATTRIBUTES | {str(condition): text for condition, text in renamed.items()}
 
 
 class GraphFile(Shape):
-    """A graph that was drawn or measured elsewhere, with as many nodes as the scenario."""
+    """A graph from a file, with as many vertices as the scenario has nodes."""
 
     kind: Literal["file"]
     path: FilePath
-    """A GraphML file (.graphml) or an edge list (two names per line), relative to the scenario file. No default."""
+    """An edge list, a GML file (.gml) or a GraphML file (.graphml), plain or gzipped, relative to the scenario file. No default."""
+    edge_attributes: EdgeAttributes = False
+    """Whether to use the edges' direction and their attributes latency, loss and bandwidth. A mapping names other attributes, each with
+    an optional unit: {latency: delay ms, bandwidth: LinkSpeedRaw bit/s}. Default: false."""
+
+    def names(self, nodes: int, locate: Locate) -> Sequence[str]:
+        return self.build(nodes, 0, locate).names or ()
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return read_graph(locate(self.path), nodes)
+        return read_graph(locate(self.path), nodes, _attribute_names(self.edge_attributes))
+
+
+class InlineGraph(Shape):
+    """A graph that is written out in the scenario. `sim.run(topology=G)` turns a networkx graph into one."""
+
+    kind: Literal["graph"]
+    vertices: list[str | int] = written([])
+    """The vertices in order. Default: those of the edges, as they appear."""
+    edges: list[Any]
+    """The edges, each [a, b] or [a, b, {latency: 20 ms, loss: 1%, bandwidth: 10 Mbit/s}]. No default."""
+    directed: bool = False
+    """Whether an edge carries datagrams only from its first vertex to its second. Default: false."""
+    edge_attributes: EdgeAttributes = True
+    """As for a file. Default: true."""
+
+    @field_validator("edges")
+    @classmethod
+    def _well_formed(cls, edges: list[Any]) -> list[Any]:
+        for number, edge in enumerate(edges):
+            match edge:
+                case [str() | int(), str() | int()] | [str() | int(), str() | int(), dict()]:
+                    pass
+                case _:
+                    raise SettingError(f"edge {number}: expected two vertices and optional attributes, such as [rome, oslo, {{loss: 1%}}]")
+        return edges
+
+    def names(self, nodes: int, locate: Locate) -> Sequence[str]:
+        return self.build(nodes, 0, locate).names or ()
+
+    def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
+        graph = _networkx().MultiDiGraph() if self.directed else _networkx().MultiGraph()
+        graph.add_nodes_from(self.vertices)
+        graph.add_edges_from(map(tuple, self.edges))
+        return import_graph(graph, nodes, "topology", _attribute_names(self.edge_attributes))
 
 
 Topology = Annotated[
-    Complete | RandomRegular | WattsStrogatz | BarabasiAlbert | Grid | RandomGeometric | Star | Ring | GraphFile,
+    Complete | RandomRegular | WattsStrogatz | BarabasiAlbert | Grid | RandomGeometric | Star | Ring | GraphFile | InlineGraph,
     Field(discriminator="kind"),
 ]
 
 
-def _paired(nodes: int, degree: int, random: Random) -> set[Edge] | None:
-    """Links between random nodes, `degree` for each; None if the last ones cannot be linked (Steger and Wormald, 1999).
+def _networkx() -> Any:
+    """Import networkx on first use. The default, a complete graph, is never built edge by edge and does not need it."""
+    import networkx
 
-    The draws and so the graphs are those of networkx, whose import takes longer than all of this.
-    """
-    links: set[Edge] = set()
-    ends = [*range(nodes)] * degree
-    while ends:
-        random.shuffle(ends)
-        left: dict[int, int] = {}
-        for a, b in zip(ends[::2], ends[1::2], strict=True):
-            link = (a, b) if a < b else (b, a)
-            if a != b and link not in links:
-                links.add(link)
-            else:
-                for end in link:
-                    left[end] = left.get(end, 0) + 1
-        if left and not _can_be_linked(left, links):
-            return None
-        ends = [node for node, count in left.items() for _ in range(count)]
-    return links
-
-
-def _can_be_linked(nodes: Iterable[int], links: set[Edge]) -> bool:
-    """Whether any two of some nodes are not linked yet. Like networkx it goes on with the smaller node, and so may miss a pair."""
-    for a in nodes:
-        for b in nodes:
-            if a == b:
-                break
-            a, b = min(a, b), max(a, b)
-            if (a, b) not in links:
-                return True
-    return False
-
-
-def _generated(name: str, seed: int, nodes: int, *parameters: float) -> Graph:
-    import networkx  # which takes longer than a short run
-
-    return Graph.of(nodes, getattr(networkx, name)(*parameters, seed=seed).edges())
+    return networkx
 
 
 def _most_square(nodes: int) -> int:

@@ -178,9 +178,8 @@ def test_graphml_keeps_links_and_places(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "content", "said"),
     [
-        ("links.txt", b"0 1\n1 2 3\n", r"links\.txt:2: found 3 words, expected the names of two nodes"),
+        ("links.txt", b"0 1\n1 2 x\n", r"links\.txt:2: found 3 words, expected the names of two nodes"),
         ("links.txt", b"0 1\n", "found 2 nodes, expected 3"),
-        ("links.txt", b"0 1\n1 1\n1 2\n", "1 of its nodes are linked to themselves"),
         ("links.txt", b"0 1\n\xff 2\n", "byte 4 is not UTF-8"),
         ("g.graphml", b"<graphml>\n<graph\n", r"g\.graphml:2: not XML"),
         ("g.graphml", b"<html/>", "not GraphML"),
