@@ -7,7 +7,7 @@ The writer holds an SQLite lock on the empty file `NAME-lock` from open to close
 it dies, so whoever gets it next knows that every run still marked `running` was left by a process that was killed.
 
 Tables are read and written through sqlite-utils (`Store.db`). The bulk paths, `RunWriter.flush` and `Store.rows`, use plain cursors, which
-are several times as fast (benchmarks/store_paths.py). The schema is plain SQL, because a released migration must never change.
+are faster and need no dict per row (benchmarks/store_paths.py). The schema is plain SQL, because a released migration must never change.
 """
 
 from __future__ import annotations

@@ -74,10 +74,11 @@ def _decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
 
 
 class File:
-    """A text file, plain or gzipped, whose lines have cells. All its methods raise `TraceError`."""
+    """A text file, plain or gzipped, whose lines have cells. Only the first `max_lines` count. All its methods raise `TraceError`."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, max_lines: int | None = None) -> None:
         self._path = path
+        self._max_lines = max_lines
         self._encoding = self._guessed_encoding()
         with self._opened() as text:
             self.sample = list(islice(text, SAMPLE))
@@ -93,7 +94,7 @@ class File:
         with self._opened() as text:
             reader = csv.reader(text, delimiter=separator, skipinitialspace=True, strict=True)
             try:
-                for record in reader:
+                for record in islice(reader, self._max_lines):
                     cells = [cell.strip() for cell in record]
                     if any(cells):
                         yield reader.line_num, cells
@@ -178,6 +179,12 @@ class Table:
                 return names.index(name)
         return None
 
+    def has_unit(self, at: int) -> bool:
+        """Return whether the cells of a column state their unit, as in 25.6 kB/s."""
+        cells = (row[at] for _, row in self.rows() if row[at].lower() not in NOTHING)
+        match = NUMBER.fullmatch(APART.sub("", normalize("NFKC", next(cells, ""))))
+        return bool(match and match[3])
+
     def lacks(self, column: str) -> TraceError:
         """The error for a column that is not there."""
         return self.error(self.below, f"there is no column {column!r}; the line of column names has {len(self.names)}")
@@ -223,7 +230,7 @@ class Table:
         match = None if cell.replace(".", "", 1).isdecimal() else MOMENT.fullmatch(cell)
         if match and (match["hour"] or match["year"] or match["ad"]):
             try:
-                return self._instant(line, column, match)
+                return self._instant(line, column, at, match)
             except TraceError:
                 raise
             except ValueError:
@@ -233,11 +240,11 @@ class Table:
             raise self.error(line, f"column {column!r}: found no time, expected seconds")
         return next((value / fraction for least, fraction in EPOCHS if value > least), value)
 
-    def _instant(self, line: int, column: str, match: re.Match[str]) -> float:
+    def _instant(self, line: int, column: str, at: int, match: re.Match[str]) -> float:
         year, month, day = (int(match[name] or usual) for name, usual in (("year", 1970), ("month", 1), ("day", 1)))
         if match["ad"]:
             year, month, day = int(match["ad"]), int(match["one"]), int(match["other"])
-            if match["sign"] == "." or self._is_day_first(line, column, month, day):
+            if match["sign"] == "." or self._is_day_first(line, column, at, month, day):
                 month, day = day, month
         hour = int(match["hour"] or 0)
         if match["half"]:
@@ -248,12 +255,13 @@ class Table:
         start = datetime(year, month, day, hour, int(match["minute"] or 0), tzinfo=UTC).timestamp()
         return start + float((match["second"] or "0").replace(",", ".")) - offset
 
-    def _is_day_first(self, line: int, column: str, one: int, other: int) -> bool:
-        """Whether dates such as 1/2/2026 begin with the day. As long as nothing tells, only one such date may occur."""
-        if max(one, other) > 12:
-            self._day_first = one > 12
-        if (self._date and self._day_first) or (self._day_first is None and self._date not in (None, (one, other))):
-            raise self.error(line, f"column {column!r}: found dates in which day and month may be either; write them as 2026-01-31")
-        if self._day_first is None:
+    def _is_day_first(self, line: int, column: str, at: int, one: int, other: int) -> bool:
+        """Return whether dates such as 1/2/2026 start with the day. Any row may settle that; if none does, only one date may occur."""
+        if self._day_first is None and self._date is None:
             self._date = one, other
+            dates = (MOMENT.fullmatch(cells[at]) for _, cells in self.rows())
+            pairs = ((int(date["one"]), int(date["other"])) for date in dates if date and date["ad"])
+            self._day_first = next((first > 12 for first, second in pairs if max(first, second) > 12), None)
+        if self._day_first is None and self._date != (one, other):
+            raise self.error(line, f"column {column!r}: found dates in which day and month may be either; write them as 2026-01-31")
         return bool(self._day_first)

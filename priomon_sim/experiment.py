@@ -10,13 +10,14 @@ import gc
 import os
 import platform
 import shlex
+import shutil
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from functools import cache, partial
-from hashlib import blake2b
+from hashlib import blake2b, file_digest
 from importlib.metadata import version
 from itertools import zip_longest
 from pathlib import Path
@@ -230,7 +231,8 @@ def _keep(scenario: Scenario, folder: Path) -> None:
     files: dict[Path, Path] = {}
 
     def copy_of(file: Path) -> Path:
-        digest = blake2b(file.read_bytes(), digest_size=4).hexdigest()
+        with file.open("rb") as opened:
+            digest = file_digest(opened, partial(blake2b, digest_size=4)).hexdigest()
         return files.setdefault(file, folder / SOURCES / f"{digest}-{file.name}")
 
     settings = scenario.dump(folder, copy_of)
@@ -239,7 +241,9 @@ def _keep(scenario: Scenario, folder: Path) -> None:
             files[source] = folder / SOURCES / Path(*chosen.__module__.split(".")).with_suffix(".py")
     for file, copy in files.items():
         copy.parent.mkdir(parents=True, exist_ok=True)
-        replace_file(copy, file.read_bytes())
+        draft = copy.with_name(f".{copy.name}.draft")
+        shutil.copyfile(file, draft)  # piece by piece: a recording may be larger than the memory
+        draft.replace(copy)
     write_settings(settings, folder / "scenario.yaml")
 
 

@@ -28,14 +28,15 @@ def import_graph(source: nx.Graph, nodes: int, where: str, attributes: Mapping[s
     `attributes` maps latency, loss and bandwidth to an edge attribute with an optional unit, such as "delay ms". If it is None, attributes
     and directions are ignored, with a note.
     """
-    if len(source) != nodes:
-        raise TopologyError(f"{where}: found {len(source)} nodes, expected {nodes}; make the scenario's number of nodes the same")
     vertices = list(source)
     if {str(vertex) for vertex in vertices} == {str(number) for number in range(nodes)}:
         vertices.sort(key=int)
+    places = _places(source, vertices, where)
+    if len(source) != nodes:
+        raise TopologyError(f"{where}: found {len(source)} nodes, expected {nodes}; make the scenario's number of nodes the same")
     numbers = {vertex: number for number, vertex in enumerate(vertices)}
     edges = [(numbers[a], numbers[b], data) for a, b, data in source.edges(data=True) if a != b]
-    graph = Graph.of(nodes, ((a, b) for a, b, _ in edges), _places(source, vertices, where))
+    graph = Graph.of(nodes, ((a, b) for a, b, _ in edges), places)
     names = _names(source, vertices)
     notes = []
     if loops := source.number_of_edges() - len(edges):

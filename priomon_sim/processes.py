@@ -11,7 +11,6 @@ import math
 from bisect import insort
 from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass
-from inspect import isgenerator
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
@@ -72,8 +71,8 @@ class Processes:
         env = SecondsEnvironment(world.driver.clock)
         cluster = Cluster(world, watch, self.restarts)
         for function in self.functions:
-            generator = function(env, cluster) if callable(function) else None
-            if not isgenerator(generator):
+            generator: Any = function(env, cluster) if callable(function) else None
+            if not isinstance(generator, Generator):
                 raise SettingError(f"processes: found {function!r}, expected a function of (env, cluster) that yields SimPy events")
             env.process(generator)
 

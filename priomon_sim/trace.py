@@ -12,10 +12,11 @@ row is one throw of the dice.
 from __future__ import annotations
 
 import math
+import re
 from array import array
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 
@@ -37,37 +38,51 @@ class Known(NamedTuple):
     """Columns that other programs write for a metric, by their keys; what there is of them is added up, without signs, and scaled.
 
     Of several rows of one time, for network interfaces or file systems, `several` makes one value. With the `rest` that is free, the value
-    is the share of the columns in all.
+    is the share of the columns in all; with a `total`, it is their share of that. A unit in the cells replaces the `scale`.
     """
 
     columns: Set[str]
     scale: float = 1.0
     several: Any = max
     rest: Set[str] = frozenset()
+    total: Set[str] = frozenset()
 
 
 TIMES = ("time_s", "time", "timestamp", "date", "datetime", "date_time", "unix_time")
 NODES = ("node", "host", "hostname", "machine")
 KNOWN = {
-    "cpu": (Known({"user", "usr", "nice", "system", "sys", "irq", "soft", "softirq", "steal", "guest", "gnice", "guest_nice"}),),
-    "memory": (Known({"memused"}), Known({"used"}, 100.0, rest={"free", "cached", "buffers"})),
+    "cpu": (
+        Known({"user", "usr", "nice", "system", "sys", "irq", "soft", "softirq", "steal", "guest", "gnice", "guest_nice"}),
+        Known({"busy_system", "busy_user", "busy_irqs", "busy_other"}),  # Grafana's Node Exporter Full; waiting for I/O is idle time
+    ),
+    "memory": (
+        Known({"memused"}),
+        Known({"used", "ram_used"}, 100.0, total={"total", "ram_total"}),
+        Known({"used", "ram_used"}, 100.0, rest={"free", "cached", "buffers", "cache", "cache_buffer", "ram_free", "ram_cache_buffer"}),
+    ),
     "network": (Known({"rxkb_s", "txkb_s"}, 1024.0, sum), Known({"received", "sent", "inoctets", "outoctets"}, 125.0)),
-    "storage": (Known({"fsused"}), Known({"used"}, 100.0, rest={"avail"})),
+    "storage": (Known({"fsused"}), Known({"used"}, 100.0, rest={"avail"}), Known({"used"}, 100.0, total={"total", "size"})),
 }
 SADF = "# hostname;interval;timestamp;"  # how each part of its output begins
+SADF_EVENT = re.compile(r"[^;]*;-1;[^;]*;(LINUX-RESTART|COM )")  # a boot or a comment, which may come before the first header
+ZONE_NAME = re.compile(r" [A-Za-z]{2,5}$")
+PARTS = {"idle", "iowait", "free", "total", "available", "avail", "cached", "buffers", "recv", "trans", "receive", "transmit", "rx", "tx"}
+"""Words in a column's name which show that the columns are parts of one machine's metric, and not several machines."""
+MAX_PERCENT = {"cpu": 100_000.0, "memory": 200.0, "storage": 200.0}  # some tools add up the load of all cores
 
 
 @dataclass(frozen=True, slots=True)
 class Trace:
     """`series[i]` holds what `nodes[i]` measured, float64 [steps, metrics], one row per `interval` seconds.
 
-    `held` counts the values that repeat an earlier one because the recording had a gap.
+    `held` counts the values that repeat an earlier one because the recording had a gap. `notes` say which columns became which metric.
     """
 
     nodes: list[str]
     series: list[NDArray[np.float64]]
     interval: float
     held: int = 0
+    notes: Sequence[str] = ()
 
 
 class Rows:
@@ -85,6 +100,15 @@ class Rows:
         for column, value in zip(self.values, values, strict=True):
             column.append(value)
 
+    def drop_incomplete_start(self) -> int:
+        """Remove the rows before the first one that has every value, and return how many they were."""
+        complete = ~np.isnan(np.array(self.values)).any(axis=0)
+        first = int(complete.argmax())
+        del self.lines[:first]
+        for column in (self.times, *self.values):
+            del column[:first]
+        return first
+
     def reverse(self) -> None:
         """Put the last row first."""
         self.lines.reverse()
@@ -92,25 +116,51 @@ class Rows:
             column.reverse()
 
 
-def read_trace(path: Path, metrics: Mapping[str, Columns | None], *, time: str, node: str | None = None, gaps: Gaps = "refuse") -> Trace:
+def read_trace(
+    path: Path,
+    metrics: Mapping[str, Columns | None],
+    *,
+    time: str,
+    node: str | None = None,
+    gaps: Gaps = "refuse",
+    percentages: Collection[str] = (*MAX_PERCENT,),
+    max_lines: int | None = None,
+) -> Trace:
     """The recording in `path`, its metrics in the order of `metrics`; None: found by the names of its columns.
 
-    `time` names the column of times, `node` that of machine names (None: the file records one machine). Raises `TraceError`.
+    `time` names the column of times, `node` that of machine names (None: the file records one machine). Metrics in
+    `percentages` are refused if the columns found for them cannot be percentages. Raises `TraceError`.
     """
-    file = File(path)
-    machines = _sadf(file, [*metrics]) if file.sample[0].startswith(SADF) else _plain(file, metrics, time, node, path.name)
+    file = File(path, max_lines)
+    notes: list[str] = []
+    if file.sample[0].startswith(SADF) or SADF_EVENT.match(file.sample[0]):
+        machines = _sadf(file, [*metrics], notes)
+    else:
+        machines = _plain(file, metrics, time, node, path.name, notes)
+    for at, (metric, columns) in enumerate(metrics.items()):
+        if columns is None and metric in percentages and metric in MAX_PERCENT:
+            _check_percentages(file, machines, at, metric)
     for rows in machines.values():
         if len(rows.times) > 1 and rows.times[0] > rows.times[-1]:  # newest first
             rows.reverse()
         for index in np.flatnonzero(np.diff(rows.times) < 0).tolist():
             before = f"the time is before that of line {rows.lines[index]}; expected the rows of a machine in order of time"
             raise file.error(rows.lines[index + 1], before)
+    if gaps == "hold" and (skipped := sum(rows.drop_incomplete_start() for rows in machines.values())):
+        notes.append(f"rows with empty cells at the start of the recording were skipped: {skipped:,}")
     steps = np.concatenate([np.diff(rows.times) for rows in machines.values()])
     interval = median(steps) if len(steps) else 0.0
     if interval <= 0:
         raise file.error(0, "no interval to be found; expected at least two rows of one machine at different times")
     regular = [_regular(file, rows, [*metrics], interval, gaps) for rows in machines.values()]
-    return Trace([*machines], [series for series, _ in regular], interval, sum(held for _, held in regular))
+    return Trace([*machines], [series for series, _ in regular], interval, sum(held for _, held in regular), notes)
+
+
+def _check_percentages(file: File, machines: Mapping[str, Rows], at: int, metric: str) -> None:
+    for rows in machines.values():
+        for index in np.flatnonzero(np.array(rows.values[at]) > MAX_PERCENT[metric])[:1].tolist():
+            advice = "export it in percent or together with a column Total, or give its column a scale in workload.columns"
+            raise file.error(rows.lines[index], f"{metric} is far above 100%, so it is not a percentage; {advice}")
 
 
 class _Source(NamedTuple):
@@ -123,10 +173,22 @@ class _Source(NamedTuple):
     scale: float = 1.0
     is_signed: bool = True
     rest: Sequence[tuple[int, str]] = ()
+    total: Sequence[tuple[int, str]] = ()
+
+    def formula(self) -> str:
+        """Return how the value follows from the columns, such as "100 x used / total"."""
+        text = _sum_of([title for _, title in self.cells])
+        if whole := self.total or (self.rest and [*self.cells, *self.rest]):
+            text += f" / {_sum_of([title for _, title in whole])}"
+        return text if self.scale == 1 else f"{self.scale:g} x {text}"
 
 
-def _plain(file: File, metrics: Mapping[str, Columns | None], time: str, node: str | None, name: str) -> dict[str, Rows]:
-    """The rows of each machine in a table with a line for each time. `name` is that of a machine without one."""
+def _sum_of(titles: Sequence[str]) -> str:
+    return titles[0] if len(titles) == 1 else f"({' + '.join(titles)})"
+
+
+def _plain(file: File, metrics: Mapping[str, Columns | None], time: str, node: str | None, name: str, notes: list[str]) -> dict[str, Rows]:
+    """The rows of each machine in a table with a line for each time. `name` is that of a machine without one. Adds to `notes`."""
     times = {key(time), *TIMES}
     table = Table(file, lambda keys: len(keys) > 1 and not keys.isdisjoint(times), f"{time!r} among them; name yours in workload.columns")
     time, when = next((title, at) for title in (time, *TIMES) if (at := table.position(title)) is not None)
@@ -138,6 +200,10 @@ def _plain(file: File, metrics: Mapping[str, Columns | None], time: str, node: s
     machines: dict[str, Rows] = {}
     if len(metrics) == 1 and None in sources.values():  # Grafana has a column for each machine
         others = [(at, title) for at, title in enumerate(table.names) if title and at not in (when, owner)]
+        (metric,) = metrics
+        if not others or any(not PARTS.isdisjoint(key(title).split("_")) for _, title in others):
+            raise file.error(table.below, f"cannot tell which columns make up {metric}; name them in workload.columns")
+        notes.append(f"each of the {len(others):,} columns was read as the {metric} of one machine")
         machines = {title: Rows(1) for _, title in others}
         for line, cells in table.rows():
             moment = table.moment(line, time, when, cells[when])
@@ -149,12 +215,17 @@ def _plain(file: File, metrics: Mapping[str, Columns | None], time: str, node: s
         lacking = [metric for metric, source in sources.items() if source is None]
         advice = f"name them in workload.columns, or set metrics.{lacking[0]}.enabled to false"
         raise file.error(table.below, f"there is no column for {listed(lacking, 'and')}; {advice}")
+    notes.append("columns: " + ", ".join(f"{metric} = {source.formula()}" for metric, source in zip(metrics, known, strict=True)))
     for line, cells in table.rows():
         values = []
         for source in known:
             parts, rest = ([table.number(line, title, at, cells[at]) for at, title in some] for some in (source.cells, source.rest))
             found = sum(parts if source.is_signed else map(abs, parts))
-            values.append(source.scale * (found / (found + sum(rest) or math.nan) if rest else found))
+            if source.total:
+                found /= sum(table.number(line, title, at, cells[at]) for at, title in source.total) or math.nan
+            elif rest:
+                found /= found + sum(rest) or math.nan
+            values.append(source.scale * found)
         machine = name if owner is None else cells[owner]
         if machine not in machines:
             machines[machine] = Rows(len(metrics))
@@ -174,30 +245,43 @@ def _source(table: Table, metric: str, columns: Columns | None) -> _Source | Non
         if (at := table.position(title)) is not None:
             return _Source([(at, title)])
     for known in KNOWN.get(metric, ()):
-        found, rest = (
-            [(at, key(title)) for at, title in enumerate(table.names) if key(title) in some] for some in (known.columns, known.rest)
+        found, rest, total = (
+            [(at, key(title)) for at, title in enumerate(table.names) if key(title) in some]
+            for some in (known.columns, known.rest, known.total)
         )
-        if found and (rest or not known.rest):
-            return _Source(found, known.scale, is_signed=False, rest=rest)
+        if not found:
+            continue
+        if rest or total:
+            return _Source(found, known.scale, is_signed=False, rest=rest, total=total)
+        if not known.rest and not known.total:
+            states_unit = known.scale != 1 and any(table.has_unit(at) for at, _ in found)
+            return _Source(found, 1.0 if states_unit else known.scale, is_signed=False)
     return None
 
 
-def _sadf(file: File, metrics: Sequence[str]) -> dict[str, Rows]:
-    """The rows of each machine in the output of `sadf -d`, which has a table for each kind of activity."""
+def _sadf(file: File, metrics: Sequence[str], notes: list[str]) -> dict[str, Rows]:
+    """The rows of each machine in the output of `sadf -d`, which has a table for each kind of activity. Adds to `notes`."""
     machines: dict[str, Rows] = {}
     places: dict[tuple[str, float], int] = {}
     titles: list[str] = []
+    formulas: dict[str, str] = {}
     sources: list[tuple[int, Known, list[int]]] = []
     for line, cells in file.records(";"):
         if cells[0].startswith("#"):
+            if any("[...]" in cell for cell in cells):
+                raise file.error(line, "found all activities on one line, as sadf -dh writes them; write the file without -h")
             titles = [key(cell) for cell in cells]
-            found = [(at, known) for at, metric in enumerate(metrics) for known in KNOWN.get(metric, ())]
+            found = [(at, known) for at, metric in enumerate(metrics) for known in KNOWN.get(metric, ()) if not known.total]
             sources = [(at, known, [place for place, title in enumerate(titles) if title in known.columns]) for at, known in found]
             sources = [source for source in sources if source[2]]
+            for at, known, where in sources:
+                formulas[metrics[at]] = _Source([(place, titles[place]) for place in where], known.scale).formula()
+        elif SADF_EVENT.match(";".join(cells)):
+            continue
         elif len(cells) == len(titles) and cells[3] != "lo" and (titles[3] != "cpu" or cells[3] in ("-1", "all")):  # not each processor
             try:
-                moment = float(cells[2]) if cells[2].isdecimal() else datetime.fromisoformat(cells[2].replace(" UTC", "Z")).timestamp()
-                values = [known.scale * sum(float(cells[place]) for place in where) for _, known, where in sources]
+                moment = _sadf_time(cells[2])
+                values = [known.scale * sum(float(cells[place].replace(",", ".")) for place in where) for _, known, where in sources]
             except ValueError:
                 raise file.error(line, "expected times and numbers as sadf -d writes them") from None
             rows = machines.setdefault(cells[0], Rows(len(metrics)))
@@ -212,7 +296,18 @@ def _sadf(file: File, metrics: Sequence[str]) -> dict[str, Rows]:
             if all(map(math.isnan, column)):
                 advice = f"write the file with sadf -d FILE -- -u -r -n DEV -F, or set metrics.{metric}.enabled to false"
                 raise file.error(0, f"there is nothing about {metric}; {advice}")
+    if not machines:
+        raise file.error(0, "the output of sadf has no samples; expected at least two")
+    notes.append("columns: " + ", ".join(f"{metric} = {formula}" for metric, formula in formulas.items()))
     return machines
+
+
+def _sadf_time(cell: str) -> float:
+    """Return a time of `sadf` in seconds. The name of its zone is ignored, because only the steps between times matter."""
+    if cell.isdecimal():
+        return float(cell)
+    moment = datetime.fromisoformat(ZONE_NAME.sub("", cell))
+    return moment.replace(tzinfo=moment.tzinfo or UTC).timestamp()
 
 
 def read_delays(path: Path, column: str = "latency_ms") -> list[int]:
@@ -237,7 +332,7 @@ def _regular(file: File, rows: Rows, metrics: Sequence[str], interval: float, ga
         row, at = np.argwhere(lacking)[0]
         found = f"{metrics[at]} is empty or NaN, expected a number; repair the recording or set gaps to hold"
         if gaps == "hold":
-            found = f"{metrics[at]} of a machine starts empty or NaN: no earlier value to hold; remove the row"
+            found = f"{metrics[at]} of a machine starts empty or NaN, and no row has all values; remove its column or its rows"
         raise file.error(rows.lines[row], found)
     if held := int(lacking.sum()):
         values = np.take_along_axis(values, np.maximum.accumulate(np.where(lacking, 0, np.arange(len(values))[:, None])), axis=0)

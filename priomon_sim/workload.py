@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 import numpy as np
 
@@ -16,6 +17,9 @@ from priomon_results.words import duration, number
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.workload import AS_RECORDED, Process, Series, Streams, Synthetic, Workload
 from priomon_sim.trace import Trace, read_trace
+
+LARGE_FILE_BYTES = 50_000_000
+LINES_OF_LARGE_FILE = 100_000
 
 
 def true_values(scenario: Scenario, workload: Workload, metrics: Sequence[Metric], every: int) -> tuple[list[Series], str]:
@@ -30,7 +34,10 @@ def true_values(scenario: Scenario, workload: Workload, metrics: Sequence[Metric
     columns = workload.columns
     sources = {metric.name: None if columns is None else columns.metrics[metric.name] for metric in metrics}
     time, node = ("time_s", None) if columns is None else (columns.time, columns.node)
-    trace = read_trace(scenario.locate(workload.path), sources, time=time, node=node, gaps=workload.gaps)
+    path = scenario.locate(workload.path)
+    max_lines = LINES_OF_LARGE_FILE if _is_large(path) and not workload.whole_file else None
+    percentages = [metric.name for metric in metrics if metric.unit == "%"]
+    trace = read_trace(path, sources, time=time, node=node, gaps=workload.gaps, percentages=percentages, max_lines=max_lines)
     lasts = scenario.gossip.period if workload.every is None else workload.every
     if lasts == AS_RECORDED:
         lasts = round(trace.interval * SECOND)
@@ -38,7 +45,15 @@ def true_values(scenario: Scenario, workload: Workload, metrics: Sequence[Metric
     recorded = int(rows[-1]) + 1
     series = replay(trace, scenario.nodes, scenario.seed, recorded)
     notes = [replay_note(trace, scenario.nodes, recorded), pace_note(trace, lasts / SECOND), *share_notes(trace, metrics)]
+    notes += trace.notes
+    if max_lines is not None:
+        notes.append(f"the recording is large, so at most its first {max_lines:,} lines were read (see workload.whole_file)")
     return [values[rows] for values in series], "; ".join(filter(None, notes))
+
+
+def _is_large(path: Path) -> bool:
+    limit = LARGE_FILE_BYTES // 5 if path.suffix == ".gz" else LARGE_FILE_BYTES
+    return path.is_file() and path.stat().st_size > limit
 
 
 def draw(models: Sequence[Process], interval: float, seed: int, node: int, steps: int) -> Series:

@@ -214,10 +214,11 @@ def build(scenario: Scenario, series: Series | None = None, restarts: int = 0) -
     needed, left = plan.memory - PROCESS_BYTES, memory_left()
     if needed > left:
         lives = sum(plan.timeline.generations)
+        per_life = LIFE + plan.history_bytes // scenario.nodes
         size = f"{scenario.nodes:,} nodes{f' that start {lives:,} times' if lives > scenario.nodes else ''}"
         raise SettingError(
             f"{scenario.name}: {size} take {needed / 1e9:.1f} GB of memory, and this machine has {left / 1e9:.1f} GB left, "
-            f"which is enough for {(isqrt(LIFE**2 + 4 * PAIR * left) - LIFE) // (2 * PAIR):,}"
+            f"which is enough for {(isqrt(per_life**2 + 4 * PAIR * left) - per_life) // (2 * PAIR):,}"
         )
     driver = Driver(
         Clock(),

@@ -81,7 +81,7 @@ def test_a_command_runs_on_the_least_busy_machine(
 @pytest.mark.parametrize(
     "notebook",
     [
-        pytest.param(path, id=path.stem, marks=[] if path.stem == "first-steps" else pytest.mark.verify)
+        pytest.param(path, id=path.stem, marks=[] if path.stem in ("first-steps", "graph-process-query") else pytest.mark.verify)
         for path in sorted(ROOT.glob("examples/*.ipynb"))
     ],
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from priomon_core.errors import QueryError, SettingError
@@ -16,6 +17,7 @@ from priomon_sim.scenario.problems import unknown
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import ColumnMap, Columns, Process, Synthetic, Trace
 from priomon_sim.scenario.yaml_source import YamlPath
+from priomon_sim.topology import TopologyError
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
@@ -39,7 +41,8 @@ def findings(scenario: Scenario, wrong: set[str]) -> Iterator[Finding]:
     """All contradictions of `scenario`, save those at or because of the keys `wrong`, whose values are not the user's."""
     for needs, rule in CHECKS:
         if not needs & wrong:
-            yield from (finding for finding in rule(scenario) if finding[0][0] not in wrong)
+            with suppress(TopologyError):  # a bad graph has no names to check; it is reported when the run is built
+                yield from (finding for finding in rule(scenario) if finding[0][0] not in wrong)
 
 
 @check("topology", "nodes")

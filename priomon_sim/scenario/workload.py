@@ -71,6 +71,9 @@ class Trace(Settings):
     held over many rounds would flatter every filter. recorded: as long as it did. Default: period."""
     gaps: Literal["hold", "refuse"] = "hold"
     """Rows or cells that are missing. hold: repeat the last good value, and count them; refuse: an error. Default: hold."""
+    whole_file: bool = False
+    """Whether to read all of a recording above 50 MB (10 MB if gzipped), which takes minutes per GB. Otherwise only its first 100,000 lines
+    are used, and the run says so. Default: false."""
 
 
 class Process(Settings):

@@ -100,7 +100,6 @@ def test_files_are_read_as_people_save_them(tmp_path: Path, text: str, cpu: list
         ("time_s;cpu\n1;1.234\n2;5.678\n", r"trace\.csv:2: column 'cpu': found a number that may have decimals or thousands"),
         ('time_s,cpu\n1,"1,234"\n2,"5,678"\n', r"trace\.csv:2: column 'cpu': found a number that may have decimals or thousands"),
         ("date,cpu\n1/2/2026 23:59,1\n2/2/2026 0:00,2\n", r"trace\.csv:3: .* dates in which day and month may be either"),
-        ("date,cpu\n1/2/2026 23:59,1\n13/2/2026 0:00,2\n", r"trace\.csv:3: .* dates in which day and month may be either"),
         ("date,cpu\n2026-13-01,1\n", r"trace\.csv:2: column 'date': expected seconds, or a time such as 2026-01-31 14:05:00"),
         ("time_s,cpu\n0,1 apple\n", r"trace\.csv:2: column 'cpu': expected a finite number"),
         (
@@ -177,7 +176,7 @@ def test_exports_of_other_programs_are_understood_by_themselves(
         ([""], r"trace\.csv:1: the file is empty"),
         (["t,cpu", "0,1"], r"trace\.csv: no interval"),
         (["t,cpu", "0,1", '1,"2'], r"trace\.csv:3: not CSV"),
-        (["t,cpu", "0,", "1,2", "2,3"], r"trace\.csv:2: cpu of a machine starts empty or NaN"),
+        (["t,cpu", "0,", "1,", "2,"], r"trace\.csv:2: cpu of a machine starts empty or NaN"),
         (["t,cpu", "0,1", "1,2", "2,3", "99999,4"], r"trace\.csv:5: .* gap of 99997 s; expected at most 10000 samples"),
     ],
 )

@@ -17,7 +17,7 @@ from priomon_sim.lives import identities
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.strategies.demon import Demon
 from priomon_sim.topology import TopologyError
-from priomon_sim.world import PAIR, Series, World, build, draft
+from priomon_sim.world import PAIR, PROCESS_BYTES, Series, World, build, draft
 
 MakeScenario = Callable[..., Scenario]
 MILLISECOND = 1_000_000
@@ -57,7 +57,7 @@ def test_a_run_that_does_not_fit_in_memory_is_refused_before_it_begins(scenario:
         logs = [log for node in it.driver.nodes for audience in node.replica.audiences for log in (audience.untold, audience.unconfirmed)]
         most = max(most, it.driver.versions.nbytes + 16 * sum(log.room for log in logs))
     assert most < PAIR * 200**2 < 3 * most  # or runs that fit would be refused
-    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=half.plan.memory))
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=half.plan.memory - PROCESS_BYTES))
     monkeypatch.setattr("psutil.swap_memory", lambda: SimpleNamespace(free=0))
     with pytest.raises(SettingError, match=r"^small: 200 nodes take 0.0 GB of memory.*enough for 100$"):
         build(scenario("nodes=200"))
