@@ -180,8 +180,13 @@ def _command(written: Written) -> tuple[str, ...]:
 
 
 def _url(written: Written) -> tuple[str, ...]:
-    parts = urlsplit(url := text(written))
-    if parts.scheme not in ("http", "https") or not parts.hostname:
+    url = text(written)
+    try:
+        parts = urlsplit(url)
+        is_valid = parts.scheme in ("http", "https") and bool(parts.hostname)
+    except ValueError:  # such as an unclosed bracket
+        is_valid = False
+    if not is_valid:
         raise SettingError(f"expected an address such as http://127.0.0.1:9000/status, found {redact(url)!r}")
     return (url,)
 

@@ -34,6 +34,7 @@ OPEN = ("/login", LOOKS)  # needed to type the token
 API = ("/v1/", "/api/")  # no link on another site may lead here
 MOST_REQUESTS = 64  # served at one time, without streams, which have a limit of their own in streams.py
 COOKIE = "priomon"  # and the server's port, because browsers have the same cookies for all ports of a host
+OUR_COOKIE = re.compile(rf"\b{COOKIE}[\w-]*=([\w-]+)")  # match single cookies: searching a whole header takes quadratic time
 MAX_COOKIES = 32  # of ours that are checked per request; each costs a hash per token
 FORWARDED = re.compile("forwarded|via|x-(forwarded|real|client)-.*")  # headers of proxies
 FOREIGN = "a page of another site made this request; if you use a proxy, make it pass on the browser's Host header"
@@ -177,9 +178,8 @@ def _our_cookies(request: Request) -> list[str]:
     """Return the values of PrioMon's cookies. Browsers send those of every port of a host, so there may be several."""
     values = []
     for pair in request.headers.get("cookie", "").split(";"):
-        name, _, value = pair.strip().partition("=")
-        if name.startswith(COOKIE):
-            values.append(value)
+        if ours := OUR_COOKIE.fullmatch(pair.strip()):
+            values.append(ours[1])
     return values[-MAX_COOKIES:]  # browsers list the newest last
 
 

@@ -10,7 +10,7 @@ from priomon_node.alerts.channel import Channel
 from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
 from priomon_node.measure.custom import read_metrics
 from priomon_node.redaction import redact
-from priomon_node.settings.values import Written
+from priomon_node.settings.values import SettingsError, Written
 from tests.node.alerts.conftest import Hook
 
 
@@ -118,3 +118,9 @@ def test_failing_metric_does_not_reveal_its_url(hook, url, monkeypatch):
 )
 def test_urls_are_cut_after_the_host(text, expected):
     assert redact(text) == expected
+
+
+def test_malformed_check_url_is_a_settings_error_without_its_password():
+    with pytest.raises(SettingsError, match="expected an address") as caught:
+        read_metrics(Written({"shop": Written({"check": Written("http://me:SECRET@[host/", "x")}, "x")}, "x"))
+    assert "SECRET" not in str(caught.value)

@@ -20,6 +20,7 @@ const ICONS = { // of the browser's tab, by the worst severity
 };
 
 const USUAL = { sort: "worst", view: "rows", find: "", span: "3600" }; // what is in the address only if it is something else
+const NOT_ALERTS = ["agent", "slow_line"]; // notices that send no notifications, so there is nothing to silence
 const FEW = 5; // machines, of which nobody has to search or sort any
 const MOST_ELSEWHERE = 8; // other machines that are asked to go on with the page
 const MOST_NOTICES = 8; // that are shown above the list, which has the others at its beginning
@@ -135,7 +136,7 @@ function showNotices(all) {
       line.append(document.createElement("a"), document.createElement("span"), document.createElement("time"), button("Silence"));
     }
     const [text, more, time, silenceButton] = line.children;
-    silenceButton.hidden = notice.rule === "agent"; // the agent's own problems send no notifications
+    silenceButton.hidden = NOT_ALERTS.includes(notice.rule);
     say(silenceButton, notice.silenced ? "Silenced" : "Silence");
     silenceButton.onclick = () => {
       silence.request(notice.node, subjectOf(notice));

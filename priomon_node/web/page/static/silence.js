@@ -90,7 +90,7 @@ export class Silence {
     this.list.replaceChildren(...(isAdmin ? keys.map((key) => this.#endButton(key, keys.length > 1)) : []));
     if (isAdmin) {
       const buttons = Object.entries(DURATIONS).map(([text, seconds]) => button(text, () => this.#add(seconds)));
-      this.actions.replaceChildren("Silence for", ...buttons);
+      this.actions.replaceChildren(make("span", { textContent: "Silence for" }), ...buttons);
     } else {
       const subject = this.subject.value ? ` ${quoted(exactly(this.subject.value))}` : "";
       this.actions.replaceChildren(...forReaders(`priomon alerts silence ${quoted(exactly(name))}${subject} --for 1h`));
