@@ -92,7 +92,7 @@ class Store:
         self.pinned = 0
         """The number of entries that count against the quota."""
         self.rejected = 0
-        """How often a pinned entry from a peer or a file did not fit."""
+        """The number of pinned entries from peers or files that did not fit."""
         self.index = RangeIndex()
         self._writer = writer
         self._records: dict[str, _Record] = {}

@@ -82,7 +82,7 @@ class CustomStore(Store):
 
 
 class Usage(NamedTuple):
-    """How full a store is. `entries` counts tombstones too, and `rejected` counts entries from peers that did not fit."""
+    """The fill level of a store. `entries` counts tombstones too, and `rejected` counts entries from peers that did not fit."""
 
     store: str
     entries: int
@@ -123,7 +123,7 @@ class Stores(Receiver):
     def start(self, comparisons: int) -> None:
         """Compare with peers in so many rounds even if the stores are empty, as a node has to after it starts."""
         self.replicator.startup_comparisons = comparisons
-        self.is_active |= comparisons > 0
+        self.is_active = comparisons > 0 or any(self.all)
 
     def round(self, now: int) -> None:
         """Drop expired entries, and push and compare as needed."""

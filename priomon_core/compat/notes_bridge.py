@@ -96,7 +96,7 @@ class NotesBridge:
         self.table: Notebook | None = None
         """The copy of the old agents' table, while there are old agents."""
         self.withheld = 0
-        """How many entries found no room in the table."""
+        """The number of entries that found no room in the table."""
         self._stores = stores
         self._replica = replica
         self._outbox = outbox
