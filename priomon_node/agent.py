@@ -19,7 +19,7 @@ from ipaddress import ip_address
 from random import Random
 from typing import TYPE_CHECKING, Any, cast
 
-from priomon_core.beliefs import Event, Forgotten, Joined, Refuted, Restarted
+from priomon_core.beliefs import Event, Forgotten, Joined, Refuted, Restarted, Stalled
 from priomon_core.cluster.replication import STARTUP_COMPARISONS
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
 from priomon_core.errors import QueryError, VersionOverflowError, WireError
@@ -142,6 +142,7 @@ class Agent(asyncio.DatagramProtocol):
         self._seal = seal
         self._sample = sample
         self._due = self.started_ns
+        self._began_ns = self.started_ns
         self._report = report
         self._tracer = tracer
         self._timer: asyncio.TimerHandle | None = None
@@ -221,7 +222,7 @@ class Agent(asyncio.DatagramProtocol):
 
     def begin(self) -> None:
         """Begin to sample and to gossip. Until then nobody hears of this node."""
-        self.last_round = self.last_heard = self._due = now = self.now_ns()
+        self.last_round = self.last_heard = self._due = self._began_ns = now = self.now_ns()
         if self.waits:
             self.waits = False
             self.node.round_due = self.node.deadline = self.node.deadline + now - self.started_ns
@@ -493,6 +494,8 @@ class Agent(asyncio.DatagramProtocol):
                     self._tracer.sent(message, len(payload))
 
     def _notice(self, event: Event) -> None:
+        if isinstance(event, Stalled) and event.at - event.late < self._began_ns:
+            return  # the agent was stopped on purpose, for example during an experiment
         self.counters[f"noticed_{kind_of(event)}"] += 1
         if isinstance(event, Restarted | Forgotten):
             self.former_names[event.before if isinstance(event, Restarted) else event.key] = event.name

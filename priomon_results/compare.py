@@ -187,7 +187,7 @@ class Comparison:
         for row in self.rows:
             unit, tolerance = row.measure.unit, row.measure.tolerance
             cells = [estimate(side.median, around) for side, around in zip((row.a, row.b), row.intervals, strict=True)]
-            difference = NOTHING if row.difference is None else f"{row.difference * 100:+.1f} %"
+            difference = NOTHING if row.difference is None else f"{row.difference * 100:+.1f}%"
             table.append([row.measure.name + (f" ({unit})" if unit else ""), *cells, difference, str(tolerance or ""), row.verdict])
             figures = {
                 key: {name: or_none(value) for name, value in side._asdict().items()} | {"interval": [*map(or_none, around)]}

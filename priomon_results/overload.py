@@ -11,7 +11,6 @@ from typing import Any
 
 from priomon_results.words import percent, seconds
 
-LATE_SECONDS = 0.02  # a timer that fires later than this counts as late; the links of the live scenarios take about as long
 MAX_LATE_SHARE = 0.05
 MAX_DELAY_SECONDS = 0.5  # the default probe timeout: one such delay can cause a false suspicion
 
@@ -31,7 +30,8 @@ def overload_reason(summaries: Iterable[Mapping[str, Any]]) -> str | None:
     seeds = ", ".join(str(summary["seed"]) for summary in overloaded)
     share = max(summary["timers"]["late_share"] for summary in overloaded)
     longest = max(summary["timers"]["longest_delay_seconds"] for summary in overloaded)
+    threshold = overloaded[0]["timers"]["late_after_seconds"]
     return (
         f"the host was overloaded during the live run (seed {seeds}): {percent(share)} of the agents' timers fired more than"
-        f" {LATE_SECONDS * 1000:g} ms late, the worst by {seconds(longest)}. Repeat the run on an idle machine, or with fewer nodes"
+        f" {threshold * 1000:g} ms late, the worst by {seconds(longest)}. Repeat the run on an idle machine, or with fewer nodes"
     )

@@ -72,6 +72,12 @@ def test_the_citation_names_this_version() -> None:
     assert f"\nversion: {__version__}\n" in (ROOT / "CITATION.cff").read_text("utf-8")
 
 
+def test_the_readme_shows_the_four_uses() -> None:
+    readme = (ROOT / "README.md").read_text("utf-8")
+    for command in ("priomon_sim scenarios/loss20.yaml", "docker-compose up", "localhost:4000", "priomon_lab cluster", "priomon_sim sweep"):
+        assert command in readme
+
+
 def commands(program: str, command: click.Command) -> Iterator[tuple[str, click.Command]]:
     yield program, command
     if isinstance(command, click.Group):

@@ -35,13 +35,13 @@ from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.traced_agent import Trace, TracedAgent
 from priomon_node.agent import Agent
 from priomon_node.waiting import now_ns
-from priomon_results.overload import LATE_SECONDS
 from priomon_sim.faults.actions import Action, Freezes, Planned, Skews, Starts, Stops, Thaws, change_links
 
 if TYPE_CHECKING:
     from priomon_node.run import Program
 
 Sample = Callable[[int], Sequence[float]]
+LATE_NS = 20_000_000  # a look that is delayed by more counts as late; the links of the live scenarios take about as long
 
 
 def hand_over(program: Program, agent: Agent, through: asyncio.DatagramTransport) -> None:
@@ -218,7 +218,7 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
             self.trace.append(["ending", due, None if agent is None else agent.snapshot()])
             return
         delay = self.now() - due
-        if delay > LATE_SECONDS * SECOND and due > self._thawed:
+        if delay > LATE_NS and due > self._thawed:
             self.trace.append(["late", due, delay])
         if self.now() - due < min(plan.follow_every, plan.probe_every):
             told = None if agent is None else agent.snapshot() if due % plan.probe_every == 0 else {"held": agent.held()}

@@ -22,8 +22,8 @@ def figure(value: float | None) -> str:
 
 
 def percent(value: float | None, sign: str = "") -> str:
-    """A share, such as 99.7 %; with `sign` "+" a difference."""
-    return NOTHING if value is None else f"{value * 100:{sign}.4g} %"
+    """A share, such as 99.7%; with `sign` "+" a difference."""
+    return NOTHING if value is None else f"{value * 100:{sign}.4g}%"
 
 
 TEMPLATES = Environment(

@@ -20,6 +20,7 @@ from numpy.typing import NDArray
 
 from priomon_core.metrics import Metric
 from priomon_lab.experiment.json_fields import from_json
+from priomon_lab.experiment.participant import LATE_NS
 from priomon_lab.orchestrator.history import History, published_by
 from priomon_node.logs import KINDS
 from priomon_results.observer import Look, Observer
@@ -204,7 +205,11 @@ class Traces:
     def timers(self) -> dict[str, float]:
         """Return how late the agents ran. A very late look is skipped, so there can be more late looks than recorded ones."""
         looks = max(1, self._looks_taken, self._looks_late)
-        return {"late_share": self._looks_late / looks, "longest_delay_seconds": self._longest_delay / 1e9}
+        return {
+            "late_after_seconds": LATE_NS / 1e9,
+            "late_share": self._looks_late / looks,
+            "longest_delay_seconds": self._longest_delay / 1e9,
+        }
 
     def examine(self) -> Examination:
         """What all checkers say of the run."""

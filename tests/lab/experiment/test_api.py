@@ -89,6 +89,7 @@ class Node:
         monkeypatch.setattr("priomon_lab.experiment.api.Participant", partial(Participant, **clocks))
         self.loop = loop
         self.log: list[str] = []
+        self.usual_log: list[str] = []
         self.socket = Socket()
         self.usual = Agent(
             Identity("usual", 1, OWN),
@@ -100,7 +101,7 @@ class Node:
             lambda now: (7.0, 8.0),
             PERIOD,
             seal,
-            lambda kind, **fields: None,
+            lambda kind, **fields: self.usual_log.append(kind),
             Random(1),
             Random(2),
             loop.nanoseconds,
@@ -187,6 +188,8 @@ def test_an_experiment_begins_is_read_and_ends(node: New) -> None:
     assert entries[-1][0] == "ending"
     assert agent.ask("DELETE") == (200, {"run": "test 1"})
     assert agent.log == ["experiment begins", "experiment ends"]
+    agent.wait(1)
+    assert "node stalled" not in agent.usual_log
 
 
 def test_there_is_one_experiment_at_a_time(node: New) -> None:

@@ -77,7 +77,8 @@ def test_a_live_run_is_what_its_twin_is(scenario: Path, tmp_path: Path) -> None:
     calm += ["--set", "gossip.strategy=scuttlebutt"]  # a tree depends on who of two is heard first
     done = CliRunner().invoke(main, ["cluster", str(scenario), *calm, "-o", str(tmp_path / "out"), "--json"])
     document = json.loads(done.stdout)
-    assert done.exit_code == (0 if document["comparison"]["inside"] else 1), done.stderr
+    outside = 3 if document["comparison"]["inconclusive"] else 1
+    assert done.exit_code == (0 if document["comparison"]["inside"] else outside), done.stderr
     (run,) = document["runs"]
     assert run["live"]["examination"]["finding"] is None
     assert run["simulated"]["examination"] is None

@@ -90,6 +90,23 @@ def test_a_run_is_live_then_simulated_then_compared(scenario: Path, tmp_path: Pa
     assert list((folder / "compare").glob("*.svg"))
 
 
+@pytest.mark.parametrize(("settings", "seeds"), [([], [1, 2, 3, 4, 5, 6]), ([("seed", "9")], [9])])
+def test_the_default_protocol_is_validated_over_several_seeds_and_ends_with_a_link(tmp_path, monkeypatch, settings, seeds):
+    validated, lines = [], []
+
+    def validate(scenarios, *arguments):
+        validated.extend(scenarios)
+        return [], SimpleNamespace(inside=True, inconclusive="the host was overloaded", verdict="inconclusive")
+
+    monkeypatch.setattr(runs_module, "validate", validate)
+    runs = Runs(tmp_path, never, lines.append)
+    runs.url = "http://localhost:4000"
+    runs.start(TRACE.parents[1] / "live10-loss20.yaml", settings)
+    assert ended(runs).progress.inconclusive == "the host was overloaded"
+    assert [(one.gossip.strategy, one.seed) for one in validated] == [("tree", seed) for seed in seeds]
+    assert lines[-1] == "see the comparison at http://localhost:4000/runs/live10-loss20"
+
+
 def test_a_run_to_which_a_checker_objects_has_failed(scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     examination = {"finding": {"checker": "VersionsGrow"}, "verdict": "VersionsGrow at 3 s: a version went back"}
     found = SimpleNamespace(inside=True, inconclusive=None, verdict="all is inside")

@@ -120,6 +120,11 @@ def test_a_form_starts_a_run_and_leads_to_it(site: Site) -> None:
     assert (progress.scenario, progress.seed, progress.node_count, progress.duration_seconds) == ("three", 7, 5, 4.0)
 
 
+def test_repeated_set_fields_all_apply(site):
+    site.ask("/start", "POST", b"scenario=three&set=nodes=5&set=duration=4s")
+    assert (site.runs.progress.node_count, site.runs.progress.duration_seconds) == (5, 4.0)
+
+
 def test_a_program_starts_a_run_and_stops_it(site: Site) -> None:
     body = json.dumps({"scenario": "three", "seed": 3, "set": ["nodes=4"]}).encode()
     status, _, text = site.ask("/start", "POST", body, content_type="application/json")
