@@ -34,7 +34,7 @@ they take no bytes.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from itertools import islice, takewhile
 from math import ceil, log, log10
@@ -356,6 +356,12 @@ class Membership:
             suspicion.postpone(by)
         self._schedule()
 
+    def stretch_suspicions(self, factor_of: Callable[[int], float]) -> None:
+        """Let each suspicion last `factor_of(key)` times as long as usual, because a refutation travels slowly on slow lines."""
+        for key, suspicion in self._suspects.items():
+            suspicion.stretch(factor_of(key))
+        self._schedule()
+
     def _adopt(self, claim: Claim, now: int, rule: str) -> None:
         """Believe a claim that is stronger than what was believed, and pass it on."""
         key, state, incarnation, accuser = claim
@@ -440,13 +446,14 @@ class Suspicion:
     `possible` is how many nodes could confirm it. In a cluster of two there is none, so the suspicion is as short as it gets.
     """
 
-    __slots__ = ("accusers", "began", "deadline", "least", "most", "needed")
+    __slots__ = ("accusers", "began", "deadline", "factor", "least", "most", "needed")
 
     def __init__(self, accuser: int, began: int, least: int, most: int, possible: int) -> None:
         self.accusers = {accuser: began}
         self.began = began
         self.least = least
         self.most = max(least, most)
+        self.factor = 1.0
         self.needed = max(0, min(CONFIRMATIONS, possible))
         self.deadline = began + self._lasts()
 
@@ -468,11 +475,17 @@ class Suspicion:
         self.began += by
         self.deadline += by
 
+    def stretch(self, factor: float) -> None:
+        """Let the suspicion last at least `factor` times as long as usual."""
+        if factor > self.factor:
+            self.factor = factor
+            self.deadline = max(self.deadline, self.began + self._lasts())
+
     def _lasts(self) -> int:
         if not self.needed:
-            return self.least
+            return round(self.least * self.factor)
         share = log(self.confirmations + 1) / log(self.needed + 1)
-        return self.most - round((self.most - self.least) * share)
+        return round((self.most - round((self.most - self.least) * share)) * self.factor)
 
 
 MOST_CLAIMS = 4096  # what a node keeps to pass on; beyond, those told most often are dropped

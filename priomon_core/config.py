@@ -88,6 +88,10 @@ NO_LIMIT = 1 << 40
 NEVER = 1 << 62  # a time that does not come
 
 
+class AutomaticBurst(int):
+    """The default of `GossipSettings.burst`. It counts as its number, except that the pushes of a large cluster may exceed it."""
+
+
 def setting(default: Any, unit: str, reason: str) -> Any:
     """A dataclass field that carries its own documentation."""
     return field(default=default, metadata={"unit": unit, "reason": reason})
@@ -111,7 +115,10 @@ class GossipSettings:
         "Largest UDP payload: passes IPv6's minimum MTU of 1,280 B without fragments; a lost fragment would lose all of them.",
     )
     burst: int = setting(
-        8, "datagrams", "Most datagrams that one message may take: a newcomer catches up in a few rounds, and no queue is flooded."
+        AutomaticBurst(8),
+        "datagrams",
+        "Most datagrams that one message may take: a newcomer catches up in a few rounds, and no queue is flooded. Unless it is set, "
+        "pushes may take as many as an update of every node needs.",
     )
     settling: int = setting(
         2,

@@ -14,8 +14,10 @@ cdef class Flow:
     cdef readonly Audience parent, children
     cdef public long long number
     cdef long long _budget, _burst, _ageing
-    @cython.locals(parts=list, part=Entries)
+    cdef bint _burst_grows
     cpdef list pending(self, Audience audience, int worst, long long now, bint keyed, long long ageing=*)
+    @cython.locals(parts=list, part=Entries)
+    cpdef list numbered(self, Entries listed, long long now, long long ageing)
     @cython.locals(parts=list, part=Entries)
     cpdef list retransmission(self, Audience audience, long long acked, long long after, long long upto, bint keyed, int made=*)
     @cython.locals(parts=list, part=Entries, budget=cython.longlong, known=int, room=cython.longlong, begin=int)
@@ -44,6 +46,7 @@ cdef class Link:
     cdef public bint compared, digested, asks, owes, has_gap
     cdef public long long pace, alarm, told_at, probed_at
     cdef public Audience audience
+    cdef public object throttle
     cdef readonly Backoff backoff
     cdef readonly TokenBucket alarms
     cdef readonly dict ahead
@@ -58,9 +61,10 @@ cdef class Heartbeat:
     cdef readonly Pulse pulse
     cdef readonly long long pulse_at
     cdef Replica _replica
-    cdef public long long period
+    cdef public long long period, grace
     cdef long long _round, _number, _led_at, _lead, _slack
     cdef bint _had_news
+    cdef readonly bint declines
     cdef dict _expired
     cpdef bint is_own(self) except -1
     @cython.locals(former=Pulse, own=cython.longlong)

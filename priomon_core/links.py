@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from priomon_core import news
-from priomon_core.config import SECOND, GossipSettings
+from priomon_core.config import SECOND, AutomaticBurst, GossipSettings
 from priomon_core.identity import KEY_BYTES
 from priomon_core.messages import PUSH_HEADER, Delta, Pulse, Push, age_code, age_of, telling
 from priomon_core.metrics import Priority
@@ -22,10 +22,12 @@ from priomon_core.pace import ALARMS, Backoff, TokenBucket
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
 from priomon_core.table import blank, varint_size
+from priomon_core.throttle import Throttle
 
 LARGEST_PULSE = KEY_BYTES + 5 + 2  # bytes, with a number below 2^35
 NUMBERS = 4 * 5  # bytes of a push's numbers, with room for the largest
 LARGEST_COUNT = 2  # bytes of the number of entries
+UPDATE_ROOM = 12  # bytes per origin that the pushes of a round may take unless `burst` is set
 MOST_AHEAD = 64  # pushes kept track of after a gap
 MOST_MISSING = 35  # pushes after the last complete one that can be named as missing: a varint of 5 bytes
 _MOST_MISSING = MOST_MISSING  # a C integer, once compiled
@@ -38,6 +40,7 @@ class Flow:
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         self.replica = replica
         self._burst, self._ageing = settings.burst, settings.ageing
+        self._burst_grows = isinstance(settings.burst, AutomaticBurst)
         self.parent: Audience | None = None
         self.children: Audience | None = None
         self.number = 1
@@ -51,7 +54,11 @@ class Flow:
         if not audience.untold.count:
             return []
         ageing = ageing or self._ageing
-        parts = self._parts(audience.pending(self.replica.withheld, worst, now, ageing, keyed), now, ageing)
+        return self.numbered(audience.pending(self.replica.withheld, worst, now, ageing, keyed), now, ageing)
+
+    def numbered(self, listed: Entries, now: int, ageing: int) -> list[Entries]:
+        """Cut a list of pending updates into parts, and give each the number of its push."""
+        parts = self._parts(listed, now, ageing)
         for part in parts:
             self.number += 1
             part.number = self.number
@@ -85,6 +92,8 @@ class Flow:
             news.rank(listed, self.replica.present(), known)
             budget -= news.leaps(known)
         room = self._burst * budget
+        if self._burst_grows:  # a slow line is protected by its throttle
+            room = max(room, known * UPDATE_ROOM)
         if listed.size > room:
             news.fit(listed, news.classify(listed, self.replica.values, now, ageing) if ageing else blank(listed.count), room)
         begin = 0
@@ -184,9 +193,11 @@ class Link:
         self.asks = False  # whether that push asks for an acknowledgement
         self.acked = sent  # the peer has all pushes up to this one
 
+        self.throttle: Throttle | None = None  # while one side has a slow line
+        self.audience: Audience | None = None  # the peer alone, if the link has a throttle or a pace
+
         # Only where one side has a data budget; see pace.py
         self.pace = 0
-        self.audience: Audience | None = None
         self.told_at = 0  # when all that was new was last pushed
         self.probed_at = 0
         self.digested = False  # whether a comparison got as far as a digest
@@ -246,6 +257,7 @@ SLACK = 32  # into so many parts a period is cut; news should arrive at least on
 MOST_SLACK = 8  # into so many parts a period is cut; children tell their news at most one part earlier because some came late
 YOUNG = 60  # periods in which the pulses of a new root with a data budget come quickly
 FULL = 127  # hop count that a node without a free link tells others
+NO_ROOT = 0xFFFFFFFF  # the largest key, so that even nodes of earlier releases prefer any other root
 _REST, _EXPIRY, _FULL = REST, EXPIRY, FULL  # C integers, once compiled
 
 
@@ -258,6 +270,8 @@ class Heartbeat:
     def __init__(self, replica: Replica, period: int) -> None:
         self.pulse = Pulse(replica.key, 0, 0)
         self.pulse_at = 0
+        self.declines = False
+        self.grace = 0  # how much longer than usual a pulse may take, because lines are slow
         self._replica = replica
         self.period = self._round = period
         self._number = 0  # of the last pulse of its own
@@ -266,6 +280,12 @@ class Heartbeat:
         self._expired: dict[int, int] = {}  # the last pulse of each root that fell silent
         self._lead = 0  # how long (ns) before a pulse the parent wants to be told
         self._slack = 0  # how much earlier than expected children should tell this node, because delays vary
+
+    def decline(self, declines: bool) -> None:
+        """Refuse to be the root, or stop refusing. A node that declines follows any other root, and offers a pulse that nobody follows."""
+        if declines != self.declines and self.pulse.root in (self._replica.key, NO_ROOT):
+            self.pulse = Pulse(NO_ROOT, 0, 0) if declines else Pulse(self._replica.key, self._number, 0)
+        self.declines = declines
 
     def is_own(self) -> bool:
         """Whether the node itself is the root."""
@@ -278,7 +298,7 @@ class Heartbeat:
             known = self._replica.known
             self._expired = {root: number for root, number in self._expired.items() if known(root) is not None}
             self._expired[former.root] = former.number
-            self.pulse, self._lead = Pulse(own, self._number, 0), 0
+            self.pulse, self._lead = Pulse(NO_ROOT, 0, 0) if self.declines else Pulse(own, self._number, 0), 0
             self._led_at = now
         return self.pulse.root == own
 
@@ -317,7 +337,7 @@ class Heartbeat:
 
     def lateness(self, now: int) -> int:
         """For how long the next pulse has been due (ns), below 0 if it is not due yet."""
-        return now - self.pulse_at - (1 if self.pulse.busy or self._is_slow() else _REST) * self.period
+        return now - self.pulse_at - self.grace - (1 if self.pulse.busy or self._is_slow() else _REST) * self.period
 
     def is_overdue(self, now: int) -> bool:
         """Whether the pulse is so late that the node should look for another parent."""
@@ -326,7 +346,9 @@ class Heartbeat:
     def is_better(self, theirs: Pulse, has_parent: bool, departed: Container[int], now: int) -> bool:
         """Whether to follow a pulse that did not come from the parent."""
         own = self.pulse
-        if theirs.root in departed or theirs.number <= self._expired.get(theirs.root, -1):
+        if self.declines and theirs.root == self._replica.key:
+            return False  # the pulse is one of this node's own, from before it stepped down
+        if theirs.root == NO_ROOT or theirs.root in departed or theirs.number <= self._expired.get(theirs.root, -1):
             return False
         if theirs.root != own.root:
             return self.precedes(theirs.root, own.root)
@@ -343,6 +365,8 @@ class Heartbeat:
 
     def precedes(self, root: int, other: int) -> bool:
         """Whether a root is to be preferred to another one."""
+        if other == NO_ROOT:
+            return root != NO_ROOT
         return self._replica.rank(root) < self._replica.rank(other)
 
     def next_turn(self, after: int) -> int:

@@ -14,6 +14,8 @@ cdef class GossipNode(Receiver):
     cdef public Replica replica
     cdef public Publisher publisher
     cdef public object peers, reads, notes
+    cdef public object congestion, monitor
+    cdef bint _is_counting
     cdef public int fanout
     cdef public long long deadline, round_due, sample_due
     cdef long long _period, _pause, _sample_every, _sample_pause, _measured
@@ -22,12 +24,12 @@ cdef class GossipNode(Receiver):
     cdef public Strategy strategy
     cdef public list outbox
     cdef public Watch watch
-    @cython.locals(watch=Watch, handler=Receiver)
+    @cython.locals(watch=Watch, handler=Receiver, start=cython.Py_ssize_t)
     cpdef receive(self, Message message, object source, long long now)
     cpdef sample(self, object values, long long now)
     @cython.locals(rounds=cython.longlong, near=cython.longlong)
     cdef long long _next_sample(self) except -1
-    @cython.locals(watch=Watch, late=cython.longlong, strategy=Strategy, before=cython.Py_ssize_t)
+    @cython.locals(watch=Watch, late=cython.longlong, strategy=Strategy, start=cython.Py_ssize_t)
     cpdef wake(self, long long now)
     @cython.locals(before=cython.Py_ssize_t, watch=Watch)
     cdef _round(self, long long now)

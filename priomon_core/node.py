@@ -16,6 +16,7 @@ from priomon_core.cluster.sync import Sync
 from priomon_core.compat.notes_bridge import NotesBridge
 from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import NEVER, DetectionSettings, GossipSettings
+from priomon_core.echoes import Echo, LineMonitor
 from priomon_core.filter import Publisher
 from priomon_core.messages import Answer, Call, Message, Notes, Query, State
 from priomon_core.metrics import Metric
@@ -27,7 +28,7 @@ from priomon_core.watch import Watch
 
 StrategyFactory = Callable[[Replica, GossipSettings], Strategy]
 
-HANDLERS: dict[type[Message], str] = {Call: "watch", Query: "reads", Answer: "reads", Notes: "notes", Sync: "stores"}
+HANDLERS: dict[type[Message], str] = {Call: "watch", Query: "reads", Answer: "reads", Notes: "notes", Sync: "stores", Echo: "monitor"}
 """Which part of a node takes each kind of message. The strategy (by default tree.py) takes all others, and those for a missing part."""
 
 
@@ -84,6 +85,11 @@ class GossipNode(Receiver):
         self.outbox = self.strategy.outbox
         stores = Stores(replica, self.outbox, partial(self._locate_live, directory), gossip, random)
         self.notes = NotesView(stores, NotesBridge(stores, replica, self.outbox, gossip))
+        self.congestion = self.strategy.congestion
+        self.congestion.is_enabled = self.strategy.adapts_rate
+        self.congestion.key_at = directory.key_at
+        self.monitor = LineMonitor(replica, self.congestion, self.outbox, directory, self._others)
+        self._is_counting = False  # a copy of `congestion.is_active`, which is cheaper to read for every message
         self.reads: Reads | None = None
         self.watch: Watch | None = None
         if reads:
@@ -109,6 +115,7 @@ class GossipNode(Receiver):
                 return
             if message.claims:
                 watch.membership.meet(message.sender, now)
+        start = len(self.outbox)
         part = HANDLERS.get(type(message))
         handler: Receiver | None = None if part is None else getattr(self, part)
         if handler is None:
@@ -116,6 +123,9 @@ class GossipNode(Receiver):
         handler.receive(message, source, now)
         if watch is not None:
             watch.take_claims(message, source, now)
+        if self._is_counting:
+            self.congestion.count_received(message.size, now)
+            self.monitor.enforce_rate(start, now, message.probe)
 
     def returned(self, peer: Peer, now: int) -> None:
         """The network answered that nobody listens at a peer's address."""
@@ -138,15 +148,19 @@ class GossipNode(Receiver):
         changes = self.publisher.select(values, now, self.strategy.gathers())
         if changes:
             self.replica.publish(changes, now)
+            start = len(self.outbox)
             self.strategy.published(now)
+            if self._is_counting:
+                self.monitor.enforce_rate(start, now)
 
     def wake(self, now: int) -> None:
         """Do what is due: detection, a round, a flush. A node that missed several rounds begins one, and the next a full period later."""
         if now < self.deadline:
             return
-        watch = self.watch
+        watch, start, late = self.watch, len(self.outbox), now - self.deadline
+        if 2 * late > self._period:
+            self.congestion.note_stall(now)
         if watch is not None:
-            late = now - self.deadline
             if 2 * late > self._period:
                 watch.stalled(now, late)
             if now >= self.round_due or now >= watch.due():  # else an answer has moved the deadline on
@@ -164,8 +178,13 @@ class GossipNode(Receiver):
         if watch is not None:
             watch.attach_claims()
             self.deadline = min(self.deadline, watch.due())
+        if self._is_counting:
+            self.monitor.enforce_rate(start, now)
 
     def _round(self, now: int) -> None:
+        self._is_counting = self.congestion.is_active
+        if self._is_counting:
+            self.monitor.round(now)  # first, so that an echo does not wait behind the messages of this round
         before, watch = len(self.outbox), self.watch
         if watch is not None and watch.relays.some:
             self.strategy.guests = watch.relays.callers()
@@ -202,6 +221,12 @@ class GossipNode(Receiver):
         if self.watch is not None and self.watch.membership.state(key) != State.ALIVE:
             return None
         return directory.peer_of(key)
+
+    def _others(self, count: int) -> Sequence[Peer]:
+        """Return some peers at random; where there is a watch, only live ones."""
+        if self.watch is not None:
+            return self.watch.others(count)
+        return self._random.sample(self.peers, min(count, len(self.peers)))
 
     def query(self, target: int, level: Level, within: int, now: int) -> int:
         """Start to read what is known of the origin `target` (a key). `ended_reads` has the outcome after at most `within` ns.

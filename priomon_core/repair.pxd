@@ -11,7 +11,8 @@ from priomon_core.table cimport Row, Values, answer, blank, cut_digest, fulfil, 
 cdef int KEY_BYTES, DIGEST_HEADER, DELTA_HEADER, INTERVAL, COUNT, LARGEST_SLACK, ORIGINS_PER_BUCKET, ENTRY, LULL
 
 cdef class Scuttlebutt(Strategy):
-    cdef long long _limit, _settling, _turn, _stable_rounds
+    cdef long long _limit, _settling, _turn, _stable_rounds, _skipped_rounds, _shed_count
+    cdef object _partners
     cdef Py_ssize_t _cursor
     cdef (int, long long) _stable_roster
     cdef bint _shrank, is_shared

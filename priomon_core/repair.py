@@ -37,7 +37,7 @@ from collections.abc import Iterable, Sequence
 from itertools import islice
 
 from priomon_core import table
-from priomon_core.config import GossipSettings
+from priomon_core.config import NEVER, NO_LIMIT, SECOND, GossipSettings
 from priomon_core.identity import KEY_BITS, KEY_BYTES
 from priomon_core.messages import (
     DELTA_HEADER,
@@ -60,10 +60,14 @@ from priomon_core.table import ASK, Row, answer, blank, cut_digest, fulfil, snap
 INTERVAL = 2 * KEY_BYTES  # bytes for the interval of keys that a digest covers
 COUNT = 2  # bytes of a number of entries that fit a datagram
 LARGEST_SLACK = 100  # bytes that a cut may leave empty at the end of a datagram, where others follow
+MAX_SKIPPED_ROUNDS = 3  # in a row, while the line has no room; a round is also a probe
+AGED_EVERY = 4  # on a slow line, only every fourth delta lets updates that have waited compete with critical ones
 
 
 class Scuttlebutt(Strategy):
     """See the top of this file."""
+
+    adapts_rate = True
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
@@ -75,10 +79,22 @@ class Scuttlebutt(Strategy):
         self._shrank = False  # whether its last change made it smaller
         self.is_shared = False
         """Whether a neighbour is known to have the same roster. Its order may then name origins though it is not stable yet."""
+        self._partners: Sequence[Peer] = ()  # of the present round
+        self._skipped_rounds = 0
+        self._shed_count = 0
+
+    def seeks(self, now: int) -> bool:
+        """See `Strategy.seeks`. A node whose line is full skips a few rounds."""
+        if self._skipped_rounds < MAX_SKIPPED_ROUNDS and not self.congestion.has_room(None, now):
+            self._skipped_rounds += 1
+            return False
+        self._skipped_rounds = 0
+        return True
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Send a digest to each peer."""
         self.watch_roster()
+        self._partners = peers
         self.send_digest(peers)
 
     def watch_roster(self) -> None:
@@ -148,7 +164,8 @@ class Scuttlebutt(Strategy):
         begin = at = self._cursor if whole and self._cursor < stop else start
         versions = self.replica.present()
         parts: list[Digest] = []
-        while len(parts) < self.settings.burst:
+        burst = 1 if self.congestion.rate else self.settings.burst
+        while len(parts) < burst:
             end = begin if at < begin else stop
             end = cut_digest(versions, at, end, 0 if positional else KEY_BYTES, budget)
             parts.append(self._digest(at, end - at, positional))
@@ -184,6 +201,8 @@ class Scuttlebutt(Strategy):
             replica.learn(delta, now)
         if not delta.requests:
             return
+        if self._partners and source not in self._partners:  # this answers the digest of an earlier round
+            self.congestion.note_trouble(now)
         start, count = delta.start, delta.count
         row = unwritten(count)
         news, introductions, size = fulfil(replica.interval(start, count), delta.row, row)
@@ -195,6 +214,9 @@ class Scuttlebutt(Strategy):
     def send(self, draft: Delta, peer: Peer, now: int) -> None:
         """Send a delta, in parts if it exceeds a datagram. Its size is so far that of its versions."""
         if not self.replica.drop_withheld(draft):
+            return
+        if self.congestion.is_active and (room := self.congestion.room_for(peer, now)) < NO_LIMIT:
+            self._send_within(draft, peer, room, now)
             return
         uniform = self.replica.values.uniform
         if uniform is not None:
@@ -210,6 +232,24 @@ class Scuttlebutt(Strategy):
             self._shed(draft, now)
             parts = self._cut(draft)
         self.outbox += [(peer, part) for part in parts]
+
+    def _send_within(self, draft: Delta, peer: Peer, room: int, now: int) -> None:
+        """Send the most urgent entries of a delta over a slow line, in about `room` bytes."""
+        values = self.replica.values
+        largest_entry = 16 + 4 * values.metrics + (max(values.introduction) if draft.introductions else 0)
+        budget = min(max(room, 2 * largest_entry), self._burst_budget())
+        _, wanted, _, _, _ = values.cut(draft.row, draft.since, 0, draft.start, NO_LIMIT)
+        if wanted > budget:
+            self._shed_count += 1
+            ageing = self.settings.ageing if self._shed_count % AGED_EVERY == 0 else NEVER
+            values.shed(draft.row, draft.since, draft.start, self._turn % draft.count, budget, now, ageing)
+            self._turn += draft.count // 3 + 1
+            self.congestion.note_backlog(draft.recipient, wanted * SECOND // budget, now)  # about one such delta goes per second
+        self.outbox += [(peer, part) for part in self._cut(draft)]
+
+    def _burst_budget(self) -> int:
+        """Return the bytes of entries that surely fit in a burst of datagrams."""
+        return self.settings.burst * (self._limit - DELTA_HEADER - 3 * COUNT) - (self.settings.burst - 1) * LARGEST_SLACK
 
     def _cut(self, draft: Delta) -> list[Delta]:
         """A delta as parts that fit a datagram each, at most as many as the burst limit allows."""
@@ -230,7 +270,7 @@ class Scuttlebutt(Strategy):
 
     def _shed(self, draft: Delta, now: int) -> None:
         """Empty the least urgent entries of a delta's row until the rest fits the burst limit."""
-        budget = self.settings.burst * (self._limit - DELTA_HEADER - 3 * COUNT) - (self.settings.burst - 1) * LARGEST_SLACK
+        budget = self._burst_budget()
         turn = self._turn % draft.count
         self.replica.values.shed(draft.row, draft.since, draft.start, turn, budget, now, self.settings.ageing)
         self._turn += draft.count // 3 + 1

@@ -9,7 +9,7 @@ cdef class Receiver:
 cdef class Strategy(Receiver):
     cdef public list outbox
     cdef public Replica replica
-    cdef public object settings, choose, departed
+    cdef public object settings, choose, departed, congestion
     cdef readonly list silent
     cdef public long long deadline
     cdef public int guests, thrift

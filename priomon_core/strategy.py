@@ -6,6 +6,7 @@ from collections.abc import Callable, Container, Iterable, Sequence
 from typing import Any
 
 from priomon_core.config import NEVER, STRATEGIES, GossipSettings
+from priomon_core.congestion import Congestion
 from priomon_core.messages import Buckets, Digest, Feedback, Message, Push, Selection, Summary
 from priomon_core.replica import Replica
 
@@ -41,9 +42,13 @@ class Strategy(Receiver):
 
     A node makes its strategy as `Mine(replica, settings)`. One that needs connections (TCP) instead of datagrams sets `streams = True`;
     only the simulator runs it.
+
+    A strategy that sets `adapts_rate = True` takes part in congestion control. It reports lost or late datagrams to `congestion` and asks
+    it how much to send, and the node drops its digests and deltas while the line is full. Other strategies send whatever they like.
     """
 
     streams = False
+    adapts_rate = False
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         self.replica = replica
@@ -55,6 +60,7 @@ class Strategy(Receiver):
         self.silent: list[int] = []
         self.guests = 0
         self.thrift = 1
+        self.congestion = Congestion(replica)
 
     def seeks(self, now: int) -> bool:
         """Whether to contact peers in this round, even if no node is in doubt."""

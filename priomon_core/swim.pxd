@@ -11,12 +11,14 @@ cdef class Awareness:
     cpdef long long scale(self, long long timeout) except -1
 
 cdef class Probe:
-    cdef public long long ping_at, ask_at, judge_at
+    cdef public long long began_at, ping_at, ask_at, judge_at
     cdef public int pings, rounds
+    cdef public bint is_slow
     cdef readonly dict helpers
 
 cdef class Swim:
     cdef object _means
+    cdef public object congestion
     cdef long long _timeout, _patience
     cdef int _helpers
     cdef dict _open

@@ -10,6 +10,9 @@ take longer than a quarter of the period. If nothing has come by the end of the 
 A helper confirms at once that it was reached. If most do not, the trouble is probably on this side, and the node uses longer time-outs from
 then on (`Awareness`).
 
+On a slow line an answer may take seconds, and repeated pings would only lengthen the queue. So the time-outs grow with the time that
+congestion.py expects an answer to take, and only one helper is asked at a time.
+
 Any class with the methods of `Detector` may take the place of `Swim`. A detector only says whom to suspect. `Membership` decides what
 follows from a suspicion, and `Watch` whom to contact and how messages travel.
 """
@@ -19,6 +22,7 @@ from __future__ import annotations
 from typing import Protocol
 
 from priomon_core.config import NEVER, DetectionSettings
+from priomon_core.congestion import Congestion
 from priomon_core.replica import Replica
 
 
@@ -103,6 +107,7 @@ class Awareness:
 
 
 ROUNDS = 3  # how often others are asked about one probe
+ANSWER_TIMES = 5  # on a slow line, a probe lasts so many times as long as an answer may take
 
 
 class Probe:
@@ -111,13 +116,22 @@ class Probe:
     `pings` counts those sent, `rounds` how often others were asked. `helpers` are the nodes asked, with True for those heard since.
     """
 
-    def __init__(self, ping_at: int, ask_at: int, judge_at: int) -> None:
+    def __init__(self, ping_at: int, ask_at: int, judge_at: int, began_at: int = 0) -> None:
+        self.began_at = began_at
         self.ping_at = ping_at
         self.ask_at = ask_at
         self.judge_at = judge_at
         self.pings = 1
         self.rounds = 0
+        self.is_slow = False
         self.helpers: dict[int, bool] = {}
+
+    def allow(self, answer_time: int) -> None:
+        """Postpone the next steps as far as needed for answers that take `answer_time` ns."""
+        self.is_slow = True
+        self.ask_at = max(self.ask_at, self.began_at + 2 * answer_time)
+        self.ping_at = max(self.ping_at, self.ask_at)
+        self.judge_at = max(self.judge_at, self.began_at + ANSWER_TIMES * answer_time)
 
 
 class Swim:
@@ -132,13 +146,14 @@ class Swim:
         self._helpers = settings.indirect_probes
         self._open: dict[int, Probe] = {}
         self.deadline = NEVER
+        self.congestion: Congestion | None = None  # set by the watch
 
     def contacted(self, key: int, now: int) -> None:
         """See `Detector.contacted`. An open probe of the same node continues."""
         if key not in self._open:
             scale = self._means.awareness.scale
             timeout = scale(self._timeout)
-            probe = self._open[key] = Probe(now + timeout // 2, now + timeout, now + scale(self._patience))
+            probe = self._open[key] = Probe(now + timeout // 2, now + timeout, now + scale(self._patience), now)
             self.deadline = min(self.deadline, probe.ping_at)
 
     def heard(self, key: int, now: int) -> None:
@@ -158,6 +173,11 @@ class Swim:
             return
         self.deadline = NEVER
         for key, probe in list(self._open.items()):
+            if now >= probe.ping_at and self.congestion is not None:
+                self.congestion.note_trouble(now)
+                answer_time = self.congestion.answer_time(key, now)
+                if 2 * answer_time > self._timeout:
+                    probe.allow(answer_time)
             if now >= probe.judge_at:
                 del self._open[key]
                 self._judge(key, probe, now)
@@ -175,12 +195,14 @@ class Swim:
             return
         probe.rounds += 1
         probe.ping_at = now + (probe.judge_at - now) // (ROUNDS + 2 - probe.rounds) if probe.rounds < ROUNDS else probe.judge_at
-        for helper in self._means.helpers(key, self._helpers):
+        for helper in self._means.helpers(key, min(self._helpers, 1) if probe.is_slow else self._helpers):
             probe.helpers.setdefault(helper, False)
             self._means.ask(helper, key)
 
     def _judge(self, key: int, probe: Probe, now: int) -> None:
         if not probe.rounds:  # this node woke too late to ask others, so the silence proves nothing
+            return
+        if self.congestion is not None and self.congestion.is_blocked(now):  # the answers may be stuck in this node's own queue
             return
         reached, asked = sum(probe.helpers.values()), len(probe.helpers)
         if 2 * reached <= asked:

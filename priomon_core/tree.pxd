@@ -25,9 +25,9 @@ cdef class Tree(Strategy):
     cdef Link _parent
     cdef long long _period, _timeout
     cdef RateLimit _early_sends, _alarms
-    cdef bint _owes_alarm
+    cdef bint _owes_alarm, _has_throttles, _is_careful, _is_blocked, _is_slow_minority
     cdef int _next_link
-    cdef long long _adopted_at, _grew_at, _introduced_at, _changes_at_pulse, _flushed_at, _search_pause, _search_at, _useful
+    cdef long long _adopted_at, _grew_at, _introduced_at, _changes_at_pulse, _flushed_at, _search_pause, _search_at, _useful, _flush_at, _trouble_at
     @cython.locals(period=cython.longlong, parent=Link, link=Link, turn=cython.longlong, is_idle=bint, flushes_early=bint)
     cdef _schedule(self, long long now)
     @cython.locals(link=Link, known=int, is_new=bint)
@@ -90,6 +90,7 @@ cdef class Tree(Strategy):
     cdef _push_to_parent(self, int worst, long long now)
     @cython.locals(missing=cython.longlong, patience=cython.longlong, push=Push, rare=bint, is_lossy=bint, is_late=bint, is_lost=bint)
     cdef _push(self, Link link, list pushes, bint always, long long now)
+    @cython.locals(pulse=Pulse)
     cdef _send(self, Push push, Link link, bint with_pulse=*)
     @cython.locals(i=int, begin=int)
     cdef _retransmit_missing(self, Link link, long long got, long long missing, long long now)

@@ -26,13 +26,17 @@ because a comparison would fetch what pushes are bringing anyway. A node forward
 *Audiences.* An audience is a set of neighbours that get the same pushes. The children are one, and the parent is another. So is each
 neighbour over a link with a *pace*, which a data budget imposes (see pace.py). That neighbour gets one push per pace, with all that is new
 since the last. Critical updates go at once, and are retransmitted until they are acknowledged.
+
+*Slow lines.* While the node at either end of a link has a limit (see congestion.py), that neighbour is an audience of its own too, and a
+`Throttle` decides what it gets, and when. Such a link may skip pulses, so it marks them as not busy, which lets the nodes below wait longer
+for the next one. A node that cannot keep up steps down while most others have no limit: it prunes its children and declines to be the root.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from priomon_core.config import NEVER, NO_LIMIT, GossipSettings
+from priomon_core.config import NEVER, NO_LIMIT, SECOND, GossipSettings
 from priomon_core.links import EXPIRY, FULL, MOST_MISSING, REST, Flow, Heartbeat, Link
 from priomon_core.messages import Delta, Digest, Message, Pulse, Push, Selection, Summary
 from priomon_core.metrics import Priority
@@ -42,6 +46,7 @@ from priomon_core.repair import Repair
 from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Strategy
 from priomon_core.table import varint_size
+from priomon_core.throttle import Throttle
 
 KEEPALIVE = 2  # periods between two pushes to a parent while there is news; else REST
 LOSSY = 30  # periods for which a link counts as lossy after a loss
@@ -53,11 +58,19 @@ COMPARISON = 3  # round trips that a comparison takes
 PRUNES = 3  # copies of a prune over a link with a pace: a peer that misses it hears nothing until it next sends, minutes later
 FEWEST_LINKS = 3  # that a node has room for, in the smallest cluster
 FIRST_SEARCH = 16  # a node without a parent searches again after a sixteenth of a period, and doubles that pause each time
+THROTTLE_TICKS = 8  # times in a period that a node looks whether a throttled link has room again
+MAX_PULSE_PAUSE = 3  # periods after which a throttled link carries a pulse or a keepalive, even without room
+SLOW_LINKS = 4  # that a node has room for if more would each get less than
+MIN_LINK_RATE = 400  # bytes per second
+SLOW_REPAIR = 4  # near a slow line, comparisons are so many times rarer
+STEP_DOWN_NS = 15 * SECOND  # after its first limit, when a node has found its rate and heard of other slow lines
 _LOW, _CRITICAL = Priority.LOW, Priority.CRITICAL  # C integers, once compiled
 
 
 class Tree(Strategy):
     """One node of the tree; see the top of this file. `links` are those to all its neighbours. All times are in ns."""
+
+    adapts_rate = True
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
@@ -66,7 +79,12 @@ class Tree(Strategy):
         self._heartbeat = Heartbeat(replica, settings.period)
         self._paces = Paces(replica, settings.period)
         self.outbox = self._repair.outbox
-        self.deadline = 0
+        self.congestion = self._repair.congestion
+        self.deadline = self._flush_at = 0
+        self._has_throttles = False
+        self._is_careful = False  # whether a line nearby is slow, or may be
+        self._is_blocked = False  # `Congestion.is_blocked` at the start of the round
+        self._is_slow_minority = False  # whether this node has a limit while most others have none
         self.links: dict[Peer, Link] = {}
         self._parent: Link | None = None
         self._next_link = 1  # its index
@@ -78,6 +96,7 @@ class Tree(Strategy):
         self._changes_at_pulse = 0  # `Repair.changes` when this node, as the root, sent its last pulse
         self._useful = 0  # `Replica.useful` at the last sample
         self._flushed_at = 0
+        self._trouble_at = 0  # when the next loss is worth reporting to the congestion control
         self._adopted_at = 0  # when the parent last changed
         self._grew_at = 0  # when new origins last poured in
         self._introduced_at = 0  # when new origins were last forwarded
@@ -90,11 +109,13 @@ class Tree(Strategy):
         """See `Strategy.seeks`."""
         lonely = self._needs_parent(now)
         self._repair.due(lonely)
-        return (lonely or self._repair.firm) and self._paces.may_search(now)
+        return (lonely or self._repair.firm) and self._repair.seeks(now) and self._paces.may_search(now)
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Send a new pulse if this is the root, offer the pulse to peers, and maintain the links."""
-        self._early_sends.renew(2 if self._paces.own else EARLY_SENDS)
+        if self._is_careful or self.congestion.is_active:
+            self._adapt_to_slow_lines(now)
+        self._early_sends.renew(2 if self._paces.own or self._is_careful else EARLY_SENDS)
         self._alarms.renew(ALARMS)
         if self._paces.renew(self.links):
             self._repair.every = self.settings.repair * max(1, self._paces.own // self._period)
@@ -112,7 +133,7 @@ class Tree(Strategy):
 
     def step(self, due: int) -> int:
         """See `Strategy.step`. A round begins just when it is the node's turn to push to its parent, so that its sample is fresh."""
-        return due if self._parent is None or self._parent.pace else self._heartbeat.next_turn(due - self._period // 2)
+        return due if self._parent is None or self._parent.audience is not None else self._heartbeat.next_turn(due - self._period // 2)
 
     def greet(self, peer: Peer, now: int) -> None:
         """See `Strategy.greet`."""
@@ -124,14 +145,21 @@ class Tree(Strategy):
 
     def flush(self, now: int) -> None:
         """Push what is new to the parent, and retransmit what was not acknowledged in time."""
+        if self._has_throttles:
+            for link in self.links.values():
+                if link.throttle is not None:
+                    self._push_throttled(link, now)
+            if now < self._flush_at:
+                self.deadline = min(self._flush_at, now + self._period // THROTTLE_TICKS)
+                return
         self._flushed_at = now
         self._push_to_parent(_LOW, now)
         if self._parent is None:  # the root flushes after a loss, when news from below comes late
             self._push_to_children(self._news_for_children(_LOW, now), False, now)
-        if now >= self._search_at and self._paces.may_search(now):
+        if now >= self._search_at and self._may_search(now):
             self._offer_to(self.choose())
         self._repair.fetch(0, now)
-        if self._parent is not None and self._parent.is_new() and not self._parent.pace and not self._is_learning(now):
+        if self._parent is not None and self._parent.is_new() and self._parent.audience is None and not self._is_learning(now):
             self._repair.compare(self._parent.peer, firm=True)
         for link in self.links.values():
             if link.asks and link.acked < link.sent and now - link.sent_at >= self._timeout:
@@ -149,18 +177,21 @@ class Tree(Strategy):
             self._search_at = now + self._search_pause if self._search_pause < period else NEVER
             self._search_pause *= 2
         self.deadline = min(self.deadline, self._search_at)
-        flushes_early = parent is not None and parent.is_new() and not parent.pace
+        flushes_early = parent is not None and parent.is_new() and parent.audience is None
         is_idle = parent is not None and len(self.links) == 1 and not parent.has_gap and parent.acked >= parent.sent
         if not is_idle:  # such a leaf has nothing to do before its turn
             for link in self.links.values():
                 flushes_early = flushes_early or now < link.lossy_until
-        if flushes_early:
+        if flushes_early and not self._is_blocked:
             self.deadline = min(self.deadline, now + self._timeout)
+        self._flush_at = self.deadline
+        if self._has_throttles:
+            self.deadline = min(self.deadline, now + period // THROTTLE_TICKS)
 
     def gathers(self) -> bool:
         """See `Strategy.gathers`. It counts the news since the last call."""
         useful, self._useful = self._useful, self.replica.useful
-        return self._useful > useful and not self._heartbeat.pulse.busy
+        return self._useful > useful and not self._heartbeat.pulse.busy and not self._is_careful
 
     def published(self, now: int) -> None:
         """Let a critical update of the node itself leave at once."""
@@ -225,6 +256,111 @@ class Tree(Strategy):
                 link.compared = not message.introductions  # else there may be more, or some were lost
         elif link is not None and link.pace and isinstance(message, Digest | Selection):
             link.compared = not _requests(self.outbox)  # else what it asked for may be lost, and the next push is far off
+        if link is not None and link.pace and _is_split(self.outbox):
+            link.compared = False  # the peer cannot tell whether it got every part, so this side compares again
+
+    # Slow lines
+
+    def _adapt_to_slow_lines(self, now: int) -> None:
+        """Once a round: give each link its share of the rate, and step down if faster nodes can do this node's work."""
+        congestion = self.congestion
+        is_settled = congestion.rate > 0 and now - congestion.limited_at >= STEP_DOWN_NS
+        is_minority = self._heartbeat.declines or congestion.are_slow_lines_rare()  # a node does not change its mind about that
+        self._is_slow_minority = is_settled and is_minority and not self.guests
+        if not self._is_slow_minority:
+            self._heartbeat.decline(False)
+        elif self._falls_behind(now):
+            self._heartbeat.decline(True)
+        if self._heartbeat.declines:
+            for link in list(self.links.values()):
+                if link is not self._parent and link.got:  # a link without an answer is a graft of this node's own
+                    self._prune(link)
+        congestion.neighbours = [link.key for link in self.links.values()]
+        self._has_throttles = False
+        for link in self.links.values():
+            self._set_throttle(link, now)
+        self._is_blocked = congestion.is_blocked(now)
+        self._is_careful = self._has_throttles or self._is_blocked or congestion.rate > 0 or not congestion.are_slow_lines_rare()
+        if not self._paces.own:
+            self._repair.every = self.settings.repair * (SLOW_REPAIR if self._is_careful else 1)
+        self._heartbeat.grace = 2 * congestion.answer_time(self._heartbeat.pulse.root, now) if self._is_careful else 0
+
+    def _falls_behind(self, now: int) -> bool:
+        """Return whether updates wait for this node's line for more than two periods."""
+        return self.congestion.status(now).behind > 2 * self._period
+
+    def _set_throttle(self, link: Link, now: int) -> None:
+        """Start, adjust or end the throttle of a link. A link with a pace needs none."""
+        rate = 0 if link.pace else self.congestion.link_rate(link.key)
+        if not rate:
+            if link.throttle is not None and not link.pace:  # the peer joins a shared audience, and a comparison brings what it lacks
+                self._paces.end(link)
+                link.compared = False
+            link.throttle = None
+            return
+        if link.throttle is None:
+            shared = self._flow.parent if link is self._parent else self._flow.children
+            link.audience = self.replica.audience()
+            if shared is not None and link.got:
+                link.audience.split_from(shared, link.index)
+            link.throttle = Throttle(self.replica, self.congestion, self.settings, link.index, link.key, now)
+            link.lossy_until, link.asks = 0, False
+        link.throttle.rate = rate
+        self._has_throttles = True
+
+    def _maintain_throttled(self, link: Link, throttle: Throttle, now: int) -> None:
+        """`_maintain` for a throttled link. Nothing is repeated before an answer can have come."""
+        silence = now - link.heard_at - 2 * self.congestion.answer_time(link.key, now)
+        if link.key in self.departed or silence > (REST + EXPIRY) * self._period:
+            self._drop(link)
+        elif not link.got:
+            if now - link.sent_at >= self._period and throttle.may_retry("begin", now):
+                self._send_begin(link, now)
+        elif silence > (REST + 1) * self._period:
+            self.silent.append(link.key)
+        elif self.congestion.has_room(link.peer, now):
+            if self._repair.is_stable() and not self._shares_roster(link):
+                if throttle.may_retry("comparison", now):
+                    self._repair.exchange(link.peer)
+            elif link.is_new() and throttle.may_retry("comparison", now):
+                self._repair.compare(link.peer, firm=True)
+
+    def _push_throttled(self, link: Link, now: int) -> None:
+        """Push over a throttled link if it has room and there is a reason to. Lost pushes come before new ones."""
+        throttle, audience, flow = link.throttle, link.audience, self._flow
+        if throttle is None or audience is None or not link.got:
+            return
+        is_child = link is not self._parent
+        has_pulse = is_child and throttle.pulse is not self._heartbeat.pulse
+        is_overdue = (has_pulse or not is_child) and now - link.sent_at >= MAX_PULSE_PAUSE * self._period
+        if not throttle.is_ready(now) and not is_overdue:
+            return
+        start = len(self.outbox)
+        audience.confirm(link.acked)
+        if throttle.lost is not None and throttle.may_retry("retransmission", now):
+            after, upto = throttle.lost
+            throttle.lost = None
+            self._retransmit(link, after, upto, now)
+        else:
+            is_due = (has_pulse and throttle.has_spare()) or is_overdue or throttle.owes_answer
+            is_due = is_due or (link.has_gap and throttle.may_retry("gap", now))
+            listed = throttle.select(audience, not self._shares_roster(link), is_due, now)
+            if listed is None and not is_due:
+                return
+            parts = [] if listed is None else flow.numbered(listed, now, 0)
+            self._push(link, flow.pushes(parts, link.index, link.sent), is_due, now)
+            flow.mark_told(parts, audience)
+        throttle.pulse, throttle.owes_answer = self._heartbeat.pulse, False
+        for _, message in self.outbox[start:]:
+            throttle.spend(message.size)
+
+    def _acknowledge_throttled(self, push: Push, link: Link, throttle: Throttle) -> None:
+        """`_acknowledge` for a throttled link: note what to do when there is room. The next push reveals the loss of the last one."""
+        throttle.owes_answer |= push.asks
+        if push.got and push.got - 1 >= link.acked:
+            link.acked = push.got - 1
+            missing = int(push.missing)
+            throttle.lost = (link.acked, link.acked + missing.bit_length()) if missing else None
 
     # The shape of the tree
 
@@ -244,10 +380,14 @@ class Tree(Strategy):
     def _search(self, partners: Sequence[Peer], now: int) -> None:
         """Look for a better parent among the partners of this round, and among more peers if that is urgent."""
         self._offer_to(partners)
-        if not partners and now - self._adopted_at < EXPLORE * self._period and self._paces.may_search(now):
+        if not partners and now - self._adopted_at < EXPLORE * self._period and self._may_search(now):
             self._offer_to(self.choose())  # no partner of the round, so no probe: each probe may suspect a healthy node
         if partners and self._paces.own and self._needs_parent(now):  # the next pulse may take long, so try several at once
             self._offer_to([*self.choose(), *self.choose()], compares=False)
+
+    def _may_search(self, now: int) -> bool:
+        """Return whether the node's line and its data budget allow it to contact one more peer."""
+        return self.congestion.has_room(None, now) and self._paces.may_search(now)
 
     def _prune_surplus(self) -> None:
         """Prune one child if there are too many, as after two trees have merged here."""
@@ -273,10 +413,15 @@ class Tree(Strategy):
         """For how many more links there is room, below 0 if there are too many. Small clusters allow few, to keep the load even."""
         if self._paces.is_leaf:
             return 1 - len(self.links)
+        if self._is_slow_minority:
+            return 0
         links = 0
         for link in self.links.values():
             links += self._paces.own > 0 or not link.pace
-        return min(self.settings.degree, max(FEWEST_LINKS, self.replica.roster_size.bit_length() - 2)) - links
+        room = min(self.settings.degree, max(FEWEST_LINKS, self.replica.roster_size.bit_length() - 2))
+        if 0 < self.congestion.rate < room * MIN_LINK_RATE:
+            room = min(room, SLOW_LINKS)
+        return room - links
 
     def _offered_pulse(self, root: int) -> Pulse:
         """The pulse to offer to a peer that is no neighbour and follows `root`. A node without a free link says `FULL` hops.
@@ -292,13 +437,16 @@ class Tree(Strategy):
         if link.pace:
             self._maintain_paced(link, now)
             return
+        if link.throttle is not None:
+            self._maintain_throttled(link, link.throttle, now)
+            return
         silence, period, busy = now - link.heard_at, self._period, self._heartbeat.pulse.busy
         usual = (1 if link is self._parent else KEEPALIVE) if busy else REST
         if link.got and self._repair.is_stable() and not self._shares_roster(link):  # one side lacks origins
             self._repair.exchange(link.peer)
         elif (link.is_new() or (link is self._parent and not self._shares_roster(link))) and not self._is_learning(now):
             self._repair.compare(link.peer, firm=True)
-        if link.key in self.departed or silence > (REST + EXPIRY) * period:
+        if link.key in self.departed or silence > (REST + EXPIRY) * period + self._heartbeat.grace:
             self._drop(link)
         elif not link.got:  # the first push, or the answer to it, was lost
             self._send_begin(link, now)
@@ -341,7 +489,7 @@ class Tree(Strategy):
         elif is_better and link is None:
             if theirs.hops < FULL:
                 self._send_begin(self._add_link(peer, message.sender, now), now)  # if the peer accepts, its first pulse makes it the parent
-            elif self._needs_parent(now) and self._early_sends.may(now) and self._paces.may_search(now):
+            elif self._needs_parent(now) and self._early_sends.may(now) and self._may_search(now):
                 self._offer_to(self.choose())
         elif message.asks and (self._heartbeat.precedes(own.root, theirs.root) or (own.root == theirs.root and own.number > theirs.number)):
             self.outbox.append((peer, Summary(self.replica.key, None, self._offered_pulse(theirs.root))))
@@ -378,6 +526,8 @@ class Tree(Strategy):
         link = self.links[peer] = Link(self._next_link, peer, key, self._flow.number, now, got)
         self._next_link += 1
         self._paces.begin(link)
+        if self.congestion.is_active:
+            self._set_throttle(link, now)
         return link
 
     def _send_begin(self, link: Link, now: int) -> None:
@@ -444,13 +594,16 @@ class Tree(Strategy):
             self._repair.request(gaps, peer, push.sender, now)
             link.digested &= link.compared  # the answer must not end a comparison that is under way
             link.compared = False  # until the answer arrives
-        self._acknowledge(push, link, now)
+        if link.throttle is not None:
+            self._acknowledge_throttled(push, link, link.throttle)
+        else:
+            self._acknowledge(push, link, now)
         has_news = self.replica.useful > useful
         is_complete = push.pulse is not None if is_latest else not link.has_gap  # else more follows at once, or is missing
         if self._heartbeat.pulse is not pulse:
             self._push_to_children(self._news_for_children(_LOW, now), True, now)
         elif link is not self._parent:  # news from below waits for this node's turn
-            if has_news and not link.pace and self._repair.is_stable():
+            if has_news and link.audience is None and self._repair.is_stable():
                 self._heartbeat.note_child_news(now)
         elif has_news and is_complete:
             self._push_to_children(self._news_for_children(_LOW, now), False, now)
@@ -463,7 +616,7 @@ class Tree(Strategy):
     def _receive_begin(self, push: Push, link: Link) -> None:
         """Handle the first push over a link. From its answer on, both sides push all that is new, so what came before can be compared."""
         link.begin(push.number)
-        if link is not self._parent and not link.pace:
+        if link is not self._parent and link.audience is None:
             self._flow.begin_children()
         if not push.grafts():
             self._repair.compare(link.peer, firm=True)
@@ -510,7 +663,7 @@ class Tree(Strategy):
         """What the children were not told yet, of class `worst` or more urgent."""
         acked, count, keyed = NO_LIMIT, 0, False
         for link in self.links.values():
-            if link is not self._parent and not link.pace and link.got:
+            if link is not self._parent and link.audience is None and link.got:
                 count += 1
                 acked = min(acked, link.acked if link.acked < link.sent else NO_LIMIT)
                 keyed = keyed or not self._shares_roster(link)
@@ -527,6 +680,8 @@ class Tree(Strategy):
         for link in self.links.values():
             if link.pace and link is not self._parent:
                 self._push_paced(link, always and self._paces.is_due(link, now), now, always and self._paces.own > 0)
+            elif link.throttle is not None:
+                self._push_throttled(link, now)
             elif link is not self._parent and link.got:  # else nobody has answered yet, and both sides will compare
                 self._push(link, flow.pushes(parts, link.index, link.sent), always, now)
         flow.mark_told(parts, flow.children)
@@ -535,6 +690,9 @@ class Tree(Strategy):
         """Push what is new, of class `worst` or more urgent, to the parent. Without news, send a keepalive now and then."""
         flow, link = self._flow, self._parent
         if link is None:
+            return
+        if link.throttle is not None:
+            self._push_throttled(link, now)
             return
         if link.pace or flow.parent is None:
             self._push_paced(link, worst == _LOW, now)
@@ -602,7 +760,8 @@ class Tree(Strategy):
         push.got = link.got
         push.size += varint_size(push.got) + (varint_size(push.missing) if push.missing else 0)
         if with_pulse and push.number and push.pulse is None and link is not self._parent and link.got:
-            push.pulse = self._heartbeat.pulse
+            pulse = self._heartbeat.pulse
+            push.pulse = pulse if link.throttle is None else Pulse(pulse.root, pulse.number, pulse.hops, False, pulse.lead)
             push.size += push.pulse.size
         self.outbox.append((link.peer, push))
 
@@ -618,7 +777,12 @@ class Tree(Strategy):
 
     def _retransmit(self, link: Link, after: int, upto: int, now: int) -> None:
         """Retransmit the origins of the pushes after `after` up to `upto`, as far as they fit in a burst of datagrams."""
-        link.sent_at, link.lossy_until = now, 0 if link.pace else now + LOSSY * self._period
+        if self._is_blocked and link.throttle is None:
+            return
+        link.sent_at, link.lossy_until = now, 0 if link.audience is not None else now + LOSSY * self._period
+        if now >= self._trouble_at:  # on a lossy network this happens many times a round
+            self._trouble_at = now + self._period
+            self.congestion.note_trouble(now)
         audience = self._sole_audience(link) or self._flow.begin_children()
         parts = self._flow.retransmission(audience, link.acked, after, upto, not self._shares_roster(link))
         pushes = self._flow.pushes(parts, link.index, after) or [self._flow.empty(parts[-1].number, after)]
@@ -635,6 +799,11 @@ def _has_digest(messages: Outbox) -> bool:
 def _requests(outbox: Outbox) -> bool:
     """Whether any of these messages asks for news."""
     return any(isinstance(message, Delta) and message.requests for _, message in outbox)
+
+
+def _is_split(outbox: Outbox) -> bool:
+    """Return whether these messages hold a digest or a delta that takes several datagrams."""
+    return sum(isinstance(message, Digest | Delta) for _, message in outbox) > 1
 
 
 def _only_introduces(push: Push) -> bool:
@@ -671,9 +840,11 @@ class Paces:
     def begin(self, link: Link) -> None:
         """Give a link the slower pace of both neighbours."""
         link.pace = max(self.own, self._of(link.key)) if self._replica.metered else 0
-        if link.pace and link.audience is None:
+        if link.pace and link.throttle is not None:
+            link.throttle, link.compared = None, False
+        elif link.pace and link.audience is None:
             link.audience, link.compared = self._replica.audience(), False
-        elif link.audience is not None and not link.pace:
+        elif link.audience is not None and not link.pace and link.throttle is None:
             self.end(link)
             link.compared = False
 

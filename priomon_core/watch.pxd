@@ -11,6 +11,7 @@ from priomon_core.swim cimport Awareness, Swim
 from priomon_core.table cimport Row
 
 cdef int _LATEST, _PING, _ACK, _PING_REQUEST, _INDIRECT_ACK, _ALIVE
+cdef long long NEVER
 
 cdef class Rotation:
     cdef object _random
@@ -26,7 +27,7 @@ cdef class Watch(Receiver):
     cdef dict _direct
     cdef readonly list outbox
     cdef Strategy _strategy
-    cdef object _directory, _random, _peers, _heard
+    cdef object _directory, _random, _peers, _heard, _congestion
     cdef Rotation _rotation
     cdef TokenBucket _contacts
     cdef long long _limit, _catch_up_at, _reconnect

@@ -19,7 +19,7 @@ from math import gcd
 from random import Random
 
 from priomon_core.beliefs import Event, Joined, Membership, Stalled
-from priomon_core.config import DETECTORS, SECOND, DetectionSettings, GossipSettings
+from priomon_core.config import DETECTORS, NEVER, SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.messages import Ask, Call, Claim, Delta, Digest, Message, Selection, State, claims_size
 from priomon_core.pace import CONTACTS, TokenBucket
@@ -75,6 +75,9 @@ AFTER_RETURN = 32  # nodes that it tries in one of the first rounds after it was
 CATCH_UP = 10  # rounds between two questions for news of departed nodes
 WITNESSES = 5  # nodes that find out themselves about one that another suspects
 FAREWELLS = 8  # nodes that a leaving node says goodbye to
+MAX_STRETCH = 6.0  # a suspicion lasts up to so many times as long on slow lines
+SLOW_CONTACT_SHARE = 0.15  # of its turns as a partner that one of a few slow nodes gets
+SLOW_CLAIMS_ROOM = 44  # bytes of a message for claims that are only passed on, where a line is slow
 _PING, _ACK, _PING_REQUEST, _INDIRECT_ACK = Ask.PING, Ask.ACK, Ask.PING_REQUEST, Ask.INDIRECT_ACK  # C integers, once compiled
 _ALIVE = State.ALIVE
 
@@ -104,6 +107,7 @@ class Watch(Receiver):
         self.relays = Relays(replica, directory)
         self.replica = replica
         self._strategy = strategy
+        self._congestion = strategy.congestion
         self.outbox = strategy.outbox
         self._directory = directory
         self._limit = gossip.datagram_limit
@@ -122,6 +126,8 @@ class Watch(Receiver):
         self.detector: Detector = DETECTORS.load(settings.detector)(self, settings, gossip.period)
         self._heard = self.detector.heard
         self._swim = self.detector if isinstance(self.detector, Swim) else None  # whose calls cost less, once compiled
+        if self._swim is not None:
+            self._swim.congestion = self._congestion
 
     def due(self) -> int:
         """When `wake` has something to do at the latest (ns)."""
@@ -152,11 +158,13 @@ class Watch(Receiver):
     def partners(self, peers: Sequence[Peer], count: int) -> list[Peer]:
         """Whom to contact next: each peer in turn, except those that have departed, cannot be reached straight, or are spared."""
         self._peers = peers
-        is_choosy = self.membership.departed or self.relays.some or self.replica.metered
+        is_choosy = self.membership.departed or self.relays.some or self.replica.metered or self._congestion.is_active
         return self._rotation.next(peers, count, self._is_passed_over if is_choosy else None)
 
     def _is_passed_over(self, peer: Peer) -> bool:
         key, relays = self._directory.key_at(peer), self.relays
+        if self._congestion.rate_of(key) and self._congestion.are_slow_lines_rare() and self._random.random() > SLOW_CONTACT_SHARE:
+            return True
         return key is not None and (key in self.membership.departed or self.replica.is_spared(key) or (relays.some and relays.is_far(key)))
 
     def round_begun(self, messages: Outbox, now: int) -> None:
@@ -216,7 +224,7 @@ class Watch(Receiver):
 
     def is_restless(self, now: int) -> bool:
         """Whether to contact peers in order to spread claims. A node with a data budget cannot always afford that."""
-        if not self.membership.is_restless():
+        if not self.membership.is_restless() or not self._congestion.has_room(None, now):
             return False
         pace = self.replica.pace(self.replica.key)
         return not pace or self._contacts.take(pace, now)
@@ -262,19 +270,39 @@ class Watch(Receiver):
             self._note(now)
         if message.claims:
             self._owed = source, self._hear(message.claims, source, now)
+        if membership.deadline != NEVER:
+            self._note_slow_suspect(message.sender, now)
+        if membership.accused:
+            self._congestion.note_trouble(now, True)
         while membership.accused:
             key = membership.accused.pop()
-            if self._random.random() * membership.live < WITNESSES:
+            if self._random.random() * membership.live < WITNESSES and self._congestion.has_room(None, now):
                 self.probe(key, now)
         while replica.displaced:
             self.accuse(replica.displaced.pop(), now, "another node has its address")
         replica.has_events = False
         self.attach_claims()
 
+    def _note_slow_suspect(self, sender: int, now: int) -> None:
+        """Tell the congestion control if the sender of a message has been suspected for a while without refuting."""
+        belief = self.membership.belief(sender)
+        if belief is not None and belief.state == State.SUSPECT and 2 * (now - belief.since) > self.membership.period:
+            self._congestion.note_slow_suspect(sender, now)
+
     def wake(self, now: int) -> None:
         """Do what is due. Called once a round, and when `due` has come."""
+        if self.membership.deadline != NEVER:
+            self._stretch_suspicions(now)
         self.membership.expire(now)
         self.detector.wake(now)
+
+    def _stretch_suspicions(self, now: int) -> None:
+        """Give suspects more time if an answer takes more than half a period."""
+        congestion, period = self._congestion, self.membership.period
+        if self.membership.is_restless():
+            congestion.note_trouble(now, True)  # the answer to an echo may say that a suspect is only slow
+        if congestion.is_active or 2 * congestion.round_trip(now) > period:
+            self.membership.stretch_suspicions(lambda key: min(2 * congestion.answer_time(key, now) / period, MAX_STRETCH))
 
     def stalled(self, now: int, late: int) -> None:
         """This node woke `late` ns after its deadline, suspended or starved. What it did not hear in that time counts against nobody."""
@@ -314,7 +342,12 @@ class Watch(Receiver):
 
     def helpers(self, target: int, count: int) -> list[int]:
         """See `Means.helpers`."""
-        return [key for key in self._some(count) if key != target and not self.replica.is_spared(key)][:count]
+        return [key for key in self._some(count) if key != target and not self._is_spared(key)][:count]
+
+    def _is_spared(self, key: int) -> bool:
+        """Return whether a node should not be asked for help, because it has a data budget or one of the few slow lines."""
+        congestion = self._congestion
+        return self.replica.is_spared(key) or (congestion.rate_of(key) > 0 and congestion.are_slow_lines_rare())
 
     def _some(self, count: int) -> list[int]:
         """More than `count` live nodes at random, if there are so many."""
@@ -327,6 +360,7 @@ class Watch(Receiver):
 
     def accuse(self, key: int, now: int, rule: str) -> None:
         """See `Means.accuse`. The accused is told at once."""
+        self._congestion.note_trouble(now, True)
         if self.membership.accuse(key, now, rule):
             self.ping(key)
 
@@ -365,6 +399,7 @@ class Watch(Receiver):
         answers = tuple(dict.fromkeys(better for claim in claims if (better := membership.hear(claim, now)) is not None))
         if membership.incarnation > incarnation:
             self.awareness.worsen()
+            self._congestion.note_trouble(now, True)
         if any(answer.key == self.replica.key for answer in answers) and all(peer != source for peer, _ in self.outbox):
             self.outbox.append((source, self._ack))
         return answers
@@ -377,7 +412,7 @@ class Watch(Receiver):
         """
         membership, random = self.membership, self._random
         for key in membership.last_calls(now):
-            if self._affords(key, self.membership.period):
+            if self._affords(key, self.membership.period) and self._is_witness(key, now):
                 self.ping(key)
         missing = list(membership.departed)
         pings = min(int(len(missing) / membership.live * self._retry_share + random.random()), MOST_RETRIES)
@@ -386,9 +421,15 @@ class Watch(Receiver):
         contested = [key for key in self._contested if key in membership.departed]
         self._contested.clear()
         for key in dict.fromkeys([*contested, *random.sample(missing, min(pings, len(missing)))]):
-            if self._affords(key, self._reconnect):
+            if self._affords(key, self._reconnect) and self._congestion.has_room(None, now):
                 self.ping(key)
         return tuple(membership.question(key) for key in contested if membership.state(key) == State.DEAD)[:1]
+
+    def _is_witness(self, key: int, now: int) -> bool:
+        """Return whether to ask a suspect before the verdict. On slow lines only a few nodes do, or their pings would drown its answer."""
+        if 2 * self._congestion.answer_time(key, now) <= self.membership.period:
+            return True
+        return self._random.random() * self.membership.live < 1 and self._congestion.has_room(None, now)
 
     def _affords(self, key: int, every: int) -> bool:
         """Whether to ping a node now that all together ping `every` so many ns. Where one has a data budget, its pace takes the place."""
@@ -447,6 +488,8 @@ class Watch(Receiver):
             while size > room:
                 first = first[:-1]
                 size = claims_size(first)
+            if self._congestion.is_active and self._congestion.is_slow(peer):
+                room = min(room, size + SLOW_CLAIMS_ROOM)
             # A claim is repeated a few times only: a node that is probably dead must not use them up.
             taken = membership.claims.take(room - size, membership.known) if membership.claims.count and not accused else []
             riding = (*first, *[claim for claim in taken if claim not in first])

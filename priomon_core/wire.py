@@ -12,9 +12,11 @@ from hashlib import blake2b
 
 from priomon_core import messages
 from priomon_core.cluster.sync import Sync, decode_sync
+from priomon_core.echoes import Echo
 from priomon_core.errors import WireError
 from priomon_core.filter import Change
 from priomon_core.identity import KEY_BITS, KEY_BYTES, Identity
+from priomon_core.lines import SMALLEST_REPORT, put_report, take_report
 from priomon_core.messages import BUSY, Ask, Message, Pulse, Update, age_code
 from priomon_core.metrics import MAX_METRICS
 from priomon_core.news import INTRODUCED, Entries
@@ -314,6 +316,22 @@ class Codec:
         subjects = (reader.integer("requester"), reader.integer("target")) if kind >= Ask.PING_REQUEST else (0, 0)
         return messages.Call(sender, kind, *subjects, reader.end())
 
+    def _put_echo(self, out: bytearray, echo: Echo, replica: Replica, now: int) -> None:
+        put_bits(out, (echo.is_answer,))
+        out += bytes((echo.number, echo.backlog))
+        put_varint(out, len(echo.reports))
+        for report in echo.reports:
+            put_report(out, report)
+
+    def _take_echo(self, reader: Reader, sender: int, replica: AgentReplica) -> Echo:
+        (is_answer,) = reader.bits(1, "flags of an echo")
+        number, backlog = reader.byte("number of an echo"), reader.byte("backlog")
+        reports, key = [], -1
+        for _ in range(reader.count(SMALLEST_REPORT, "line reports")):
+            reports.append(take_report(reader, key))
+            key = reports[-1].key
+        return Echo(sender, number, is_answer, backlog, tuple(reports), reader.end())
+
     def _put_query(self, out: bytearray, query: messages.Query, replica: Replica, now: int) -> None:
         put_integer(out, query.number, messages.NUMBER_BYTES)
         put_integer(out, query.target)
@@ -384,6 +402,7 @@ _FORMS: dict[type, tuple[int, Callable[..., None], Callable[..., Message]]] = { 
     messages.Correction: (0x42, Codec._put_correction, Codec._take_delta),
     messages.Call: (0x43, Codec._put_call, Codec._take_call),  # to 0x46
     messages.Query: (0x47, Codec._put_query, Codec._take_query),
+    Echo: (0x57, Codec._put_echo, Codec._take_echo),
     messages.Push: (0x50, Codec._put_push, Codec._take_push),
     messages.Feedback: (0x51, Codec._put_feedback, Codec._take_feedback),
     messages.Summary: (0x52, Codec._put_summary, Codec._take_summary),

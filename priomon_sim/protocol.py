@@ -89,6 +89,8 @@ class Protocol(Scuttlebutt):
     Nodes are numbered from 0. `now` is the node's time in nanoseconds since the start of the run.
     """
 
+    adapts_rate = False  # a protocol under study sends exactly what it says
+
     # Private names have two underscores, so that they cannot collide with those of a subclass.
     now = 0
     __me = 0

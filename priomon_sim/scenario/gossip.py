@@ -95,7 +95,7 @@ class Gossip(Settings):
     """Encrypted datagrams, as agents with a key send them: 33 B more each, within the datagram limit. Streams (demon) stay as they
     are. Default: false."""
     datagram_limit: OrNone[Size] = _gossip("datagram_limit", SIZE.format)
-    burst: int = _gossip("burst", ge=1)
+    burst: OrAuto[Annotated[int, Field(ge=1)]] = _gossip("burst", lambda _: "auto")
     settling: int = _gossip("settling", ge=0)
     ageing: PositiveDuration = _gossip("ageing", DURATION.format)
     flushes: int = _gossip("flushes", ge=1)
@@ -120,6 +120,8 @@ class Gossip(Settings):
         """These settings as the core has them."""
         limit = NO_LIMIT if self.datagram_limit is None else self.datagram_limit
         values = {setting.name: getattr(self, setting.name) for setting in fields(GossipSettings)}
+        if self.burst is None:
+            del values["burst"]
         return GossipSettings(**values | {"datagram_limit": limit, "strategy": SIMULATED.get(self.strategy, self.strategy)})
 
 

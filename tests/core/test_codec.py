@@ -12,9 +12,11 @@ from hypothesis import strategies as st
 from priomon_core.cluster.entry import FOREVER, Entry
 from priomon_core.cluster.ranges import Range
 from priomon_core.cluster.sync import EntryItem, RangeItem, Step, Sync
+from priomon_core.echoes import Echo
 from priomon_core.errors import SettingError, WireError
 from priomon_core.filter import Change
 from priomon_core.identity import LARGEST_GENERATION, Address, Identity, describe
+from priomon_core.lines import MAX_RATE, LineReport
 from priomon_core.messages import (
     LARGEST_INCARNATION,
     Answer,
@@ -152,7 +154,7 @@ def cases(draw: st.DrawFn) -> Case:
     updates = {key: Update(draw(VERSIONS), draw(st.integers(0, 255)), draw(changes(metrics))) for key in keys}
     sender, claims, flags = draw(KEYS), draw(CLAIMS), [draw(st.booleans()) for _ in range(4)]
     chosen = [slot for slot in range(count) if slot != listener.own and draw(st.booleans())]
-    kind = draw(st.sampled_from((Answer, Buckets, Call, Delta, Digest, Feedback, Notes, Push, Query, Selection, Summary, Sync)))
+    kind = draw(st.sampled_from((Answer, Buckets, Call, Delta, Digest, Echo, Feedback, Notes, Push, Query, Selection, Summary, Sync)))
     if kind is Digest:
         start = draw(st.integers(0, count - 1))
         length = draw(st.integers(1, count - start))
@@ -195,6 +197,11 @@ def cases(draw: st.DrawFn) -> Case:
         message = Notes(sender, draw(NOTES), draw(st.none() | KEYS), claims)
     elif kind is Sync:
         message = Sync(sender, draw(RANGES), draw(ENTRIES), *flags[:2], claims)
+    elif kind is Echo:
+        octet, rate = st.integers(0, 255), st.integers(0, MAX_RATE)
+        report = st.builds(LineReport, KEYS, st.integers(0, 2**40), rate, octet, octet, octet, st.booleans(), st.booleans())
+        reports = draw(st.lists(report, max_size=3, unique_by=lambda each: each.key))
+        message = Echo(sender, draw(octet), flags[0], draw(octet), tuple(sorted(reports)), claims)
     elif kind is Query:
         message = Query(sender, draw(st.integers(0, NUMBER_END - 1)), draw(KEYS), draw(VERSIONS | st.just(0)), claims)
     else:

@@ -1,0 +1,134 @@
+"""The states and the rate of congestion control, driven by made-up round trips."""
+
+from __future__ import annotations
+
+from priomon_core.config import SECOND
+from priomon_core.congestion import DATAGRAM_OVERHEAD, DRAIN_NS, MAX_CHECK_NS, MIN_HOLD_NS, Congestion, State
+from priomon_core.identity import Address, Identity
+from priomon_core.lines import FORWARDS, HEARSAY, REPORT_TTL_NS, LineReport, LineReports, LineStatus
+from priomon_core.metrics import BUILT_IN
+from priomon_core.replica import AgentReplica
+
+FAST, SLOW = SECOND // 25, 2 * SECOND
+
+
+class Line:
+    """A node's congestion control, with 1,000 bytes arriving per second."""
+
+    def __init__(self):
+        self.congestion = Congestion(AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN))
+        self.congestion.is_enabled = True
+        self.now = SECOND
+        self.congestion.note_trouble(self.now)
+
+    def wait(self, duration):
+        for _ in range(duration // FAST):
+            self.now += FAST
+            self.congestion.count_received(1000 * FAST // SECOND - DATAGRAM_OVERHEAD, self.now)
+        self.congestion.expire(self.now)
+
+    def echo(self, round_trip, times=1, lost=False):
+        for _ in range(times):
+            sent_at = self.now
+            self.congestion.note_echo(sent_at)
+            self.wait(round_trip)
+            if not lost:
+                self.congestion.note_round_trip(sent_at, self.now)
+
+
+def limited():
+    line = Line()
+    line.echo(SLOW, 3)
+    return line
+
+
+def test_three_late_echoes_set_a_limit_below_what_was_arriving():
+    line = Line()
+    line.echo(SLOW, 2)
+    assert line.congestion.state is State.CHECKING
+    line.echo(SLOW)
+    assert line.congestion.state is State.LIMITED
+    assert 600 < line.congestion.rate < 800
+
+
+def test_one_echo_in_time_ends_a_check():
+    line = Line()
+    line.echo(SLOW, 2)
+    line.echo(FAST)
+    assert (line.congestion.state, line.congestion.is_active) == (State.OPEN, False)
+
+
+def test_loss_alone_never_sets_a_limit():
+    line = Line()
+    for _ in range(MAX_CHECK_NS // SECOND + 1):
+        line.echo(SECOND, lost=True)
+        assert line.congestion.rate == 0
+    assert line.congestion.state is State.OPEN
+
+
+def test_echoes_that_were_under_way_during_a_stall_do_not_count():
+    line = Line()
+    for _ in range(3):
+        line.congestion.note_echo(line.now)
+    line.congestion.note_stall(line.now + SLOW)
+    for _ in range(3):
+        line.congestion.note_round_trip(line.now, line.now + SLOW)
+    assert line.congestion.rate == 0
+
+
+def test_rate_falls_with_a_queue_and_rises_without():
+    line = limited()
+    line.wait(DRAIN_NS)
+    first = line.congestion.rate
+    line.echo(SLOW, 3)
+    assert line.congestion.rate < 0.7 * first
+    line.echo(FAST, 10)
+    assert line.congestion.rate > first
+
+
+def test_rate_does_not_grow_far_beyond_what_is_used():
+    line = limited()
+    line.echo(FAST, 100)
+    assert 1000 < line.congestion.rate < 3000
+
+
+def test_delay_that_does_not_follow_the_rate_is_distance():
+    line = Line()
+    line.echo(FAST)
+    line.wait(5 * SECOND)
+    line.congestion.note_trouble(line.now)
+    line.echo(SECOND, 3)
+    assert line.congestion.state is State.LIMITED
+    line.echo(SECOND, 9)
+    assert line.congestion.state is State.OPEN
+
+
+def test_limit_ends_when_it_is_not_needed():
+    line = limited()
+    line.congestion.note_backlog(7, 3 * SECOND, line.now)
+    assert line.congestion.status(line.now) == LineStatus(line.congestion.rate, True, False, 3 * SECOND)
+    line.wait(MIN_HOLD_NS + SECOND)
+    assert line.congestion.status(line.now) == LineStatus()
+
+
+def report(number, rate):
+    return LineReport(7, number, rate, 1, 0, 0, True, False)
+
+
+def test_newer_report_replaces_hearsay_and_older_ones():
+    reports = LineReports()
+    assert reports.add(report(HEARSAY, 300), 0)
+    assert reports.add(report(2, 900), 0)
+    assert not reports.add(report(1, 500), 0)
+    assert reports.limited[7].rate == 900
+    reports.add(report(3, 0), 0)
+    assert not reports.limited
+
+
+def test_report_is_passed_on_a_few_times_and_stays_expired():
+    reports = LineReports()
+    reports.add(report(1, 500), 0)
+    assert sum(len(reports.take_news(4)) for _ in range(20)) == FORWARDS
+    reports.expire(REPORT_TTL_NS + 1)
+    reports.add(report(1, 500), REPORT_TTL_NS + 1)
+    assert not reports.limited
