@@ -95,10 +95,10 @@ class Routes:
 
     def to(self, peer: Address) -> list[Address]:
         """Return the addresses to which a datagram for a peer can be sent, the best one first."""
-        addresses = self.paths.destinations(peer)
         if self._source is not None and peer in (self._sender, self._source):
-            addresses.insert(0, self._source)
-        elif not addresses and home_of(peer.host) == home_of(self._replica.identity.address.host):
+            return [self._source]
+        addresses = self.paths.destinations(peer)
+        if not addresses and home_of(peer.host) == home_of(self._replica.identity.address.host):
             addresses = [machine_of(peer)]  # both are behind the same router
         return [self.endpoint(address) for address in addresses]
 
