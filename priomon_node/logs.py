@@ -129,13 +129,17 @@ EVENTS = {  # by the message in the log, and for alerts also by their rule
 def told(event: str, fields: Mapping[str, Any]) -> Kind:
     """How people hear of an event."""
     kind = EVENTS.get(f"{event} {fields.get('rule')}") or EVENTS.get(event) or Kind()
-    if kind is DOWN and NO_AGENT in fields["text"]:
+    if event == "alert is over" and fields.get("reason", "recovered") != "recovered":  # removed or exempted, so not "up"
+        return EVENTS[event]
+    if kind is DOWN and fields.get("reason") == "agent_dead":
         return kind._replace(one=NO_AGENT, several=NO_AGENT.replace("answers", "answer"), colour=YELLOW)
     return kind
 
 
 def sentence(event: str, fields: Mapping[str, Any]) -> str:
     """An event with its fields, for people."""
+    if event == "alert is over" and "summary" in fields:  # older agents send the text of the firing alert instead
+        return str(fields["text"])
     if event.endswith("is over"):
         is_back = fields.get("rule") == CUT_OFF
         return f"{fields['name']} is connected again" if is_back else f"over: {fields.get('problem') or fields['text']}"

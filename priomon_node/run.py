@@ -23,9 +23,8 @@ from priomon_core.config import SEAL_OVERHEAD
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address, Identity, machine_of
 from priomon_node.agent import Agent
-from priomon_node.alerts.alerts import Alerts, fullest
-from priomon_node.alerts.messenger import Messenger
-from priomon_node.alerts.shared import Shared
+from priomon_node.alerts.older_agents import fullest
+from priomon_node.alerts.service import ALERTS_FILE, Alerting
 from priomon_node.health import stuck, tell, until_broken
 from priomon_node.logs import Log
 from priomon_node.measure.samples import Samples
@@ -174,9 +173,9 @@ class Program:
         self.spending = Spending(agent, settings.data or 0, log.report)
         self.spending.restore(await state.read(DATA))
         past, ask = None if self.history is None else self.history.series, partial(fullest, agent, self.samples.machine, self.neighbours)
-        self.alerts = Alerts(agent, settings.alerts, log.report, past, ask)
-        self.messenger = Messenger(agent, self.alerts, settings.notify, log, self._page)
-        self.shared = Shared(agent, self.alerts, self.messenger, lambda: self.keyring)
+        self.alerting = alerting = Alerting(agent, settings.alerts, settings.notify, log, lambda: self.keyring, self._page, past, ask)
+        alerting.restore(await state.read(ALERTS_FILE))
+        self.alerts, self.messenger, self.shared = alerting.alerts, alerting.messenger, alerting.shared
         self.shared_state = SharedState(agent, state)
         self.alerts.complaints.append(self.shared_state.warnings)
         self.alerts.complaints += [self.complaints, self.supervisor.complaints, state.complaints, self.samples.complaints]
@@ -213,7 +212,7 @@ class Program:
     def kept(self) -> list[Kept]:
         """What outlives a restart."""
         disks = Kept(DISKS, lambda: {"disks": self.samples.machine.storage.expected})
-        return [*kept_of(self.agent), self.invitations.kept, self.spending.kept, disks]
+        return [*kept_of(self.agent), self.invitations.kept, self.spending.kept, self.alerting.kept, disks]
 
     def looks(self) -> dict[str, Callable[[], object]]:
         """What is done once a second, by the names under which people hear of a failure."""

@@ -11,20 +11,24 @@ that it is down, and once that it is back. No node may show all as fine while on
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from random import Random
+from types import MappingProxyType
 from typing import NamedTuple
 
 import numpy as np
 
 from priomon_core.beliefs import Died
+from priomon_core.cluster.entry import Entry
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.incidents import CALM, DOWN, Change, Notifier, Outages, kind_of
+from priomon_core.incidents import DOWN, kind_of
 from priomon_core.members import Member, Roll
 from priomon_core.metrics import BUILT_IN
-from priomon_core.notes import YOUNG, Note
+from priomon_core.notes import YOUNG
+from priomon_core.notifier import RESOLVE_DELAY, Change, Notifier
+from priomon_core.outages import Outages
 from priomon_core.strategy import create
 from priomon_sim.clock import Clock
 from priomon_sim.driver import Driver
@@ -132,7 +136,7 @@ class People:
         """The run is over."""
         undisturbed = now - max(self._back.values(), default=0)  # a node that was away waits anew before it tells an end
         for name in sorted(self._believed - self._gone.keys()):
-            if undisturbed > (CALM << self._times[name] - 1) + SURELY:
+            if undisturbed > (RESOLVE_DELAY << self._times[name] - 1) + SURELY:
                 self._find("end lost", name, self._back.get(name, 0))
         for name in list(self._gone):
             self.regain(name, now)
@@ -178,10 +182,10 @@ class People:
 
 
 class Disk(NamedTuple):
-    """What a node finds again after a restart: members, and notes as they were at `now` (ns)."""
+    """What a node finds again after a restart: members, and the stores as they were at `now` (ns)."""
 
     members: Sequence[Member] = ()
-    notes: Sequence[Note] = ()
+    stores: Mapping[str, Sequence[Entry]] = MappingProxyType({})
     now: int = 0
 
 
@@ -272,7 +276,7 @@ class Ordeal:
         (self._polite.add if announced else self._polite.discard)(node)
         self.people.miss(self._telling.pop(node, ()), unnoted=True)
         now = self._driver.now
-        self._disks[node] = Disk(self._rolls[node].stored(NOON + now // SECOND), self._driver.nodes[node].notes.lasting(now), now)
+        self._disks[node] = Disk(self._rolls[node].stored(NOON + now // SECOND), self._driver.nodes[node].stores.snapshot(now), now)
         self._driver.stop(node, announced)
         self._left[node] = self._driver.now
 
@@ -342,8 +346,7 @@ class Ordeal:
         """Ask the present life of a node once a second what it has to tell, and what its page shows."""
         life, disk = self._driver.nodes[node], self._disks[node]
         roll = self._rolls[node] = Roll(life, disk.members)
-        for note in disk.notes:
-            life.notes.restore(note._replace(life=note.life - (self._driver.now - disk.now) // SECOND), self._driver.now)
+        life.stores.restore(disk.stores, self._driver.now, (self._driver.now - disk.now) // SECOND)
         outages = Outages(life, roll)
         notifier = Notifier(life, outages)
         started = self._driver.now

@@ -1,12 +1,13 @@
-"""Alerts by the cluster itself: every agent evaluates the same rules for all nodes, and one of them tells people."""
+"""Alerts by the cluster itself: every agent evaluates the same rules for all nodes, and one of them sends each notification."""
 
 from priomon_core.errors import PriomonError
 
 
 class ChannelError(PriomonError):
-    """People were not told. The message says why.
+    """A notification was not delivered. The message says why.
 
-    The other side wants to hear nothing for some `seconds`, what the message says `is_outdated`, or the other side `is_silent`.
+    `seconds` is the pause that the server asked for. `is_outdated` means that the notification stopped being true before it was sent, and
+    `is_silent` that the server was unreachable.
     """
 
     def __init__(self, reason: str, seconds: float = 0.0, is_outdated: bool = False, is_silent: bool = False) -> None:

@@ -1,120 +1,58 @@
-"""The alerts of an agent: what it finds wrong with any machine, evaluated every second.
+"""Evaluates the rules for all machines every second, and forms this agent's opinion of every incident.
 
-An agent that does not see a majority of the machines cannot judge the others. It then says that it is cut off, and nothing about them.
+Each evaluation starts from the current state. It judges every alert that this agent has and every incident that the cluster has reported,
+so an incident is resolved even if no running agent saw it begin or end.
 
-Alerts have the states of Prometheus:
-
-    inactive --condition holds--> pending --for the rule's time--> firing --not any more--> resolved --after an hour--> inactive
-
-An inactive alert takes no memory. If a node cannot be judged, because it is dead or has left, its firing alerts stay and its pending ones
-end. Those of a forgotten node end without a message.
+An agent that does not see a majority of the machines cannot judge the others. It then reports that it is cut off, and judges only itself.
 """
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable, Container, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
-from functools import partial
-from typing import TYPE_CHECKING, Literal
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from priomon_core.config import SECOND
-from priomon_core.errors import PriomonError
-from priomon_core.incidents import CUT_OFF, Outages, announced
+from priomon_core.incidents import CUT_OFF, DOWN, MACHINE, Incident, Subject, announced
 from priomon_core.messages import State
-from priomon_core.metrics import ABSENT, STORAGE, Metric
-from priomon_core.words import in_words, listed
-from priomon_node.alerts.conditions import Conditions, Finding, Forecasts, Read
-from priomon_node.alerts.rules import Rule, in_force
-from priomon_node.alerts.shared import silences
+from priomon_core.metrics import ABSENT, FAILING, STORAGE, Metric
+from priomon_core.outages import Outages
+from priomon_node.alerts import wording
+from priomon_node.alerts.conditions import Conditions, Finding, incident_of
+from priomon_node.alerts.filesystems import subject_of
+from priomon_node.alerts.forecasts import Forecasts, Read
+from priomon_node.alerts.lifecycle import MAX_GAP, Alert, advance
+from priomon_node.alerts.older_agents import file_under_machines, has_older_agents, machine_key
+from priomon_node.alerts.rules import ALARM, AWAY, Rule, alarm_name, in_force, severity_rank
+from priomon_node.alerts.silences import Silence, silences
+from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.health import SILENT, UNHEARD, UNREAD, problems
-from priomon_node.waiting import Worker, beat
-from priomon_node.web import view
+from priomon_node.waiting import beat
 from priomon_node.web.view import Json, Machine, Machines, machines, metrics
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
-    from priomon_node.measure.samples import Machine as Measured
-    from priomon_node.network.peers import Neighbours
 
-SHOWN = 3600 * SECOND  # how long an alert that is over is kept
-
-MOST_DISKS = 5  # machines that are asked at a time
-PATIENCE = 3.0  # seconds: a message must not wait for long
-
-LOOK_AHEAD = 10.0  # seconds between two looks for trends
-EXPLAINED = 30.0  # seconds until a machine is asked again which of its disks is full
-FEW = 4  # machines that are named
-MOST_CALLED = 4096  # machines for which it is remembered which rules they have
-COLOURS = {"critical": "bad", "warning": "warn"}  # severity of a rule -> of a notice
+FORECAST_INTERVAL = 10.0  # seconds
+ASK_INTERVAL = 30.0  # seconds until an older agent is asked again which of its disks is full
+MAX_ASKED = 5  # older agents at a time
+MAX_CACHED_MACHINES = 4096  # whose rules are cached
+MAX_UNMEASURED = 300 * SECOND  # an alert is resolved after its machine has been up for this long without a value for the metric
+COLOURS = {"critical": "bad", "warning": "warn"}  # severity of a rule -> severity of a notice
 
 
-@dataclass(frozen=True, slots=True)
-class Alert:
-    """A rule and a node. The condition held from `since` to `held` (ns), when `text` said what was found."""
-
-    rule: Rule
-    node: str
-    text: str
-    since: int
-    held: int
-    state: Literal["pending", "firing", "resolved"] = "pending"
-
-
-def follow(
-    before: Mapping[str, Alert], found: Mapping[str, Finding], known: Container[str], living: Container[str], now: int
-) -> dict[str, Alert]:
-    """The alerts at `now` (ns) by incident, from those before and the conditions that hold now.
-
-    `known` are the names of all machines, and `living` those of whom it can be said how they are.
-    """
-    after = {}
-    for incident, finding in found.items():
-        alert = before.get(incident)
-        since = finding.since if alert is None or alert.state == "resolved" else alert.since
-        fires = now - since >= finding.rule.wait * SECOND
-        after[incident] = Alert(finding.rule, finding.node, finding.text, since, now, "firing" if fires else "pending")
-    for incident, alert in before.items():
-        if incident in found or alert.state == "pending" or alert.node not in known:
-            continue
-        if alert.node not in living:
-            after[incident] = alert
-        elif now - alert.held < SHOWN:
-            after[incident] = replace(alert, state="resolved")
-    return after
-
-
-async def fullest(agent: Agent, machine: Measured, neighbours: Neighbours, node: str) -> str:
-    """A sentence about the fullest file system of a node; empty if the node does not tell."""
-    if node == agent.identity.name:
-        return in_a_sentence(view.machine(machine)["storage"])
-    identity = agent.replica.holdings.current(node)
-    url = None if identity is None else neighbours.url_of(identity)
-    if url is None:
-        return ""
-    try:
-        async with asyncio.timeout(PATIENCE):
-            status = await Worker().call(partial(neighbours.ask, url, "/v1/status", "machine"))
-        return in_a_sentence(status["machine"]["storage"])
-    except (PriomonError, OSError, LookupError, TypeError, ValueError):  # TimeoutError is an OSError
-        return ""
-
-
-def in_a_sentence(storage: Sequence[Json]) -> str:
-    """The fullest of some file systems, which are as in `view.machine`; empty if there is none."""
-    worst = max((disk for disk in storage if disk["size_bytes"]), key=lambda disk: float(disk["percent"]), default=None)
-    if worst is None:
-        return ""
-    used, size = worst["used_bytes"], worst["size_bytes"]
-    left = f"{in_words(size - used, 'B')} are left" if 100 * used / size > worst["percent"] - 1 else "there are too many files"
-    return f"{worst['path']} is {worst['percent']:.0f} % full: {left}."
+def subject_json(subject: Subject) -> dict[str, str]:
+    """Return a subject as the API and notifications show it."""
+    return {"kind": subject.kind, "name": subject.node if subject.kind == MACHINE else subject.name}
 
 
 class Alerts:
-    """The alerts of `agent`, by `rules`. `report` is told when one fires and when it is over. Without a `past` nothing is predicted.
+    """The alerts that `agent` derives from `rules`. `report` is called when one fires and when it is resolved.
 
-    `ask` gives a sentence about the fullest disk of a node.
+    `past` reads the history; without it nothing is predicted. For a machine that does not report its file systems, `ask` returns
+    a sentence about its fullest disk.
     """
 
     def __init__(
@@ -126,169 +64,324 @@ class Alerts:
         ask: Callable[[str], Awaitable[str]] | None = None,
     ) -> None:
         self.alerts: dict[str, Alert] = {}
-        """Those that are pending, firing or resolved, by incident."""
+        """The pending, firing and resolved alerts, by incident."""
+        self.outages = Outages(agent.node, agent.roll)
+        self.machines: Mapping[str, Machine] = {}
+        """The members at the last evaluation, by name."""
+        self.exempt: Collection[str] = ()
+        """The machines that are off and for which no rule minds that, such as a sleeping laptop."""
+        self.complaints: list[Callable[[], Iterable[str]]] = []
+        """Functions that return sentences about faults in parts of this agent."""
         self._agent = agent
+        self._report = report
         self._own: Sequence[Rule] = rules
         self._shared: Sequence[Rule] = ()
-        self._report = report
-        self.outages = Outages(agent.node, agent.roll)
-        self._seen: Mapping[str, bool | None] = {}  # their opinions at the last evaluation
         self._forecasts = None if past is None else Forecasts(past)
-        self._holding: set[str] = set()  # incidents whose condition held at the last evaluation
-        self._machines: Machines = {}  # as they were then,
-        self._looks: dict[str, tuple[Machine, dict[str, Finding]]] = {}  # and what was found, by name
-        self._declared: Sequence[Metric] | None = None  # the metrics for which these rules are in force
-        self._in_force: Mapping[str, Sequence[Rule]] = {}
-        self._watched = set[str]()  # their metrics
-        self._rules_by_machine: dict[tuple[str, ...], dict[str, Rule]] = {}  # which of them are for machines with these names and tags
-        self.complaints: list[Callable[[], Iterable[str]]] = []
-        """Each tells in sentences what is wrong with a part of this agent."""
         self._ask = ask
-        self._disks: dict[str, str] = {}  # what machines say of their full disks
+        self._disks: dict[str, str] = {}  # the answers of `ask`, by machine
+
+        # Results of the last evaluation
+        self._holding: set[str] = set()  # incidents whose condition held
+        self._over: dict[str, Reason | None] = {}  # the other incidents: why they are over, or None if that cannot be judged
+        self._opinions: dict[str, bool | None] = {}
+        self._unmeasured_since: dict[str, int] = {}  # by incident
+
+        # Caches, so that only machines that have changed are evaluated again
+        self._machines: Machines = {}
+        self._findings_by_machine: dict[str, tuple[Machine, dict[str, Finding]]] = {}
+        self._declared: Sequence[Metric] | None = None
+        self._in_force: Mapping[str, Sequence[Rule]] = {}
+        self._watched_metrics: set[str] = set()
+        self._rules_by_machine: dict[tuple[str, ...], dict[str, Rule]] = {}
 
     @property
     def rules(self) -> Sequence[Rule]:
-        """All rules, those first that the whole cluster has."""
+        """All rules in order of precedence: those of the cluster, then those of this machine."""
         return (*self._shared, *self._own)
 
     def use(self, rules: Sequence[Rule]) -> None:
-        """Evaluate these rules of this machine from now on."""
+        """Replace the rules of this machine."""
         self._own, self._declared = rules, None
 
     def share(self, rules: Sequence[Rule]) -> None:
-        """Evaluate these rules of the whole cluster from now on."""
+        """Replace the rules of the cluster."""
         self._shared, self._declared = rules, None
 
-    async def look_ahead(self) -> None:
-        """Find trends again and again."""
-        while self._forecasts is not None:
-            await beat(LOOK_AHEAD)
-            before = {**self._forecasts.trends}
-            await self._forecasts.refresh(self._in_force, [each for each in self._machines.values() if each.lives], time.time())
-            if self._forecasts.trends != before:
-                self._looks = {}
-
-    async def explain(self) -> None:
-        """Find out again and again which disks are full."""
-        while self._ask is not None:
-            await beat(EXPLAINED)
-            await self.look_at_disks()
-
-    async def look_at_disks(self) -> None:
-        """Ask machines with a full disk which one that is."""
-        full = {self.alerts[incident].node for incident in self._holding if self.alerts[incident].rule.metric == STORAGE.name}
-        if self._ask is not None:
-            nodes = sorted(full)[:MOST_DISKS]
-            self._disks = dict(zip(nodes, await asyncio.gather(*map(self._ask, nodes)), strict=True))
-
-    def text(self, alert: Alert) -> str:
-        """What to say of an alert now."""
-        more = self._disks.get(alert.node, "") if alert.rule.metric == STORAGE.name and alert.state != "resolved" else ""
-        return f"{alert.text} {more}".rstrip()
-
     def evaluate(self) -> None:
-        """Evaluate all rules; to be called once a second."""
-        agent, before = self._agent, self.alerts
-        if agent.last_round is None:  # it rests, and knows nothing new
-            self.alerts, self._holding, self._seen, self._looks = {}, set(), {}, {}
+        """Evaluate all rules. Call this once a second."""
+        agent = self._agent
+        if agent.last_round is None:  # the agent is paused or stopping, and its data is out of date
+            self._holding, self._over, self._opinions = set(), {}, {}
             return
         now, own = agent.now_ns(), agent.identity.name
-        self._machines, self._seen = machines(agent, self._machines), self.outages.opinions(now)
-        known, lost = {machine.name: machine for machine in self._machines.values()}, self._seen.get(CUT_OFF, False)  # None: it finds out
-        judged = known if lost is False else {own: known[own]}
-        living = {name for name, machine in judged.items() if machine.lives}
-        found = self._findings(judged, living, now)
-        if lost:
-            found[CUT_OFF] = self._cut_off(known)
-        self.alerts, self._holding = follow(before, found, known, living, now), {*found}
-        for incident, alert in self.alerts.items():
-            former = before.get(incident)
-            is_worse = former is not None and (former.rule.severity, alert.rule.severity) == ("warning", "critical")
-            if alert.state != "pending" and (former is None or former.state != alert.state or is_worse):
-                event = "alert fires" if alert.state == "firing" else "alert is over"
-                self._report(event, name=alert.node, rule=alert.rule.name, text=alert.text)
+        self._machines = machines(agent, self._machines)
+        self.machines = {machine.name: machine for machine in self._machines.values()}
+        outages = self.outages.opinions(now)
+        cut_off = outages.get(CUT_OFF, False)  # None while the agent is finding out
+        judged = self.machines if cut_off is False else {own: self.machines[own]}
+        reported = announced(agent.node, now).keys()
 
-    def _findings(self, judged: Mapping[str, Machine], living: Container[str], now: int) -> dict[str, Finding]:
-        """The conditions that hold. Only machines that have changed are looked at again."""
-        if (declared := metrics(self._agent)) != self._declared:
-            self._declared, self._in_force, self._looks, self._rules_by_machine = declared, in_force(self.rules, declared), {}, {}
-            self._watched = {rule.metric for rules in self._in_force.values() for rule in rules}
-        if len(self._rules_by_machine) > MOST_CALLED:  # as machines came and went
+        conditions = self._conditions(judged, reported, now)
+        found = self._findings(conditions, judged, reported)
+        if cut_off:
+            found[CUT_OFF] = self._cut_off()
+        is_mixed = any(finding.part for finding in found.values()) and has_older_agents(self.machines.values())
+        found, before = file_under_machines(found, self.alerts, reported, is_mixed)
+        for incident in self._covered_by_parts(found, reported):
+            del found[incident]
+
+        others = [incident for incident in {**before, **dict.fromkeys(reported)} if incident not in found]
+        self._over = self._judge(others, before, conditions, cut_off, now)
+        if is_mixed:  # older agents consider a machine's incident firing while any of its file systems is full
+            for finding in found.values():
+                if finding.part is not None and (incident := machine_key(finding.rule.name, finding.node)) in self._over.keys() & reported:
+                    self._over[incident] = None
+        self.alerts, self._holding = advance(before, found, self._over, reported, now), set(found)
+        self.exempt = {name for name, machine in judged.items() if not machine.lives and machine_key(DOWN, name) not in self._holding}
+        self._opinions = self._form_opinions(outages, cut_off)
+        self._report_changes(before)
+
+    def _conditions(self, judged: Mapping[str, Machine], reported: Collection[str], now: int) -> Conditions:
+        declared = metrics(self._agent)
+        if declared != self._declared:
+            self._declared, self._in_force = declared, in_force(self.rules, declared)
+            self._watched_metrics = {rule.metric for rules in self._in_force.values() for rule in rules}
+            self._findings_by_machine, self._rules_by_machine = {}, {}
+        if len(self._rules_by_machine) > MAX_CACHED_MACHINES:  # many machines have come and gone
             self._rules_by_machine.clear()
         trends = {} if self._forecasts is None else self._forecasts.trends
-        conditions, before = Conditions(self._in_force, trends, self._holding, living, now, self._rules_by_machine), self._looks
-        self._looks = {}
+        living = {name for name, machine in judged.items() if machine.lives}
+        return Conditions(self._in_force, trends, self._with_hysteresis(reported), living, now, self._rules_by_machine)
+
+    def _with_hysteresis(self, reported: Collection[str]) -> set[str]:
+        """Return the incidents whose conditions count as having held so far."""
+        incidents = {incident_of(alert.rule, alert.subject).key for alert in self.alerts.values() if alert.state != "resolved"}
+        for key in reported:
+            if key in self.alerts and (self.alerts[key].part is not None or self.alerts[key].state == "resolved"):
+                continue
+            incidents.add(key)
+            rule, subject = Incident.parse(key)
+            machine = self.machines.get(subject.node)
+            if subject.kind == MACHINE and machine is not None and rule != DOWN and machine.filesystems:
+                fullest = max(machine.filesystems, key=lambda each: each.percent)  # which an older agent means by this incident
+                incidents.add(Incident(rule, subject_of(machine, fullest)).key)
+        return incidents
+
+    def _findings(self, conditions: Conditions, judged: Mapping[str, Machine], reported: Iterable[str]) -> dict[str, Finding]:
+        """Return the conditions that hold, by incident."""
+        with_incidents = {Incident.parse(incident).subject.node for incident in reported}
+        cache, self._findings_by_machine = self._findings_by_machine, {}
         for name, machine in judged.items():
-            former, found = before.get(name) or (None, {})
-            is_same = former is machine or (former is not None and not self._differs(former, machine))
-            # a name with @ may be that of another machine, which comes and goes
-            self._looks[name] = machine, found if is_same and "@" not in name else conditions.findings(machine)
-        return {incident: finding for _, found in self._looks.values() for incident, finding in found.items()}
+            former, found = cache.get(name) or (None, {})
+            is_unchanged = former is machine or (former is not None and not self._differs(former, machine))
+            # Hysteresis depends on the alerts, and a name with @ depends on another machine.
+            depends_on_more = machine.lives and (bool(found) or name in with_incidents or "@" in name)
+            if not is_unchanged or depends_on_more:
+                found = conditions.findings(machine)
+            self._findings_by_machine[name] = machine, found
+        return {incident: finding for _, found in self._findings_by_machine.values() for incident, finding in found.items()}
 
     def _differs(self, before: Machine, machine: Machine) -> bool:
-        """Whether a rule may judge a machine otherwise than before. Most news are of metrics that no rule watches, such as cpu."""
+        """Return whether a machine has changed in a way that matters to a rule. Most updates are for unwatched metrics, such as cpu."""
         if not (before.state == machine.state == State.ALIVE and before.generation == machine.generation):
+            return True
+        if before.filesystems != machine.filesystems:
             return True
         for name, (_, level, _) in machine.readings.items():
             former = before.readings.get(name)
-            if former is None or (former.level != level and (name in self._watched or max(former.level, level) >= ABSENT)):
+            if former is None or (former.level != level and (name in self._watched_metrics or max(former.level, level) >= ABSENT)):
                 return True
         return False
 
-    def opinions(self) -> dict[str, bool | None]:
-        """Whether each incident fires, for the nodes to find out what people should be told; None where that is not sure.
+    def _covered_by_parts(self, found: Mapping[str, Finding], reported: Collection[str]) -> list[str]:
+        """Return the findings for a machine's storage that would repeat an incident of one of its file systems.
 
-        Silenced incidents are left out.
+        They occur when the metric storage arrives before the machine's list of file systems.
         """
-        agent, own = self._agent, self._agent.identity.name
-        opinions: dict[str, bool | None] = {incident: opinion for incident, opinion in self._seen.items() if not opinion}
-        for incident, alert in self.alerts.items():
-            if incident in self._holding:
-                opinions[incident] = True if alert.state == "firing" else None
-            elif alert.state == "resolved":
-                opinions.setdefault(incident, False)
-        for incident in announced(agent.node.notes, now := agent.now_ns()):
-            if agent.roll.is_removed(incident.partition(" ")[2], now):
-                opinions[incident] = False
-        for silence in silences(agent.node.notes, now):
-            opinions = {each: opinion for each, opinion in opinions.items() if not silence.covers(each.partition(" ")[2] or own)}
+        whole = [key for key, finding in found.items() if finding.part is None and finding.rule.is_per_filesystem and key not in reported]
+        if not whole:
+            return []
+        with_parts = {machine_key(rule, subject.node) for rule, subject in map(Incident.parse, reported) if subject.kind != MACHINE}
+        return [key for key in whole if key in with_parts]
+
+    def _judge(
+        self, incidents: Iterable[str], before: Mapping[str, Alert], conditions: Conditions, cut_off: bool | None, now: int
+    ) -> dict[str, Reason | None]:
+        """Return why each of these incidents, whose conditions were not found to hold, is over. None means that it cannot be judged."""
+        over: dict[str, Reason | None] = {}
+        unmeasured_since = {}
+        for key in incidents:
+            incident = Incident.parse(key)
+            if key in before and before[key].part is not None:
+                incident = Incident(incident.rule, before[key].subject)
+            reason = self._why_over(incident, conditions, cut_off, now)
+            if reason == Reason.NOT_MEASURED:  # a value is also missing for a moment after a restart, or when a metric is discovered
+                unmeasured_since[key] = self._unmeasured_since.get(key, now)
+                if now - unmeasured_since[key] < MAX_UNMEASURED:
+                    reason = None
+            over[key] = reason
+        self._unmeasured_since = unmeasured_since
+        return over
+
+    def _why_over(self, incident: Incident, conditions: Conditions, cut_off: bool | None, now: int) -> Reason | None:
+        agent, node = self._agent, incident.subject.node
+        if incident.rule == CUT_OFF:
+            return Reason.RECOVERED if cut_off is False else None
+        if cut_off is not False and (node != agent.identity.name or incident.rule == DOWN):
+            return None
+        machine = self.machines.get(node)
+        if machine is None:
+            knows_all_members = now - agent.started_ns >= MAX_GAP
+            return Reason.REMOVED if knows_all_members or agent.roll.is_removed(node, now) else None
+        predicted = () if self._forecasts is None else self._forecasts.computed
+        reason = conditions.why_over(incident, machine, self._entries(incident.rule), predicted)
+        if cut_off is not False and reason == Reason.RULE_OFF:  # the majority resolves this one
+            return None
+        return reason
+
+    def _entries(self, name: str) -> Sequence[Rule]:
+        """Return the rules with a name, even if no machine that this agent has heard declares their metric."""
+        if name in self._in_force:
+            return self._in_force[name]
+        entries = [rule for rule in self.rules if rule.name == name]
+        if not entries and name.endswith(alarm_name("")):
+            metric = name.removesuffix(alarm_name(""))
+            entries = [replace(rule, name=name, metric=metric) for rule in self.rules if rule.name == ALARM]
+        return entries
+
+    def _form_opinions(self, outages: Mapping[str, bool | None], cut_off: bool | None) -> dict[str, bool | None]:
+        exempt = {machine_key(DOWN, name) for name in self.exempt}
+        opinions: dict[str, bool | None] = {key: opinion for key, opinion in outages.items() if not opinion and key not in exempt}
+        for incident, reason in self._over.items():
+            alert = self.alerts.get(incident)
+            # A recovery that this agent saw still counts after the machine has died.
+            saw_recovery = alert is not None and alert.state == "resolved" and cut_off is False and incident not in outages
+            opinions[incident] = False if reason is not None or saw_recovery else None
+        for incident in self._holding:
+            opinions[incident] = True if self.alerts[incident].has_waited else None
         return opinions
 
-    def notices(self) -> list[Json]:
-        """What needs somebody now, the worst first: {node, severity, text, since_seconds, rule, metric, state}.
+    def _report_changes(self, before: Mapping[str, Alert]) -> None:
+        for incident, alert in self.alerts.items():
+            former = before.get(incident)
+            is_worse = former is not None and severity_rank(alert.rule.severity) > severity_rank(former.rule.severity)
+            if alert.state == "pending" or (former is not None and former.state == alert.state and not is_worse):
+                continue
+            event, text, summary = "alert fires", alert.text, alert.summary
+            if alert.state == "resolved":
+                statement = self.resolution(incident)[1]
+                event, text, summary = "alert is over", f"Resolved: {statement.text(alert.node)}", statement.summary
+            subject = {} if alert.part is None else {"subject": alert.part.name}
+            self._report(event, name=alert.node, rule=alert.rule.name, **subject, reason=alert.reason.value, text=text, summary=summary)
 
-        `severity` is "bad" or "warn", and `metric` is "" if it is about none. What is wrong already, though people are not told yet, is a
-        "warn" that is "pending". What keeps this agent from others is among them, with the rule "agent".
+    def opinions(self) -> dict[str, bool | None]:
+        """Return whether each incident fires, or None where this agent cannot tell. Silenced incidents are left out."""
+        active = silences(self._agent.node, self._agent.now_ns())
+        return {incident: opinion for incident, opinion in self._opinions.items() if not (active and self.is_silenced(incident, active))}
+
+    def is_silenced(self, key: str, active: Iterable[Silence]) -> bool:
+        """Return whether any of the `active` silences covers an incident."""
+        rule, subject = Incident.parse(key)
+        if key in self.alerts:
+            subject = self.alerts[key].subject
+        elif rule == CUT_OFF:
+            subject = Subject(self._agent.identity.name)
+        rule_names = {rule}
+        if rule == DOWN:
+            rule_names.add(AWAY)
+        elif rule.endswith(alarm_name("")):
+            rule_names.add(ALARM)
+        machine = self.machines.get(subject.node)
+        tags = () if machine is None else machine.called[1:]
+        return any(silence.covers_alert(rule_names, subject, tags) for silence in active)
+
+    def unwitnessed(self) -> set[str]:
+        """Return the incidents that this agent considers over, but whose owner may know better because it has other rules."""
+        found = set()
+        for key, reason in self._over.items():
+            if reason is None or key in self.alerts:
+                continue
+            rule, subject = Incident.parse(key)
+            is_back = rule in (DOWN, CUT_OFF) and reason == Reason.RECOVERED
+            if not is_back and not self._agent.roll.is_removed(subject.node, self._agent.now_ns()):
+                found.add(key)
+        return found
+
+    def resolution(self, key: str) -> tuple[Reason, Statement]:
+        """Return why an incident is over, and a statement that says so. This agent need not have seen the incident fire."""
+        name, subject = Incident.parse(key)
+        alert, reason = self.alerts.get(key), self._over.get(key) or Reason.RECOVERED
+        if alert is None:
+            rule = next(iter(self._entries(name)), Rule(name))
+            is_check = any(metric.name == rule.metric and metric.unit == FAILING for metric in self._declared or ())
+            return reason, wording.resolution(rule, subject, reason, is_check)
+        if alert.state == "resolved" and self._over.get(key) is None:
+            reason = alert.reason
+        return reason, wording.resolution(replace(alert.rule, name=name), alert.subject, reason, alert.is_check)
+
+    def notices(self) -> list[Json]:
+        """Return the current problems, the worst first: {node, subject, severity, text, since_seconds, rule, metric, state, ...}.
+
+        `severity` is "bad" or "warn". `metric` is empty if the rule has none. A problem that is real but has not been reported yet is a
+        "warn" in the state "pending". Faults of this agent itself have the rule "agent".
         """
         now = self._agent.now_ns()
-        found = [*self._troubles()] + [
-            {
+        active, found = silences(self._agent.node, now), [*self._troubles()]
+        for incident, alert in self.alerts.items():
+            if incident not in self._holding or (alert.state != "firing" and not alert.rule.waits_to_tell):
+                continue
+            notice = {
                 "node": alert.node,
+                "subject": subject_json(alert.subject),
                 "severity": COLOURS[alert.rule.severity] if alert.state == "firing" else "warn",
                 "text": self.text(alert),
                 "since_seconds": (now - alert.since) / SECOND,
                 "rule": alert.rule.name,
                 "metric": alert.rule.metric,
                 "state": alert.state,
+                "reason": alert.reason.value,
+                "silenced": bool(active) and self.is_silenced(incident, active),
             }
-            for incident, alert in self.alerts.items()
-            if incident in self._holding and (alert.state == "firing" or alert.rule.waits_to_tell)
-        ]
-        return sorted(found, key=lambda notice: (notice["severity"], notice["since_seconds"], notice["node"]))
+            found.append(notice)
+        return sorted(found, key=lambda notice: (notice["severity"] != "bad", notice["since_seconds"], notice["node"]))
 
-    def _cut_off(self, known: Mapping[str, Machine]) -> Finding:
+    def text(self, alert: Alert) -> str:
+        """Return an alert's text, with the name of the full disk if an older agent was asked for it."""
+        if not _is_about_unnamed_disk(alert):
+            return alert.text
+        return f"{alert.text} {self._disks.get(alert.node, '')}".rstrip()
+
+    async def look_ahead(self) -> None:
+        """Keep the forecasts up to date."""
+        while self._forecasts is not None:
+            await beat(FORECAST_INTERVAL)
+            before = {**self._forecasts.trends}
+            await self._forecasts.refresh(self._in_force, [each for each in self.machines.values() if each.lives], time.time())
+            if self._forecasts.trends != before:
+                self._findings_by_machine = {}
+
+    async def explain(self) -> None:
+        """Keep asking older agents which of their disks is full."""
+        while self._ask is not None:
+            await beat(ASK_INTERVAL)
+            await self.look_at_disks()
+
+    async def look_at_disks(self) -> None:
+        """Ask the machines that have a full disk, but do not report their file systems, which disk it is."""
+        if self._ask is not None:
+            alerts = [self.alerts[incident] for incident in self._holding]
+            nodes = sorted({alert.node for alert in alerts if _is_about_unnamed_disk(alert)})[:MAX_ASKED]
+            self._disks = dict(zip(nodes, await asyncio.gather(*map(self._ask, nodes)), strict=True))
+
+    def _cut_off(self) -> Finding:
         agent, own = self._agent, self._agent.identity.name
-        others = [machine for name, machine in known.items() if name != own and machine.state != State.LEFT]
+        others = [machine for name, machine in self.machines.items() if name != own and machine.state != State.LEFT]
         silent = sorted(machine.name for machine in others if machine.state != State.ALIVE)
-        reason = next((f" Likely {each.likely}." for each in problems(agent) if each.what != UNREAD and each.likely != UNHEARD), "")
-        missed = f"{len(others) - len(silent) or 'none'} of the other {len(others)} machines"
-        if len(silent) <= FEW:
-            missed = f"neither {silent[0]} nor {silent[1]}" if len(silent) == 2 else f"none of {listed(silent)}"
-        text = f"{own} reaches {missed}. They are down, or the network of {own} is.{reason}"
-        return Finding(Rule(CUT_OFF, "critical"), own, agent.last_heard, text)
+        cause = next((each.likely for each in problems(agent) if each.what != UNREAD and each.likely != UNHEARD), "")
+        return Finding.of(Rule(CUT_OFF, "critical"), own, agent.last_heard, wording.cut_off(own, silent, len(others), cause))
 
     def _troubles(self) -> Iterator[Json]:
-        """What keeps this agent from people, and from others that it does not know yet."""
+        """Yield notices for the faults that keep this agent from its peers or from sending notifications."""
         notice = {"node": self._agent.identity.name, "severity": "warn", "since_seconds": 0.0, "rule": "agent", "state": "firing"}
         alone = len(self._agent.replica.holdings.identities()) == 1
         texts = [
@@ -298,3 +391,7 @@ class Alerts:
         ]
         for text in (*texts, *(text for complaints in self.complaints for text in complaints())):
             yield notice | {"text": text}
+
+
+def _is_about_unnamed_disk(alert: Alert) -> bool:
+    return alert.rule.metric == STORAGE.name and alert.part is None and alert.state != "resolved"

@@ -1,76 +1,75 @@
-"""Which conditions of the rules hold now, each in words: a pure function of what an agent knows.
+"""Evaluates the conditions of rules: a pure function of what an agent knows now.
 
-Once a condition holds, it goes on until the value is a bound of its metric past the limit, or the predicted time has doubled. So a value
-at the limit does not flap.
+A condition holds, is over, or cannot be judged. Missing data never counts as recovery: the machine may be dead, or have just restarted.
 
-Rules that look ahead need a *trend*: how long a growing value takes to reach a limit, such as a disk that fills. A trend is trusted for
-four times as long as it has lasted: the last half hour speaks for the next two hours, the last six hours for the next day. So a disk that
-fills fast is noticed soon, and one that fills slowly in good time.
-
-A large file that is copied or deleted makes a step, and is no trend. So each window is cut into parts, and the speed is that of the median
-part, or of the whole window if that is slower.
-
-A nightly dump grows like a runaway log, and only the past tells them apart. So a trend is ignored while it repeats a rise that was undone
-a day or a week earlier, and has room to end the same way. The first such rise still warns.
+Once a condition holds, it holds until the value is one error bound of its metric on the good side of the threshold, or until the predicted
+time has doubled. This hysteresis keeps a value at the threshold from flapping.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Awaitable, Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
-from itertools import pairwise
 from typing import NamedTuple
 
+from priomon_core.cluster.filesystems import FileSystem
 from priomon_core.config import SECOND
 from priomon_core.identity import short
+from priomon_core.incidents import DOWN, MACHINE, Incident, Subject
 from priomon_core.messages import State
-from priomon_core.metrics import ABSENT, BATTERY, FAILING, GPU_MEMORY, GPU_TEMPERATURE, STEPS_PER_BOUND, SWAP, TEMPERATURE
-from priomon_core.words import in_words, time_in_words
-from priomon_node.alerts.rules import AWAY, DOWN, HOUR, NOT_MEASURED, SAME_NAME, Rule, rule_for
-from priomon_node.logs import NO_AGENT
-from priomon_node.web.view import FULL, Machine, Reading, value
+from priomon_core.metrics import ABSENT, BATTERY, FAILING, GPU_MEMORY, GPU_TEMPERATURE, STEPS_PER_BOUND, STORAGE, SWAP, TEMPERATURE, Metric
+from priomon_node.alerts import wording
+from priomon_node.alerts.filesystems import subject_of
+from priomon_node.alerts.forecasts import Trend
+from priomon_node.alerts.rules import AWAY, NOT_MEASURED, SAME_NAME, Rule, rule_for, rules_for
+from priomon_node.alerts.wording import Reason, Statement
+from priomon_node.web.view import Machine, value
 
-WINDOWS = (0.5 * HOUR, 2 * HOUR, 6 * HOUR)
-PARTS = 5
-TRUST = 4  # how many times its window a trend is continued
-LEAST = 0.5  # share of the limit below which nothing is predicted: new machines fill fast for a while
+GONE = {DOWN: State.DEAD, AWAY: State.LEFT}  # the state of the machine that each of these rules watches for
 
-CYCLES = (24 * HOUR, 7 * 24 * HOUR)  # after which scheduled jobs repeat
-SHIFT = HOUR  # by which a job may start earlier or later than last time, as with daylight saving time
-LARGER = 1.2  # how many times the earlier rise still counts as a repeat
-
-Series = Sequence[tuple[float, float]]  # (Unix seconds, value), the oldest first; each value lasts until the next
-
-CALLED = {"storage": "disk", "memory": "memory"}  # what a machine runs out of, by metric
-GONE = {DOWN: State.DEAD, AWAY: State.LEFT}  # the states of machines that are not there, by rule
-
-# Swap is turned off and GPUs sleep: nobody has to look at that. A metric that people declared under such a name counts.
+# Swap can be turned off and GPUs sleep, so these may be missing without an alert. A custom metric with one of these names may not.
 MAY_REST = {metric.name for metric in (SWAP, TEMPERATURE, BATTERY, GPU_MEMORY, GPU_TEMPERATURE)}
-
-AGAIN = 300.0  # seconds until the history of a node is read again
-EARLIER = 600.0  # seconds before the longest window in which its first value was published
-
-Read = Callable[[str, str, float, float], Awaitable[Series]]  # a node, its metric, since and until when: see `History.series`
 
 
 class Finding(NamedTuple):
-    """The condition of a rule, which holds for a node since `since` (ns) as far as is known."""
+    """A condition that holds on the machine `node`, or on its `part`, and has held since `since` (ns) as far as the data shows.
+
+    `value` orders the file systems of one machine. `summary` is the first sentence of `text` without the machine's name.
+    """
 
     rule: Rule
     node: str
     since: int
     text: str
+    summary: str = ""
+    reason: Reason = Reason.CONDITION
+    part: Subject | None = None
+    value: float = 0.0
+    is_check: bool = False
+
+    @property
+    def subject(self) -> Subject:
+        """The machine or its part."""
+        return self.part or Subject(self.node)
+
+    @classmethod
+    def of(cls, rule: Rule, node: str, since: int, statement: Statement, reason: Reason = Reason.CONDITION) -> Finding:
+        """Return a finding whose text is a statement followed by the rule's advice."""
+        return cls(rule, node, since, f"{statement.text(node)} {rule.advice}".rstrip(), statement.summary, reason)
+
+
+def incident_of(rule: Rule, subject: Subject) -> Incident:
+    """Return the incident of a rule and a subject. A machine that is away and a machine that is down are the same incident."""
+    is_away = rule.name == AWAY and not rule.metric
+    return Incident(DOWN if is_away else rule.name, subject)
 
 
 @dataclass(frozen=True, slots=True)
 class Conditions:
-    """What holds for a machine by `rules`, which are as `in_force` gives them, at `now` (ns).
+    """The conditions of `rules`, grouped as `in_force` returns them, at `now` (ns).
 
-    `trends` are by incident, and `holding` are the incidents whose condition held before. `living` are the names of the machines that are
-    there. An incident is named "RULE NODE". That a machine is away is the same incident as that it is down. `rules_by_machine`
-    remembers which rules are in force for machines with the same names and tags.
+    `trends` are keyed by incident, and `holding` has the incidents to which hysteresis applies. `living` has the names of the machines that
+    are up. `rules_by_machine` caches the rules for each combination of name and tags.
     """
 
     rules: Mapping[str, Sequence[Rule]]
@@ -80,167 +79,141 @@ class Conditions:
     now: int
     rules_by_machine: dict[tuple[str, ...], dict[str, Rule]] = field(default_factory=dict)
 
-    def findings(self, machine: Machine) -> dict[str, Finding]:
-        """The conditions that hold, by incident."""
-        found, rules = {}, self.rules_by_machine.get(machine.called)
+    def rules_of(self, machine: Machine) -> dict[str, Rule]:
+        """Return the rules that apply to a machine as a whole, by name."""
+        rules = self.rules_by_machine.get(machine.called)
         if rules is None:
-            chosen = ((name, rule_for(machine, entries)) for name, entries in self.rules.items())
-            rules = self.rules_by_machine[machine.called] = {name: rule for name, rule in chosen if rule is not None}
-        for name, rule in rules.items():
-            held = self._held(rule, machine, f"{name} {machine.name}")
-            if held is not None:
-                since, text = held
-                severity = "warning" if name == DOWN and machine.answers else rule.severity
-                incident = f"{DOWN if name == AWAY else name} {machine.name}"
-                found[incident] = Finding(replace(rule, severity=severity), machine.name, since, f"{text} {rule.advice}".rstrip())
-        return found
+            rules = self.rules_by_machine[machine.called] = rules_for(machine, self.rules)
+        return rules
 
-    def _held(self, rule: Rule, machine: Machine, incident: str) -> tuple[int, str] | None:
-        """Since when (ns) the condition of a rule has held, as far as is known, and what to say of it; None if it does not hold."""
-        if rule.name in GONE or not machine.lives:  # what a dead machine measured is past
-            return (machine.since or 0, _absence(machine)) if machine.state == GONE.get(rule.name) else None
+    def findings(self, machine: Machine) -> dict[str, Finding]:
+        """Return the conditions that hold on a machine, by incident."""
+        return {incident_of(finding.rule, finding.subject).key: finding for finding in self._findings(machine)}
+
+    def _findings(self, machine: Machine) -> Iterator[Finding]:
+        if not machine.lives:  # its metrics are out of date
+            yield from self._absence(machine)
+            return
+        if not machine.version and not machine.readings:  # not heard since this agent started, so its status may be old too
+            return
+        filesystems = machine.filesystems
+        for rule in self.rules_of(machine).values():
+            if not (filesystems and rule.is_per_filesystem) and (finding := self._on_machine(rule, machine)):
+                yield finding
+        for entries in self.rules.values():
+            if not filesystems or not any(rule.is_per_filesystem for rule in entries):
+                continue
+            for filesystem in filesystems:
+                chosen = rule_for(machine, entries, filesystem.mount)
+                if chosen is not None and chosen.is_per_filesystem and (finding := self._on_filesystem(chosen, machine, filesystem)):
+                    yield finding
+
+    def _absence(self, machine: Machine) -> Iterator[Finding]:
+        for name, state in GONE.items():
+            rule = self.rules_of(machine).get(name)
+            if rule is None or rule.metric or machine.state != state:
+                continue
+            reason, statement = wording.absence(machine)
+            if reason == Reason.AGENT_DEAD and "severity" not in rule.written:
+                rule = replace(rule, severity="warning")
+            yield Finding.of(rule, machine.name, machine.since or 0, statement, reason)
+
+    def _on_machine(self, rule: Rule, machine: Machine) -> Finding | None:
         if rule.name == NOT_MEASURED:
             absent = [each for each in machine.readings.values() if each.level >= ABSENT]
-            missing = {each.metric.name: each.level - ABSENT for each in absent if short(each.metric).partition("=")[0] not in MAY_REST}
-            text = f"{machine.name} does not measure {' and '.join(missing)} any more. Its log says why."
-            return (self.now - max(missing.values()) * SECOND, text) if missing else None
+            seconds = {each.metric.name: each.level - ABSENT for each in absent if short(each.metric).partition("=")[0] not in MAY_REST}
+            if not seconds:
+                return None
+            return Finding.of(rule, machine.name, self.now - max(seconds.values()) * SECOND, wording.not_measured([*seconds]))
         if rule.name == SAME_NAME:
-            name, _, place = machine.name.rpartition("@")  # of two machines called web, one shows itself as web@10.0.0.7:7946
-            text = f"{machine.name} has the same name as another machine. Rename one of them with --name."
-            return (self.now, text) if ":" in place and name in self.living else None
+            name, _, address = machine.name.rpartition("@")  # of two machines called web, one renames itself to web@10.0.0.7:7946
+            if ":" not in address or name not in self.living:
+                return None
+            return Finding.of(rule, machine.name, self.now, wording.same_name())
+
         reading = machine.readings.get(rule.metric)
         if reading is None or reading.level >= ABSENT:
             return None
-        held = incident in self.holding
-        said = _growth(rule, machine, reading, self.trends.get(incident), held) if rule.within else _excess(rule, machine, reading, held)
-        return (self.now, said) if said else None
-
-
-def _absence(machine: Machine) -> str:
-    """Why a machine is missed."""
-    if machine.state == State.LEFT:
-        return f"{machine.name} was stopped and has not come back."
-    if machine.answers:
-        return f"{machine.name} {NO_AGENT}."
-    if not machine.version:
-        return f"{machine.name} has not come back."
-    tried = f" {machine.witnesses} machines tried to reach it." if machine.witnesses > 1 else ""
-    measured = [each for each in machine.readings.values() if each.level < ABSENT and each.metric.unit == "%" and not short(each.metric)]
-    load = ", ".join(f"{each.metric.name} {_shown(each)}" for each in measured)
-    return f"{machine.name} is down.{tried}" + (f" Last load: {load}." if load else "")
-
-
-def _excess(rule: Rule, machine: Machine, reading: Reading, held: bool) -> str:
-    """That a value is past a limit, empty if it is not. If it was (`held`), it has to come back by a bound."""
-    metric = reading.metric
-    for limit, side in ((rule.above if rule.is_limited else metric.alarm, 1), (rule.below, -1)):
-        if limit is not None and side * (reading.level - metric.level(limit)) > (-STEPS_PER_BOUND if held else -1):
-            return _at_limit(machine, reading, limit)
-    return ""
-
-
-def _growth(rule: Rule, machine: Machine, reading: Reading, trend: Trend | None, held: bool) -> str:
-    """That a value will soon reach its limit, empty if it will not. Once it is there it has no trend, and has to come back by a bound."""
-    metric, limit, within = reading.metric, rule.above or 0.0, rule.within or 0.0
-    if trend is None or trend.seconds > within * (2 if held else 1):
-        return _excess(rule, machine, reading, held) if held else ""
-    left, more = time_in_words(trend.seconds), in_words(float(f"{trend.per_hour:.2g}"), metric.unit)
-    text = f"{metric.name} of {machine.name} will reach {in_words(limit, metric.unit)} in {left}."
-    if metric.name in CALLED and limit == FULL:
-        text = f"{machine.name} will run out of {CALLED[metric.name]} in {left}."
-    return f"{text} It is at {_shown(reading)} and gains {more} an hour."
-
-
-def _at_limit(machine: Machine, reading: Reading, limit: float) -> str:
-    """That a metric has reached a limit, in words."""
-    metric, shown = reading.metric, _shown(reading)
-    name = metric.name.replace("_", " ")
-    if metric.unit == FAILING:
-        return f"{name} fails, as {machine.name} finds."
-    if metric.name in CALLED:
-        return f"{machine.name} uses {shown} of its {CALLED[metric.name]}."
-    if name.endswith(f" {metric.unit}"):
-        return f"{machine.name} has {shown.removesuffix(metric.unit)}{name}. The limit is {limit:.3g}."
-    return f"{name} of {machine.name} is {shown}. Its limit is {in_words(limit, metric.unit)}."
-
-
-def _shown(reading: Reading) -> str:
-    return in_words(value(reading.metric, reading.level), reading.metric.unit)
-
-
-class Trend(NamedTuple):
-    """A value grows by so much an hour, and so reaches the limit in `seconds`."""
-
-    seconds: float
-    per_hour: float
-
-
-def trend(series: Series, limit: float, now: float) -> Trend | None:
-    """The trend that reaches `limit` first, None if none of them does so within the time for which it is trusted."""
-    found = [one for window in WINDOWS if (one := _over(window, series, limit, now)) and one.seconds <= TRUST * window]
-    return min(found, default=None)
-
-
-def _over(window: float, series: Series, limit: float, now: float) -> Trend | None:
-    times = [now - window * (PARTS - part) / PARTS for part in range(PARTS + 1)]
-    places = [bisect_right(series, time, key=lambda point: point[0]) - 1 for time in times]
-    if places[0] < 0:
-        return None  # the window began before anything was known
-    values = [series[place][1] for place in places]
-    if not LEAST * limit <= values[-1] < limit:
-        return None
-    growth = sorted(after - before for before, after in pairwise(values))
-    per_second = min(growth[PARTS // 2] * PARTS, values[-1] - values[0]) / window
-    return Trend((limit - values[-1]) / per_second, per_second * HOUR) if per_second > 0 else None
-
-
-def repeats(recent: Series, earlier: Series, limit: float) -> bool:
-    """Whether the rise in `recent` repeats one in `earlier` that was undone since, and will stay below `limit` if it ends like that one."""
-    now, before = [value for _, value in recent], [value for _, value in earlier]
-    if not before:
-        return False
-    peak = max(before)
-    rise = peak - min(before[: before.index(peak) + 1])
-    was_undone = min(now) <= peak - rise / 2
-    return was_undone and now[-1] <= min(now) + LARGER * rise < limit
-
-
-async def forecast(read: Callable[[float, float], Awaitable[Series]], limit: float, now: float) -> Trend | None:
-    """The trend of a value, None if it has none or only repeats an earlier rise. `read` gives the values between two Unix times."""
-    since = now - max(WINDOWS) - EARLIER
-    recent = await read(since, now)
-    if (found := trend(recent, limit, now)) is None:
-        return None
-    for cycle in CYCLES:
-        until = min(now - cycle + found.seconds + SHIFT, since)  # where the earlier rise would have reached the limit
-        if repeats(recent, await read(since - cycle, until), limit):
+        metric, incident = reading.metric, Incident(rule.name, Subject(machine.name)).key
+        current = value(metric, reading.level)
+        if trend := self._urgent_trend(rule, incident):
+            statement = wording.growing(metric.name, metric, current, rule.above or 0.0, *trend)
+        elif (threshold := self._passed_threshold(rule, incident, metric, reading.level)) is not None:
+            statement = wording.past_threshold(metric, current, threshold)
+        else:
             return None
-    return found
+        return Finding.of(rule, machine.name, self.now, statement)._replace(is_check=metric.unit == FAILING)
 
+    def _on_filesystem(self, rule: Rule, machine: Machine, filesystem: FileSystem) -> Finding | None:
+        subject = subject_of(machine, filesystem)
+        incident = Incident(rule.name, subject).key
+        if trend := self._urgent_trend(rule, incident):
+            statement = wording.growing(filesystem.mount, STORAGE, filesystem.percent, rule.above or 0.0, *trend)
+        elif self._passed_threshold(rule, incident, STORAGE, STORAGE.level(filesystem.percent)) is not None:
+            statement = wording.full_filesystem(filesystem)
+        else:
+            return None
+        return Finding.of(rule, machine.name, self.now, statement)._replace(part=subject, value=filesystem.percent)
 
-class Forecasts:
-    """The `trends` by incident. `read` gives the past."""
+    def _urgent_trend(self, rule: Rule, incident: str) -> Trend | None:
+        """Return the incident's trend if the rule looks ahead and the trend reaches the threshold soon enough."""
+        trend = self.trends.get(incident)
+        if trend is None or not rule.within:
+            return None
+        horizon = 2 * rule.within if incident in self.holding else rule.within
+        return trend if trend.seconds <= horizon else None
 
-    def __init__(self, read: Read) -> None:
-        self.trends: dict[str, Trend] = {}
-        self._read = read
-        self._seen: dict[str, tuple[int, float]] = {}  # the level at the last look, and when that was
+    def _passed_threshold(self, rule: Rule, incident: str, metric: Metric, level: int) -> float | None:
+        """Return the threshold that a level has reached, or None."""
+        is_holding = incident in self.holding
+        if rule.within and not is_holding:  # a prediction that came true goes on, although a full disk has no trend
+            return None
+        slack = STEPS_PER_BOUND - 1 if is_holding else 0
+        above = rule.above if rule.is_limited else metric.alarm
+        if above is not None and level >= metric.level(above) - slack:
+            return above
+        if rule.below is not None and level <= metric.level(rule.below) + slack:
+            return rule.below
+        return None
 
-    async def refresh(self, rules: Mapping[str, Sequence[Rule]], machines: Iterable[Machine], now: float) -> None:
-        """Look at the machines whose values have changed; `now` is in Unix seconds."""
-        ahead = {name: entries for name, entries in rules.items() if any(rule.within for rule in entries)}
-        in_force = [(name, machine, rule_for(machine, entries)) for machine in machines for name, entries in ahead.items()]
-        watched = {f"{name} {machine.name}": (machine, rule) for name, machine, rule in in_force if rule is not None and rule.within}
-        for known in (self.trends, self._seen):
-            for incident in known.keys() - watched.keys():
-                del known[incident]
-        for incident, (machine, rule) in watched.items():
-            level = machine.readings[rule.metric].level if rule.metric in machine.readings else ABSENT
-            before, then = self._seen.get(incident, (ABSENT, 0.0))
-            if (level == before and incident not in self.trends) or abs(now - then) < AGAIN:
-                continue
-            self._seen[incident] = level, now
-            if found := await forecast(partial(self._read, machine.name, rule.metric), rule.above or 0.0, now):
-                self.trends[incident] = found
-            else:
-                self.trends.pop(incident, None)
+    def why_over(self, incident: Incident, machine: Machine, entries: Sequence[Rule], predicted: Container[str]) -> Reason | None:
+        """Return why an incident that is not among a machine's findings is over, or None if that cannot be judged now.
+
+        `entries` are all rules with the incident's name, also those whose metric no known machine declares. `predicted` has the incidents
+        whose trends have been computed.
+        """
+        if incident.rule == DOWN:
+            if machine.state == State.SUSPECT:
+                return None
+            return Reason.RECOVERED if machine.lives else Reason.RULE_OFF
+
+        filesystems = {subject_of(machine, each): each for each in machine.filesystems}
+        filesystem = filesystems.get(incident.subject)
+        rule = rule_for(machine, entries, incident.subject.name if filesystem is None else filesystem.mount)
+        if rule is None:
+            return Reason.RULE_OFF
+        if not machine.lives or not machine.version:
+            return None
+        if incident.rule in (NOT_MEASURED, SAME_NAME):
+            return Reason.RECOVERED
+
+        if incident.subject.kind != MACHINE:
+            if not rule.is_per_filesystem:
+                return Reason.RULE_OFF
+            if not filesystems:
+                return None
+            if filesystem is None:
+                return Reason.UNMOUNTED
+        else:
+            reading = machine.readings.get(rule.metric)
+            if reading is None or reading.level >= ABSENT:
+                return Reason.NOT_MEASURED
+            if not rule.is_limited and reading.metric.alarm is None:
+                return Reason.RULE_OFF
+
+        if rule.within:
+            subjects = [*filesystems] if rule.is_per_filesystem and filesystems and filesystem is None else [incident.subject]
+            watched = [subject for subject in subjects if rule_for(machine, entries, subject.name) is not None]
+            if any(Incident(incident.rule, subject).key not in predicted for subject in watched):
+                return None
+        return Reason.RECOVERED

@@ -1,12 +1,13 @@
-"""The rules of alerts: what is watched, from which limit on, for how long, and for which nodes.
+"""Alert rules: what is watched, at which threshold, for how long, and on which machines.
 
-All agents should have the same rules, because any of them may be the one that tells people. So the built-in rules need no settings. The
-key `alerts` of a settings file changes them, and adds rules of your own:
+All agents should have the same rules, because any of them may send a notification. So the built-in rules need no settings. The key `alerts`
+of a settings file changes them and adds new ones:
 
 alerts:
   memory_full: {above: 90, for: 10m}
   disk_filling: off
-  down:                                   # of several entries, the first that is for a node counts there
+  disk_full: {subjects: /boot, severity: off}
+  down:                                   # the first entry that matches a machine applies
     - {nodes: laptop-*, severity: off}
     - {nodes: db-*, advice: Call the database team.}
   long_queue: {metric: queue, above: 100, for: 10m}
@@ -16,13 +17,14 @@ from __future__ import annotations
 
 import re
 import warnings
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any, Literal, get_args
 
 from priomon_core.errors import SettingError
 from priomon_core.identity import cut
+from priomon_core.incidents import DOWN as DOWN
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
 from priomon_core.words import in_words, time_in_words
 from priomon_node.settings.values import SettingsError, SettingWarning, Written, duration, ignore, number, one_of, read_keys, text
@@ -38,6 +40,12 @@ SHARES = (CPU.name, MEMORY.name, STORAGE.name)  # of a whole, so at most 100 %
 
 NAME = re.compile(r"[a-z][a-z0-9_]*")
 SEVERITY = one_of(*get_args(Severity))
+SEVERITY_RANKS = {"critical": 2, "warning": 1}
+
+
+def severity_rank(severity: str) -> int:
+    """Return a number that is higher for a worse severity."""
+    return SEVERITY_RANKS.get(severity, 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +55,8 @@ class Rule:
     The condition is that `metric` is at least `above` or at most `below`; with `within`, that it will reach `above` in so many seconds if
     it goes on as before. Without either limit, the one that counts is the alarm that each node declares for its metric. A rule without a
     metric is built in, and its name says what it watches. `nodes` are patterns of names, such as db-*, or of tags, such as role=db; without
-    any, the rule is for all nodes. `advice` ends the message.
+    any, the rule is for all nodes. `subjects` are patterns of mount points that limit a rule on storage to some file systems. `advice` ends
+    the message. `written` has the keys that the user set; the other fields have their defaults.
 
     A value that has reached a limit counts as past it until it has come back by its metric's bound, also while the alert is pending.
     """
@@ -61,23 +70,48 @@ class Rule:
     within: float | None = None
     nodes: tuple[str, ...] = ()
     advice: str = ""
+    subjects: tuple[str, ...] = ()
+    written: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
 
     def __str__(self) -> str:
-        return f"{self.name} ({', '.join([self.severity, *self.nodes])})"
+        return f"{self.name} ({', '.join([self.severity, *self.nodes, *self.subjects])})"
+
+    @property
+    def scope(self) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
+        """The name, nodes and subjects. Setting a rule with the same scope changes this one."""
+        return self.name, tuple(sorted(set(self.nodes))), tuple(sorted(set(self.subjects)))
+
+    @property
+    def is_per_filesystem(self) -> bool:
+        """Whether each file system is judged on its own. A rule with `below` keeps watching the fullest one."""
+        return self.metric == STORAGE.name and self.above is not None and self.below is None
+
+    def written_keys(self) -> dict[str, str | list[str]]:
+        """Return the keys that the user set, with values that `read_rule` accepts."""
+        keys: dict[str, str | list[str]] = {}
+        for key in sorted(self.written):
+            value = getattr(self, FIELDS.get(key, key))
+            if isinstance(value, tuple):
+                keys[key] = list(value)
+            elif READERS[key] is duration:
+                keys[key] = f"{value:f}".rstrip("0").rstrip(".") + "s"
+            else:
+                keys[key] = str(value)
+        return keys
 
     def condition(self, unit: str) -> str:
         """What must hold, in words; `unit` is that of the metric."""
         if not self.metric:
             return CONDITIONS[self.name]
         if not self.is_limited:
-            return f"{self.metric} has reached its alarm"
+            return f"{self.metric} reaches its alarm threshold"
         limits = [
             f"{in_words(limit, unit).strip()} or {side}"
             for limit, side in ((self.above, "above"), (self.below, "below"))
             if limit is not None
         ]
         if self.within:
-            return f"{self.metric} will be {limits[0]} within {time_in_words(self.within)} if it grows as before"
+            return f"{self.metric} will be {limits[0]} within {time_in_words(self.within)} at its current rate"
         return f"{self.metric} is {', or '.join(limits)}"
 
     @property
@@ -91,17 +125,16 @@ class Rule:
         return not self.within and bool(self.metric) and (self.metric in (STORAGE.name, MEMORY.name) or not self.is_limited)
 
 
-DOWN = "down"
 AWAY = "away"
 NOT_MEASURED = "not_measured"
 SAME_NAME = "same_name"
 ALARM = "alarm"
 CONDITIONS = {  # of the rules without a metric
-    DOWN: "no machine reaches it any more",
-    AWAY: "it said goodbye and has not come back",
-    NOT_MEASURED: "it cannot measure one of its metrics",
-    SAME_NAME: "another machine has its name",
-    ALARM: "a metric has reached the alarm with which it is declared",
+    DOWN: "a machine is unreachable",
+    AWAY: "a machine was stopped and has not come back",
+    NOT_MEASURED: "a machine cannot measure one of its metrics",
+    SAME_NAME: "two machines have the same name",
+    ALARM: "a check fails, or a metric reaches its alarm threshold",
 }
 
 BUILT_IN = (
@@ -127,19 +160,54 @@ def in_force(rules: Iterable[Rule], metrics: Sequence[Metric]) -> dict[str, list
         if rule.name == ALARM:
             for metric in metrics:
                 if metric.alarm is not None:
-                    name = f"{cut(metric.name[:LONGEST_NAME], MOST_BYTES)}_{ALARM}"
+                    name = alarm_name(metric.name)
                     grouped.setdefault(name, []).append(replace(rule, name=name, metric=metric.name))
         elif not rule.metric or rule.metric in names:
             grouped.setdefault(rule.name, []).append(rule)
     return grouped
 
 
-def rule_for(machine: Machine, entries: Iterable[Rule]) -> Rule | None:
-    """Which of the rules of one name is in force for a machine; None if none is, or it is off."""
+def alarm_name(metric: str) -> str:
+    """Return the name that the rule `alarm` has for one metric."""
+    return f"{cut(metric[:LONGEST_NAME], MOST_BYTES)}_{ALARM}"
+
+
+def is_pattern(name: str) -> bool:
+    """Return whether a name contains a wildcard."""
+    return any(character in name for character in "*?[")
+
+
+def matches(patterns: Iterable[str], names: Sequence[str]) -> bool:
+    """Return whether any pattern matches any of the names. A name with brackets also matches itself."""
+    return any(name == pattern or fnmatchcase(name, pattern) for pattern in patterns for name in names)
+
+
+def rule_for(machine: Machine, entries: Iterable[Rule], subject: str = "") -> Rule | None:
+    """Return the first of the entries that matches a machine, or one `subject` on it. Return None if none does, or if it is off."""
     for rule in entries:
-        if not rule.nodes or any(fnmatchcase(name, pattern) for pattern in rule.nodes for name in machine.called):
-            return None if rule.severity == "off" else rule
+        if rule.nodes and not matches(rule.nodes, machine.called):
+            continue
+        if rule.subjects and not (subject and matches(rule.subjects, [subject])):
+            continue
+        return None if rule.severity == "off" else rule
     return None
+
+
+def rules_for(machine: Machine, rules: Mapping[str, Sequence[Rule]]) -> dict[str, Rule]:
+    """Return the rules that apply to a machine as a whole, by name.
+
+    A machine that is exempt from `down` is also exempt from `away`, unless the entry for `away` names machines or a severity.
+    """
+    chosen = {name: rule for name, entries in rules.items() if (rule := rule_for(machine, entries)) is not None}
+    away = chosen.get(AWAY)
+    if DOWN in rules and DOWN not in chosen and away is not None and not (away.metric or away.nodes or "severity" in away.written):
+        del chosen[AWAY]
+    return chosen
+
+
+def mount_point(path: str) -> str:
+    """Return a path without the trailing slash that a shell's completion adds."""
+    return path.rstrip("/") or path[:1]
 
 
 def _patterns(written: Written) -> tuple[str, ...]:
@@ -154,6 +222,7 @@ READERS: dict[str, Callable[[Written], Any]] = {
     "within": duration,
     "for": duration,
     "nodes": _patterns,
+    "subjects": lambda written: tuple(mount_point(pattern) for pattern in _patterns(written)),
     "severity": SEVERITY,
     "advice": text,
 }
@@ -191,6 +260,8 @@ def read_rule(name: str, entry: Written) -> Rule:
     One that can never fire gives a `SettingWarning`.
     """
     rule = _read_rule(name, entry)
+    if rule.subjects and not rule.is_per_filesystem:
+        raise SettingError("subjects: only a rule with `above` on the metric storage can be limited to some file systems")
     if rule.metric in SHARES and rule.above is not None and rule.above > 100:
         text = f"{rule.metric} is never above 100 %, so this rule never fires; use off to disable it"
         warnings.warn(f"{entry.place}: alerts.{name}.above: {text}", SettingWarning, stacklevel=2)
@@ -199,8 +270,11 @@ def read_rule(name: str, entry: Written) -> Rule:
 
 def _read_rule(name: str, entry: Written) -> Rule:
     keys = _keys(name, entry)
-    known, fields = next((rule for rule in BUILT_IN if rule.name == name), None), {FIELDS.get(key, key): keys[key] for key in keys}
-    if known is not None:
+    known = next((rule for rule in BUILT_IN if rule.name == name), None)
+    fields = {FIELDS.get(key, key): value for key, value in keys.items()}
+    fields["written"] = frozenset(keys)
+    is_own_away = name == AWAY and "metric" in keys  # 0.1.0 had no built-in rule of this name
+    if known is not None and not is_own_away:
         if not known.metric and (foreign := [key for key in keys if key in ("metric", "above", "below", "within")]):
             raise SettingError(f"{', '.join(foreign)}: this rule has no limit; expected for, nodes, severity or advice")
         return replace(known, **fields)

@@ -1,31 +1,31 @@
-"""What the whole cluster shares about alerts: silences, channels and rules. Any agent takes them, and they hold on all machines.
+"""The channels and rules of the whole cluster. Any agent accepts a change, and it applies on all of them.
 
-Each is a note. A silence is a short one: for a while nobody is told of some nodes. Channels and rules are long ones, see
-`Notebook.put_long`. The address of a channel is a secret, and a forged one could make all machines call any server. So channels
-are encrypted, and an agent without a key neither accepts nor uses them.
+An entry's key is a hash of what the entry means, so setting the same thing on several machines at once gives one entry. Copies under other
+keys can still exist, from older agents or from before the cluster's key changed. They count once, and a change or removal covers them all.
 
-Channels that run code cannot be shared: the right to command one agent must not allow running programs on all machines.
+A channel's address is a secret, and a forged one could make all machines call any server. So channels are encrypted, their hashes are
+keyed, and an agent without a key neither accepts nor uses them. Channels that run code cannot be shared: the admin of one agent must not be
+able to run programs on all machines.
 """
 
 from __future__ import annotations
 
 import json
+import re
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from fnmatch import fnmatchcase
-from os import urandom
+from hashlib import blake2b
 from random import uniform
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_core.incidents import CLUSTER, CUT_OFF
-from priomon_core.notes import LONGEST_LIFE, Notebook
 from priomon_node.alerts.channel import Channel
-from priomon_node.alerts.rules import Rule, read_rule
+from priomon_node.alerts.rules import READERS, Rule, is_pattern, read_rule
 from priomon_node.settings.values import SettingsError, Written, heed, mistyped
-from priomon_node.web.view import Json, metrics
+from priomon_node.web.view import Json, machines, metrics
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -33,170 +33,235 @@ if TYPE_CHECKING:
     from priomon_node.alerts.messenger import Messenger
     from priomon_node.network.keys import Keyring
 
-SILENCE = "silence "
-
-PREFIX = "alerting "  # of the notes' keys
+PREFIX = "alerting "  # of the entries' keys
+HASH_BYTES = 4  # as long as the random keys of older agents, so an entry has as much room as it had
 SHAREABLE = ("http", "https", "ntfy", "alertmanager", "smtp", "smtps", "apprise")  # channels that run no code
-UPKEEP = 60.0, 120.0  # seconds between two looks for what has to be written again; not the same for all agents
-WORN = LONGEST_LIFE // 2  # seconds that a note has left when it is written again
+UPKEEP = 60.0, 120.0  # seconds between two checks for entries to rewrite; random, so that usually one agent does it
+SCOPE_KEYS = ("nodes", "subjects")
+MAX_ADVICE = 500  # characters
 
-
-class Silence(NamedTuple):
-    """Nobody is told of nodes whose names match the pattern `nodes`, for `seconds` more."""
-
-    nodes: str
-    seconds: float
-    reason: str
-
-    def covers(self, node: str) -> bool:
-        return fnmatchcase(node, self.nodes)
-
-
-def silences(notes: Notebook, now: int) -> list[Silence]:
-    """All silences at `now` (ns)."""
-    return [Silence(note.key.removeprefix(SILENCE), note.life, note.text.strip()) for note in notes.find(SILENCE, now)]
-
-
-def silence(notes: Notebook, nodes: str, seconds: float, reason: str, now: int) -> None:
-    """Begin a silence, in the place of one for the same pattern. Raises `SettingError`."""
-    notes.put({SILENCE + nodes: reason or " "}, now, round(seconds * SECOND))  # a note without a text counts as removed
-
-
-def end(notes: Notebook, nodes: str, now: int) -> None:
-    """End the silence of a pattern. Raises `SettingError` if there is none."""
-    if notes.get(SILENCE + nodes, now) is None:
-        known = ", ".join(each.nodes for each in silences(notes, now)) or "nothing"
-        raise SettingError(f"there is no silence for {nodes!r}; silenced now: {known}")
-    notes.remove([SILENCE + nodes], now)
+# An older agent would ignore `subjects` and apply the rule to whole machines. It skips an entry that has the name under this key.
+NARROW_RULE = "rule for subjects"
 
 
 class Shared:
-    """What all machines share, as `agent` knows it; its `alerts` and `messenger` heed it. `keyring` gives the cluster's keys."""
+    """Applies the cluster's channels and rules to the `messenger` and `alerts` of `agent`. `keyring` returns the cluster's keys."""
 
     def __init__(self, agent: Agent, alerts: Alerts, messenger: Messenger, keyring: Callable[[], Keyring | None]) -> None:
         self.channels: dict[str, Channel] = {}
-        """By the keys of their notes, and so are the `rules`."""
+        """By the keys of their entries. A channel with several copies appears once."""
         self.rules: dict[str, Rule] = {}
+        """By the keys of their entries. Of several rules with one scope, only the newest appears."""
         self._agent = agent
-        self._notes = agent.node.notes
+        self._store = agent.node.stores.config
         self._alerts = alerts
         self._messenger = messenger
         self._keyring = keyring
-        self._heeded: tuple[dict[str, str], Keyring | None] = {}, None  # the notes and the keys at the last look
-        self._upkeep = agent.now_ns() + round(uniform(*UPKEEP) * SECOND)
+        self._texts: dict[str, str] = {}  # of the entries that were applied last
+        self._applied_keyring: Keyring | None = None
+        self._copies: dict[object, list[str]] = {}  # the keys of all entries for a channel, or for the scope of a rule
+        self._upkeep_at = agent.now_ns() + round(uniform(*UPKEEP) * SECOND)
 
     def look(self) -> None:
-        """Apply what others set, and renew it before it expires. Call this once a second."""
+        """Apply what other agents have set. Call this once a second."""
         self.heed()
-        if self._agent.now_ns() >= self._upkeep and self._alerts.opinions().get(CUT_OFF, False) is False:
-            self._upkeep = self._agent.now_ns() + round(uniform(*UPKEEP) * SECOND)
+        if self._agent.now_ns() >= self._upkeep_at and self._alerts.opinions().get(CUT_OFF, False) is False:
+            self._upkeep_at = self._agent.now_ns() + round(uniform(*UPKEEP) * SECOND)
             self.renew()
 
     def heed(self) -> None:
-        """Use the channels and rules that there are now."""
-        before, former = self._heeded
-        found = self._notes.find_long(PREFIX, self._agent.now_ns())
-        heeded = {key: before.get(key, "") if note is None else note.text for key, note in found.items()}, self._keyring()
-        if heeded == self._heeded:
+        """Apply the current channels and rules."""
+        found, keyring = self._store.find_long(PREFIX, self._agent.now_ns()), self._keyring()
+        # An entry whose pieces are still arriving keeps its previous text.
+        texts = {key: self._texts.get(key, "") if note is None else note.text for key, note in found.items()}
+        if texts == self._texts and keyring == self._applied_keyring:
             return
-        self._heeded = heeded
-        if former is not None and former != heeded[1]:
-            self._hand_over(former)
-        self.channels, self.rules = {}, {}
-        for key in sorted(found):
-            with suppress(SettingError, SettingsError, ValueError, TypeError, LookupError), warnings.catch_warnings():
-                warnings.simplefilter("ignore")  # another release may know more
-                entry = self._read(key)
-                if "channel" not in entry:
-                    self.rules[key] = _rule(entry)
-                elif self._keyring() is not None:
-                    self.channels[key] = _channel(entry["channel"])
+        former_keyring = self._applied_keyring
+        self._texts, self._applied_keyring = texts, keyring
+        if former_keyring is not None and former_keyring != keyring:
+            self._reencrypt(former_keyring)
+
+        newest: dict[object, tuple[str, Channel | Rule]] = {}
+        self._copies = {}
+        versions = {key: (0, 0) if note is None else (note.counter, note.writer) for key, note in found.items()}
+        for key in sorted(versions, key=lambda key: (versions[key], key)):
+            if (item := self._parse(key)) is not None:
+                meaning = item.scope if isinstance(item, Rule) else item
+                newest[meaning] = key, item
+                self._copies.setdefault(meaning, []).append(key)
+        items = sorted(newest.values(), key=lambda pair: pair[0])
+        self.channels = {key: item for key, item in items if isinstance(item, Channel)}
+        self.rules = {key: item for key, item in items if isinstance(item, Rule)}
         self._messenger.use(sorted(self.channels.values(), key=str), CLUSTER)
         self._alerts.share(sorted(self.rules.values(), key=_precedence))
 
-    def _hand_over(self, former: Keyring) -> None:
-        """Encrypt notes for the new keys while the former ones can still decrypt them."""
+    def _parse(self, key: str) -> Channel | Rule | None:
+        """Return the channel or rule in an entry, or None if this agent cannot use it."""
+        with suppress(SettingError, SettingsError, ValueError, TypeError, LookupError), warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # a later release may know more keys
+            entry = self._read(key)
+            if "channel" not in entry:
+                return _rule(entry)
+            if self._keyring() is not None:
+                return _channel(entry["channel"])
+        return None
+
+    def _reencrypt(self, former: Keyring) -> None:
+        """Encrypt the entries for the new keys while the former ones can still decrypt them."""
         keyring = self._keyring()
         if keyring is None or {key.id for key in keyring.keys}.isdisjoint(key.id for key in former.keys):
-            return  # it belongs to another cluster now
-        for key, text in self._heeded[0].items():
+            return  # this agent belongs to another cluster now
+        for key, text in list(self._texts.items()):
             with suppress(ValueError, LookupError):
                 if not text.startswith("{") and not keyring.all_decrypt(text):
                     self._write(key, json.loads(former.decrypt(text, key)))
 
     def renew(self) -> None:
-        """Rewrite notes that expire soon, or that the holder of a new key could not read."""
+        """Rewrite the entries that the holder of a new key could not read."""
         keyring = self._keyring()
-        for key, note in self._notes.find_long(PREFIX, self._agent.now_ns()).items():
+        for key, note in self._store.find_long(PREFIX, self._agent.now_ns()).items():
             with suppress(ValueError, LookupError):
-                if note is not None and (note.life < WORN or (keyring is not None and not keyring.all_decrypt(note.text))):
+                if note is not None and keyring is not None and not keyring.all_decrypt(note.text):
                     self._write(key, self._read(key))
 
+    def label(self, channel: Channel) -> str:
+        """Return a channel's name for users, followed by its id if another channel has the same name."""
+        name = str(channel)
+        is_ambiguous = any(other != channel and str(other) == name for other in self._messenger.channels)
+        key = next((key for key, shared in self.channels.items() if shared == channel), None)
+        if is_ambiguous and key is not None:
+            return f"{name} #{key.removeprefix(PREFIX)}"
+        return name
+
     def add_channel(self, line: str) -> None:
-        """Tell people through this channel too. Raises `SettingError`."""
-        if self._keyring() is None:
+        """Add a channel for all machines. Raises `SettingError`."""
+        keyring = self._keyring()
+        if keyring is None:
             raise SettingError("a channel's address is a secret, and there is no key to encrypt it; make one with `priomon keygen`")
         channel = _channel(line)
         if fault := channel.fault():
             raise SettingError(f"{channel}: {fault}")
-        if channel not in self.channels.values():
-            self._write(PREFIX + urandom(4).hex(), {"channel": line})
+        self.heed()
+        if channel not in self._copies:
+            self._write(self._free_key([channel.name, channel.target], keyring.keys[0].secret), {"channel": line})
 
     def remove_channel(self, line: str) -> None:
-        """Remove a channel, named as it was added, as it is shown, or by its id. Raises `SettingError`."""
-        found = [key for key, channel in self.channels.items() if line in (key, str(channel))]
-        with suppress(SettingError):
-            found = found if len(found) == 1 else [key for key, channel in self.channels.items() if channel == Channel.parse(line)]
+        """Remove a channel, given by its address, its name or its id. Raises `SettingError`."""
+        self.heed()
+        found = [
+            channel
+            for key, channel in self.channels.items()
+            if line in (key, str(channel), self.label(channel)) or PREFIX + line.removeprefix("#") == key
+        ]
         if len(found) != 1:
-            known = ", ".join(map(str, self.channels.values())) or "none"
-            raise SettingError(f"no single shared channel matches; the channels are {known}; name one as it was added")
-        self._remove(found[0])
+            with suppress(SettingError):
+                found = [channel for channel in self.channels.values() if channel == Channel.parse(line)]
+        if len(found) != 1:
+            known = ", ".join(repr(self.label(channel)) for channel in self.channels.values()) or "none"
+            raise SettingError(f"no single shared channel matches; name one of these, or give its address: {known}")
+        self._remove(self._copies[found[0]])
 
     def set_rule(self, entry: Json) -> None:
-        """Set a rule, in the place of one with its name and nodes. `entry` has the keys of a settings file and the name as `rule`.
+        """Change the rule with the entry's name, nodes and subjects, or add it. Raises `SettingError` or `SettingsError`.
 
-        Raises `SettingError` or `SettingsError`.
+        `entry` has the keys of a settings file, and the name as `rule`. Fields that it leaves out keep their values. None resets a field.
         """
+        self.heed()
+        name = str(entry["rule"])
+        nodes, subjects = (_patterns(key, entry.get(key)) for key in SCOPE_KEYS)
+        scope = Rule(name, nodes=nodes, subjects=subjects).scope
+        merged = {**self._current_keys(scope), **entry, "nodes": [*nodes] or None, "subjects": [*subjects] or None}
+        merged = {key: value for key, value in merged.items() if value is not None and value != ""}
+
         warned: list[str] = []
-        rule, measured = heed(lambda: _rule(entry), warned.append), [metric.name for metric in metrics(self._agent)]
+        rule = heed(lambda: _rule(merged), warned.append)
         if warned:
             raise SettingsError(warned)
+        if entry.get("metric") or scope not in self._copies:  # an existing rule can be changed while its machines are off
+            self._check_metric(rule)
+        if scope not in self._copies:
+            self._check_nodes(rule)
+        if len(rule.advice) > MAX_ADVICE and "advice" in entry:
+            raise SettingError(f"advice: expected at most {MAX_ADVICE} characters, found {len(rule.advice)}")
+        if subjects:
+            merged[NARROW_RULE] = merged.pop("rule")
+
+        *outdated, key = self._copies.get(scope) or [self._free_key(scope)]
+        self._write(key, merged)
+        self._remove(outdated)
+
+    def remove_rule(self, name: str, nodes: str | Sequence[str], subjects: str | Sequence[str] = ()) -> None:
+        """Remove the rule with this name, nodes and subjects. Raises `SettingError` if there is none."""
+        self.heed()
+        scope = Rule(name, nodes=_patterns("nodes", nodes), subjects=_patterns("subjects", subjects)).scope
+        if scope not in self._copies:
+            known = "; ".join(map(_describe_scope, self.rules.values())) or "none"
+            raise SettingError(f"the machines share no such rule; there is {known}")
+        self._remove(self._copies[scope])
+
+    def _current_keys(self, scope: tuple[str, tuple[str, ...], tuple[str, ...]]) -> Json:
+        """Return the fields that a change of the rule with this scope starts from.
+
+        A new rule for some machines or file systems starts from the broader rule of its name, except that it is not switched off.
+        """
+        name, nodes, _ = scope
+        for candidate in dict.fromkeys([scope, (name, nodes, ()), (name, (), ())]):
+            rule = next((rule for rule in self._alerts.rules if rule.scope == candidate), None)
+            if rule is None:
+                continue
+            keys = rule.written_keys()
+            if candidate != scope and rule.severity == "off":
+                keys.pop("severity", None)
+            return keys
+        return {}
+
+    def _check_metric(self, rule: Rule) -> None:
+        measured = [metric.name for metric in metrics(self._agent)]
         if rule.metric and rule.metric not in measured:
             meant = mistyped(rule.metric, measured)
             advice = f"did you mean {meant}?" if meant else f"expected one of {', '.join(measured)}"
             raise SettingError(f"no machine measures {rule.metric}; {advice}")
-        self._write(self._key_of(rule.name, rule.nodes) or PREFIX + urandom(4).hex(), entry)
 
-    def remove_rule(self, name: str, nodes: Sequence[str]) -> None:
-        """Remove a rule. Raises `SettingError` if there is none."""
-        if (key := self._key_of(name, nodes)) is None:
-            known = "; ".join(" for ".join(filter(None, [rule.name, ", ".join(rule.nodes)])) for rule in self.rules.values()) or "none"
-            raise SettingError(f"the machines share no such rule; there is {known}")
-        self._remove(key)
+    def _check_nodes(self, rule: Rule) -> None:
+        """Refuse a name or tag that looks like a typo. One that differs only in its digits may be a machine that joins later."""
+        known = sorted({name for machine in machines(self._agent).values() for name in machine.called})
+        stems = {_without_digits(name) for name in known}
+        for pattern in rule.nodes:
+            if not is_pattern(pattern) and _without_digits(pattern) not in stems and (meant := mistyped(pattern, known)):
+                raise SettingError(f"no machine matches {pattern}; did you mean {meant}? For one that will join later, write '{pattern}*'")
 
-    def _key_of(self, name: str, nodes: Sequence[str]) -> str | None:
-        return next((key for key, rule in self.rules.items() if (rule.name, rule.nodes) == (name, tuple(nodes))), None)
+    def _free_key(self, meaning: object, secret: bytes = b"") -> str:
+        """Return the key for a new entry: a hash of its meaning, hashed again in the rare case that another entry has that key."""
+        digest = json.dumps(meaning).encode()
+        while True:
+            digest = blake2b(digest, key=secret, person=b"priomon entry").digest()
+            key = PREFIX + digest[:HASH_BYTES].hex()
+            if not any(key in keys for keys in self._copies.values()):
+                return key
 
     def _read(self, key: str) -> Json:
-        """What a note says. Raises `ValueError`."""
-        text, keyring = self._heeded[0][key], self._keyring()
+        """Return the content of an entry. Raises `ValueError`."""
+        text, keyring = self._texts[key], self._keyring()
+        is_plain = text.startswith("{")
         try:
-            entry = json.loads(keyring.decrypt(text, key) if keyring is not None and not text.startswith("{") else text)
+            entry = json.loads(text if keyring is None or is_plain else keyring.decrypt(text, key))
         except RecursionError:
-            raise ValueError("no entry is nested like that") from None
-        if not isinstance(entry, dict) or ("channel" in entry and text.startswith("{")):
-            raise ValueError("no entry, or one that anybody could have written")
+            raise ValueError("the entry is nested too deeply") from None
+        if not isinstance(entry, dict) or ("channel" in entry and is_plain):
+            raise ValueError("expected a rule or an encrypted channel")
         return entry
 
     def _write(self, key: str, entry: Json) -> None:
         text, keyring = json.dumps(entry), self._keyring()
-        text = text if keyring is None else keyring.encrypt(text, key)
-        self._notes.put_long(key, text, self._agent.now_ns(), LONGEST_LIFE * SECOND)
+        if keyring is not None:
+            text = keyring.encrypt(text, key)
+        self._store.put_long(key, text, self._agent.now_ns(), None)
         self._agent.flush()
         self.heed()
 
-    def _remove(self, key: str) -> None:
-        self._notes.remove_long(key, self._agent.now_ns())
+    def _remove(self, keys: Iterable[str]) -> None:
+        for key in keys:
+            self._store.remove_long(key, self._agent.now_ns())
         self._agent.flush()
         self.heed()
 
@@ -208,13 +273,34 @@ def _channel(line: str) -> Channel:
     return channel
 
 
+def _written(value: object) -> Written:
+    return Written([_written(each) for each in value] if isinstance(value, list | tuple) else str(value), "rule")
+
+
+def _patterns(key: str, value: object) -> tuple[str, ...]:
+    """Read `nodes` or `subjects`, given as a list or as text with commas."""
+    return tuple(READERS[key](_written(value))) if value else ()
+
+
 def _rule(entry: Json) -> Rule:
-    def written(value: object) -> Written:
-        return Written([written(each) for each in value] if isinstance(value, list) else str(value), "rule")
+    name = entry[NARROW_RULE] if NARROW_RULE in entry else entry["rule"]
+    keys = {key: _written(value) for key, value in entry.items() if key not in ("rule", NARROW_RULE)}
+    return read_rule(str(name), Written(keys, "rule"))
 
-    return read_rule(str(entry["rule"]), Written({key: written(value) for key, value in entry.items() if key != "rule"}, "rule"))
+
+def _describe_scope(rule: Rule) -> str:
+    target = " on ".join(", ".join(patterns) for patterns in (rule.subjects, rule.nodes) if patterns)
+    return f"{rule.name} for {target}" if target else rule.name
 
 
-def _precedence(rule: Rule) -> tuple[bool, bool, int]:
-    """Of the rules with one name the more exact one counts: for a name before a pattern, and for a long pattern before a short one."""
-    return not rule.nodes, any("*" in each for each in rule.nodes), -max(map(len, rule.nodes), default=0)
+def _without_digits(name: str) -> str:
+    return re.sub(r"\d+", "0", name)
+
+
+def _precedence(rule: Rule) -> list[tuple[bool, bool, int]]:
+    """Order rules from the most specific to the least: subjects before nodes, names before patterns, long patterns before short ones."""
+    return [_vagueness(rule.subjects), _vagueness(rule.nodes)]
+
+
+def _vagueness(patterns: Sequence[str]) -> tuple[bool, bool, int]:
+    return not patterns, any("*" in each for each in patterns), -max(map(len, patterns), default=0)

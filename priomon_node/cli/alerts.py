@@ -1,4 +1,4 @@
-"""The verb `alerts`: what fires and who told people, silences, rules, and tests of the channels."""
+"""The subcommand `alerts`: firing alerts, silences, rules and notification channels."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 SENDING = 50.0  # seconds that a test may take: longer than the agent waits for a channel
 ADVICE = """\
-nobody is told of alerts. To be told, say where, such as
+no notification channel is set. Add one, for example with
   priomon alerts notify ntfy:my-secret-topic
 and try it with `priomon alerts test`"""
 
@@ -43,7 +43,7 @@ class Listing(click.Group):
     ),
 )
 def alerts() -> None:
-    """Show alerts, silence them, and set who is told of what.
+    """Show and silence alerts; set rules and notification channels.
 
     Without a command it lists them.
     """
@@ -52,15 +52,12 @@ def alerts() -> None:
 @alerts.command("list", epilog=examples("priomon alerts --json | jq '.alerts[].text'"))
 @asking
 def list_alerts(agent: Client, as_json: bool) -> None:
-    """Show what fires, since when, and who told people."""
+    """Show the alerts, the silences and the channels."""
     found = agent.ask("GET", "/v1/alerts", "alerts")
     lines = [*map(_alert, found["alerts"])]
-    lines += [
-        f"nobody is told of {each['nodes']} for {time_in_words(each['seconds'])}" + f": {each['reason']}" * bool(each["reason"])
-        for each in found["silences"]
-    ]
+    lines += map(_silence, found["silences"])
     if not any(alert["state"] == "firing" for alert in found["alerts"]):
-        lines.insert(0, "nothing fires")
+        lines.insert(0, "no alerts are firing")
     lines += map(_channel, found["channels"])
     if not found["channels"]:
         lines.append(ADVICE)
@@ -82,6 +79,7 @@ def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) 
     """Set the alert channels of all machines.
 
     Without CHANNEL it shows them. Use - to read channels from standard input, one per line, and keep them out of the shell's history.
+    --remove also takes a channel's name or id as the list shows it.
     """
     from priomon_node.cli.run import conceal
 
@@ -98,6 +96,7 @@ def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) 
     epilog=examples(
         "priomon alerts rule memory_full --above 90 --for 10m",
         "priomon alerts rule down off --nodes 'laptop-*'",
+        "priomon alerts rule disk_full off --nodes media --subjects /srv/films",
         "priomon alerts rule long_queue critical --metric queue --above 100",
         "priomon alerts rule long_queue --remove",
     ),
@@ -110,18 +109,24 @@ def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) 
 @click.option("--within", metavar="TIME", help="Fire if it will be above the limit within this time, such as 12h.")
 @click.option("--for", metavar="TIME", help="How long that must last, such as 10m.")
 @click.option("--nodes", metavar="PATTERNS", help="Only for machines such as 'db-*', or with a tag such as role=db.")
+@click.option("--subjects", metavar="PATTERNS", help="Only for the file systems at these mount points, such as /boot or '/mnt/*'.")
 @click.option("--advice", metavar="TEXT", help="A sentence at the end of the message.")
 @click.option("--remove", is_flag=True, help="Remove the rule that was set for these machines.")
 @asking
 def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | None) -> None:
     """Set a rule for all machines.
 
-    NAME is a built-in rule, see `priomon alerts rules`, or a new one. It overrides the rules in each machine's settings file.
+    NAME is a built-in rule, see `priomon alerts rules`, or a new one. It overrides the rules in each machine's settings file. Fields that
+    you leave out keep their values; an empty value such as --advice '' resets one.
     """
     given = {key: value for key, value in keys.items() if value is not None}
     if not (given or remove):
         raise click.UsageError(f"say what to change, such as `priomon alerts rule {name} off`")
-    asked = {"remove": name, "nodes": given.get("nodes", "")} if remove else {"rule": name, **given}
+    if "subjects" in given:
+        _require_subjects(agent)
+    asked = {"rule": name, **given}
+    if remove:
+        asked = {"remove": name, "nodes": given.get("nodes", ""), "subjects": given.get("subjects", "")}
     _show_rules(agent.ask("POST", "/v1/alerts/rules", "rules", asked)["rules"], as_json, name)
 
 
@@ -141,9 +146,15 @@ def _show_rules(found: list[dict[str, Any]], as_json: bool, only: str = "") -> N
     lines = []
     for rule in found:
         lasting = f", for {time_in_words(rule['for_seconds'])}" if rule["for_seconds"] else ""
-        nodes = f" ({', '.join(rule['nodes'])})" if rule["nodes"] else ""
-        shared = ", set for all machines" if rule.get("shared") else ""
-        lines.append(f"{rule['rule']:<{width}}  {rule['severity']:<8}  {rule['condition']}{lasting}{nodes}{shared}")
+        scope = " on ".join(", ".join(patterns) for patterns in (rule.get("subjects"), rule["nodes"]) if patterns)
+        line = f"{rule['rule']:<{width}}  {rule['severity']:<8}  {rule['condition']}{lasting}"
+        if scope:
+            line += f" ({scope})"
+        if rule.get("shared"):
+            line += ", set for the cluster"
+        if rule.get("unmatched"):
+            line += f"; no machine matches {', '.join(rule['unmatched'])}"
+        lines.append(line)
     click.echo(json.dumps(found) if as_json else "\n".join(lines))
 
 
@@ -163,21 +174,54 @@ def test(agent: Client, channel: str | None, as_json: bool) -> None:
 
 
 @alerts.command(
-    "silence", epilog=examples("priomon alerts silence 'db-*' --for 2h --reason upgrade", "priomon alerts silence 'db-*' --end")
+    "silence",
+    epilog=examples(
+        "priomon alerts silence 'db-*' --for 2h --reason upgrade",
+        "priomon alerts silence role=web --for 30m",
+        "priomon alerts silence media /srv/photos --for 7d",
+        "priomon alerts silence 'db-*' --end",
+    ),
 )
 @click.argument("nodes", shell_complete=names)
+@click.argument("subject", required=False, default="")
+@click.option("--rule", default="", help="Silence only this rule, such as memory_full.")
 @click.option("--for", "seconds", type=Duration(), default="1h", show_default=True, help="How long, such as 30m or 2h.")
 @click.option("--reason", default="", help="Why, for others who look at the alerts.")
 @click.option("--end", is_flag=True, help="End the silence instead.")
 @asking
-def silence(agent: Client, nodes: str, seconds: float, reason: str, end: bool, as_json: bool) -> None:
+def silence(agent: Client, nodes: str, subject: str, rule: str, seconds: float, reason: str, end: bool, as_json: bool) -> None:
     """Silence the alerts of some machines for a while.
 
-    NODES is a name or a pattern such as 'db-*'. The silence applies on all agents; their pages still show the alerts.
+    NODES is a name, a pattern such as 'db-*', or a tag such as role=web. SUBJECT is a mount point, to silence only that file system.
+    The silence applies on all agents; their pages still show the alerts.
     """
-    found = agent.ask("POST", "/v1/silences", "silences", {"nodes": nodes, "seconds": 0 if end else seconds, "reason": reason})["silences"]
-    text = f"people are told of {nodes} again" if end else f"nobody is told of {nodes} for {time_in_words(seconds)}"
+    asked: dict[str, Any] = {"nodes": nodes, "seconds": 0 if end else seconds, "reason": reason}
+    if subject or rule:
+        _require_subjects(agent)
+        asked |= {"subject": subject, "rule": rule}
+    found = agent.ask("POST", "/v1/silences", "silences", asked)["silences"]
+    text = f"{_target(asked)} is no longer silenced" if end else _silence(asked | {"reason": ""})
     click.echo(json.dumps(found) if as_json else text)
+
+
+def _require_subjects(agent: Client) -> None:
+    """Refuse to go on with an agent before 0.3, which would ignore the subject or rule and act on whole machines."""
+    if not all("subjects" in rule for rule in agent.ask("GET", "/v1/alerts", "rules")["rules"]):
+        raise click.ClickException("this agent can only act on whole machines; upgrade it to PrioMon 0.3 or later")
+
+
+def _target(silence: dict[str, Any]) -> str:
+    target: str = silence["nodes"]
+    if silence.get("subject"):
+        target = f"{silence['subject']} on {target}"
+    if silence.get("rule"):
+        target = f"{silence['rule']} for {target}"
+    return target
+
+
+def _silence(silence: dict[str, Any]) -> str:
+    line = f"{_target(silence)} is silenced for {time_in_words(silence['seconds'])}"
+    return f"{line}: {silence['reason']}" if silence["reason"] else line
 
 
 def _alert(found: dict[str, Any]) -> str:
@@ -185,13 +229,13 @@ def _alert(found: dict[str, Any]) -> str:
     if found["ended_seconds"] is not None:
         line = f"resolved {time_in_words(found['ended_seconds'])} ago: {found['text']}"
     if told := found["told"]:
-        how = f"{told['by']} told people" if told["by"] else "people were told"  # by an agent that this one never met
-        return f"{line} ({how} {time_in_words(told['seconds'])} ago)"
+        line += f" (notified {time_in_words(told['seconds'])} ago)"
     return f"{line} (silenced)" if found["silenced"] else line
 
 
 def _channel(found: dict[str, Any]) -> str:
-    name = f"{found['channel']}, on all machines" if found.get("id") else found["channel"]
-    if found["arrived"] is None:
-        return f"{name}: not used from here yet"
+    name: str = found.get("label", found["channel"])
+    name += ", on all machines" if found.get("id") else ", on this machine"
+    if found["arrived"] is None:  # other machines may well have used it
+        return name
     return f"{name}: {'worked' if found['arrived'] else 'failed'} {time_in_words(found['seconds'])} ago: {found['answer']}"

@@ -98,14 +98,16 @@ def examine(agent: Client) -> Iterator[Finding]:
 
 def _missing(others: Sequence[Json], alive: Sequence[Json], cut_off: bool) -> Iterator[Finding]:
     """Which other machines are missing, or that this one is cut off."""
-    expected = [node for node in others if node["state"] != "left"]
+    expected = [node for node in others if node["state"] != "left" and (cut_off or node.get("severity") != "gone")]
     if cut_off or (len(expected) > 1 and not alive):
         text = f"This machine is cut off: it reaches {len(alive) or 'none'} of the {len(expected)} other machines"
         yield Finding(False, text, "check its network: the link, its addresses and routes, and its firewall")
         return
     for node in [node for node in others if node not in alive]:
         name, seconds = node["name"], node["state_seconds"]
-        if node["state"] == "dead":
+        if node.get("severity") == "gone":
+            yield Finding(None, f"{name} is off, and the alert rules allow that")
+        elif node["state"] == "dead":
             yield Finding(False, f"{name} has been down for {time_in_words(seconds)}", f"`priomon why {name}` says why")
         elif node["state"] == "left":
             advice = f"start it, or type `priomon forget {name}` if it will not come back"

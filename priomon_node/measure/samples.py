@@ -214,6 +214,7 @@ class Samples:
         self._settings = settings
         self._rules = [(metric.name, Rule(metric)) for metric in settings.declared]
         self._names = {metric.name for metric in settings.declared} - {*settings.disable}
+        self.machine.storage.excluded = settings.disable
         self.machine.storage.expect(self._names)
         if any(name.startswith(ONE_STORAGE) for name in self._names):
             self._names.add(STORAGE.name)  # which one collector measures

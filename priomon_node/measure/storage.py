@@ -84,6 +84,8 @@ class Storage(Collector):
         self._there = set[str]()  # the metrics of all folders at which something is mounted, whatever it is
         self.systems: Sequence[FileSystem] = ()
         """What was read last, in the order of the mounts."""
+        self.excluded: Container[str] = ()
+        """The metric names of the file systems to leave out, such as one that is full by design."""
         self.expected: Mapping[str, str] = {}
         """Where something should be mounted, by the names of the metrics: what is not there is missed."""
 
@@ -98,6 +100,8 @@ class Storage(Collector):
         systems: list[FileSystem] = []
         refused: dict[str, Value] = {}
         for place in self._places():
+            if any(called(path) in self.excluded for path in place):
+                continue
             reasons: dict[str, Value] = {}
             for path in place:  # one file system may be mounted at several folders
                 try:
@@ -117,6 +121,8 @@ class Storage(Collector):
         self.systems = systems
         fullest: Value = max((each.percent for each in systems), default=0.0)
         for name, path in self.broken.items():
+            if name in self.excluded:
+                continue
             refused[name] = f"{_shown(path)} has been read-only since an error; see the kernel's log, and back up its data"
             if name in self._undeclared or not systems:
                 fullest = refused[name]

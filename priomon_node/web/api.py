@@ -7,7 +7,6 @@ command token, see access.py. pages.py has the paths for people.
 from __future__ import annotations
 
 import json
-import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
@@ -28,25 +27,26 @@ from priomon_core.cluster.store import StoreFullError
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError, QueryError, SettingError
 from priomon_core.identity import home_of
-from priomon_core.incidents import MEMORY, Known, announced, read
 from priomon_core.notes import LONGEST_LIFE
 from priomon_core.reads import parse_level
 from priomon_core.why import told
-from priomon_node.alerts.shared import end, silence, silences
+from priomon_node.alerts import views
+from priomon_node.alerts.rules import mount_point
+from priomon_node.alerts.silences import Silence, end, silence
 from priomon_node.health import problems, stuck
 from priomon_node.history.blocks import TIERS
 from priomon_node.measure import Closed
 from priomon_node.network.invitations import InvitationError
 from priomon_node.network.nat import reaches
 from priomon_node.settings import former
-from priomon_node.settings.values import HTTP_PORT, SettingsError, mistyped
+from priomon_node.settings.values import HTTP_PORT, SettingsError
 from priomon_node.spending import Cost
 from priomon_node.web import prometheus, view
 from priomon_node.web.pages import Pages, explain
 from priomon_node.web.server import App, application, read_body
 from priomon_node.web.streams import EventSource, Stream, event_stream, news
 from priomon_node.web.tokens import Right, Tokens
-from priomon_node.web.view import Changes, Json, machines, metrics, overview
+from priomon_node.web.view import Changes, Json, machines, overview
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -59,8 +59,6 @@ LONGEST_READ = 60.0  # seconds
 LONGEST_HISTORY = 100 * 365 * 86_400.0  # seconds
 MOST_POINTS = 2000
 DAY = 86_400.0  # seconds
-WILDCARD = re.compile(r"[*?\[]")
-ORDER = ("firing", "pending", "resolved")
 REFUSALS: dict[type[Exception], int] = {SettingError: 400, StoreFullError: 409, MemberError: 409, QueryError: 409, InvitationError: 409}
 SAVED_PATHS = ("/v1/alerts/channels", "/v1/alerts/rules", "/v1/silences", "/v1/nodes/")  # changes here are confirmed once they are on disk
 
@@ -130,7 +128,7 @@ class Api:
     @answers("GET /v1/overview")
     def overview(self, request: Request) -> Json:
         """All nodes at a glance, and what needs somebody."""
-        return overview(self._agent, self._program.alerts.notices()) | {"cost": self._cost(self._agent)}
+        return overview(self._agent, self._program.alerts.notices(), self._program.alerts.exempt) | {"cost": self._cost(self._agent)}
 
     @answers("GET /v1/live")
     def live(self, request: Request) -> Json | Response:
@@ -139,7 +137,7 @@ class Api:
         return look(0)[1] if "once" in request.query_params else Stream(news(look), self._program.stop)
 
     def _news(self, since: float | None, key: Key | None, turn: int) -> tuple[int, Json]:
-        turn, news = self._changes.since(turn, self._agent, self._program.alerts.notices())
+        turn, news = self._changes.since(turn, self._agent, self._program.alerts.notices(), self._program.alerts.exempt)
         return turn, news | {
             "version": __version__,
             "cost": self._cost(self._agent),
@@ -317,39 +315,20 @@ class Api:
 
     @answers("GET /v1/alerts")
     def alerts(self, request: Request) -> Json:
-        """{alerts, silences, channels, rules, may_change}.
-
-        `alerts` are {rule, node, severity, state, text, since_seconds, ended_seconds, silenced, told}. `ended_seconds` is None until an
-        alert is resolved, and `told` is {by, seconds} if people were told that it fires.
-        """
-        agent, alerts = self._agent, self._program.alerts
-        now, notes = agent.now_ns(), agent.node.notes
-        quiet, names = silences(notes, now), agent.former_names | {each.key: each.name for each in agent.replica.holdings.identities()}
-        told = {incident: note for incident, note in announced(notes, now).items() if read(note)[0] == Known.FIRING}
-        shown = [
-            {
-                "rule": alert.rule.name,
-                "node": alert.node,
-                "severity": alert.rule.severity,
-                "state": alert.state,
-                "text": alerts.text(alert),
-                "since_seconds": (now - alert.since) / SECOND,
-                "ended_seconds": (now - alert.held) / SECOND if alert.state == "resolved" else None,
-                "silenced": any(each.covers(alert.node) for each in quiet),
-                "told": {"by": names.get(note.writer), "seconds": MEMORY / SECOND - note.life} if (note := told.get(incident)) else None,
-            }
-            for incident, alert in alerts.alerts.items()
-        ]
-        shown.sort(key=lambda alert: (ORDER.index(alert["state"]), alert["severity"], alert["since_seconds"]))
+        """The alerts, silences, channels and rules, and whether the caller may change them."""
+        shown = views.list_alerts(self._agent, self._program.alerts)
         return {"alerts": shown, **self._silences(), **self._channels(), **self._rules(), "may_change": request.auth is Right.COMMAND}
 
     @answers("POST /v1/alerts/test")
     async def test(self, request: Request) -> Json:
         """Send a test message: {"channel": NAME}, or {} for all channels."""
         name, messenger = (await _body(request)).get("channel"), self._program.messenger
-        channels = [channel for channel in messenger.channels if name in (None, str(channel), channel.name)]
+        listed = zip(messenger.channels, self._channels()["channels"], strict=True)
+        channels = [
+            channel for channel, shown in listed if name is None or name in (str(channel), channel.name, shown["id"], shown["label"])
+        ]
         if not messenger.channels:
-            raise HTTPException(404, "this agent has no channel to tell people; name one with the setting `notify`")
+            raise HTTPException(404, "this agent has no channel; add one with `priomon alerts notify`")
         if not channels:
             raise HTTPException(404, f"no channel {name!r} here; there is {', '.join(map(str, messenger.channels))}")
         await messenger.test(channels)
@@ -368,20 +347,15 @@ class Api:
         return self._channels()
 
     def _channels(self) -> Json:
-        """The channels as in `Messenger.status`, each with the `id` that it has on all machines, None if only this one has it."""
-        shared, messenger = {channel: key for key, channel in self._program.shared.channels.items()}, self._program.messenger
-        channels = messenger.channels
-        return {"channels": [told | {"id": shared.get(each)} for each, told in zip(channels, messenger.status(channels), strict=True)]}
+        return {"channels": views.list_channels(self._program.messenger, self._program.shared)}
 
     @answers("POST /v1/alerts/rules")
     async def rules(self, request: Request) -> Json:
-        """Set a rule on all machines: {"rule": "memory_full", "above": 90}, or {"remove": "memory_full"}; both take "nodes"."""
+        """Change a rule: {"rule": "memory_full", "above": 90}, or {"remove": "memory_full"}; both take "nodes" and "subjects"."""
         asked, shared = await _body(request), self._program.shared
         match asked:
             case {"remove": str(name)}:
-                nodes = asked.get("nodes", [])
-                nodes = nodes if isinstance(nodes, list) else str(nodes).split(",")
-                shared.remove_rule(name, [pattern.strip() for pattern in map(str, nodes) if pattern.strip()])
+                shared.remove_rule(name, asked.get("nodes", ()), asked.get("subjects", ()))
             case {"rule": str()}:
                 try:
                     shared.set_rule(asked)
@@ -392,20 +366,7 @@ class Api:
         return self._rules()
 
     def _rules(self) -> Json:
-        """The rules as {rule, severity, condition, for_seconds, nodes, shared}, and the first that is for a node counts."""
-        shared, units = self._program.shared.rules.values(), {metric.name: metric.unit for metric in metrics(self._agent)}
-        rules = [
-            {
-                "rule": rule.name,
-                "severity": rule.severity,
-                "condition": rule.condition(units.get(rule.metric, "")),
-                "for_seconds": rule.wait,
-                "nodes": [*rule.nodes],
-                "shared": rule in shared,
-            }
-            for rule in self._program.alerts.rules
-        ]
-        return {"rules": rules}
+        return {"rules": views.list_rules(self._agent, self._program.alerts, self._program.shared)}
 
     @answers("GET /v1/silences")
     def silences(self, request: Request) -> Json:
@@ -413,27 +374,24 @@ class Api:
         return self._silences(request.query_params.get("node")) | {"may_change": request.auth is Right.COMMAND}
 
     def _silences(self, node: str | None = None) -> Json:
-        found = silences(self._agent.node.notes, self._agent.now_ns())
-        return {"silences": [each._asdict() for each in found if node is None or each.covers(node)]}
+        return {"silences": views.list_silences(self._agent, node)}
 
     @answers("POST /v1/silences")
     async def silence(self, request: Request) -> Json:
-        """Begin a silence: {"nodes": "db-*", "seconds": 7200, "reason": "upgrade"}; with 0 seconds, end it."""
+        """Begin a silence: {"nodes": "db-*", "seconds": 7200, "reason": "upgrade"}, optionally with "subject" and "rule"; 0 ends it."""
         asked, agent = await _body(request), self._agent
         nodes, seconds, reason = asked.get("nodes"), asked.get("seconds"), asked.get("reason", "")
         if not (isinstance(nodes, str) and nodes and isinstance(seconds, int | float) and isinstance(reason, str)):
             raise HTTPException(400, 'expected {"nodes": pattern, "seconds": number, "reason": text}')
         if not 0 <= seconds <= LONGEST_LIFE:
             raise HTTPException(400, f"seconds: expected 0 to {LONGEST_LIFE}, found {seconds}")
-        known = self._names()
-        if seconds > 0 and nodes not in known and not WILDCARD.search(nodes):  # a typing error would wake somebody
-            meant = mistyped(nodes, known)
-            advice = f"did you mean {meant}?" if meant else f"for a machine that will join later, use a pattern such as '{nodes}*'"
-            raise HTTPException(404, f"no machine is called {nodes}; {advice}")
-        if seconds > 0:
-            silence(agent.node.notes, nodes, seconds, reason, agent.now_ns())
+        subject, rule = mount_point(str(asked.get("subject") or "")), str(asked.get("rule") or "")
+        if seconds == 0:
+            end(agent.node, nodes, agent.now_ns(), subject, rule)
+        elif typo := views.find_typo(agent, self._program.alerts, Silence(nodes, seconds, reason, subject, rule)):
+            raise HTTPException(404, typo)
         else:
-            end(agent.node.notes, nodes, agent.now_ns())
+            silence(agent.node, nodes, seconds, reason, agent.now_ns(), subject, rule)
         agent.flush()
         return self._silences()
 
@@ -478,5 +436,5 @@ def create_app(program: Program, tokens: Tokens, events: EventSource, leave: Cal
     paths = [(method, path, _as_response(getattr(api, name), program, path.startswith(SAVED_PATHS))) for method, path, name in ROUTES]
     paths += [(method, former_path, answer) for method, path, answer in paths for former_path, now in former.PATHS.items() if now == path]
     routes = [Route(path, answer, methods=[method]) for method, path, answer in paths]
-    pages = Pages(lambda: overview(program.agent, program.alerts.notices()), tokens)
+    pages = Pages(lambda: overview(program.agent, program.alerts.notices(), program.alerts.exempt), tokens)
     return application([*routes, *pages.routes, *more], events, tokens, Right.READ, explain, REFUSALS)

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from functools import lru_cache
 from sys import float_info
 from types import MappingProxyType
@@ -353,7 +353,7 @@ def answer(agent: Agent, name: str, outcome: Outcome) -> Json:
     }
 
 
-def overview(agent: Agent, notices: Sequence[Json]) -> Json:
+def overview(agent: Agent, notices: Sequence[Json], exempt: Container[str] = ()) -> Json:
     """The cluster at a glance: {cluster, self, unix_seconds, headline, notices, metrics, nodes}.
 
     `headline` says in a sentence whether all is well. `notices` say what needs somebody, see `Alerts.notices`; their `severity` is "bad" or
@@ -362,7 +362,7 @@ def overview(agent: Agent, notices: Sequence[Json]) -> Json:
     that is silent while this agent is cut off. A member that is missing is "warn" until its alert fires. `values` are [value, low, high] in
     the order of the metrics, or null for one that is not measured.
     """
-    return Changes().since(0, agent, notices)[1]
+    return Changes().since(0, agent, notices, exempt)[1]
 
 
 class Changes:
@@ -378,7 +378,7 @@ class Changes:
         self._notices: tuple[Sequence[Json], int] = (), 0
         self._metrics: tuple[Sequence[Json], int] = (), 0
 
-    def since(self, turn: int, agent: Agent, notices: Sequence[Json]) -> tuple[int, Json]:
+    def since(self, turn: int, agent: Agent, notices: Sequence[Json], exempt: Container[str] = ()) -> tuple[int, Json]:
         """What has changed since `turn`, and the turn to ask with next.
 
         That is the overview without its `metrics`, with `nodes` and `notices` only if they are news. If `turn` is 0, a node has vanished
@@ -386,7 +386,8 @@ class Changes:
         """
         self._turn += 1
         self._machines, declared = machines(agent, self._machines), metrics(agent)
-        severities, before, nodes = _severities(agent, self._machines, notices), self._nodes, dict[Key, tuple[Machine, str, int]]()
+        severities = _severities(agent, self._machines, notices, exempt)
+        before, nodes = self._nodes, dict[Key, tuple[Machine, str, int]]()
         for key, machine in self._machines.items():
             known = before.get(key)
             is_known = known is not None and known[0] is machine and known[1] == severities[key]
@@ -413,14 +414,14 @@ class Changes:
         return self._turn, news | ({} if turn else {"metrics": shown})
 
 
-def _severities(agent: Agent, found: Machines, notices: Sequence[Json]) -> dict[Key, str]:
-    """Who needs somebody."""
+def _severities(agent: Agent, found: Machines, notices: Sequence[Json], exempt: Container[str]) -> dict[Key, str]:
+    """Return the severity of each machine. The `exempt` ones are off, but no rule minds that, so they are "gone" and not counted."""
     now, is_cut_off, severities = agent.now_ns(), _is_cut_off(notices), dict[Key, str]()
     worst = {notice["node"]: notice["severity"] for notice in sorted(notices, key=lambda notice: notice["severity"], reverse=True)}
     for key, machine in found.items():
         state, since = machine.state, machine.since or 0
         severities[key] = worst.get(machine.name, "warn" if is_missed(state, since, now) else "fine")
-        if is_cut_off and state != State.ALIVE:
+        if machine.name in exempt or (is_cut_off and state != State.ALIVE):
             severities[key] = "gone"
     return severities
 

@@ -8,22 +8,10 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from priomon_core.incidents import (
-    CALM,
-    CLAIM,
-    CLAIMED,
-    CLUSTER,
-    LONGEST_TELLING,
-    MEMORY,
-    REMINDED,
-    Announcements,
-    Change,
-    Known,
-    Notifier,
-    Outages,
-    Said,
-)
+from priomon_core.incidents import CLUSTER, Announcements, Known, Said
 from priomon_core.members import Roll
+from priomon_core.notifier import LEASE_PREFIX, LEASE_TIME, REMINDER_INTERVAL, RESOLVE_DELAY, SEND_TIMEOUT, Change, Notifier
+from priomon_core.outages import Outages
 from tests.core.cluster import Cluster, Member
 
 Opinions = dict[str, bool | None]
@@ -129,7 +117,7 @@ def test_a_node_that_never_says_what_became_of_a_message_is_not_waited_for_for_e
 
     people.channel = channel
     people.rules = lambda name: {"disk n1": True}
-    people.run(LONGEST_TELLING // SECOND)
+    people.run(SEND_TIMEOUT // SECOND)
     assert len(tried) == 1
     people.run(20)
     assert people.changes == [("disk n1", True)] and tried[0] != tried[1]
@@ -144,8 +132,8 @@ def test_a_node_that_missed_a_claim_leaves_people_to_the_node_that_is_telling_th
     people.cluster.run(0.5)
     assert len(tried) == 1
     rival = next(name for name in people.cluster.members if [name] != tried)
-    people.cluster.members[rival].node.notes.put({f"{CLAIM}disk": "claimed"}, people.cluster.now, CLAIMED)
-    people.run(LONGEST_TELLING // SECOND // 2)
+    people.cluster.members[rival].node.notes.put({f"{LEASE_PREFIX}disk": "claimed"}, people.cluster.now, LEASE_TIME)
+    people.run(SEND_TIMEOUT // SECOND // 2)
     assert len(tried) == 1
 
 
@@ -173,7 +161,7 @@ def test_a_node_that_is_cut_off_before_it_tells_an_end_leaves_it_to_the_others()
     people.run(15)
     teller = people.heard[0][1]
     people.rules = lambda name: {"down web": False}
-    people.run(CALM // SECOND)
+    people.run(RESOLVE_DELAY // SECOND)
     people.cluster.split([teller], [other for other in people.cluster.members if other != teller])
     for i in range(9):
         people.cluster.members[teller].node.notes.put({"written meanwhile": f"{i}"}, people.cluster.now, 60 * SECOND)
@@ -199,10 +187,10 @@ def test_an_end_that_a_node_took_with_it_is_in_doubt() -> None:
 
     people.channel = channel
     people.rules = lambda name: {"down web": False}
-    people.run(CALM // SECOND + 5)
+    people.run(RESOLVE_DELAY // SECOND + 5)
     assert people.changes == [("down web", True), ("down web", False)]
-    witness, own = people.cluster.members[others[0]].node, people.cluster.members[teller].node.replica.key
-    while (ending := witness.notes.get("ending down web", people.cluster.now)) is None or ending.writer == own:
+    nodes = [people.cluster.members[name].node for name in others]
+    while not any(Announcements(node.notes).foretold("down web", people.cluster.now) == node.replica.key for node in nodes):
         people.run(1)
     people.rules = lambda name: {"down web": None if name == teller else True}
     people.run(15)
@@ -300,8 +288,8 @@ def test_people_are_reminded_of_a_dead_node_once_a_day_by_another_node_if_the_fi
 
     def almost_a_day_later(seconds: int) -> None:
         people.heard.clear()
-        now, notes = people.cluster.now, people.cluster.members[teller].node.notes
-        notes.put({note.key: note.text for note in notes.find("told ", now)}, now, MEMORY - REMINDED + seconds * SECOND)
+        now, store = people.cluster.now, people.cluster.members[teller].node.stores.incidents
+        store.put({entry.key: entry.text for entry in store.find("told ", now)}, now, None, age=REMINDER_INTERVAL // SECOND - seconds)
 
     almost_a_day_later(20)
     people.run(15)
@@ -315,7 +303,7 @@ def test_people_are_reminded_of_a_dead_node_once_a_day_by_another_node_if_the_fi
     assert sorted(people.changes) == sorted([(f"down {teller}", True), ("down web", True)])
     people.heard.clear()
     people.rules = lambda name: {"down web": False, "disk n1": True}
-    people.run(CALM // SECOND + 30)  # reminders do not make it wait as if the node had been down often
+    people.run(RESOLVE_DELAY // SECOND + 30)  # reminders do not make it wait as if the node had been down often
     assert people.changes == [("down web", False)]
 
 
@@ -345,8 +333,8 @@ def test_one_living_node_keeps_what_people_know_and_no_audience_knows_what_anoth
 
 def test_an_incident_that_no_note_can_name_is_refused() -> None:
     people = settled(1)
-    people.rules = lambda name: {"disk " + "x" * 200: True}
-    with pytest.raises(SettingError, match="at most 192 B"):
+    people.rules = lambda name: {"disk " + "x" * 300: True}
+    with pytest.raises(SettingError, match="too long"):
         people.run(3)
 
 
@@ -356,7 +344,7 @@ def test_an_end_that_waits_for_others_does_not_keep_people_from_hearing_news() -
     people.run(10)
     teller = people.heard[0][1]
     people.rules = lambda name: {"disk n1": False, "disk n2": None}
-    people.run(CALM // SECOND + 3)
+    people.run(RESOLVE_DELAY // SECOND + 3)
     people.rules = lambda name: {"disk n1": False, "disk n2": None, "disk n3": name != teller}
     people.run(10)
     assert people.changes == [("disk n1", True), ("disk n3", True)]

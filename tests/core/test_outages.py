@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.incidents import CUT_OFF, LONG, RETURN, Announcements, Outages, living
+from priomon_core.incidents import CUT_OFF, Announcements, living
 from priomon_core.members import PATIENCE
+from priomon_core.outages import MAX_AWAY, MAX_QUIET_PERIODS, Outages
 from tests.core.cluster import Cluster
 from tests.core.test_members import Members
 from tests.core.test_notifier import People, settled
@@ -54,7 +55,7 @@ def test_a_node_is_silent_for_as_long_as_it_saw_no_majority(lasts: int) -> None:
     lost = sum(not majority for majority, _ in seen)
     silent = sum(majority and not judges for majority, judges in seen)
     assert lost >= lasts
-    assert silent == min(lost, RETURN)
+    assert silent == min(lost, MAX_QUIET_PERIODS)
 
 
 def test_people_do_not_hear_that_a_node_is_back_which_has_just_died_again() -> None:
@@ -178,7 +179,7 @@ def test_a_goodbye_is_told_once_the_machine_has_been_away_for_long() -> None:
     house = Household(4)
     house.run(20)
     house.cluster.leave("n3")
-    house.run(LONG // SECOND - 5)
+    house.run(MAX_AWAY // SECOND - 5)
     assert house.people.changes == []
     house.run(30)
     assert house.people.changes == [("down n3", True)]

@@ -45,7 +45,7 @@ def test_machines_come_and_go_together(log: tuple[Log, io.StringIO]) -> None:
     told.report("node restarted", name="a")
     assert lines(stream) == ["a is up"]
     for name in ("a", "b"):
-        told.report("alert fires", name=name, rule="down", text=f"{name} answers, but PrioMon does not run there.")
+        told.report("alert fires", name=name, rule="down", reason="agent_dead", text=f"{name} answers, but PrioMon does not run there.")
     assert lines(stream) == ["a and b answer, but PrioMon does not run there"]
 
 

@@ -11,7 +11,7 @@ import pytest
 from click.testing import Result
 
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity
+from priomon_core.identity import Address, Identity, describe
 from priomon_core.metrics import BUILT_IN
 from priomon_node.alerts.channel import TIMEOUT
 from priomon_node.cli.alerts import SENDING
@@ -24,7 +24,7 @@ STORAGE = BUILT_IN[3]
 def alerts(still_agent: Callable[..., Any], tmp_path: Path) -> Iterator[Callable[..., Result]]:
     """Runs the verb. Its agent knows a machine with a full disk, and has one channel that works and one that does not."""
     agent, token = still_agent(), tmp_path / "token"
-    agent.hear(Identity("db-1", 2, Address("10.0.0.9", 7946)), 1, ((3, STORAGE.level(96)),))
+    agent.hear(Identity("db-1", 2, Address("10.0.0.9", 7946), describe(agent.metrics, {"role": "backup"})), 1, ((3, STORAGE.level(96)),))
     agent.now = 2 * SECOND
     token.write_text("s3cret")
     token.chmod(0o600)
@@ -34,13 +34,13 @@ def alerts(still_agent: Callable[..., Any], tmp_path: Path) -> Iterator[Callable
 
 def test_what_fires_is_listed_with_its_silences(alerts: Callable[..., Result]) -> None:
     assert alerts().stdout.splitlines() == [
-        "nothing fires",
-        "pending for 0 s: db-1 uses 96 % of its disk.",
-        "command echo: not used from here yet",
-        "command false: not used from here yet",
+        "no alerts are firing",
+        "pending for 0 s: storage on db-1 is 96 % full.",
+        "command echo, on this machine",
+        "command false, on this machine",
     ]
-    assert alerts("silence", "db-*", "--for", "2h", "--reason", "upgrade").stdout == "nobody is told of db-* for 2 h\n"
-    assert "nobody is told of db-* for 2 h: upgrade" in alerts("list").stdout
+    assert alerts("silence", "db-*", "--for", "2h", "--reason", "upgrade").stdout == "db-* is silenced for 2 h\n"
+    assert "db-* is silenced for 2 h: upgrade" in alerts("list").stdout
     (alert,) = json.loads(alerts("--json").stdout)["alerts"]
     assert (alert["silenced"], alert["rule"], alert["told"]) == (True, "disk_full", None)
     assert alerts("silence", "db-*", "--end").exit_code == 0
@@ -54,13 +54,25 @@ def test_a_typing_error_silences_nobody(alerts: Callable[..., Result]) -> None:
     assert alerts("silence", "db-1").exit_code == alerts("silence", "web*").exit_code == 0
 
 
+def test_a_silence_can_name_a_tag_or_a_rule(alerts: Callable[..., Result]) -> None:
+    def is_silenced() -> bool:
+        return json.loads(alerts("--json").stdout)["alerts"][0]["silenced"]
+
+    assert alerts("silence", "role=backup", "--rule", "memory_full").stdout == "memory_full for role=backup is silenced for 60 min\n"
+    assert not is_silenced()
+    assert "did you mean role=backup?" in alerts("silence", "role=bakup").output
+    assert "db-1 has no file system at /srv" in alerts("silence", "db-1", "/srv/").output
+    assert alerts("silence", "role=backup").exit_code == 0
+    assert is_silenced()
+
+
 def test_channels_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
     done = alerts("notify", "-", given="ntfy:http://127.0.0.1/secret-topic\nhttps://hooks.example.org/T0/B0\n")
     assert done.stdout.splitlines() == [
-        "command echo: not used from here yet",
-        "command false: not used from here yet",
-        "https hooks.example.org, on all machines: not used from here yet",
-        "ntfy 127.0.0.1, on all machines: not used from here yet",
+        "command echo, on this machine",
+        "command false, on this machine",
+        "https hooks.example.org, on all machines",
+        "ntfy 127.0.0.1, on all machines",
     ]
     assert len(alerts("notify", "--remove", "ntfy 127.0.0.1", "https://hooks.example.org/T0/B0").stdout.splitlines()) == 2
     refused = alerts("notify", "command:siren")
@@ -71,7 +83,7 @@ def test_channels_are_set_for_all_machines(alerts: Callable[..., Result]) -> Non
 def test_rules_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
     done = alerts("rule", "memory_full", "critical", "--above", "90", "--for", "10m", "--nodes", "db-*,role=db")
     assert done.stdout.splitlines() == [
-        "memory_full  critical  memory is 90 % or above, for 10 min (db-*, role=db), set for all machines",
+        "memory_full  critical  memory is 90 % or above, for 10 min (db-*, role=db), set for the cluster; no machine matches role=db",
         "memory_full  warning   memory is 95 % or above, for 5 min",
     ]
     assert len(alerts("rule", "memory_full", "--remove", "--nodes", "db-*, role=db").stdout.splitlines()) == 1
@@ -82,10 +94,10 @@ def test_rules_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
 
 def test_channels_are_tested(alerts: Callable[..., Result]) -> None:
     done = alerts("test", "command echo")
-    assert (done.exit_code, done.stdout) == (0, "command echo: worked 0 s ago: thanks\n")
+    assert (done.exit_code, done.stdout) == (0, "command echo, on this machine: worked 0 s ago: thanks\n")
     done = alerts("test")
     assert done.exit_code == 1
-    assert "command false: failed 0 s ago: false ended with exit code 1" in done.stdout
+    assert "command false, on this machine: failed 0 s ago: false ended with exit code 1" in done.stdout
     assert "no channel 'ntfy' here; there is command echo, command false" in alerts("test", "ntfy").output
 
 
@@ -96,5 +108,5 @@ def test_the_verb_waits_longer_than_the_agent_waits_for_a_channel() -> None:
 
 def test_rules_are_shown_in_words(alerts: Callable[..., Result]) -> None:
     lines = alerts("rules").stdout.splitlines()
-    assert lines[0].split() == ["down", "critical", "no", "machine", "reaches", "it", "any", "more"]
-    assert "storage will be 100 % or above within 12 h if it grows as before, for 10 min" in lines[3]
+    assert lines[0].split() == ["down", "critical", "a", "machine", "is", "unreachable"]
+    assert "storage will be 100 % or above within 12 h at its current rate, for 10 min" in lines[3]

@@ -17,7 +17,7 @@ from priomon_core.config import SECOND
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address, Identity
 from priomon_core.members import Member
-from priomon_node.alerts.shared import silence
+from priomon_node.alerts.silences import silence
 from priomon_node.health import UNHEARD
 from priomon_node.web import access, prometheus, streams, view
 from priomon_node.web import server as http_server
@@ -186,7 +186,10 @@ def test_the_silences_of_a_machine_and_who_may_change_them(agent: Any) -> None:
     app = create_app(program_of(agent), tokens, EventSource(), lambda: None)
     for token, may_change in (("reader", False), ("commander", True)):
         _, _, found = ask(app, "/v1/silences?node=a%2Fb", authorization=f"Bearer {token}")
-        assert found == {"silences": [{"nodes": "a/*", "seconds": 3600, "reason": "upgrade"}], "may_change": may_change}
+        assert found == {
+            "silences": [{"nodes": "a/*", "seconds": 3600, "reason": "upgrade", "subject": "", "rule": ""}],
+            "may_change": may_change,
+        }
     assert len(ask(app, "/v1/silences", authorization="Bearer reader")[2]["silences"]) == 2
 
 

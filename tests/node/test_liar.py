@@ -22,9 +22,9 @@ import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.identity import Address, Identity
-from priomon_core.incidents import Notifier
 from priomon_core.messages import State
 from priomon_core.metrics import MAX_METRICS
+from priomon_core.notifier import Notifier
 from priomon_core.replica import AgentReplica
 from priomon_node.agent import Agent
 from priomon_node.alerts.alerts import Alerts

@@ -33,7 +33,9 @@ def site(still_agent: New) -> Callable[[Tokens], App]:
     """Makes the application of an agent that knows 10.0.0.9."""
     agent = still_agent()
     agent.hear(Identity("web", 1, Address("10.0.0.9", 7946)), 1, ((0, 10),))
-    program = SimpleNamespace(agent=agent, http=Address("0.0.0.0", 7947), stop=asyncio.Event(), alerts=SimpleNamespace(notices=list))
+    program = SimpleNamespace(
+        agent=agent, http=Address("0.0.0.0", 7947), stop=asyncio.Event(), alerts=SimpleNamespace(notices=list, exempt=())
+    )
     return lambda tokens: create_app(program, tokens, EventSource(), lambda: None)
 
 

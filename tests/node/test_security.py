@@ -25,8 +25,8 @@ from priomon_core.wire import Codec
 from priomon_core.words import all_for_terminal, for_spreadsheet
 from priomon_lab.cli.main import main as lab
 from priomon_node.alerts.channel import Channel
-from priomon_node.alerts.messenger import compose
-from priomon_node.alerts.messenger import test as trial
+from priomon_node.alerts.message import compose
+from priomon_node.alerts.message import test as trial
 from priomon_node.alerts.send import mail
 from priomon_node.cli import main
 from priomon_node.cli.ask import names

@@ -26,5 +26,5 @@ def test_a_killed_agent_costs_one_message_and_its_return_another(start: test_run
     until(lambda: len(heard) > 1)
     titles = [message["title"] for _, _, message in heard]
     assert titles[0] == "third answers, but PrioMon does not run there"
-    assert titles[1].startswith("third is back after")
+    assert titles[1].startswith("Resolved: third is back after")
     assert len(titles) == 2

@@ -25,7 +25,8 @@ from priomon_core.notes import Note, flaw
 from priomon_core.repair import Scuttlebutt
 from priomon_core.watch import Watch
 from priomon_node.alerts.alerts import Alerts
-from priomon_node.alerts.conditions import Conditions, Read, Trend
+from priomon_node.alerts.conditions import Conditions
+from priomon_node.alerts.forecasts import Read, Trend
 from priomon_node.alerts.rules import BUILT_IN as RULES
 from priomon_node.alerts.rules import Rule, in_force
 from priomon_node.health import UNREAD
@@ -119,10 +120,9 @@ def test_an_alert_needs_its_time_and_does_not_flap(story: Story, past: Sequence[
 
 def test_what_held_before_an_agent_rested_needs_its_time_again(story: Story) -> None:
     story.hear("db-1", storage=96)
-    story.wait(6)
+    story.wait(4.5)
     story.agent.last_round = None
     story.wait(6)
-    assert story.state("disk_full db-1") == "inactive"
     story.agent.last_round = story.agent.now
     story.wait(1)
     assert story.state("disk_full db-1") == "pending"
@@ -135,8 +135,8 @@ def test_a_machine_with_a_full_disk_is_not_fine_before_people_are_told(still_age
     story.alerts.evaluate()
     notices = {notice["node"]: (notice["text"], notice["severity"], notice["state"]) for notice in story.alerts.notices()}
     assert notices == {
-        "db-1": ("db-1 uses 100 % of its disk.", "warn", "pending"),
-        "web-1": ("queue of web-1 is 104 jobs. Its limit is 100 jobs.", "warn", "pending"),
+        "db-1": ("storage on db-1 is 100 % full.", "warn", "pending"),
+        "web-1": ("queue on web-1 is 104 jobs. The threshold is 100 jobs.", "warn", "pending"),
     }
     assert overview(story.agent, story.alerts.notices())["headline"] == "1 of 3 machines is fine"
     assert True not in story.alerts.opinions().values()
@@ -223,7 +223,7 @@ def test_who_sees_few_others_says_so_and_judges_nobody(story: Story) -> None:
     story.wait(0.2)
     assert story.told() == []
     story.wait(0.2)
-    assert story.told() == ["me reaches none of a, b and c. They are down, or the network of me is."]
+    assert story.told() == ["me cannot reach a, b and c. Either they are down or me is offline."]
     story.say(State.ALIVE, "a", "b")
     story.alerts.evaluate()
     assert story.told() == []  # c may refute too
@@ -240,17 +240,17 @@ def test_what_may_be_off_is_nobody_s_worry(still_agent: New) -> None:
     story.agent.hear(Identity("c", 1, Address("10.0.0.2", 3), describe((*BUILT_IN, replace(SWAP, unit="MB")))), 1, ((4, swap),))
     story.wait(6)
     assert sorted(story.told()) == [
-        "b does not measure gpu any more. Its log says why.",
-        "c does not measure swap any more. Its log says why.",
+        "b can no longer measure gpu. See its log for the reason.",
+        "c can no longer measure swap. See its log for the reason.",
     ]
 
 
 def test_metrics_have_alarms_and_may_fail(story: Story) -> None:
     story.hear("web-1", queue=104.0, cpu=None)
     story.wait(2)
-    assert story.told() == ["queue of web-1 is 104 jobs. Its limit is 100 jobs."]
+    assert story.told() == ["queue on web-1 is 104 jobs. The threshold is 100 jobs."]
     story.wait(4)
-    assert story.told()[1] == "web-1 does not measure cpu any more. Its log says why."
+    assert story.told()[1] == "web-1 can no longer measure cpu. See its log for the reason."
 
 
 @given(st.text("a_界𒐫", min_size=1, max_size=190), st.text("a界𒐫", min_size=1, max_size=63))
@@ -284,9 +284,9 @@ def test_the_first_rule_that_concerns_a_node_counts(still_agent: New) -> None:
         story.hear(name, cpu=cpu)
     story.wait(1)
     assert [(notice["severity"], notice["text"]) for notice in story.alerts.notices()] == [
-        ("bad", "cpu of db-1 is 60 %. Its limit is 50 %. Ask Ann."),
-        ("warn", "cpu of web-2 is 95 %. Its limit is 90 %."),
-        ("warn", "cpu of web-3 is 5 %. Its limit is 10 %."),
+        ("bad", "cpu on db-1 is 60 %. The threshold is 50 %. Ask Ann."),
+        ("warn", "cpu on web-2 is 95 %. The threshold is 90 %."),
+        ("warn", "cpu on web-3 is 5 %. The threshold is 10 %."),
     ]
 
 
@@ -304,11 +304,14 @@ def test_rules_are_for_tags_and_for_what_only_others_measure(still_agent: New) -
     for machine in machines:
         story.agent.hear(machine, 1, ((0, 80),))
     story.wait(1)
-    assert story.told() == ["depth of a is 8 m. Its limit is 5 m."]
+    assert story.told() == ["depth on a is 8 m. The threshold is 5 m."]
     for machine in machines[1:]:
         story.agent.hear(machine, 2, ((0, 90),))
     story.wait(2)
-    assert {*story.told()} == {"depth of a is 8 m. Its limit is 5 m.", *(f"depth of {name} is 9 m. Its limit is 9 m." for name in "bc")}
+    assert {*story.told()} == {
+        "depth on a is 8 m. The threshold is 5 m.",
+        *(f"depth on {name} is 9 m. The threshold is 9 m." for name in "bc"),
+    }
 
 
 def test_patterns_are_compared_only_when_names_change(still_agent: New, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -359,7 +362,7 @@ def test_the_page_says_which_disk_is_full(still_agent: New, virtual_loop: Virtua
     story.wait(6)
     with suppress(TimeoutError):
         virtual_loop.run_until_complete(asyncio.wait_for(story.alerts.explain(), 60))
-    assert story.told() == ["db-1 uses 99 % of its disk. /srv of db-1 is 99 % full."]
+    assert story.told() == ["storage on db-1 is 99 % full. /srv of db-1 is 99 % full."]
 
 
 def test_a_disk_that_fills_is_told_in_good_time(still_agent: New, virtual_loop: VirtualLoop) -> None:
@@ -379,7 +382,7 @@ def test_a_disk_that_fills_is_told_in_good_time(still_agent: New, virtual_loop: 
     assert sorted(reads) == [*["storage db-1"] * 3, "storage db-2"]  # yesterday and last week are read only for a disk that fills
     story.wait(11)
     (text,) = story.told()
-    assert re.fullmatch(r"db-1 will run out of disk in 9 h\. It is at 93 % and gains 0\.7\d % an hour\.", text)
+    assert re.fullmatch(r"storage on db-1 will be full in 9 h\. It is at 93 % and growing by 0\.7\d % an hour\.", text)
 
 
 def test_a_metric_that_no_rule_watches_is_missed_too(still_agent: Any) -> None:

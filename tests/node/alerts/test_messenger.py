@@ -13,11 +13,14 @@ import pytest
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.incidents import CLUSTER, Said
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.alerts import Alert, Alerts, in_a_sentence
+from priomon_node.alerts.alerts import Alerts
 from priomon_node.alerts.channel import Part
-from priomon_node.alerts.messenger import Messenger, compose, part
+from priomon_node.alerts.lifecycle import Alert
+from priomon_node.alerts.message import compose, part
+from priomon_node.alerts.messenger import Messenger
+from priomon_node.alerts.older_agents import in_a_sentence
 from priomon_node.alerts.rules import BUILT_IN, Rule
-from priomon_node.alerts.shared import end, silence, silences
+from priomon_node.alerts.silences import end, silence, silences
 from priomon_node.logs import Log
 from tests.node.virtual_cluster import Cluster, VirtualLoop, each_second
 
@@ -101,7 +104,7 @@ def test_people_hear_once_that_a_machine_is_down_and_once_that_it_is_back(cluste
     cluster.wait(100)
     down, back = phone.titles
     assert down == "n2 is down"
-    assert back.startswith("n2 is back after")
+    assert back.startswith("Resolved: n2 is back after")
 
 
 def test_people_hear_that_a_machine_dies_of_which_they_know_that_its_agent_is_dead(cluster: Watched, phone: Phone) -> None:
@@ -164,8 +167,8 @@ def test_a_channel_that_was_away_does_not_say_that_a_machine_is_down_after_it_is
     cluster.start("n3", generation=2)
     other.broken = set()
     cluster.wait(800)
-    assert [title.partition(" after")[0] for title in phone.titles] == ["n3 is down", "n3 is back"]
-    assert [title.partition(" after")[0] for title in other.titles] == ["n3 is back"]
+    assert [title.partition(" after")[0] for title in phone.titles] == ["n3 is down", "Resolved: n3 is back"]
+    assert [title.partition(" after")[0] for title in other.titles] == ["Resolved: n3 is back"]
 
 
 def test_a_cable_that_was_out_makes_two_messages_though_the_machine_without_it_can_still_ring(
@@ -182,8 +185,8 @@ def test_a_cable_that_was_out_makes_two_messages_though_the_machine_without_it_c
     cluster.cut = lambda source, target: False
     phone.broken = set()
     cluster.wait(300)
-    assert [title.partition(" after")[0] for title in phone.titles] == ["n3 is down", "n3 is back"]
-    assert "n3 reaches none of n0, n1 and n2" in siren.titles
+    assert [title.partition(" after")[0] for title in phone.titles] == ["n3 is down", "Resolved: n3 is back"]
+    assert "n3 cannot reach n0, n1 and n2" in siren.titles
 
 
 def test_a_server_that_wants_to_be_left_alone_hears_nothing_until_then(virtual_loop: VirtualLoop, phone: Phone) -> None:
@@ -226,7 +229,7 @@ def test_alertmanager_hears_every_minute_what_fires_and_its_end_with_the_same_la
         cluster.start(name, generation=generation)
         cluster.wait(20)
     cluster.start("n3", generation=9)
-    cluster.until(lambda: manager.titles[-1].startswith("n3 is back"), 300)
+    cluster.until(lambda: any((part["node"], part["state"]) == ("n3", "resolved") for part in manager.alerts), 300)
     ended = next(part for part in manager.alerts if part["node"] == "n3")
     assert ended["state"] == "resolved"
     assert {name: ended[name] for name in ("rule", "node", "severity")} == {name: began[name] for name in ("rule", "node", "severity")}
@@ -260,24 +263,25 @@ def test_the_channels_of_a_machine_ring_beside_those_of_the_cluster(virtual_loop
 
 
 @pytest.mark.parametrize(
-    ("severity", "text", "title"),
+    ("severity", "reason", "title"),
     [
-        ("critical", "web is down.", "2 machines are down"),
-        ("warning", "web was stopped and has not come back.", "2 machines have not come back"),
-        ("warning", "web answers, but PrioMon does not run there.", "2 machines do not run PrioMon any more"),
+        ("critical", "unreachable", "2 machines are down"),
+        ("warning", "stopped", "2 machines were stopped and have not come back"),
+        ("warning", "agent_dead", "2 machines answer, but PrioMon does not run there"),
     ],
 )
-def test_machines_that_were_shut_down_together_are_not_said_to_be_down(severity: str, text: str, title: str) -> None:
+def test_machines_that_were_shut_down_together_are_not_said_to_be_down(severity: str, reason: str, title: str) -> None:
     parts: list[Part] = [
-        {"rule": "down", "node": name, "severity": severity, "state": "firing", "text": text, "since_unix_seconds": 0.0} for name in "ab"
+        {"rule": "down", "node": name, "severity": severity, "state": "firing", "text": "", "reason": reason, "since_unix_seconds": 0.0}
+        for name in "ab"
     ]
     assert compose(parts, "lab", "web-1", "")["title"] == title
 
 
 def test_a_machine_that_was_removed_is_not_back() -> None:
     assert [part("down n2", False, {}, 0, removed=removed)["text"] for removed in ({"n1"}, {"n2"})] == [
-        "n2 is back.",
-        "n2 was removed from the cluster.",
+        "Resolved: n2 is back.",
+        "Resolved: n2 was removed from the cluster.",
     ]
 
 
@@ -286,8 +290,8 @@ def test_how_long_a_machine_was_down_counts_from_what_people_heard() -> None:
     now = 7200 * SECOND
     alert = Alert(Rule("down", "critical"), "n2", "n2 is down.", now - 60 * SECOND, now - 10 * SECOND, "resolved")
     said = Said("critical", int(time.time()) - 3610)
-    assert part("down n2", False, {"down n2": alert}, now)["text"] == "n2 is back after 50 s."
-    assert part("down n2", False, {"down n2": alert}, now, said)["text"] == "n2 is back after 60 min."
+    assert part("down n2", False, {"down n2": alert}, now)["text"] == "Resolved: n2 is back after 50 s."
+    assert part("down n2", False, {"down n2": alert}, now, said)["text"] == "Resolved: n2 is back after 60 min."
 
 
 def test_a_message_about_a_disk_says_which_one(virtual_loop: VirtualLoop, phone: Phone) -> None:
@@ -295,12 +299,12 @@ def test_a_message_about_a_disk_says_which_one(virtual_loop: VirtualLoop, phone:
     cluster.values["n1"] = (12.0, 40.0, 2e5, 96.0)
     cluster.start("n0", "n1", "n2")
     cluster.until(lambda: bool(phone.heard), 30)
-    assert phone.titles == ["n1 uses 96 % of its disk"]
-    assert phone.text.startswith("n1 uses 96 % of its disk. /var of n1 is 96 % full. Since ")
+    assert phone.titles == ["storage on n1 is 96 % full"]
+    assert phone.text.startswith("storage on n1 is 96 % full. /var of n1 is 96 % full. Since ")
 
 
 @pytest.mark.parametrize(
-    ("percent", "sentence"), [(96.0, "/var is 96 % full: 16 GB are left."), (99.0, "/var is 99 % full: there are too many files.")]
+    ("percent", "sentence"), [(96.0, "/var is 96 % full: 16 GB free."), (99.0, "/var is 99 % full: it is running out of inodes.")]
 )
 def test_the_fullest_disk_in_a_sentence(percent: float, sentence: str) -> None:
     root = {"path": "/", "used_bytes": 10, "size_bytes": 100, "percent": 10.0}

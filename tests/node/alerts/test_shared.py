@@ -15,7 +15,7 @@ from priomon_core.notes import LONGEST_NOTE
 from priomon_node.alerts.alerts import Alerts
 from priomon_node.alerts.messenger import Messenger
 from priomon_node.alerts.rules import BUILT_IN, Rule
-from priomon_node.alerts.shared import PREFIX, WORN, Shared
+from priomon_node.alerts.shared import PREFIX, Shared
 from priomon_node.logs import Log
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.settings.values import SettingsError
@@ -119,14 +119,62 @@ def test_channels_outlive_an_exchange_of_keys_within_seconds(cluster: Joined) ->
     assert cluster.seen() == everywhere("ntfy")
 
 
-def test_what_is_shared_does_not_end_with_its_notes(cluster: Joined) -> None:
+def test_channels_do_not_expire(cluster: Joined) -> None:
+    cluster.shared["n0"].add_channel("ntfy:secret-topic")
+    cluster.wait(3)
+    agent, ten_years = cluster.agents["n2"], 3650 * 24 * 3600 * SECOND
+    assert len(agent.node.stores.config.find_long(PREFIX, agent.now_ns() + ten_years)) == 1
+
+
+def test_setting_the_same_things_on_all_machines_at_once_gives_one_entry_each(cluster: Joined) -> None:
+    for shared in cluster.shared.values():
+        shared.add_channel("ntfy:secret-topic")
+        shared.set_rule({"rule": "memory_full", "severity": "off"})
+    cluster.wait(3)
+    agent = cluster.agents["n1"]
+    assert len(agent.node.stores.config.find_long(PREFIX, agent.now_ns())) == 2
+
+
+def test_copies_from_older_agents_count_once_and_are_removed_together(cluster: Joined) -> None:
+    for number, shared in enumerate(cluster.shared.values()):
+        shared._write(f"{PREFIX}a{number}", {"channel": "ntfy:secret-topic"})
+        shared._write(f"{PREFIX}b{number}", {"rule": "memory_full", "severity": "off"})
+    cluster.wait(3)
+    first, agent = cluster.shared["n0"], cluster.agents["n2"]
+    assert (len(first.channels), len(first.rules)) == (1, 1)
+    first.remove_channel("ntfy:secret-topic")
+    first.remove_rule("memory_full", [])
+    cluster.wait(3)
+    assert agent.node.stores.config.find_long(PREFIX, agent.now_ns()) == {}
+
+
+def test_two_webhooks_on_one_host_have_different_labels_that_remove_them(cluster: Joined) -> None:
     shared = cluster.shared["n0"]
-    shared.add_channel("ntfy:secret-topic")
-    ((key, note),) = cluster.agents["n0"].node.notes.find_long(PREFIX, cluster.agents["n0"].now_ns()).items()
-    cluster.agents["n0"].node.notes.put_long(key, note.text, cluster.agents["n0"].now_ns(), (WORN - 1) * SECOND)
-    cluster.wait(150)
-    ((_, note),) = cluster.agents["n2"].node.notes.find_long(PREFIX, cluster.agents["n2"].now_ns()).items()
-    assert note.life > WORN
+    shared.add_channel("https://hooks.example.org/a")
+    shared.add_channel("https://hooks.example.org/b")
+    first, second = shared.channels.values()
+    assert shared.label(first) != shared.label(second)
+    shared.remove_channel(shared.label(first))
+    assert [*shared.channels.values()] == [second]
+
+
+def test_changing_one_field_of_a_rule_keeps_the_others(cluster: Joined) -> None:
+    shared = cluster.shared["n0"]
+    shared.set_rule({"rule": "memory_full", "above": 80, "for": "2m", "advice": "Ask Ann."})
+    shared.set_rule({"rule": "memory_full", "severity": "critical", "advice": None})
+    shared.set_rule({"rule": "memory_full", "nodes": "n1", "above": 85})
+    assert {*shared.rules.values()} == {
+        Rule("memory_full", "critical", 120, "memory", above=80),
+        Rule("memory_full", "critical", 120, "memory", above=85, nodes=("n1",)),
+    }
+
+
+def test_a_mistyped_machine_is_refused_but_one_that_may_join_later_is_not(cluster: Joined) -> None:
+    shared = cluster.shared["n0"]
+    with pytest.raises(SettingError, match="no machine matches 1n; did you mean n1"):
+        shared.set_rule({"rule": "down", "severity": "off", "nodes": "1n"})
+    shared.set_rule({"rule": "down", "severity": "off", "nodes": "n7"})
+    assert [rule.nodes for rule in shared.rules.values()] == [("n7",)]
 
 
 @pytest.mark.parametrize(
@@ -191,7 +239,7 @@ def test_rules_hold_everywhere_and_the_more_exact_one_counts_first(cluster: Join
             ("down", "off", ()),
             ("down", "critical", ()),  # the built-in one
         ]
-        assert [rule for rule in rules if rule.name == "busy"] == [Rule("busy", metric="cpu", above=95)]
+        assert [rule for rule in rules if rule.name == "busy"] == [Rule("busy", wait=600, metric="cpu", above=95)]
     last.remove_rule("down", ["db-*"])
     cluster.wait(3)
     assert ("down", "warning", ("db-*",)) not in names(first._alerts.rules)

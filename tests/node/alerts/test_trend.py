@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from priomon_node.alerts.conditions import Series, forecast, trend
+from priomon_node.alerts.forecasts import Series, forecast, trend
 
 NOW = 1_800_000_000.0
 HOUR = 3600.0

@@ -143,3 +143,13 @@ def test_file_systems_that_stay_and_are_large_have_metrics() -> None:
 
 def test_swap_that_this_machine_lacks_may_be_disabled_but_nothing_unknown() -> None:
     assert load({"disable": "swap,storage_home"}, {})[0].disable == (SWAP.name, "storage_home")
+
+
+def test_a_disabled_file_system_does_not_count_towards_storage(machine: Put, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(storage, "ask", lambda path: FileSystem(path, 1, 10**8, 97.0 if path == "/boot" else 26.0))
+    mounts = "28 1 8:1 / / rw - ext4 /dev/sda1 rw\n29 28 8:2 / /boot rw - ext4 /dev/sdb1 rw"
+    server = Machine(root=machine({"proc/self/mountinfo": mounts, "proc/filesystems": "\text4"}))
+    monkeypatch.setattr(frame, "this_machine", lambda *_: server)
+    log: Any = SimpleNamespace()
+    Samples(equip(load({"disable": "storage_boot"}, {})[0]), log)
+    assert (server.values["storage"], [disk.path for disk in server.disks]) == (26.0, ["/"])

@@ -1,0 +1,27 @@
+"""A mass failure causes one message, and so does the recovery."""
+
+from __future__ import annotations
+
+import runpy
+from pathlib import Path
+
+from tests.core.test_notifier import settled
+
+BENCHMARK = Path(__file__).parents[3] / "benchmarks" / "mass_failure.py"
+
+
+def test_245_of_500_machines_are_reported_in_one_message_each_way():
+    down, back, _ = runpy.run_path(str(BENCHMARK))["measure"](500)
+    assert (down, back) == ([245], [245])
+
+
+def test_machines_that_boot_at_different_speeds_share_one_resolution():
+    people, names = settled(9), ["n1", "n2", "n3", "n4"]
+    people.cluster.crash(*names)
+    people.run(40)
+    people.heard.clear()
+    for name in names:
+        people.cluster.start(name, 2)
+        people.run(15)
+    people.run(80)
+    assert [sorted(changes) for _, _, changes in people.heard] == [[(f"down {name}", False) for name in names]]

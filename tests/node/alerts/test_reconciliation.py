@@ -1,0 +1,288 @@
+"""Notifications follow the current state, whatever happened to the agents in between. Clusters run in virtual time."""
+
+from __future__ import annotations
+
+import io
+import json
+import time
+
+import pytest
+
+from priomon_core.cluster.filesystems import FileSystem, publish_filesystems
+from priomon_core.config import SECOND, DetectionSettings, GossipSettings
+from priomon_core.identity import THIS
+from priomon_core.incidents import FILESYSTEM, Incident, Subject
+from priomon_core.metrics import BUILT_IN, Metric
+from priomon_node.alerts import ChannelError
+from priomon_node.alerts.message import test as trial_part
+from priomon_node.alerts.outlet import BACKOFF
+from priomon_node.alerts.rules import read_rules
+from priomon_node.alerts.service import ALERTS_FILE, Alerting
+from priomon_node.alerts.silences import silence
+from priomon_node.logs import Log
+from priomon_node.settings.values import Written
+from priomon_node.web.view import overview
+from tests.node.alerts.test_messenger import Phone
+from tests.node.virtual_cluster import Cluster, each_second
+
+NAMES = ("n0", "n1", "n2")
+QUICK = {"disk_full": {"for": "5s"}, "memory_full": {"for": "5s"}}
+
+
+def written(value):
+    if isinstance(value, dict):
+        return Written({key: written(each) for key, each in value.items()}, "test")
+    return Written([written(each) for each in value] if isinstance(value, list) else value, "test")
+
+
+class Site(Cluster):
+    """Agents with alerting, whose saved state survives a restart."""
+
+    def __init__(self, loop):
+        super().__init__(loop, DetectionSettings(), GossipSettings())
+        self.phones = [Phone()]
+        self.phones[0].target = "first"
+        self.rules = dict.fromkeys((*NAMES, "n3"), QUICK)
+        self.alerting, self.log = {}, io.StringIO()
+        self._tasks, self._saved, self._generation = {}, {}, 0
+
+    @property
+    def titles(self):
+        return self.phones[0].titles
+
+    def start(self, *names, **more):
+        self._generation += 1
+        super().start(*names, generation=self._generation, **more)
+        for name in names:
+            agent, log = self.agents[name], Log("text", "error", self.log)
+            self.alerting[name] = alerting = Alerting(agent, read_rules(written(self.rules[name])), self.phones, log, lambda: None, str)
+            if name in self._saved:
+                text, stores, members = self._saved[name]
+                agent.node.stores.restore(stores, agent.now_ns(), 0)
+                agent.roll.members |= members
+                alerting.restore(ALERTS_FILE.read(text.encode()))
+
+            def see_members(agent=agent):
+                agent.roll.look(agent.now_ns(), int(time.time()))
+
+            work = each_second(see_members, alerting.alerts.evaluate), alerting.messenger.run()
+            self._tasks[name] = [self.loop.create_task(each) for each in work]
+
+    def crash(self, name):
+        agent = self.agents[name]
+        text = ALERTS_FILE.write(self.alerting[name].kept.content())
+        self._saved[name] = text, agent.node.stores.snapshot(agent.now_ns()), {**agent.roll.members}
+        super().crash(name)
+        for task in self._tasks.pop(name):
+            assert not task.done(), task.exception()
+            task.cancel()
+
+    def restart_all(self, forget_alerts=False):
+        for name in NAMES:
+            self.crash(name)
+            if forget_alerts:
+                empty = json.loads(self._saved[name][0]) | {"alerts": {}}
+                self._saved[name] = json.dumps(empty), *self._saved[name][1:]
+        self.start(*NAMES)
+
+    def set_memory(self, percent, name="n1"):
+        self.values[name] = (12.0, percent, 2e5, 70.0)
+
+    def set_disks(self, **percents):
+        self.values["n1"] = (12.0, 40.0, 2e5, max(percents.values()))
+        agent = self.agents["n1"]
+        disks = [FileSystem(f"/{name}", 100 * 10**9, percent * 10**9, percent, None, "") for name, percent in percents.items()]
+        publish_filesystems(agent.node.stores.status, disks, agent.now_ns())
+        agent.flush()
+
+    def use_rules(self, rules):
+        for name, alerting in self.alerting.items():
+            self.rules[name] = rules
+            alerting.alerts.use(read_rules(written(rules)))
+
+
+@pytest.fixture
+def site(virtual_loop, monkeypatch):
+    monkeypatch.setattr(time, "time", lambda: 1_800_000_000 + virtual_loop.now)
+    site = Site(virtual_loop)
+    site.start(*NAMES)
+    site.wait(15)
+    return site
+
+
+FULL, FREED = "memory on n1 is 99 % full", "Resolved: memory on n1 is no longer full"
+
+
+@pytest.mark.parametrize(("forget_alerts", "seconds"), [(False, 90), (True, 330)])
+def test_an_incident_that_clears_while_all_agents_restart_is_resolved_and_can_fire_again(site, forget_alerts, seconds):
+    site.set_memory(99)
+    site.wait(20)
+    site.set_memory(40)
+    site.restart_all(forget_alerts)
+    site.wait(seconds)
+    site.set_memory(99)
+    site.wait(20)
+    assert site.titles == [FULL, FREED, FULL]
+
+
+def test_pending_and_firing_alerts_survive_a_restart(site):
+    site.use_rules({"memory_full": {"for": "60s"}})
+    site.set_memory(99)
+    site.wait(45)
+    site.restart_all()
+    site.wait(30)
+    assert site.titles == [FULL]
+    site.restart_all()
+    assert site.alerting["n0"].alerts.alerts["memory_full n1"].state == "firing"
+    site.wait(120)
+    assert site.titles == [FULL]
+
+
+def test_a_rule_that_only_one_machine_has_is_not_resolved_by_the_others_when_it_restarts(site):
+    site.rules["n2"] = {"memory_full": {"for": "5s", "above": "80"}}
+    site.set_memory(85)
+    for seconds in (40, 400):
+        site.crash("n2")
+        site.start("n2")
+        site.wait(seconds)
+    assert site.titles == ["memory on n1 is 85 % full"]
+
+
+def test_switching_a_rule_off_resolves_its_incidents(site):
+    site.set_memory(99)
+    site.wait(20)
+    site.use_rules({"memory_full": "off"})
+    site.wait(80)
+    assert site.titles == [FULL, "Resolved: n1 is no longer watched by the rule memory_full"]
+
+
+def test_removing_a_machine_resolves_all_its_incidents(site):
+    site.set_memory(99)
+    site.wait(20)
+    site.crash("n1")
+    site.wait(100)
+    assert site.titles == [FULL, "n1 is down"]
+    site.agents["n0"].roll.remove("n1", site.agents["n0"].now_ns())
+    site.wait(90)
+    assert site.titles[2:] == ["Resolved: n1 was removed from the cluster (and 1 more)"]
+    assert {(part["rule"], part["reason"]) for part in site.phones[0].alerts} == {("down", "removed"), ("memory_full", "removed")}
+
+
+def test_a_value_that_is_missing_while_a_metric_is_discovered_resolves_nothing(site):
+    site.set_memory(99)
+    site.wait(20)
+    site.crash("n1")
+    site.values["n1"] = (12.0, float("nan"), 2e5, 70.0, 1.0)
+    site.start("n1", metrics=(*BUILT_IN, Metric("queue", "jobs", 5.0)))
+    site.wait(150)
+    assert site.alerting["n0"].alerts.alerts["memory_full n1"].state == "firing"
+    assert site.titles == [FULL]
+
+
+def test_each_file_system_is_its_own_incident(site):
+    for disks in ({"films": 96, "photos": 50}, {"films": 96, "photos": 99}, {"films": 96, "photos": 50}, {"photos": 50}):
+        site.set_disks(**disks)
+        site.wait(90)
+    assert site.titles == [
+        "/films on n1 is 96 % full",
+        "/photos on n1 is 99 % full",
+        "Resolved: /photos on n1 is no longer full",
+        "Resolved: /films on n1 is no longer mounted or monitored",
+    ]
+    assert site.phones[0].alerts[0]["subject"] == {"kind": "filesystem", "name": "/films"}
+
+
+def test_one_file_system_can_be_excluded_or_silenced(site):
+    site.use_rules({"disk_full": [{"subjects": "/boot/", "severity": "off"}, {"for": "5s"}]})
+    agent = site.agents["n0"]
+    silence(agent.node, "n1", 3600, "", agent.now_ns(), subject="/films")
+    site.set_disks(boot=100, films=99, photos=96)
+    site.wait(30)
+    assert site.titles == ["/photos on n1 is 96 % full"]
+
+
+def test_with_an_older_agent_the_first_full_disk_uses_the_incident_of_the_machine(site):
+    site.start("n3", release=THIS._replace(version="0.2.0"))
+    site.wait(15)
+    site.set_disks(films=96, photos=50)
+    site.wait(30)
+    site.set_disks(films=96, photos=99)
+    site.wait(30)
+    agent = site.agents["n0"]
+    assert [entry.key for entry in agent.node.stores.incidents.find("told ", agent.now_ns())] == ["told disk_full n1"]
+    site.crash("n3")
+    site.start("n3")
+    site.wait(100)
+    assert site.titles == ["/films on n1 is 96 % full", "/photos on n1 is 99 % full"]
+    site.set_disks(films=50, photos=99)
+    site.wait(100)
+    assert site.titles[2:] == ["Resolved: /films on n1 is no longer full"]
+
+
+def test_a_sleeping_laptop_is_neither_reported_nor_counted(site):
+    site.use_rules({"down": [{"nodes": "n2", "severity": "off"}], "away": {"for": "5s"}})
+    site.run(site.leave("n2"))
+    site.wait(40)
+    alerts = site.alerting["n0"].alerts
+    assert site.titles == []
+    assert overview(site.agents["n0"], alerts.notices(), alerts.exempt)["headline"] == "Both machines are fine"
+
+
+def test_a_written_severity_also_applies_when_only_the_agent_died(site):
+    site.use_rules({"down": [{"nodes": "n2", "severity": "critical"}]})
+    site.kill("n2")
+    site.wait(30)
+    assert [(part["reason"], part["severity"]) for part in site.phones[0].alerts] == [("agent_dead", "critical")]
+
+
+def test_a_rule_of_your_own_may_be_called_away(site):
+    site.use_rules({"away": {"metric": "memory", "above": "90"}})
+    site.set_memory(99)
+    site.wait(20)
+    assert [(part["rule"], part["node"]) for part in site.phones[0].alerts] == [("away", "n1")]
+
+
+def test_a_failed_channel_still_retries_after_a_restart(site):
+    second = Phone("second")
+    second.target, second.broken = "second", set(NAMES)
+    site.phones.append(second)
+    site.restart_all()
+    site.set_memory(99)
+    site.wait(30)
+    site.restart_all()
+    second.broken = set()
+    site.wait(30)
+    assert site.titles == second.titles == [FULL]
+
+
+def test_a_notification_that_was_never_delivered_is_logged_as_lost(site):
+    site.phones[0].broken = set(NAMES)
+    site.set_memory(99)
+    site.wait(30)
+    assert "message lost" not in site.log.getvalue()
+    site.set_memory(40)
+    site.wait(10)
+    assert "message lost" in site.log.getvalue()
+
+
+def test_a_success_resets_the_backoff(site):
+    (phone,), messenger = site.phones, site.alerting["n0"].messenger
+    outlet = messenger._outlets[phone]
+    for task in site._tasks["n0"]:
+        task.cancel()
+    for works in (False, False, False, True, False):
+        phone.broken = set() if works else {"n0"}
+        try:
+            site.run(outlet.send([trial_part("n0")]))
+        except ChannelError:
+            assert not works
+    assert not outlet.start_retry()
+    site.wait(BACKOFF[0] / SECOND + 1)
+    assert outlet.start_retry()
+
+
+@pytest.mark.parametrize("mount", ["/srv", "/my disk: 100%20", "/tab\there", "/ é" * 100])
+def test_an_incident_can_be_read_back_from_its_key(mount):
+    incident = Incident("disk_full", Subject.part("old name", FILESYSTEM, mount))
+    assert Incident.parse(incident.key) == incident
+    assert incident.key.isprintable() and len(incident.key.encode()) < 120
