@@ -162,7 +162,7 @@ def test_the_topology_is_stored_for_its_picture(watch: Callable[..., Watched]) -
     node, edge = run.rows("node"), run.rows("edge")
     assert len(edge["a"]) == 8
     assert (edge["a"] < edge["b"]).all()
-    assert node["name"].tolist() == [identity.name for identity in run.world.driver.ledger.identities]
+    assert node["name"].tolist() == [f"node{number}" for number in range(8)]
     assert node["reached_t"][0] == 0  # the first origin
     assert np.nanmax(node["reached_t"]) > 1
 
