@@ -83,6 +83,8 @@ class Program:
     ) -> None:
         self.settings = self.latest = settings  # those with which it started, and those that were read last
         self.mistakes: list[str] = []  # in what should have been read since
+        self.reload_warnings: list[str] = []  # about the settings that were read last
+        self.restart_needed: list[str] = []  # names of changed settings that a reload cannot apply
         self.log = log
         self.stop = stop
         """Set to end the agent."""
@@ -245,7 +247,7 @@ class Program:
         """Read settings and files again, and apply what can change. Returns the mistakes in them."""
         self.service.tell("RELOADING=1", f"MONOTONIC_USEC={time.monotonic_ns() // 1000}")
         self.mistakes = mistakes = list[str]()
-        warnings = list[str]()
+        self.reload_warnings = warnings = list[str]()
         try:
             self.latest = heed(self._read, warnings.append)
         except PriomonError as error:
@@ -259,11 +261,12 @@ class Program:
             except PriomonError as error:
                 mistakes.append(str(error))
         for mistake in mistakes:
-            self.log.error("not reloaded", reason=mistake, advice="what was read before stays in use; correct it and send SIGHUP again")
+            self.log.error("not reloaded", reason=mistake, advice="what was read before stays in use; correct it and reload again")
         changed = [each.name for each in fields(before) if show(getattr(before, each.name)) != show(getattr(settings, each.name))]
         live = {name for change in self.changes for name in change.covers}
-        if restart := [name for name in changed if name not in live]:
-            self.log.warning("settings wait for a restart", names=", ".join(restart))
+        self.restart_needed = [name for name in changed if name not in live]
+        if self.restart_needed:
+            self.log.warning("settings wait for a restart", names=", ".join(self.restart_needed))
         if not mistakes:
             self.log.info("reloaded")
         self.service.tell("READY=1")

@@ -19,6 +19,7 @@ SECTIONS: dict[str, Section] = {
         "up": "priomon_node.cli.up:up",
         "invite": "priomon_node.cli.ask:invite",
         "join": "priomon_node.cli.join:join",
+        "reload": "priomon_node.cli.reload:reload",
         "down": "priomon_node.cli.up:down",
         "forget": "priomon_node.cli.ask:forget",
     },

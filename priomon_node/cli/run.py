@@ -22,6 +22,7 @@ import click
 
 from priomon_core.errors import PriomonError
 from priomon_node.cli import examples
+from priomon_node.cli.saved_options import load_options, options_file
 from priomon_node.home import Home, home
 from priomon_node.network.keys import VARIABLES, Key, Keyring, write_key
 from priomon_node.settings import former
@@ -105,7 +106,12 @@ def load_usual(file: Path | None, given: Given) -> tuple[AgentSettings, dict[str
     """The settings of this machine's agent, with the defaults of `up`, and where each was written; see `load`."""
     place = home(os.environ)
     usual = place.settings_file if place.settings_file.is_file() else None
-    return load(given, os.environ, file or usual, presets(place, given))
+    saved = {} if given.get("state_dir") else load_options(place)
+    settings, origins = load(given, os.environ, file or usual, presets(place, given) | saved)
+    for name in saved:
+        if origins[name] == "default":
+            origins[name] = str(options_file(place))
+    return settings, origins
 
 
 def presets(place: Home, given: Given) -> dict[str, str]:
@@ -158,8 +164,8 @@ def run(file: Path | None, **given: object) -> None:
 
     It samples this machine, gossips with the cluster, and answers over HTTP.
 
-    Ends on SIGTERM, Ctrl-C, the verb `leave`, or when its terminal is closed. SIGHUP makes it read keys, tokens, cluster, seeds, alerts and
-    log level again. Settings are flags over PRIOMON_* variables over the file of --config; `config` shows the result. Exit codes: 0 ended,
+    Ends on SIGTERM, Ctrl-C, the verb `leave`, or when its terminal is closed. `reload` or SIGHUP makes it read its settings, keys and
+    tokens again. Settings are flags over PRIOMON_* variables over the file of --config; `config` shows the result. Exit codes: 0 ended,
     1 could not start or lost its socket, 2 wrong settings.
     """
     from priomon_node.measure.samples import equip
@@ -281,8 +287,8 @@ def keys(file: Path | None, as_json: bool) -> None:
 
     The first key encrypts what this node sends, and any key decrypts what it receives.
 
-    To replace a key: add the new one last on every node, then move it first on every node, then remove the old one. Send SIGHUP after each
-    step, so that the agents read their keys again.
+    To replace a key: add the new one last on every node, then move it first on every node, then remove the old one. After each step, run
+    `priomon reload` on every node.
     """
     if file is None and (usual := home(os.environ).key_file_in(os.environ)) and usual.exists():
         file = usual

@@ -29,14 +29,16 @@ import priomon_node
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address, machine_of
 from priomon_node.cli import examples
-from priomon_node.cli.run import Given, flags, or_exit, reader, serve
+from priomon_node.cli.run import Given, flags, load_usual, or_exit, reader, serve, warn
+from priomon_node.cli.saved_options import load_options, options_file, options_to_save, save_options
 from priomon_node.home import home, user_home
 from priomon_node.network.invitations import InvitationError
 from priomon_node.network.keys import Key, Keyring, write_key
 from priomon_node.settings.agent import AgentSettings
 from priomon_node.settings.values import is_loopback, parse_address
 from priomon_node.state import replace_file
-from priomon_node.web.tokens import Right, find_token, token_of
+from priomon_node.web.passwords import admin_password_rows
+from priomon_node.web.tokens import Right, find_local_token, find_token, token_of
 
 if TYPE_CHECKING:
     from priomon_node.client import Client
@@ -58,7 +60,7 @@ SERVICE = click.Option(["--service"], is_flag=True, help="Keep it running as a s
 
 HOUR, MACHINES = 3600, 10  # for how long, and for how many, the first invitation is
 
-USUAL = ("file", "name")  # options for settings that newcomers may want
+USUAL = ("file", "name", "tags", "data")  # options for settings that newcomers may want
 
 
 def greeting(
@@ -91,7 +93,8 @@ def client_of(settings: AgentSettings, right: Right | None = None) -> Client:
     assert settings.http is not None
     host = "127.0.0.1" if settings.http.host in ("0.0.0.0", "::") else settings.http.host
     token = None if right is None else find_token(os.environ, right)
-    return Client(f"{scheme_of(settings)}://{Address(host, settings.http.port)}", token, settings.http_tls_certificate, any_name=True)
+    url = f"{scheme_of(settings)}://{Address(host, settings.http.port)}"
+    return Client(url, token, settings.http_tls_certificate, any_name=True, local_token=find_local_token(os.environ))
 
 
 def scheme_of(settings: AgentSettings) -> str:
@@ -113,6 +116,7 @@ def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> 
         ring = Keyring.load(settings.key_file, os.environ)
         if ring and ring.keys[0].name == status["keys"][0]["id"]:
             password = password_of(settings, ring)
+            rows = [*admin_password_rows(settings, ring, sys.stderr), *rows]
     host = parse_address(status["address"]).host
     return greeting(f"{status['name']} {title}", host, settings.http, password, rows, scheme=scheme_of(settings))
 
@@ -130,7 +134,11 @@ def running(settings: AgentSettings) -> str | None:
     except OSError as error:
         if error.errno != EADDRINUSE:
             return None  # the agent will report the error
-    rows = [("All machines", "priomon top", ""), ("Stop it", command("down"), "")]
+    rows = [
+        ("All machines", "priomon top", ""),
+        ("Stop it", "sudo systemctl stop priomon" if is_active() else "Ctrl-C in its terminal", "it stays in the cluster"),
+        ("Leave the cluster", command("down"), ""),
+    ]
     if (shown := local_greeting(settings, "is up already", rows)) is None:
         raise click.ClickException(f"UDP port {port} is in use, but no agent answers here; end what uses it, or choose another with --bind")
     return shown
@@ -194,7 +202,7 @@ def install(settings: AgentSettings, options: list[str], channels: Sequence[str]
         if subprocess.run(["systemctl", *words], check=False).returncode:
             log = subprocess.run(LOG, capture_output=True, text=True, check=False).stdout
             raise click.ClickException(f"the service does not start. Its log ends with:\n{log}")
-    rows = [("Its log", f"journalctl -fu {UNIT.stem}", ""), ("Remove it", "priomon down", "")]
+    rows = [*saved_option_rows(), ("Its log", f"journalctl -fu {UNIT.stem}", ""), ("Remove it", "priomon down", "and leave the cluster")]
     click.echo(local_greeting(settings, "is up, and starts with the machine", rows) or f"{UNIT.name} runs", err=True)
 
 
@@ -294,6 +302,8 @@ def up(file: Path | None, service: bool, **given: object) -> None:
 
     The first machine makes the cluster's key; `priomon invite` lets others join. Ctrl-C ends it. A service goes on until `priomon down`.
 
+    --name, --tags and --data are remembered for later starts. To change one, pass it again; `--tags none` and `--data off` clear them.
+
     It also takes the options of `run`, with defaults that suit most machines. Its files are in /etc/priomon and /var/lib/priomon, or in
     ~/.config/priomon and ~/.local/state/priomon for users other than root.
     """
@@ -305,14 +315,16 @@ def up(file: Path | None, service: bool, **given: object) -> None:
 def start(file: Path | None, given: Given, service: bool) -> None:
     """Run this machine's agent until it is told to end, or as a service."""
     if service:
-        refuse_second(or_exit(reader(file, given)), service, "the service is not installed")
+        refuse_second(or_exit(reader(file, given)), service, "the service is not installed", leaves_cluster=False)
     elif (shown := running(or_exit(reader(file, given)))) is not None:
         click.echo(shown, err=True)
+        change_running_agent(file, given)
         return
     adopt()
-    read = reader(file, given)
-    settings = or_exit(read)
+    settings = or_exit(reader(file, given))
     make_key(settings)
+    given = remember(file, given)
+    read = reader(file, given)
     if service:
         install(settings, [*options_of(file, given)], cast(Sequence[str], given["notify"]))
     else:
@@ -321,13 +333,68 @@ def start(file: Path | None, given: Given, service: bool) -> None:
         serve(lambda: equip(read()), ready=greet)
 
 
-def refuse_second(settings: AgentSettings, service: bool, undone: str) -> None:
+def remember(file: Path | None, given: Given) -> Given:
+    """Save the name, tags and data budget among the `given` flags, and return the flags that are still needed.
+
+    A flag whose saved value is in effect is removed. Otherwise it would override later changes when the agent reloads its settings.
+    """
+    options = options_to_save(given)
+    if not options or "NOTIFY_SOCKET" in os.environ:  # a service gets its flags from its unit, and cannot write to the folder
+        return given
+    place = home(os.environ)
+    try:
+        save_options(place, options)
+    except OSError as error:
+        warn(f"cannot write {options_file(place)}: {error.strerror}; pass the same options at the next start")
+        return given
+    remaining = dict(given)
+    _, origins = or_exit(lambda: load_usual(file, given | dict.fromkeys(options)))
+    for name in options:
+        if origins[name] == str(options_file(place)):
+            remaining[name] = None
+        else:
+            warn(f"{name} is also set in {origins[name]}, which applies whenever --{name} is not passed; change it there")
+    return remaining
+
+
+def change_running_agent(file: Path | None, given: Given) -> None:
+    """Save a new name, tags or data budget for the agent that is already running, and say how to apply them."""
+    options = options_to_save(given)
+    if not options:
+        return
+    if is_active():
+        if os.geteuid() != 0:
+            raise click.ClickException(f"only root can change the service's options: {command(*sys.argv[1:], root=True)}")
+        unit_text = UNIT.read_text("utf-8")
+        if any(f"--{name}=" in unit_text for name in options):  # release 0.2.0 wrote them there
+            raise click.ClickException(f"{UNIT} sets these options; run `priomon up --service` again with all options that you want")
+    remaining = remember(file, given)
+    if all(remaining[name] is None for name in options):
+        flags_text = ", ".join(f"--{name} {value}" for name, value in options.items())
+        click.echo(f"  Saved {flags_text}. To apply, run: {command('reload', root=is_active())}\n", err=True)
+
+
+def saved_option_rows() -> list[Row]:
+    """Return the lines of the greeting that show the saved options and how to change them."""
+    saved = load_options(home(os.environ))
+    if not saved:
+        return []
+    words = [word for name, value in saved.items() for word in (f"--{name}", value)]
+    return [("Saved options", shlex.join(words), ""), ("Change them", "priomon up --tags role=db", "also --name, --data")]
+
+
+def refuse_second(settings: AgentSettings, service: bool, undone: str, leaves_cluster: bool = True) -> None:
     """End the program if an agent runs here already, unless a `service` can take its place. Say what is `undone`, and what to type."""
     active = is_active()
     if (active and service) or running(settings) is None:
         return
-    again = [command(*sys.argv[1:], "--service", root=True)] if active else [command("down"), command(*sys.argv[1:], root=service)]
-    raise click.ClickException(f"{undone}, because an agent runs here already. Type this instead:\n  " + "\n  ".join(again))
+    if active:
+        advice = f"Type this instead:\n  {command(*sys.argv[1:], '--service', root=True)}"
+    elif leaves_cluster:
+        advice = f"Type this instead:\n  {command('down')}\n  {command(*sys.argv[1:], root=service)}"
+    else:
+        advice = f"Stop it with Ctrl-C in its terminal, then type:\n  {command(*sys.argv[1:], root=service)}"
+    raise click.ClickException(f"{undone}, because an agent runs here already. {advice}")
 
 
 def make_key(settings: AgentSettings) -> None:
@@ -351,5 +418,6 @@ def greet(program: Program) -> None:
         with suppress(InvitationError):  # no other machine reaches this one; `priomon invite` says why
             invitation = program.invitations.invite(HOUR, MACHINES)["line"]
     rows = [("Keep running", command("up", "--service", root=True), "after Ctrl-C here")] if has_systemd() else []
+    rows = [*admin_password_rows(program.settings, program.keyring, sys.stderr), *saved_option_rows(), *rows]
     title, host = f"{agent.identity.name} is up", machine_of(agent.identity.address).host
     click.echo(greeting(title, host, program.http, password, rows, invitation, scheme_of(program.settings)), err=True)

@@ -15,6 +15,7 @@ from priomon_node.cli import up
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.settings.agent import AgentSettings
+from priomon_node.web.tokens import Right, token_of
 
 Told = Callable[[], str]
 
@@ -46,6 +47,10 @@ def test_the_first_machine_invites_the_next(program: Any, told: Told) -> None:
     assert "paste this line within an hour:\n\n  priomon join 10.0.0.1 " in shown
     assert "priomon invite" not in shown
     assert [each["uses"] for each in program.invitations.show()] == [up.MACHINES]
+
+
+def test_terminal_shows_the_admin_password(program: Any, told: Told) -> None:
+    assert token_of(program.keyring.keys[0], Right.COMMAND) in told()
 
 
 def test_a_page_with_a_certificate_is_at_https(program: Any, told: Told) -> None:

@@ -1,0 +1,72 @@
+"""The options that `priomon up` remembers for its next start: the machine's name, its tags and its data budget.
+
+They are stored in options.json in the configuration folder and act as defaults, so flags, variables and the settings file override them.
+An agent that is given `--state-dir` may be a second one on the same machine, so it neither reads nor changes them.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from priomon_core.errors import PriomonError
+from priomon_node.home import Home
+from priomon_node.settings.agent import READERS
+from priomon_node.settings.values import SettingWarning, Written
+from priomon_node.state import Stored, replace_file, unchanged
+
+SAVED_SETTINGS = ("name", "tags", "data")
+
+
+def _parse(content: Any) -> dict[str, str]:
+    options = {name: str(content[name]) for name in SAVED_SETTINGS if name in content}
+    for name, value in options.items():
+        READERS[name](Written(value, name))  # raises an error for an invalid value
+    return options
+
+
+OPTIONS = Stored("options.json", _parse, (unchanged,))
+
+
+def options_file(home: Home) -> Path:
+    """Return the path of the saved options."""
+    return home.config / OPTIONS.name
+
+
+def options_to_save(flags: Mapping[str, object]) -> dict[str, str]:
+    """Return the flags that `up` remembers, as text."""
+    if flags.get("state_dir"):
+        return {}
+    options = {}
+    for name in SAVED_SETTINGS:
+        value = flags.get(name)
+        if isinstance(value, tuple) and value:
+            options[name] = ",".join(value)
+        elif isinstance(value, str):
+            options[name] = value
+    return options
+
+
+def load_options(home: Home) -> dict[str, str]:
+    """Return the saved options. A file that cannot be read causes a `SettingWarning`."""
+    file = options_file(home)
+    try:
+        return OPTIONS.read(file.read_bytes())
+    except FileNotFoundError:
+        return {}
+    except (OSError, PriomonError) as error:
+        advice = "pass --name, --tags and --data to `priomon up` again, or delete the file"
+        warnings.warn(f"{file} cannot be read: {error}; {advice}", SettingWarning, stacklevel=2)
+        return {}
+
+
+def save_options(home: Home, options: Mapping[str, str]) -> None:
+    """Add `options` to the saved ones. Raises `OSError`."""
+    with warnings.catch_warnings(action="ignore"):  # a damaged file was reported when the settings were read
+        before = load_options(home)
+    after = {**before, **options}
+    if after != before:
+        home.config.mkdir(mode=0o755, parents=True, exist_ok=True)
+        replace_file(options_file(home), OPTIONS.write(after), durable=True, mode=0o644)  # the service runs as another user
