@@ -205,10 +205,10 @@ class Program:
         if fixed:
             found["advertised address"] = self._follow_name
         if self.history is not None:
-            from priomon_node.history.keeper import Gaps
+            from priomon_node.history.backfill import Backfill
 
             found["history"] = self.history.keep
-            found["gaps in the history"] = Gaps(agent, self.history, self.neighbours, self.log).fill
+            found["gaps in the history"] = Backfill(agent, self.history, self.neighbours, self.log).fill
         return found
 
     def kept(self) -> list[Kept]:

@@ -79,9 +79,9 @@ def history(agent: Client, node: str | None, at: float | None, last: float | Non
     until = now if at is None else at if last else min(at + usual / 2, now)
     asks_for_past, last = bool(at or last), last or usual
     if node is None and not (as_csv or only):
-        events, known = _events(agent, until - last, until)
+        events, known, oldest = _events(agent, until - last, until)
         unknown = known if asks_for_past and known > until - last else None
-        click.echo(json.dumps(events) if as_json else "\n".join(_happened(events, last, unknown)))
+        click.echo(json.dumps(events) if as_json else "\n".join([*_happened(events, last, unknown), *_retention(oldest, now)]))
         return
     metrics = [metric for metric in overview["metrics"] if only in (None, metric["name"])]
     if not metrics:
@@ -100,19 +100,32 @@ def history(agent: Client, node: str | None, at: float | None, last: float | Non
         raise click.UsageError(f"--metric is for a machine, such as {overview['nodes'][0]['name']}; name one, or add --csv for all")
     else:
         past = ask(node)
-        click.echo(json.dumps(past) if as_json else "\n".join(_in_words(past, metrics, until - last, until, at or until)))
+        lines = [*_in_words(past, metrics, until - last, until, at or until), *_retention(past.get("oldest_unix_seconds"), now)]
+        click.echo(json.dumps(past) if as_json else "\n".join(lines))
 
 
-def _events(agent: Client, since: float, until: float) -> tuple[list[Json], float]:
-    """What happened to all machines from `since` to `until` (Unix seconds), and from when on that is known. An answer has the newest."""
+def _retention(oldest: float | None, now: float) -> list[str]:
+    """Return the closing lines, which say how far back the history reaches. Agents before 0.3.0 do not report that."""
+    if oldest is None:
+        return []
+    return ["", f"The history reaches back {time_in_words(now - oldest)}, to {datetime.fromtimestamp(oldest):%Y-%m-%d %H:%M}."]
+
+
+def _events(agent: Client, since: float, until: float) -> tuple[list[Json], float, float | None]:
+    """Return the events of all machines from `since` to `until`, the time from which they are complete, and the start of the history.
+
+    Times are Unix seconds. One answer holds only the newest events, so this may ask several times.
+    """
     events: list[Json] = []
+    oldest = None
     while until > since:
         asked = urlencode({"seconds": until - since, "until": until})
         answer = agent.ask("GET", f"/v1/happened?{asked}", "events", patience=PATIENCE)
         events, until = answer["events"] + events, answer.get("since_unix_seconds", since)
+        oldest = answer.get("oldest_unix_seconds")
         if not answer["events"]:
             break
-    return events, until
+    return events, until, oldest
 
 
 def _happened(events: Sequence[Json], last: float, unknown: float | None) -> Iterator[str]:

@@ -85,6 +85,8 @@ class Archive:
         self._connection: sqlite3.Connection | None = None
         self.size = 0
         """Bytes in use when it was opened or saved last."""
+        self.oldest: float | None = None
+        """The time of the oldest data at that moment (Unix seconds), or None if there was none."""
 
     @property
     def has_room(self) -> bool:
@@ -103,7 +105,7 @@ class Archive:
             _age(database, now)
             while (used := _used(database)) > self._limit and _drop_oldest(database):
                 pass
-            self.size = used
+            self.size, self.oldest = used, _oldest(database)
         if _number(database, "PRAGMA page_count") * PAGE > self._limit:
             database.executescript(f"PRAGMA incremental_vacuum({SHRINK})")  # `execute` would give back one page
 
@@ -181,7 +183,7 @@ class Archive:
                 problem = f"a later release of PrioMon wrote it: version {version}, and this one knows {len(MIGRATIONS)}"
                 raise ArchiveError(problem, "it is left as it is; install that release again, or give this one another --state-dir")
             _prepare(database, version)
-            self.size, self._place = _used(database), _place(self.file)
+            self.size, self.oldest, self._place = _used(database), _oldest(database), _place(self.file)
             unless_opened.pop_all()
             return database
 
@@ -296,6 +298,18 @@ def _number(database: sqlite3.Connection, query: str, values: Sequence[object] =
 def _used(database: sqlite3.Connection) -> int:
     """Bytes with data."""
     return int(PAGE * (_number(database, "PRAGMA page_count") - _number(database, "PRAGMA freelist_count")))
+
+
+def _oldest(database: sqlite3.Connection) -> float | None:
+    """Return the time of the oldest data (Unix seconds), or None if there are no blocks."""
+    starts = [(_number(database, f"SELECT min(start) FROM {tier.name}"), tier.span) for tier in TIERS]
+    known = [(start, span) for start, span in starts if isinstance(start, int)]
+    if not known:
+        return None
+    start, span = min(known)
+    # The first block of a new history is mostly empty, and its first event says when the recording began.
+    first_event = _number(database, "SELECT min(at) FROM event WHERE at >= ? AND at < ? AND node > ''", (start, start + span))
+    return float(first_event or start)
 
 
 def _put(database: sqlite3.Connection, block: Block) -> None:

@@ -326,10 +326,15 @@ def _columns(steps: Iterable[Step | None]) -> dict[str, list[float | None]]:
 
 
 def condense(blocks: Iterable[Block], tier: Tier) -> Block:
-    """One block of a coarser tier from all blocks of a node in its span. It has the metrics of the last of them."""
+    """Return one block of a coarser tier for all blocks of a node in its span. It has the metrics of all of them, up to `MAX_METRICS`."""
     found = [(block, stretches(block)) for block in blocks]
     last, _ = found[-1]
-    metrics, start = declared(last.metrics), tier.begin(last.start)
+    by_name = {metric.name: metric for metric in declared(last.metrics)}
+    for block, values in reversed(found):
+        if values:  # a damaged block has none
+            for metric in declared(block.metrics):
+                by_name.setdefault(metric.name, metric)
+    metrics, start = [*by_name.values()][:MAX_METRICS], tier.begin(last.start)
     track = TrackWriter(len(metrics) * tier.parts)
     columns = []
     for metric in metrics:
@@ -342,4 +347,4 @@ def condense(blocks: Iterable[Block], tier: Tier) -> Block:
             for part in range(tier.parts):
                 level = None if step is None else metrics[number].level(step[part])
                 track.put(i * tier.step * TICKS, number * tier.parts + part, level)
-    return Block(tier, start, last.node, last.metrics, bytes(track.data))
+    return Block(tier, start, last.node, declare(metrics), bytes(track.data))

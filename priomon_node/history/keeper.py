@@ -1,18 +1,7 @@
-"""Keeps the history of all nodes beside a running agent, and answers questions about it.
+"""Keeps the history of all nodes beside a running agent, and answers queries about it.
 
-What nodes publish is noted as it arrives: one open track for each node, and a finished block for it every five minutes. A value counts as
-known until the next one, or until the node dies, leaves or falls silent.
-
-The newest minutes are in memory, the rest is on disk. If the disk is full or hangs, the agent warns and goes on; blocks wait for an hour to
-be written. Small machines start with a clock that is wrong by hours, so what is in memory is put right when the clock is.
-
-*Gaps* are filled from a peer: what happened before this agent started, while it was cut off, and while its clock was wrong.
-
-    GET /v1/history?tier=exact&before=UNIX
-
-answers with the newest blocks of a tier that begin before a time: those of all nodes in one span. So an agent that lacks some time asks for
-one span after the other, back to what it has. Agents with a data budget neither ask nor are asked. If no peer serves history, or its clock
-differs, the gap stays after some tries.
+The newest minutes are in memory (recorder.py), and the rest is on disk (archive.py). If the disk is full or hangs, the agent warns and goes
+on, and unsaved data waits in memory for an hour. backfill.py fills gaps from peers, and timeline.py prepares events for display.
 """
 
 from __future__ import annotations
@@ -20,223 +9,37 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 import time
-from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import groupby
 from pathlib import Path
-from random import sample
 from typing import Any, TypeVar
 
 from priomon_core.config import SECOND
-from priomon_core.filter import Change
-from priomon_core.identity import Address, Identity
-from priomon_core.metrics import ABSENT
+from priomon_core.words import time_in_words
 from priomon_node.agent import Agent
 from priomon_node.history.archive import ADVICE, Archive, RepairedError
-from priomon_node.history.blocks import (
-    EXACT,
-    TICK,
-    TIERS,
-    Block,
-    Happening,
-    NodeTrack,
-    Span,
-    Tier,
-    TrackError,
-    chart,
-    declare,
-    read_track,
-    stretches,
-)
+from priomon_node.history.blocks import EXACT, Block, Happening, Span, Tier, chart, declare, stretches
+from priomon_node.history.last_run import LastRun, LastRunFile
+from priomon_node.history.recorder import MAX_CLOCK_SKEW_SECONDS, Recorder
+from priomon_node.history.timeline import INTERRUPTED, OUTAGE, build_timeline, remove_duplicates, shorten
+from priomon_node.history.transfer import encode_span
 from priomon_node.logs import EVENTS, UP, Log, sentence, told
-from priomon_node.network.peers import Neighbours, neighbours
-from priomon_node.waiting import Worker, beat
+from priomon_node.network.peers import neighbours
+from priomon_node.waiting import DiskWorker, beat
 from priomon_node.web.view import Json
 
-LONGEST_TRACK = 16_384  # bytes; a node that publishes more in five minutes has the rest left out
-ROUNDS = 10  # that news may take to get here
-SPAN = EXACT.span * SECOND
-
-LOOK = 5.0  # seconds between two looks whether the agent is cut off
-WRITE = 30.0  # seconds between two looks for finished blocks
-PATIENCE = 10.0  # seconds for the disk
-WAITING = 3600  # seconds that blocks wait for a disk that fails
-MOST_EVENTS = 1000  # that wait to be written
-SHOWN = 600.0  # seconds for which people are told of a problem that is over at once
-SAME = 30.0  # seconds by which the times differ that two agents note for one event; as many as their clocks may
-TOGETHER = 60.0  # seconds within which the same happens to several nodes at once
-MOST_TOLD = 2000  # events of all nodes in an answer
-SEVERAL = {kind.past: kind.several for kind in EVENTS.values() if kind.several} | {"started": UP.several}  # what happened to several nodes
-STARTS = ("started", "joined", "restarted", "returned")  # what a node notes of its start, and what others do
-ARRIVING = 60 * SECOND  # after it met the first node, in which the agent gets to know those that were there before
+WRITE_SECONDS = 30.0  # between two checks for finished blocks
+WRITE_RETRY_SECONDS = 5.0  # the same while the disk fails
+DISK_TIMEOUT_SECONDS = 10.0
+MAX_UNSAVED_SECONDS = 3600  # how long data waits for a disk that fails
+MAX_UNSAVED_EVENTS = 10_000
+REPAIR_NOTICE_SECONDS = 600.0  # how long a repair of the file is reported
+MAX_EVENTS_PER_ANSWER = 2000
+DISCOVERY_NS = 60 * SECOND  # after meeting its first peer, the agent needs this long to meet all that were already running
+MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be a difference between clocks
 
 Result = TypeVar("Result")
-
-UNNOTICED = 60.0  # seconds that an agent may have been cut off before it knows
-LONGEST = 30 * 86_400  # seconds of the past that a new agent asks for
-PAUSE = 0.5  # seconds between two requests
-AGAIN = (60.0, 600.0, 3600.0)  # seconds until others are asked again if nobody has answered, or the clocks differ
-CHOICE = 5  # living nodes of which those are asked that have run longest
-LONGEST_TEXT = 200  # characters about an event
-APART = 30.0  # seconds by which clocks may differ
-
-
-class Recorder:
-    """Notes the publications of all nodes that `agent` knows, itself among them. `clock` tells Unix time in ns."""
-
-    def __init__(self, agent: Agent, clock: Callable[[], int] = time.time_ns) -> None:
-        self._agent = agent
-        self._clock = clock
-        self._tracks: dict[str, NodeTrack] = {}
-        self._start = clock() // SPAN * SPAN
-        self._ahead = clock() - agent.now_ns()
-        self.times_set = 0
-        """How often somebody has set the clock. The open blocks move along; peers have the time before them."""
-        self.finished: list[Block] = []
-        """Blocks that will not change any more; their reader removes them."""
-        holdings = agent.replica.holdings
-        for slot, version in enumerate(agent.replica.versions):
-            times = holdings.sampled(slot, version)
-            for metric, level in holdings.changes(slot, 0, version):
-                self._note(slot, [(metric, level)], times[metric])
-        holdings.recorder = self._note
-
-    def open(self, node: str) -> list[Block]:
-        """The block of a node that is being written, if there is one."""
-        track = self._tracks.get(node)
-        return [] if track is None else [self._block(node, track, track.data)]
-
-    def unwritten(self) -> list[Block]:
-        """All blocks that are not on disk; those that are being written end now."""
-        return self.finished + [self._block(node, track, track.until(self._now())) for node, track in self._tracks.items()]
-
-    def end(self, node: str) -> None:
-        """From now on nothing is known of a node."""
-        if (track := self._tracks.get(node)) is not None:
-            track.end(self._now())
-
-    def turn(self) -> None:
-        """Finish the blocks if their time is over; what is known goes on in new ones."""
-        now = self._clock()
-        before, self._ahead = self._ahead, now - self._agent.now_ns()
-        if abs(self._ahead - before) > APART * SECOND:
-            self._move(self._ahead - before)
-        if not 0 <= now - self._start < SPAN:
-            self._begin(now // SPAN * SPAN)
-
-    def _begin(self, start: int) -> None:
-        """Finish the blocks, and begin those of the span at `start` (Unix ns)."""
-        former = self._tracks
-        self._finish()
-        self._start = start
-        for node, track in former.items():
-            if (identity := self._heard(node)) is not None:
-                self._tracks[node] = begun = NodeTrack(identity.metrics)
-                for metric, channel in enumerate(track.channels(identity.metrics)):
-                    begun.put(0, metric, None if channel is None else track.levels[channel])
-
-    def _move(self, jump: int) -> None:
-        """Note the open blocks again after the clock has jumped (ns). They may lie in two spans now."""
-        self.times_set += 1
-        span, offset = divmod(self._start + jump, SPAN)
-        self._start, self.finished = span * SPAN, []
-        is_over = self._clock() >= self._start + SPAN
-        for node, track in self._tracks.items():
-            first, second = NodeTrack(track.metrics), NodeTrack(track.metrics)
-            for at, channel, level in read_track(bytes(track.data), len(track.levels), EXACT.ticks):
-                if (moved := at + offset // TICK) < EXACT.ticks:
-                    first.put(moved, channel, level)
-                second.put(moved - EXACT.ticks, channel, level)
-            if is_over and first.data:
-                self.finished.append(self._block(node, first, first.data))
-            self._tracks[node] = second if is_over else first
-        if is_over:
-            self._start += SPAN
-
-    def close(self) -> None:
-        """Finish all blocks: nothing more will be known."""
-        for track in self._tracks.values():
-            track.end(self._now())
-        self._finish()
-
-    def _note(self, slot: int, changes: Sequence[Change], sampled_at: int) -> None:
-        self.turn()
-        agent = self._agent
-        identity = agent.replica.holdings.identity(slot)
-        track = self._tracks.get(identity.name)
-        if track is None:
-            track = self._tracks[identity.name] = NodeTrack(identity.metrics)
-        at = self._now() - (agent.now_ns() - sampled_at) // TICK
-        if (metrics := identity.metrics) is not track.metrics:  # the node has declared others since the track began
-            channels = track.channels(metrics)
-            for gone in {*range(len(track.levels))} - {*channels}:
-                track.put(at, gone, None)
-            changes = [(channel, level) for metric, level in changes if (channel := channels[metric]) is not None]
-        if len(track.data) < LONGEST_TRACK:
-            for channel, level in changes:
-                track.put(at, channel, None if level >= ABSENT else level)
-
-    def _now(self) -> int:
-        """Ticks since the span began."""
-        return min((self._clock() - self._start) // TICK, EXACT.ticks)
-
-    def _finish(self) -> None:
-        self.finished += [self._block(node, track, track.data) for node, track in self._tracks.items() if track.data]
-        self._tracks = {}
-
-    def _block(self, node: str, track: NodeTrack, data: bytes | bytearray) -> Block:
-        return Block(EXACT, self._start // SECOND, node, declare(track.metrics), bytes(data))
-
-    def _heard(self, node: str) -> Identity | None:
-        """The identity of a node that published lately, as every living one does."""
-        holdings = self._agent.replica.holdings
-        identity = holdings.current(node)
-        slot = None if identity is None else holdings.find(identity.key)
-        if identity is None or slot is None:
-            return None
-        silence = min(metric.longest_silence for metric in identity.metrics) * SECOND
-        return identity if self._agent.now_ns() - holdings.published[slot] < 2 * silence + ROUNDS * self._agent.period else None
-
-
-def told_once(events: Iterable[Happening]) -> Iterator[Happening]:
-    """The events of a node in order of time. One that a peer noted too, whose history this agent has taken, is told once."""
-    said, until = "", 0.0
-    for event in sorted(events, key=lambda event: event.at):
-        what = "start" if event.kind in STARTS else event.text if event.kind == "alert" else event.kind
-        if what != said or event.at > until:
-            yield event
-        said, until = what, event.at + SAME
-
-
-def grouped(events: Iterable[Happening]) -> Iterator[Json]:
-    """The events of all nodes in order of time as {unix_seconds, kind, nodes, text}.
-
-    What happens to several nodes within a minute is told once, but nothing is told before what the same node did earlier. `text` goes on
-    after their names.
-    """
-    by_node = groupby(sorted(events, key=lambda event: event.node), lambda event: event.node)
-    found: dict[str, Json] = {}  # the last one of each kind
-    last: dict[str, float] = {}  # from when the last one of each node is told
-    for event in sorted([event for _, each in by_node for event in told_once(each)], key=lambda event: event.at):
-        several = SEVERAL.get(event.kind, event.text)
-        before = found.get(several)
-        is_next = before is not None and event.at - before["unix_seconds"] < TOGETHER and event.node not in before["nodes"]
-        if before is not None and is_next and last.get(event.node, 0.0) <= before["unix_seconds"]:
-            last[event.node] = before["unix_seconds"]
-            before["nodes"].append(event.node)
-            before["text"] = several
-            continue
-        if before is not None:
-            yield before
-        name, text = event.node, event.text
-        last[name] = event.at
-        begins = text.removeprefix("over: ").startswith(f"{name} ")
-        for named in [f"{name} "] if begins else [f" of {name}", f", as {name} finds"]:  # the latter of metrics, see `Conditions`
-            text = text.replace(named, "", 1)
-        found[several] = {"unix_seconds": event.at, "kind": event.kind, "nodes": [event.node], "text": text}
-    yield from found.values()
 
 
 class History:
@@ -244,117 +47,138 @@ class History:
 
     def __init__(self, folder: Path, megabytes: float, log: Log, clock: Callable[[], int] = time.time_ns) -> None:
         self.problem: str | None = None
-        """Why it cannot be written or read now."""
+        """Why the history cannot be written or read now, or why its file was just repaired."""
+        self.missing_since: float | None = None
+        """The start of a gap that no peer has filled yet (Unix seconds)."""
+        self.awaited_upgrades: list[str] = []
+        """Peers that may have the missing history, but run a release that will not send it."""
+        self.backfill_error: str | None = None
+        """Why the last request for the missing history failed."""
         self._advice = ""
-        self._repaired: list[RepairedError] = []  # what nobody was told of yet
-        self._told_until = 0.0  # Unix time, if the problem may be over before
-        self._archive = Archive(folder / "history.db", round(megabytes * 1e6))
+        self._unreported_repairs: list[RepairedError] = []
+        self._repair_notice_until = 0.0  # Unix seconds
+        self._limit_bytes = round(megabytes * 1e6)
+        self._archive = Archive(folder / "history.db", self._limit_bytes)
+        self._last_run_file = LastRunFile(folder)
+        self._last_run: LastRun | None = None
+        self._has_read_last_run = False
         self._log = log
         self._clock = clock
-        self._worker = Worker()
-        self._turn = asyncio.Lock()
-        self._noted: list[Happening] = []  # events that are not on disk, with their times by the clock of the agent
-        self._first_met: int | None = None  # when the agent met the first other node (ns); its network may come late
+        self._worker = DiskWorker(DISK_TIMEOUT_SECONDS)
+        self._save_lock = asyncio.Lock()
+        self._unsaved: list[Happening] = []  # their times are by the agent's monotonic clock, because the wall clock may still be set
+        self._first_peer_ns: int | None = None  # when the agent met its first peer; its network may come up late
         self._recorder: Recorder
         self._agent: Agent
 
     def begin(self, agent: Agent) -> None:
-        """Note from now on what the nodes publish that `agent` knows, and what happens to them."""
+        """Start recording the values and events of the nodes that `agent` knows."""
         self._agent, self._recorder = agent, Recorder(agent, self._clock)
-        self._note(agent.identity.name, "started", UP.one)
-        self._log.listeners.append(self._hear)
+        self._record_event(agent.identity.name, "started", UP.one)
+        self._log.listeners.append(self._on_report)
 
     async def keep(self) -> None:
+        """Write to disk periodically."""
+        await self._mark_running()
         while True:
-            await beat(WRITE)
-            await asyncio.shield(self.write())  # whoever ends this has to wait until the disk is free
+            await beat(WRITE_RETRY_SECONDS if self._is_failing() else WRITE_SECONDS)
+            await asyncio.shield(self.write())  # a write that has begun must also be removed from memory
 
     async def write(self) -> None:
-        """Write what is finished, and see to it that the file is still there."""
+        """Write the finished blocks, and check that the file is still usable."""
         self._recorder.turn()
-        if self._recorder.finished:
+        if self._recorder.finished or self._is_failing() or len(self._unsaved) > MAX_UNSAVED_EVENTS // 10:
             await self._save()
         else:
             await self._call(self._archive.look)
+        await self._mark_running()
 
     async def close(self) -> None:
-        """Write everything, and let go of the file."""
+        """Write everything, and release the file."""
         self._recorder.close()
+        self._record_event(self._agent.identity.name, "left", EVENTS["node left"].one)
         await self._save()
+        await self._mark_running(has_shut_down=True)
         with suppress(OSError, sqlite3.Error):
             await self._worker.call(self._archive.close)
 
     async def answer(self, node: str, since: float, until: float, points: int, only: str | None = None) -> Json:
-        """What is known of a node from `since` to `until` (Unix seconds), in at most so many points, of `only` one metric or all.
+        """Return a node's history from `since` to `until` (Unix seconds), in at most `points` steps, for `only` one metric or for all.
 
-        {node, times, metrics, events}: `times` and `metrics` are as in `chart`, `events` are {unix_seconds, kind, text}.
+        The result is {node, times, metrics, events, oldest_unix_seconds}. See `chart` for `times` and `metrics`. Events are
+        {unix_seconds, kind, text}.
         """
 
-        def found(blocks: Iterable[Block], events: Iterable[Happening]) -> Json:
-            happened = [{"unix_seconds": event.at, "kind": event.kind, "text": event.text} for event in told_once(events)]
-            return {"node": node, **chart(blocks, since, until, points, only), "events": happened}
+        def result(blocks: Iterable[Block], events: Iterable[Happening]) -> Json:
+            own_events = remove_duplicates(event for event in events if event.kind != OUTAGE)
+            shown = [{"unix_seconds": event.at, "kind": event.kind, "text": event.text} for event in own_events]
+            return {"node": node, **chart(blocks, since, until, points, only), "events": shown}
 
-        newest, events = self._newest(node), [event for event in self._events() if event.node == node and since <= event.at < until]
+        unsaved_blocks = self._unsaved_blocks(node)
+        unsaved_events = [event for event in self._unsaved_events() if event.node == node and since <= event.at < until]
 
         def read() -> Json:
-            blocks, happened = self._archive.read(node, since, until)
-            return found([*blocks, *newest], [*happened, *events])
+            blocks, events = self._archive.read(node, since, until)
+            return result([*blocks, *unsaved_blocks], [*events, *unsaved_events])
 
-        return await self._call(read) or found(newest, events)
+        found = await self._call(read) or result(unsaved_blocks, unsaved_events)
+        return found | {"oldest_unix_seconds": self._oldest()}
 
     async def events(self, since: float, until: float) -> Json:
-        """What happened to all nodes from `since` to `until` (Unix seconds).
+        """Return the timeline of all nodes from `since` to `until` (Unix seconds), as {events, since_unix_seconds, oldest_unix_seconds}.
 
-        {events, since_unix_seconds}, see `grouped`. The latter is later than `since` if nothing is known of the time before, or if so much
-        happened that earlier events are left out.
+        `since_unix_seconds` is later than `since` if the history begins later, or if earlier events did not fit into the answer.
         """
-        newest = self._events()
-        kept, begin = await self._call(lambda: self._archive.events(since, until, MOST_TOLD)) or ([], None)
-        begin = min([until, *(event.at for event in newest)]) if begin is None else begin
-        found = grouped([*kept, *(event for event in newest if since <= event.at < until)])
-        return {"events": sorted(found, key=lambda event: float(event["unix_seconds"])), "since_unix_seconds": max(since, begin)}
+        unsaved = self._unsaved_events()
+        stored, begin = await self._call(lambda: self._archive.events(since, until, MAX_EVENTS_PER_ANSWER)) or ([], None)
+        if begin is None:
+            begin = min([until, *(event.at for event in unsaved)])
+        timeline = build_timeline([*stored, *(event for event in unsaved if since <= event.at < until)])
+        return {"events": timeline, "since_unix_seconds": max(since, begin), "oldest_unix_seconds": self._oldest()}
 
     async def series(self, node: str, metric: str, since: float, until: float) -> list[tuple[float, float]]:
-        """The values of a metric from `since` to `until` (Unix seconds), as (time from which it holds, value)."""
-        newest = self._newest(node)
+        """Return the values of a metric from `since` to `until` (Unix seconds), as (time from which it holds, value)."""
+        unsaved = self._unsaved_blocks(node)
 
         def read(blocks: Iterable[Block]) -> list[tuple[float, float]]:
             found = [stretch for block in blocks for stretch in stretches(block).get(metric, ())]
             return sorted((max(begin, since), mean) for begin, end, _, mean, _ in found if begin < until and end > since)
 
-        return (await self._call(lambda: read(self._archive.read(node, since, until)[0])) or []) + read(newest)
+        return (await self._call(lambda: read(self._archive.read(node, since, until)[0])) or []) + read(unsaved)
 
     def now(self) -> float:
-        """Unix time in seconds."""
+        """Return Unix time in seconds."""
         return self._clock() / SECOND
 
     @property
     def times_set(self) -> int:
-        """How often somebody has set the clock while the agent ran."""
+        """How often the clock has been set while the agent ran."""
         return self._recorder.times_set
 
     async def newest(self) -> int | None:
-        """When the newest blocks on disk begin."""
+        """Return the start of the newest blocks on disk."""
         return await self._call(partial(self._archive.newest, self.now()))
 
     async def span(self, tier: Tier, before: float) -> Span | None:
-        """The newest span that begins before a time, as in `Archive.span`, with what is not on disk yet."""
-        newest, events = self._recorder.unwritten() if tier is EXACT else [], self._events()
-        kept = await self._call(lambda: self._archive.span(tier, before)) or Span(0, [], [])
-        start = max((block.start for block in (*kept.blocks, *newest) if block.start < before), default=None)
+        """Return the newest span that begins before a time, like `Archive.span`, including what is not on disk yet."""
+        unsaved_blocks = self._recorder.unwritten() if tier is EXACT else []
+        unsaved_events = self._unsaved_events()
+        stored = await self._call(lambda: self._archive.span(tier, before)) or Span(0, [], [])
+        start = max((block.start for block in (*stored.blocks, *unsaved_blocks) if block.start < before), default=None)
         if start is None:
             return None
-        if kept.start != start:
-            kept = Span(start, [], [])
-        blocks = [block for block in newest if block.start == start]
-        return Span(start, kept.blocks + blocks, kept.events + [event for event in events if start <= event.at < start + tier.span])
+        if stored.start != start:
+            stored = Span(start, [], [])
+        blocks = [block for block in unsaved_blocks if block.start == start]
+        events = [event for event in unsaved_events if start <= event.at < start + tier.span]
+        return Span(start, stored.blocks + blocks, stored.events + events)
 
     async def for_peer(self, tier: Tier, before: float) -> Json:
-        """The same for a peer that has a gap, see `packed`."""
-        return packed(await self.span(tier, before), self.now())
+        """Return that span as JSON, for a peer that has a gap."""
+        return encode_span(await self.span(tier, before), self.now())
 
     async def add(self, blocks: Sequence[Block], events: Sequence[Happening]) -> bool:
-        """Add what a peer knows. Returns whether there is room for more."""
+        """Store blocks and events from a peer. Return whether there is room for more."""
 
         def save() -> bool:
             self._archive.save(blocks, events, self.now())
@@ -362,90 +186,182 @@ class History:
 
         return bool(await self._call(save))
 
+    async def open_gap(self, since: float) -> None:
+        """Record that the history is incomplete from `since` on (Unix seconds), or from the start of an earlier gap that is still open."""
+        await self._read_last_run()
+        self.missing_since = min(since, self.missing_since or since)
+
+    def close_gap(self) -> None:
+        """Record that peers have sent all they have of the missing history."""
+        self.missing_since, self.awaited_upgrades, self.backfill_error = None, [], None
+
+    async def record_outage(self) -> None:
+        """Record an outage if no machine was running at some time since this agent's previous run. Call it after filling the gap."""
+        last_run, self._last_run = self._last_run, None
+        peer_starts = [peer.generation / 1000 for peer in neighbours(self._agent)]  # a generation is the start time in Unix ms
+        if last_run is None or not peer_starts:
+            return
+        first_start = min(self._started_at(), *peer_starts)
+        if first_start - last_run.seen_at < MIN_OUTAGE_SECONDS:
+            return
+        # Every live machine has started since then. After a rolling restart, the history has values until the first of these starts.
+        span = await self.span(EXACT, first_start)
+        last_sign_of_life = await self._call(partial(_last_sign_of_life, span, first_start - MIN_OUTAGE_SECONDS))
+        if last_sign_of_life is None:
+            return
+        duration = first_start - max(last_run.seen_at, last_sign_of_life)
+        if duration >= MIN_OUTAGE_SECONDS:
+            await self.add([], [Happening(first_start, self._agent.identity.name, OUTAGE, f"were all off for {time_in_words(duration)}")])
+
     def status(self) -> Json:
-        """{bytes, problem, advice}: the size on disk, why history is not kept now, or None, and what to do or what was done."""
-        return {"bytes": self._archive.size, "problem": self.problem, "advice": self._advice}
+        """Return {bytes, limit_bytes, oldest_unix_seconds, problem, advice, gap}.
+
+        `gap` is None unless an attempt to fill one has failed. Then it is {since_unix_seconds, awaited_upgrades, error}.
+        """
+        gap = None
+        if self.awaited_upgrades or self.backfill_error:
+            gap = {"since_unix_seconds": self.missing_since, "awaited_upgrades": self.awaited_upgrades, "error": self.backfill_error}
+        return {
+            "bytes": self._archive.size,
+            "limit_bytes": self._limit_bytes,
+            "oldest_unix_seconds": self._oldest(),
+            "problem": self.problem,
+            "advice": self._advice,
+            "gap": gap,
+        }
 
     def complaints(self) -> Iterator[str]:
-        """A sentence about what is wrong with it, if anything is."""
+        """Yield a sentence about the current problem, if there is one."""
         if self.problem is not None:
-            yield f"The history fails: {self.problem} ({self._archive.file}). {self._advice[:1].upper()}{self._advice[1:]}."
+            title = "The history was repaired" if self._repair_notice_until else "The history fails"
+            yield f"{title}: {self.problem} ({self._archive.file}). {self._advice[:1].upper()}{self._advice[1:]}."
 
-    def _newest(self, node: str) -> list[Block]:
-        """What is not on disk yet."""
-        self._recorder.turn()
-        return [block for block in self._recorder.finished if block.node == node] + self._recorder.open(node)
+    def _started_at(self) -> float:
+        """Return the agent's start time (Unix seconds), by the wall clock as it is set now."""
+        return self.now() - (self._agent.now_ns() - self._agent.started_ns) / SECOND
 
-    def _hear(self, kind: str, /, **fields: Any) -> None:
-        """Take a report of the agent."""
-        if kind == "node joined" and self._was_there(fields["name"]):
+    def _oldest(self) -> float:
+        """Return the time to which the history reaches back (Unix seconds)."""
+        started_at = self._started_at()
+        return min(started_at, self._archive.oldest or started_at)
+
+    async def _read_last_run(self) -> None:
+        """Find out how the previous run ended, and record it if the agent did not shut down."""
+        async with self._save_lock:
+            if self._has_read_last_run:
+                return
+            self._has_read_last_run = True
+            self._last_run = last_run = await self._call(self._last_run_file.read)
+            if last_run is None:
+                return
+            self.missing_since = last_run.missing_since
+            if not last_run.has_shut_down:
+                own = self._agent.identity
+                # Peers receive events with the blocks of their span, so the span needs a block even though its values were lost.
+                empty_block = Block(EXACT, EXACT.begin(last_run.seen_at), own.name, declare(own.metrics), b"")
+                await self.add([empty_block], [Happening(last_run.seen_at, own.name, INTERRUPTED, "crashed or lost power")])
+
+    async def _mark_running(self, has_shut_down: bool = False) -> None:
+        await self._read_last_run()
+        with suppress(OSError):  # a failing disk is reported when the history itself is written
+            await self._worker.call(partial(self._last_run_file.write, LastRun(self.now(), has_shut_down, self.missing_since)))
+
+    def _on_report(self, kind: str, /, **fields: Any) -> None:
+        """Record an event that the agent reports, if it belongs in the history."""
+        if kind == "node joined" and self._was_already_running(fields["name"]):
             return
         if kind in ("node died", "node left"):
             self._recorder.end(fields["name"])
-        if past := (how := told(kind, fields)).past:
-            is_known = how.one and kind != "alert fires"  # which says more
-            self._note(fields["name"], past, how.one if is_known else sentence(kind, fields))
+        style = told(kind, fields)
+        if not style.past:
+            return
+        text = style.one
+        if not text or kind == "alert fires":  # an alert has details
+            text = fields.get("summary") or sentence(kind, fields)
+        self._record_event(fields["name"], style.past, text)
 
-    def _was_there(self, node: str) -> bool:
-        """Whether a node that this agent has just met was there before it.
+    def _was_already_running(self, node: str) -> bool:
+        """Return whether a node that this agent has just met was running before this agent started.
 
-        Generations are the times of starts (Unix ms). One in the future says only that a clock is wrong.
+        A generation is the time of a start (Unix ms). One in the future only shows that a clock is wrong.
         """
-        agent, now = self._agent, self._agent.now_ns()
-        if self._first_met is None:
-            self._first_met = now
-        known, started = agent.replica.holdings.current(node), self.now() - (now - agent.started_ns) / SECOND
-        is_younger = known is not None and started < known.generation / 1000 <= self.now() + APART
-        return now - self._first_met < ARRIVING and not is_younger
+        now = self._agent.now_ns()
+        if self._first_peer_ns is None:
+            self._first_peer_ns = now
+        known = self._agent.replica.holdings.current(node)
+        started_later = known is not None and self._started_at() < known.generation / 1000 <= self.now() + MAX_CLOCK_SKEW_SECONDS
+        return now - self._first_peer_ns < DISCOVERY_NS and not started_later
 
-    def _note(self, node: str, kind: str, text: str) -> None:
-        if len(self._noted) < MOST_EVENTS:
-            self._noted.append(Happening(self._agent.now_ns() / SECOND, node, kind, text))
+    def _record_event(self, node: str, kind: str, text: str) -> None:
+        if len(self._unsaved) >= MAX_UNSAVED_EVENTS:
+            self._log.warning("event not recorded in the history", reason=f"{MAX_UNSAVED_EVENTS} events are waiting to be written")
+            return
+        at = self._agent.now_ns() / SECOND
+        # Time, node and kind are the key on disk, so alerts of one node that fire together are stored 2 ms apart.
+        for earlier in reversed(self._unsaved):
+            if earlier.at < at - 0.002:
+                break
+            if (earlier.node, earlier.kind) == (node, kind):
+                at = max(at, earlier.at + 0.002)
+                break
+        self._unsaved.append(Happening(at, node, kind, shorten(text)))
 
-    def _events(self) -> list[Happening]:
-        """What is not on disk yet, by the clock as it goes now."""
-        ahead = self.now() - self._agent.now_ns() / SECOND
-        return [event._replace(at=round(event.at + ahead, 3)) for event in self._noted]
+    def _unsaved_blocks(self, node: str) -> list[Block]:
+        self._recorder.turn()
+        return [block for block in self._recorder.finished if block.node == node] + self._recorder.open(node)
+
+    def _unsaved_events(self) -> list[Happening]:
+        """Return the events that are not on disk, with times by the wall clock as it is set now."""
+        offset = self.now() - self._agent.now_ns() / SECOND
+        return [event._replace(at=round(event.at + offset, 3)) for event in self._unsaved]
 
     async def _save(self) -> None:
-        blocks, events, now = [*self._recorder.finished], self._events(), self.now()
+        """Write the finished blocks and the events. Those that arrive during the write stay in memory for the next one."""
+        async with self._save_lock:
+            finished = self._recorder.finished  # the recorder replaces this list if the clock is set meanwhile
+            blocks, events, now = [*finished], self._unsaved_events(), self.now()
 
-        def save() -> bool:
-            self._archive.save(blocks, events, now)
-            return True
+            def save() -> bool:
+                self._archive.save(blocks, events, now)
+                return True
 
-        if await self._call(save):
-            del self._recorder.finished[: len(blocks)], self._noted[: len(events)]
-            if self.problem is not None and self.now() >= self._told_until:
-                self._log.info("history works again")
-                self.problem = None
-        else:
-            self._recorder.finished = [block for block in self._recorder.finished if block.start > now - WAITING]
-            self._noted = self._noted[sum(event.at <= now - WAITING for event in events) :]
+            if await self._call(save):
+                del finished[: len(blocks)], self._unsaved[: len(events)]
+                if self._is_failing():
+                    self._log.info("history works again")
+                    self.problem = None
+            else:
+                expired = now - MAX_UNSAVED_SECONDS
+                finished[:] = [block for block in finished if block.start > expired]
+                del self._unsaved[: sum(event.at <= expired for event in events)]
+
+    def _is_failing(self) -> bool:
+        """Return whether there is a problem that the next successful write clears."""
+        return self.problem is not None and self.now() >= self._repair_notice_until
 
     async def _call(self, work: Callable[[], Result]) -> Result | None:
-        """What `work` returns beside the event loop, or None if the disk fails."""
+        """Run `work` in the disk thread and return its result, or None if the disk fails."""
 
-        def repair() -> Result:
+        def retry_after_repair() -> Result:
             try:
                 return work()
-            except RepairedError as error:  # which may have taken so long that nobody waits any more
-                self._repaired.append(error)
+            except RepairedError as error:  # the repair may have taken so long that the caller no longer waits
+                self._unreported_repairs.append(error)
                 return work()
 
         try:
-            async with asyncio.timeout(PATIENCE), self._turn:
-                return await self._worker.call(repair)
+            return await self._worker.call(retry_after_repair)
         except Exception as error:  # whatever is wrong with the history, the agent goes on
-            self._fail(error)
+            self._report_problem(error)
+            self._repair_notice_until = 0.0
             return None
         finally:
-            while self._repaired:
-                self._fail(self._repaired.pop(0))
-                self._told_until = self.now() + SHOWN
+            while self._unreported_repairs:
+                self._report_problem(self._unreported_repairs.pop(0))
+                self._repair_notice_until = self.now() + REPAIR_NOTICE_SECONDS
 
-    def _fail(self, error: Exception) -> None:
-        reason = str(error) or f"no answer within {PATIENCE:g} s"
+    def _report_problem(self, error: Exception) -> None:
+        reason = str(error) or f"no answer within {DISK_TIMEOUT_SECONDS:g} s"
         if reason != self.problem:
             advice = ADVICE.get(getattr(error, "sqlite_errorcode", 0), "trying again; everything else goes on")
             self._advice = getattr(error, "advice", advice)
@@ -453,99 +369,12 @@ class History:
         self.problem = reason
 
 
-def packed(span: Span | None, now: float) -> Json:
-    """A span as JSON; `start` is null if there is none."""
-    start, blocks, events = span or (None, [], [])
-    metrics = [*dict.fromkeys(block.metrics for block in blocks)]
-    rows = [[block.node, metrics.index(block.metrics), b64encode(block.track).decode()] for block in blocks]
-    return {"unix_seconds": now, "start": start, "metrics": metrics, "blocks": rows, "events": events}
-
-
-def unpacked(answer: Json, tier: Tier, before: float, now: float) -> Span | None:
-    """The span that a peer sent. Raises `TrackError` if anything in it is not as it should be."""
-    try:
-        if not abs(answer["unix_seconds"] - now) <= APART:
-            raise TrackError("its clock differs")
-        if (start := answer["start"]) is None:
-            return None
-        if not (isinstance(start, int) and 0 <= start < before and start == tier.begin(start)):
-            raise TrackError(f"no span begins at {start}")
-        blocks = []
-        for node, number, track in answer["blocks"]:
-            name = Identity(node, 1, Address("", 1)).name
-            block = Block(tier, start, name, answer["metrics"][number], b64decode(track))
-            block.changes()  # which must make sense
-            blocks.append(block)
-        events = []
-        for at, node, kind, text in answer["events"]:
-            if not (start <= at < start + tier.span and len(text) <= LONGEST_TEXT and f"{node}{kind}{text}".isprintable()):
-                raise TrackError("an event that cannot be")
-            events.append(Happening(float(at), node, kind, text))
-    except (ArithmeticError, AttributeError, LookupError, TypeError, ValueError) as error:
-        raise TrackError(f"not what an agent sends: {error}") from None
-    return Span(start, blocks, events)
-
-
-class Gaps:
-    """Asks living peers for what `history` lacks."""
-
-    def __init__(self, agent: Agent, history: History, neighbours: Neighbours, log: Log) -> None:
-        self._agent = agent
-        self._history = history
-        self._neighbours = neighbours
-        self._log = log
-        self._worker = Worker()
-
-    async def fill(self) -> None:
-        """Ask at the start, and whenever the agent was cut off."""
-        since = await self._history.newest() or self._history.now() - LONGEST
-        while True:
-            while self._agent.alone or self._agent.identity.budget or not self._peers():
-                await beat(LOOK)
-            times_set = self._history.times_set
-            for pause in AGAIN:
-                now = self._history.now()  # a clock that was wrong may be right by now
-                if await self._ask_for(since, now, EXACT.begin(now) + EXACT.span):
-                    break
-                await asyncio.sleep(pause)
-            while not self._agent.alone and self._history.times_set == times_set:
-                await beat(LOOK)
-            since = self._history.now() - UNNOTICED
-            if self._history.times_set != times_set:
-                since = await self._history.newest() or since
-
-    async def _ask_for(self, since: float, until: float, before: float) -> bool:
-        """Ask one peer for the spans of a gap that begin before a time, and another if the first is no use. False if none answers."""
-        for url in self._peers()[:2]:
-            try:
-                spans = sum([await self._walk(url, tier, since, until, before) for tier in TIERS[:2]])
-            except Exception as error:  # whatever a peer sends, this agent goes on
-                self._log.debug("no history from peer", peer=url, reason=str(error))
-                continue
-            if spans:
-                self._log.info("history filled", peer=url, spans=spans)
-            return True
-        return False
-
-    async def _walk(self, url: str, tier: Tier, since: float, until: float, before: float) -> int:
-        """Take one span after the other, back to `since`. Returns how many there were."""
-        for count in range(LONGEST // tier.span):
-            span = await self._worker.call(partial(self._fetch, url, tier, before))
-            if span is None or span.start + tier.span <= since:
-                return count
-            if not await self._history.add(span.blocks, [event for event in span.events if since <= event.at < until]):
-                return count
-            before = span.start
-            await asyncio.sleep(PAUSE)
-        return count
-
-    def _fetch(self, url: str, tier: Tier, before: float) -> Span | None:
-        """The newest span before a time that a peer has; may block."""
-        answer = self._neighbours.ask(url, f"/v1/history?tier={tier.name}&before={before}", "blocks")
-        return unpacked(answer, tier, before, self._history.now())
-
-    def _peers(self) -> list[str]:
-        """Where some living nodes answer, those first that have run longest."""
-        living = [identity for identity in neighbours(self._agent) if not identity.budget]
-        some = sorted(sample(living, min(CHOICE, len(living))), key=lambda identity: identity.generation)
-        return [url for identity in some if (url := self._neighbours.url_of(identity))]
+def _last_sign_of_life(span: Span | None, before: float) -> float:
+    """Return the end of the last value or run in `span` that began before a time (Unix seconds), or 0 if there is none."""
+    if span is None:
+        return 0.0
+    times = [event.at for event in span.events if event.kind == INTERRUPTED and event.at < before]
+    for block in span.blocks:
+        for values in stretches(block).values():
+            times += [end for begin, end, *_ in values if begin < before]
+    return max(times, default=0.0)

@@ -31,7 +31,7 @@ from priomon_node.alerts.alerts import Alerts
 from priomon_node.alerts.rules import BUILT_IN as RULES
 from priomon_node.alerts.shared import Shared
 from priomon_node.history.blocks import TIERS, chart, condense
-from priomon_node.history.keeper import Recorder
+from priomon_node.history.recorder import Recorder
 from priomon_node.web import view
 from priomon_node.web.prometheus import exposition
 from priomon_node.web.view import overview

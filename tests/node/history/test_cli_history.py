@@ -27,6 +27,7 @@ from tests.node.history.app_client import AppClient
 
 NOW = datetime(2026, 12, 17, 14, 30, 20)
 BEGIN = 1_734_393_600  # 2024-12-17 00:00 UTC
+RETENTION = "The history reaches back 24 h, to 2024-12-17 00:00."
 
 
 @pytest.mark.parametrize(
@@ -73,6 +74,13 @@ def asked(still_agent: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.M
     asyncio.run(history.add(blocks, [Happening(BEGIN + 400, "web-3", "died", "died: no answer"), *down, *others]))
     program = SimpleNamespace(agent=agent, history=history, alerts=SimpleNamespace(notices=list))
     monkeypatch.setattr(client, "Client", lambda url, *_: AppClient(program, url))
+    ask = AppClient.ask
+
+    def ask_a_day_later(*arguments: Any, **limits: Any) -> Any:
+        answer = ask(*arguments, **limits)
+        return answer | {"unix_seconds": BEGIN + 86_400} if "headline" in answer else answer
+
+    monkeypatch.setattr(AppClient, "ask", ask_a_day_later)
     yield lambda *arguments: CliRunner().invoke(main, ["history", *arguments])
     monkeypatch.undo()
     time.tzset()
@@ -90,8 +98,10 @@ def test_what_a_machine_did_and_what_happened_to_it(asked: Callable[..., Result]
         "storage  3 %        3 %     3 %        3 %                  ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
         "",
         "00:06  died: no answer",
+        "",
+        RETENTION,
     ]
-    assert len(asked("web-3", "--at", "2024-12-17 00:10", "--metric", "cpu").output.splitlines()) == 6
+    assert len(asked("web-3", "--at", "2024-12-17 00:10", "--metric", "cpu").output.splitlines()) == 8
 
 
 def test_the_simulator_replays_the_past(asked: Callable[..., Result], tmp_path: Path) -> None:
@@ -112,14 +122,16 @@ def test_what_happened_to_all_machines_last_night(asked: Callable[..., Result]) 
         "  00:20  a and b  are down",
         "  00:30  a        is back",
         "  01:00  me       is up",
+        "",
+        RETENTION,
     ]
-    assert asked("--at", "2024-12-17 00:19", "--last", "5m").output == "Nothing happened within 5 min.\n"
-    assert asked("--at", "2024-12-15").output == "Nothing is known of the time before 16 December, 23:00.\n"
+    assert asked("--at", "2024-12-17 00:19", "--last", "5m").output == f"Nothing happened within 5 min.\n\n{RETENTION}\n"
+    assert asked("--at", "2024-12-15").output == f"Nothing is known of the time before 16 December, 23:00.\n\n{RETENTION}\n"
 
 
 def test_all_is_told_though_an_answer_has_only_the_newest(asked: Callable[..., Result], monkeypatch: pytest.MonkeyPatch) -> None:
     whole = asked("--at", "2024-12-17 02:00", "--last", "2d").output
-    monkeypatch.setattr(keeper, "MOST_TOLD", 3)
+    monkeypatch.setattr(keeper, "MAX_EVENTS_PER_ANSWER", 3)
     assert asked("--at", "2024-12-17 02:00", "--last", "2d").output == whole
 
 

@@ -13,12 +13,14 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity
+from priomon_core.identity import Address, Identity, Release, describe
 from priomon_core.metrics import BUILT_IN
 from priomon_node import client
-from priomon_node.history import keeper
+from priomon_node.history import backfill
+from priomon_node.history.backfill import Backfill
 from priomon_node.history.blocks import EXACT, Block, Happening, Span, TrackError, TrackWriter, declare
-from priomon_node.history.keeper import Gaps, History, packed, unpacked
+from priomon_node.history.keeper import History
+from priomon_node.history.transfer import decode_span, encode_span
 from priomon_node.network.peers import Neighbours
 from priomon_node.web.tokens import Tokens
 from tests.node.history.app_client import AppClient
@@ -38,15 +40,15 @@ def block(start: int, level: int, node: str = "b") -> Block:
 def answer(**changed: Any) -> Any:
     start = EXACT.begin(NOW) - 300
     span = Span(start, [block(start, 10), block(start, 20, "c")], [Happening(start + 7.5, "c", "died", "died: no answer")])
-    return json.loads(json.dumps(packed(span, NOW))) | changed
+    return json.loads(json.dumps(encode_span(span, NOW))) | changed
 
 
 def test_a_span_arrives_as_it_was_sent() -> None:
-    span = unpacked(answer(), EXACT, NOW, NOW)
+    span = decode_span(answer(), EXACT, NOW, NOW)
     assert span is not None
-    assert packed(span, NOW) == packed(unpacked(answer(), EXACT, NOW, NOW), NOW) | {"events": span.events}
+    assert encode_span(span, NOW) == encode_span(decode_span(answer(), EXACT, NOW, NOW), NOW) | {"events": span.events}
     assert [(each.node, each.start) for each in span.blocks] == [("b", span.start), ("c", span.start)]
-    assert unpacked(packed(None, NOW), EXACT, NOW, NOW) is None
+    assert decode_span(encode_span(None, NOW), EXACT, NOW, NOW) is None
 
 
 @pytest.mark.parametrize(
@@ -57,18 +59,33 @@ def test_a_span_arrives_as_it_was_sent() -> None:
         {"start": 300.0},
         {"start": NOW},
         {"start": NOW - 10 + 300},
-        {"blocks": [["b", 1, ""]]},
-        {"blocks": [["", 0, ""]]},
-        {"blocks": [["b", 0, "////"]]},
-        {"metrics": ["[]"]},
-        {"events": [[NOW, "b", "died", ""]]},
-        {"events": [[NOW - 300, "b", "died", "x" * 201]]},
-        {"events": [[NOW - 300, "b", "died", "\x1b[2J"]]},
     ],
 )
 def test_what_is_wrong_is_refused(wrong: Any) -> None:
     with pytest.raises(TrackError):
-        unpacked(answer(**wrong), EXACT, NOW, NOW)
+        decode_span(answer(**wrong), EXACT, NOW, NOW)
+
+
+@pytest.mark.parametrize(
+    ("part", "row"),
+    [
+        ("blocks", ["b", 1, ""]),
+        ("blocks", ["", 0, ""]),
+        ("blocks", ["b", 0, "////"]),
+        ("events", [NOW, "b", "died", ""]),
+        ("events", [NOW - 300, "b", "died", ["x"]]),
+    ],
+)
+def test_invalid_entry_is_skipped_and_the_rest_is_used(part: str, row: Any) -> None:
+    assert decode_span(answer(**{part: [row, *answer()[part]]}), EXACT, NOW, NOW) == decode_span(answer(), EXACT, NOW, NOW)
+
+
+@pytest.mark.parametrize(("stored", "sent"), [("x" * 204, "x" * 199 + "…"), ("\x1b[2J", " [2J")])
+def test_long_or_unprintable_event_is_cleaned_by_sender_and_receiver(stored: str, sent: str) -> None:
+    received = decode_span(answer(events=[[NOW - 300, "b", "alert", stored]]), EXACT, NOW, NOW)
+    assert received is not None
+    assert [event.text for event in received.events] == [sent]
+    assert encode_span(Span(0, [], [Happening(1.0, "b", "alert", stored)]), NOW)["events"][0].text == sent
 
 
 ODD: Any = [None, True, 1, -1, 1 << 2000, 1.5, float("inf"), "", "x", [], {}, {"x": 1}, [[]], [[1, 2, 3]], [["b", 0, None]], [["b"] * 4]]
@@ -78,7 +95,7 @@ ODD: Any = [None, True, 1, -1, 1 << 2000, 1.5, float("inf"), "", "x", [], {}, {"
 def test_nothing_else_can_be_raised(part: str) -> None:
     for odd in ODD:
         with suppress(TrackError):
-            unpacked(answer(**{part: odd}), EXACT, NOW, NOW)
+            decode_span(answer(**{part: odd}), EXACT, NOW, NOW)
 
 
 @pytest.mark.parametrize("behind", [0, 50_000])
@@ -107,16 +124,16 @@ def test_an_agent_takes_what_it_lacks(
         return AppClient(theirs, url)
 
     monkeypatch.setattr(client, "Client", peer)
-    monkeypatch.setattr(keeper, "PAUSE", 0)
-    monkeypatch.setattr(keeper, "LOOK", 0.01)
-    monkeypatch.setattr(keeper, "AGAIN", (0, 0, 0))
+    monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
+    monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
+    monkeypatch.setattr(backfill, "RETRY_SECONDS", (0, 0, 0))
     begun = EXACT.begin(NOW)
 
     async def story() -> None:
         nonlocal behind
         await ours.add([block(begun - 3600, 10)], [])
         await their_history.add([block(begun - i * 300, 20) for i in range(1, 20)], [Happening(begun - 1000, "b", "died", "died")])
-        filling = asyncio.ensure_future(Gaps(program.agent, ours, neighbours, program.log).fill())
+        filling = asyncio.ensure_future(Backfill(program.agent, ours, neighbours, program.log).fill())
         async with asyncio.timeout(PATIENCE):
             while behind and len(urls) < 3:
                 await asyncio.sleep(0)
@@ -131,3 +148,43 @@ def test_an_agent_takes_what_it_lacks(
 
     asyncio.run(story())
     assert {*urls} == {"http://10.0.0.2:7947"}
+
+
+@pytest.mark.parametrize("has_new_peer", [False, True])
+def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
+    still_agent: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_new_peer: bool
+) -> None:
+    """A new peer that has no history itself does not close the gap."""
+    agent: Any = still_agent()
+    agent.alone = False
+    log: Any = SimpleNamespace(info=lambda *_, **__: None, listeners=[])
+    history = History(tmp_path, 10, log, lambda: NOW * SECOND)
+    history.begin(agent)
+    peers = {"old": Identity("old", 1, PEER.address, describe(BUILT_IN, release=Release("0.1.0", 1, 2)))}
+    if has_new_peer:
+        peers["new"] = Identity("new", 2, PEER.address, describe(BUILT_IN))
+
+    def ask(url: str, path: str, field: str) -> Any:
+        if peers[url].release.version == "0.1.0":
+            raise client.ClientError("a valid token is needed")
+        has_span = url == "old" and path.endswith(f"exact&before={EXACT.begin(NOW) + EXACT.span}")
+        return answer() if has_span else encode_span(None, NOW)
+
+    neighbours: Any = SimpleNamespace(url_of=lambda peer: peer.name, ask=ask)
+    monkeypatch.setattr(backfill, "neighbours", lambda _: [*peers.values()])
+    monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
+    monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
+
+    async def story() -> None:
+        filling = asyncio.ensure_future(Backfill(agent, history, neighbours, log).fill())
+        async with asyncio.timeout(30):  # less than the first retry, so only the upgrade can cause the second request
+            while not history.awaited_upgrades:
+                await asyncio.sleep(0)
+            assert history.status()["gap"]["awaited_upgrades"] == ["old"]
+            peers["old"] = Identity("old", 3, PEER.address, describe(BUILT_IN))
+            while history.status()["gap"] is not None:
+                await asyncio.sleep(0)
+        filling.cancel()
+        assert (await history.answer("b", NOW - 310, NOW - 10, 1))["metrics"]["cpu"]["mean"] == [5]
+
+    asyncio.run(story())

@@ -17,9 +17,11 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
+from priomon_core.metrics import BUILT_IN
 from priomon_node.history.archive import Archive, RepairedError
-from priomon_node.history.blocks import EXACT, Happening, stretches
-from priomon_node.history.keeper import PATIENCE, History, grouped, told_once
+from priomon_node.history.blocks import EXACT, TICKS, Block, Happening, TrackWriter, declare, stretches
+from priomon_node.history.keeper import DISK_TIMEOUT_SECONDS, History
+from priomon_node.history.timeline import MAX_TEXT_LENGTH, build_timeline, remove_duplicates
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from priomon_node.web.tokens import Tokens
@@ -149,7 +151,8 @@ def test_what_happened_to_a_node(story: Story) -> None:
         {"unix_seconds": START + 120, "kind": "returned", "text": "is up"},
     ]
     assert answer["metrics"]["cpu"]["mean"] == [None, None]  # it died at once
-    assert [event["kind"] for event in asyncio.run(story.history.answer("me", START, START + 200, 2))["events"]] == ["started"]
+    own_events = asyncio.run(story.history.answer("me", START, START + 200, 2))["events"]
+    assert [event["kind"] for event in own_events] == ["started", "left"]
 
 
 @pytest.mark.parametrize(
@@ -162,20 +165,110 @@ def test_what_happened_to_a_node(story: Story) -> None:
     ],
 )
 def test_what_happened_goes_on_after_the_name_of_the_machine(told: str, text: str) -> None:
-    (event,) = grouped([Happening(START, "b", "alert", told)])
+    (event,) = build_timeline([Happening(START, "b", "alert", told)])
     assert (event["nodes"], event["text"]) == (["b"], text)
 
 
-def test_machines_that_restart_one_after_the_other_are_up_at_the_end() -> None:
-    steps = [(0, "a", "left"), (3, "a", "started"), (20, "b", "left"), (23, "b", "started"), (40, "c", "left"), (43, "c", "started")]
-    told = sorted(grouped([Happening(START + at, node, kind, kind) for at, node, kind in steps]), key=lambda event: event["unix_seconds"])
-    for node in "abc":
-        assert [event["kind"] for event in told if node in event["nodes"]] == ["left", "started"]
-    late = [
-        Happening(START, "a", "started", "is up"),
-        *(Happening(START + at, "b", kind, kind) for at, kind in ((20, "left"), (22, "started"))),
-    ]
-    assert [event["nodes"] for event in grouped(late) if event["kind"] == "started"] == [["a"], ["b"]]
+def timeline(*steps: tuple[int, str, str]) -> list[tuple[list[str], str]]:
+    entries = build_timeline(Happening(START + at, node, kind, kind) for at, node, kind in steps)
+    return [(entry["nodes"], entry["text"]) for entry in entries]
+
+
+def test_rolling_restart_is_one_entry() -> None:
+    steps = [(0, "a", "left"), (3, "a", "started"), (20, "b", "left"), (23, "b", "restarted"), (40, "c", "left"), (43, "c", "started")]
+    assert timeline(*steps) == [(["a", "b", "c"], "restarted")]
+    assert timeline((0, "a", "interrupted"), (50, "a", "started")) == [(["a"], "restarted after a crash or power cut")]
+
+
+def test_long_absence_is_not_a_restart_and_keeps_its_order() -> None:
+    steps = [(0, "b", "left"), (990, "a", "started"), (1000, "b", "started"), (1005, "c", "died"), (1010, "c", "started")]
+    assert timeline(*steps) == [(["b"], "left"), (["a", "b"], "are up"), (["c"], "died"), (["c"], "started")]
+
+
+@pytest.mark.parametrize(
+    ("peer_started", "peer_values_until", "expected"),
+    [
+        (175, None, [(["b", "me"], "were all off for 50 s")]),  # a power cut
+        (-1000, None, [(["me"], "restarted after a crash or power cut"), (["b"], "is up")]),  # b kept running
+        (175, 172, [(["me"], "restarted after a crash or power cut"), (["b"], "is up")]),  # b restarted later
+    ],
+)
+def test_outage_is_reported_only_if_no_machine_was_running(
+    story: Story, monkeypatch: pytest.MonkeyPatch, peer_started: int, peer_values_until: int | None, expected: Any
+) -> None:
+    monkeypatch.setattr("priomon_node.history.keeper.neighbours", lambda _: [replace(OTHER, generation=(START + peer_started) * 1000)])
+    story.wait(120)
+    asyncio.run(story.history.write())
+    story.history._archive.close()  # the power fails
+    story.wait(50)
+    story.begin()
+    story.agent.started_ns = story.agent.now
+    track = TrackWriter(len(BUILT_IN))
+    if peer_values_until is not None:
+        track.put(0, 0, 10)
+        track.end(peer_values_until * TICKS)
+
+    async def fill_gap() -> Any:
+        await story.history.open_gap(START)
+        blocks = [Block(EXACT, START, "b", declare(BUILT_IN), bytes(track.data))]
+        await story.history.add(blocks, [Happening(START + 175, "b", "started", "is up")])
+        await story.history.record_outage()
+        return await story.history.events(START, START + 300)
+
+    assert [(entry["nodes"], entry["text"]) for entry in asyncio.run(fill_gap())["events"]] == expected
+
+
+def test_open_gap_survives_a_restart(story: Story) -> None:
+    asyncio.run(story.history.open_gap(START - 5000))
+    story.close()
+    story.begin()
+    asyncio.run(story.history.open_gap(START))
+    assert story.history.missing_since == START - 5000
+
+
+def test_alerts_that_fire_together_are_all_stored_by_their_shortened_summaries(story: Story) -> None:
+    for summary in ("/a is full", "/b is full", "x\n" * 200):
+        story.report("alert fires", name="b", rule="disk_full", text="any wording", summary=summary)
+    story.close()
+    texts = [event["text"] for event in asyncio.run(story.history.answer("b", START, START + 10, 1))["events"]]
+    assert texts == ["/a is full", "/b is full", ("x " * 200)[: MAX_TEXT_LENGTH - 1] + "…"]
+
+
+def test_events_and_blocks_that_arrive_during_a_write_are_saved_by_the_next(story: Story, monkeypatch: pytest.MonkeyPatch) -> None:
+    writing, disk_continues, save = threading.Event(), threading.Event(), Archive.save
+
+    def slow_save(*arguments: Any) -> None:
+        writing.set()
+        disk_continues.wait()
+        save(*arguments)
+
+    async def report_during_write() -> None:
+        write = asyncio.ensure_future(story.history.write())
+        await asyncio.to_thread(writing.wait)
+        story.report("alert fires", name="b", rule="disk_full", text="during the write")
+        story.hear(20)
+        story.wait(300)
+        story.hear(20)  # finishes another block
+        disk_continues.set()
+        await write
+
+    monkeypatch.setattr(Archive, "save", slow_save)
+    story.hear(100)
+    story.wait(300)
+    asyncio.run(report_during_write())
+    story.close()
+    story.begin()
+    assert [event["text"] for event in asyncio.run(story.history.answer("b", START, START + 600, 1))["events"]] == ["during the write"]
+    assert story.cpu(0, 600, 2) == [50, 10]
+
+
+def test_problem_is_cleared_by_the_next_write_even_without_a_finished_block(story: Story) -> None:
+    with full_disk():
+        asyncio.run(story.history.write())
+        asyncio.run(story.history.write())
+        assert [*story.history.complaints()]
+    asyncio.run(story.history.write())
+    assert not [*story.history.complaints()]
 
 
 def test_what_happened_before_the_clock_was_right_is_told_at_its_time(story: Story) -> None:
@@ -208,12 +301,12 @@ def test_what_a_peer_noted_too_is_told_once(story: Story) -> None:
 def test_a_node_that_fails_again_is_told_again() -> None:
     """Only what two machines note within half a minute is the same event."""
     crashes = [Happening(START + at, "b", "died", "b is down") for at in (0, 20, 600, 620)]
-    assert [event.at - START for event in told_once(crashes)] == [0, 600]
+    assert [event.at - START for event in remove_duplicates(crashes)] == [0, 600]
 
 
 def test_a_restart_after_a_crash_is_told_once() -> None:
     told = [Happening(START + at, "b", kind, "is up") for at, kind in ((0, "restarted"), (1, "returned"), (100, "returned"))]
-    assert [event.at - START for event in told_once(told)] == [0, 100]
+    assert [event.at - START for event in remove_duplicates(told)] == [0, 100]
 
 
 def test_who_was_cut_off_notes_that_of_itself_and_no_deaths(story: Story) -> None:
@@ -266,7 +359,7 @@ def test_people_are_told_of_a_folder_that_was_deleted(story: Story) -> None:
     shutil.rmtree(story.folder)
     asyncio.run(story.history.write())
     (text,) = story.history.complaints()
-    assert text.startswith("The history fails: it was deleted or replaced while the agent used it")
+    assert text.startswith("The history was repaired: it was deleted or replaced while the agent used it")
     assert story.history.status()["problem"] is not None
     assert len(asyncio.run(story.history.answer("me", START, START + 1, 1))["events"]) == 1
     for minutes, told in ((5, 1), (10, 0)):
@@ -286,10 +379,13 @@ def test_a_disk_that_hangs_holds_up_nothing(story: Story, virtual_loop: Any, mon
         for _ in range(2):
             answer = await story.history.answer("b", START, START + 10, 1)
             assert answer["metrics"]["cpu"]["mean"] == [50]
-        assert virtual_loop.now == PATIENCE
+        assert virtual_loop.now == DISK_TIMEOUT_SECONDS
 
     virtual_loop.run_until_complete(ask())
-    assert story.log == [("history fails", f"no answer within {PATIENCE:g} s"), ("history fails", "[Errno 16] an earlier call still hangs")]
+    assert story.log == [
+        ("history fails", f"no answer within {DISK_TIMEOUT_SECONDS:g} s"),
+        ("history fails", "[Errno 16] an earlier call still hangs"),
+    ]
     goes_on.set()
 
 
@@ -310,7 +406,7 @@ def test_a_repair_that_takes_long_is_told_once_it_is_done(story: Story, virtual_
 
     monkeypatch.setattr(Archive, "look", look)
     virtual_loop.run_until_complete(story_of_both())
-    assert (story.log[0][1], story.log[-1][1]) == (f"no answer within {PATIENCE:g} s", "it was damaged")
+    assert (story.log[0][1], story.log[-1][1]) == (f"no answer within {DISK_TIMEOUT_SECONDS:g} s", "it was damaged")
 
 
 def test_history_over_http(story: Story) -> None:

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity
-from priomon_core.metrics import ABSENT
-from priomon_node.history import keeper
-from priomon_node.history.blocks import stretches
-from priomon_node.history.keeper import Recorder
+from priomon_core.identity import Address, Identity, describe
+from priomon_core.metrics import ABSENT, BUILT_IN, Metric
+from priomon_node.history import recorder
+from priomon_node.history.blocks import TIERS, condense, stretches
+from priomon_node.history.recorder import Recorder
 from tests.node.virtual_cluster import Cluster, VirtualLoop
 
 START = 300 * 5_000_000
@@ -78,6 +78,31 @@ def test_nothing_is_known_of_a_metric_that_is_not_measured_and_of_nodes_that_end
     assert (noting.known(), noting.known("memory")) == ([(0, 10, 5)], [(0, 20, 4)])
 
 
+def declare_metric(noting: Noting, generation: int, name: str) -> None:
+    """Let b declare one more metric than the built-in ones, and publish cpu and that metric."""
+    about = describe((*BUILT_IN, Metric(name, "jobs", 1.0)))
+    noting.agent.hear(Identity("b", generation, OTHER.address, about), 1, ((0, 10), (len(BUILT_IN), 3)))
+
+
+def test_metric_declared_during_a_block_is_recorded_at_once(noting: Noting) -> None:
+    noting.hear((0, 10))
+    noting.wait(20)
+    declare_metric(noting, 2, "queue")
+    noting.wait(20)
+    declare_metric(noting, 3, "backlog")
+    assert [(begin, end) for begin, end, _ in noting.known("queue")] == [(20, 40)]
+    assert [(begin, end) for begin, end, _ in noting.known("backlog")] == [(40, 300)]
+    assert noting.known() == [(0, 20, 5), (20, 40, 5), (40, 300, 5)]
+    older = stretches(condense(noting.recorder.open("b"), TIERS[1]))
+    assert older["queue"] and older["backlog"]
+
+
+def test_node_that_keeps_declaring_metrics_gets_a_limited_number_of_tracks(noting: Noting) -> None:
+    for generation in range(1, 20):
+        declare_metric(noting, generation, f"queue_{generation}")
+    assert len(noting.recorder.open("b")) == recorder.MAX_TRACKS_PER_NODE
+
+
 def test_a_node_that_fell_silent_is_not_carried_on(noting: Noting) -> None:
     noting.hear((0, 10))
     noting.wait(300)
@@ -111,7 +136,7 @@ def test_what_moves_with_the_clock_may_fall_into_two_blocks(noting: Noting) -> N
 
 
 def test_what_a_node_can_make_an_agent_keep_is_limited(noting: Noting, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(keeper, "LONGEST_TRACK", 100)
+    monkeypatch.setattr(recorder, "MAX_TRACK_BYTES", 100)
     for i in range(100):
         noting.hear((0, i % 2 * 1000))
     (block,) = noting.recorder.open("b")

@@ -1,0 +1,11 @@
+"""Reads events that releases 0.1.0 and 0.2.0 stored. The phrases here are a stored format, and do not follow today's wording."""
+
+from priomon_node.history.blocks import Happening
+
+
+def text_without_node_name(event: Happening) -> str:
+    """Return an event's text so that it can follow the machine's name. Earlier releases stored whole sentences."""
+    name, text = event.node, event.text
+    if text.removeprefix("over: ").startswith(f"{name} "):
+        return text.replace(f"{name} ", "", 1)
+    return text.replace(f" of {name}", "", 1).replace(f", as {name} finds", "", 1)
