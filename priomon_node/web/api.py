@@ -224,7 +224,7 @@ class Api:
 
     @answers("GET /v1/history")
     async def span(self, request: Request) -> Json:
-        """For other agents, see history/keeper.py."""
+        """For other agents, see history/backfill.py."""
         asked, tiers = request.query_params, {tier.name: tier for tier in TIERS}
         if (tier := tiers.get(asked.get("tier", ""))) is None:
             raise HTTPException(400, f"tier: expected one of {', '.join(tiers)}")
@@ -301,7 +301,7 @@ class Api:
         """Read settings, keys and tokens again, as after a SIGHUP."""
         if mistakes := self._program.reload():
             raise HTTPException(409, f"not reloaded: {'; '.join(mistakes)}")
-        return {"reloaded": True}
+        return {"reloaded": True, "warnings": self._program.reload_warnings, "restart_needed": self._program.restart_needed}
 
     @answers("POST /v1/leave")
     def leave(self, request: Request) -> Response:

@@ -14,6 +14,7 @@ import pytest
 
 from priomon_core import __version__
 from priomon_node.network.keys import Key
+from tests.node.ports import free_port
 from tests.node.test_run import UNCOMMON, Running
 from tests.released.make import HERE, facts, unpack
 from tests.until import until
@@ -132,3 +133,28 @@ def told_at(agent: Running) -> bool:
     alerts = {alert["node"]: alert for alert in agent.get("/v1/alerts")["alerts"] if alert["rule"] == "long_queue"}
     seen = {name: (alert["state"], alert["silenced"], alert["told"] is not None) for name, alert in alerts.items()}
     return seen == {"db-1": ("firing", False, True), "db-2": ("firing", True, False), "web-1": ("firing", False, True)}
+
+
+@pytest.mark.verify
+def test_history_of_a_0_1_peer_arrives_after_its_upgrade(machines: Machines) -> None:
+    earlier, port = release_environment("c2fceb0", machines.folder), free_port()
+
+    def start(name: str, host: str, release: dict[str, str], *more: str) -> Running:
+        options = ["--bind", f"{host}:{port}", "--http", f"{host}:{port}", "--state-dir", str(machines.folder / name), "--period", "0.5"]
+        machines.agents[name] = Running(machines.folder, name, *options, *more, environment=machines.environment | release)
+        until(lambda: "serving HTTP" in machines.agents[name].log)
+        return machines.agents[name]
+
+    # With a token file, 0.1.0 checks credentials on loopback as it does for other machines.
+    token_file = machines.folder / "token"
+    token_file.touch(0o600)
+    token_file.write_text("a-token-that-is-long-enough-for-a-test")
+    old = start("old", "127.0.0.2", earlier, "--http-token-file", str(token_file))
+    joined = time.time()
+    new = start("new", "127.0.0.1", {}, "--seeds", old.address)
+    assert until(lambda: new.get("/v1/status")["history"]["gap"])["awaited_upgrades"] == ["old"]
+
+    assert old.end() == 0
+    start("old", "127.0.0.2", {}, "--seeds", new.address)
+    until(lambda: new.get("/v1/status")["history"]["gap"] is None)
+    assert "started" in [event["kind"] for event in new.get(f"/v1/history/old?until={joined}")["events"]]
