@@ -20,6 +20,7 @@ from priomon_core.incidents import CUT_OFF
 from priomon_core.words import listed, time_in_words
 from priomon_node.cli import examples
 from priomon_node.cli.ask import asking
+from priomon_node.cli.doctor_history import history_findings
 from priomon_node.client import Client, Json, SilentError
 from priomon_node.cluster import host_of
 from priomon_node.settings.values import in_megabytes, is_loopback
@@ -73,6 +74,8 @@ def examine(agent: Client) -> Iterator[Finding]:
     overview = agent.ask("GET", "/v1/overview", "headline")
     others = [node for node in overview["nodes"] if not node["self"]]
     yield from _own(status, overview["notices"])
+    if history := status.get("history"):
+        yield from (Finding(*finding) for finding in history_findings(history, overview["unix_seconds"]))
     yield from _releases(overview["nodes"])
     if not others:
         yield Finding(None, "It sees no other machine", "`priomon invite` prints a line that makes another one join")
@@ -89,7 +92,10 @@ def examine(agent: Client) -> Iterator[Finding]:
             yield from found
     if not heard:
         advice = "ask again as root" if os.geteuid() else "name the cluster's key file in PRIOMON_KEY_FILE"
-        yield Finding(None, "No other machine says over HTTP whether it reaches this one", "" if own_keys(os.environ) else advice)
+        if own_keys(os.environ):
+            has_old_peer = any(node["release"] in (None, "0.1.0") for node in alive)
+            advice = "PrioMon 0.1.0 does not answer this question from newer releases; upgrade it" if has_old_peer else ""
+        yield Finding(None, "No other machine says over HTTP whether it reaches this one", advice)
     elif not any(heard.values()) and status.get("behind"):
         yield Finding(True, f"It is behind {status['behind']}, so others reach it through relays and it needs no open port; clocks agree")
     elif not any(heard.values()):
@@ -151,7 +157,7 @@ def _own(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
     if status["namesake"]:
         yield Finding(False, f"The machine at {status['namesake']} has the same name", "give one of the two another with --name")
     if (keys := own_keys(os.environ)) and [key.name for key in keys] != [key["id"] for key in status["keys"]]:
-        yield Finding(False, "It does not use the keys that its file has now", "send it a SIGHUP, or type `systemctl reload priomon`")
+        yield Finding(False, "It does not use the keys that its file has now", "run `priomon reload`")
 
 
 def _seen_by(witness: Json, status: Json, agent: Client) -> list[Finding] | None:
