@@ -33,6 +33,7 @@ WRITE_SECONDS = 30.0  # between two checks for finished blocks
 WRITE_RETRY_SECONDS = 5.0  # the same while the disk fails
 DISK_TIMEOUT_SECONDS = 10.0
 MAX_UNSAVED_SECONDS = 3600  # how long data waits for a disk that fails
+EVENT_DELAY_SECONDS = 60.0  # events stay in memory this long, so that their times are corrected if the clock is set soon after boot
 MAX_UNSAVED_EVENTS = 10_000
 REPAIR_NOTICE_SECONDS = 600.0  # how long a repair of the file is reported
 MAX_EVENTS_PER_ANSWER = 2000
@@ -87,7 +88,8 @@ class History:
     async def write(self) -> None:
         """Write the finished blocks, and check that the file is still usable."""
         self._recorder.turn()
-        if self._recorder.finished or self._is_failing() or len(self._unsaved) > MAX_UNSAVED_EVENTS // 10:
+        has_due_events = bool(self._unsaved) and self._agent.now_ns() / SECOND - self._unsaved[0].at >= EVENT_DELAY_SECONDS
+        if self._recorder.finished or has_due_events or self._is_failing():
             await self._save()
         else:
             await self._call(self._archive.look)
@@ -211,7 +213,8 @@ class History:
             return
         duration = first_start - max(last_run.seen_at, last_sign_of_life)
         if duration >= MIN_OUTAGE_SECONDS:
-            await self.add([], [Happening(first_start, self._agent.identity.name, OUTAGE, f"were all off for {time_in_words(duration)}")])
+            text = f"were all off for about {time_in_words(duration)}"
+            await self.add([], [Happening(first_start, self._agent.identity.name, OUTAGE, text)])
 
     def status(self) -> Json:
         """Return {bytes, limit_bytes, oldest_unix_seconds, problem, advice, gap}.

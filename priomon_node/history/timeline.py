@@ -1,7 +1,7 @@
 """Turns stored events into the timeline that people read: duplicates are removed, and related events become one entry.
 
     left or interrupted, then started    "restarted"
-    an outage, then the starts after it  "were all off for 50 s"
+    an outage, then the starts after it  "were all off for about 50 s"
     the same event on several machines   one entry with all their names
 
 Only the kinds, times and machines of events decide this. Texts are compared for equality, and never parsed.

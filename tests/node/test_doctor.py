@@ -126,7 +126,7 @@ def test_peer_with_a_silent_address_is_named(found: Any) -> None:
 def test_keys_that_the_agent_has_not_read_yet_are_told(found: Any, tmp_path: Path) -> None:
     write_key(tmp_path / "cluster.key", Key.generate())
     (problem,) = [text for fine, text in found() if fine is False]
-    assert problem.startswith("It does not use the keys that its file has now → send it a SIGHUP")
+    assert problem.startswith("It does not use the keys that its file has now → run `priomon reload`")
 
 
 @pytest.mark.parametrize(("user", "advice"), [(1000, "ask again as root"), (0, "name the cluster's key file in PRIOMON_KEY_FILE")])
@@ -196,7 +196,7 @@ def test_others_get_a_ticket_and_no_token(
 
 def test_a_key_file_that_the_agent_has_not_read(found: Any, tmp_path: Path) -> None:
     write_key(tmp_path / "cluster.key", Key.generate())
-    assert any("systemctl reload priomon" in text for fine, text in found() if fine is False)
+    assert any("priomon reload" in text for fine, text in found() if fine is False)
 
 
 def test_a_node_is_reached_if_it_answers_a_stranger(monkeypatch: pytest.MonkeyPatch) -> None:

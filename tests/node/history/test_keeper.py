@@ -188,7 +188,7 @@ def test_long_absence_is_not_a_restart_and_keeps_its_order() -> None:
 @pytest.mark.parametrize(
     ("peer_started", "peer_values_until", "expected"),
     [
-        (175, None, [(["b", "me"], "were all off for 50 s")]),  # a power cut
+        (175, None, [(["b", "me"], "were all off for about 50 s")]),  # a power cut
         (-1000, None, [(["me"], "restarted after a crash or power cut"), (["b"], "is up")]),  # b kept running
         (175, 172, [(["me"], "restarted after a crash or power cut"), (["b"], "is up")]),  # b restarted later
     ],
@@ -213,9 +213,18 @@ def test_outage_is_reported_only_if_no_machine_was_running(
         blocks = [Block(EXACT, START, "b", declare(BUILT_IN), bytes(track.data))]
         await story.history.add(blocks, [Happening(START + 175, "b", "started", "is up")])
         await story.history.record_outage()
-        return await story.history.events(START, START + 300)
+        return await story.history.events(START + 1, START + 300)
 
     assert [(entry["nodes"], entry["text"]) for entry in asyncio.run(fill_gap())["events"]] == expected
+
+
+def test_events_older_than_a_minute_survive_a_crash(story: Story) -> None:
+    story.report("node left", name="b")
+    story.wait(60)
+    asyncio.run(story.history.write())
+    story.history._archive.close()
+    story.begin()
+    assert [event["kind"] for event in asyncio.run(story.history.answer("b", START, START + 60, 1))["events"]] == ["left"]
 
 
 def test_open_gap_survives_a_restart(story: Story) -> None:
