@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import socket
 import subprocess
@@ -9,12 +10,14 @@ import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
+from urllib.request import urlopen
 
 import pytest
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from priomon_node.network.keys import Key, write_key
+from priomon_node.web.tokens import Right, token_of
 from tests.node.ports import free_port
 from tests.until import until
 from tests.visitor import PHONE, Visitor
@@ -352,6 +355,10 @@ def test_who_is_told_of_what_is_set_on_the_page(visitor: Visitor, start: Start, 
     until(lambda: "warning: memory is 90 % or above, for 5 min (db-*)" in visitor.read("#alerting").replace("\n", " "))
     visitor.driver.find_element(By.XPATH, "//li[contains(., 'db-*')]/button[.='Edit']").click()
     assert visitor.driver.find_element(By.NAME, "nodes").get_property("value") == "db-*"
+    visitor.driver.find_element(By.NAME, "severity").send_keys("critical")
+    visitor.press("Save rule")
+    until(lambda: "critical: memory is 90 % or above, for 5 min (db-*)" in visitor.read("#alerting"))
+    visitor.press("Add rule")
     for colours in ("light", "dark"):
         visitor.emulate(colours)
         visitor.until_legible()
@@ -369,6 +376,45 @@ def test_who_is_told_of_what_is_set_on_the_page(visitor: Visitor, start: Start, 
     visitor.until("#alerting ul", "No channels yet")
     enter("reader")  # who sees commands in the place of forms
     assert visitor.driver.execute_script("return document.documentElement.scrollWidth") == PHONE["width"]
+
+
+def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
+    port, key = free_port(), Key.generate()
+    write_key(tmp_path / "key", key)
+    start("-m", "tests.node.pretend_cluster", "6", "--http", f"127.0.0.1:{port}", "--key-file", str(tmp_path / "key"), "--full-disks")
+    visitor.site = f"http://127.0.0.1:{port}"
+    until(lambda: answers("127.0.0.1", port))
+    visitor.emulate("light", **PHONE)
+    visitor.open("/")
+    visitor.until("#session", "Log in as admin")
+    visitor.driver.find_element(By.CSS_SELECTOR, "#session a").click()
+    visitor.until("#hint", "Enter the read-only password")
+    visitor.driver.find_element(By.NAME, "password").send_keys(f"{token_of(key, Right.COMMAND)}\n")
+    visitor.until("#session", "Logged in as admin")
+
+    until(lambda: "/srv/films" in visitor.read("#notices") and "/srv/photos" in visitor.read("#notices"))
+    visitor.keep("admin-phone-list")
+    visitor.driver.find_element(By.XPATH, "//ul[@id='notices']/li[contains(., '/srv/films')]/button").click()
+    until(lambda: "1 day" in visitor.read("#silence") and "3.9 TB of 4 TB" in visitor.read("#one"))
+    for colours in ("light", "dark"):
+        visitor.emulate(colours, **PHONE)
+        visitor.until_legible()
+        assert visitor.driver.execute_script("return document.documentElement.scrollWidth") == PHONE["width"]
+        visitor.keep(f"admin-phone-{colours}")
+    visitor.press("1 day")
+    visitor.until("#silence", "/srv/films on ")
+    with urlopen(f"{visitor.site}/v1/alerts") as response:
+        alerts = [alert for alert in json.load(response)["alerts"] if alert["subject"]["name"].startswith("/srv/")]
+    silenced = {alert["subject"]["name"]: alert["silenced"] for alert in alerts if alert["rule"] == "disk_full"}
+    assert (silenced["/srv/films"], silenced["/srv/photos"]) == (True, False)
+
+    visitor.driver.find_element(By.ID, "back").click()
+    visitor.until("#invite", "Add a machine")
+    visitor.driver.find_element(By.CSS_SELECTOR, "#invite summary").click()
+    visitor.press("Create invitation")
+    visitor.until("#invite [role=alert]", "That did not work")  # this agent gossips on loopback, where no other machine can reach it
+    visitor.press("Log out")
+    visitor.until("#session", "Log in as admin")
 
 
 def test_a_thousand_machines_stay_fluent(visitor: Visitor, start: Start) -> None:
