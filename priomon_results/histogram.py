@@ -23,8 +23,28 @@ class Histogram:
     """
 
     def __init__(self) -> None:
-        self.counts: NDArray[np.int64] = np.zeros(BINS + 1, np.int64)
+        self._counts: NDArray[np.int64] = np.zeros(BINS + 1, np.int64)
+        self._bins: NDArray[np.int16] | None = None  # after `compact`, the bins that `_counts` belong to
         self.maximum = math.nan
+
+    @property
+    def counts(self) -> NDArray[np.int64]:
+        """The count in every bin."""
+        if self._bins is not None:
+            counts = np.zeros(BINS + 1, np.int64)
+            counts[self._bins] = self._counts
+            self.counts = counts
+        return self._counts
+
+    @counts.setter
+    def counts(self, counts: NDArray[np.int64]) -> None:
+        self._counts, self._bins = counts, None
+
+    def compact(self) -> None:
+        """Free the memory of the empty bins, until `counts` is used again."""
+        if self._bins is None:
+            self._bins = np.flatnonzero(self._counts).astype(np.int16)
+            self._counts = self._counts[self._bins]
 
     def add(self, values: NDArray[np.float64], weights: NDArray[np.int64]) -> None:
         """Count each of `values` as often as its weight says; both of one shape."""
@@ -61,7 +81,7 @@ class Histogram:
         """Count all that `other` has counted."""
         if math.isnan(other.maximum):
             return  # it is empty, and adding its zeros would make the system allocate pages for ours
-        self.counts += other.counts
+        self.counts[slice(None) if other._bins is None else other._bins] += other._counts
         self.maximum = float(np.fmax(self.maximum, other.maximum))
 
     @property

@@ -25,6 +25,7 @@ from priomon_results.quantiles import median, quantiles
 FEWEST = 4  # rounds in half of a run, from which on the end of its start can be told
 DRIFT = 0.2  # share by which the traffic may still change after the start
 ROUNDING = 1e-12
+RECENT = 8  # stretches that late deliveries are likely to have expanded again
 MOST = 64  # stretches in which a run is remembered
 
 Counts = tuple[int, int]  # samples that were published, and that were filtered
@@ -123,11 +124,14 @@ class Stretches:
         if self._start is not None and len(known) == 1 and known[0].end < self._start:
             known[0].extend(stretch)
             return
+        for recent in known[-RECENT:]:
+            recent.seen.compact()
         known.append(stretch)
         if len(known) > MOST:
             first = 0 if self._start is None else 1
             for one, other in zip(known[first::2], known[first + 1 :: 2], strict=False):
                 one.extend(other)
+                one.seen.compact()
             del known[first + 1 :: 2]
 
     def add_deliveries(self, batch: Batch) -> None:

@@ -76,6 +76,9 @@ class Verbs(Simulating):
             told = str(error) if isinstance(error, PriomonError) else f"{error}; check the file or pipe that this command reads or writes"
             click.echo(told if "\n" in told else f"error: {told}", err=True)
             context.exit(EXIT_CODES.get(type(error).__name__, FAILED))
+        except MemoryError:
+            click.echo("error: out of memory; use fewer nodes or a shorter duration (`validate` estimates what a run needs)", err=True)
+            context.exit(FAILED)
         except KeyboardInterrupt:
             click.echo("interrupted", err=True)
             context.exit(INTERRUPTED)

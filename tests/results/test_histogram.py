@@ -90,3 +90,14 @@ def test_rounding_puts_no_time_of_spans_above_their_end_or_below_zero() -> None:
         histogram.add_spans(low / 1e9, (low + lasts) / 1e9, 1000.0)
         assert all(edge <= histogram.maximum and count > 0 for edge, _, count in histogram.bins())
         assert histogram.total == 10**9
+
+
+def test_compact_histogram_keeps_its_counts_when_merged_and_added_to():
+    histogram, total = Histogram(), Histogram()
+    histogram.add(np.array([0.0, 3.0]), np.array([2, 5]))
+    before = list(histogram.bins())
+    histogram.compact()
+    total.merge(histogram)
+    assert list(total.bins()) == before
+    histogram.add(np.array([3.0]), np.array([1]))
+    assert [count for _, _, count in histogram.bins()] == [2, 6]

@@ -103,3 +103,11 @@ def test_long_and_large_runs_are_looked_at_less_often(seconds: int, nodes: int, 
 def test_all_lives_of_followed_nodes_are_followed() -> None:
     assert followed([[0, 1], [2]]) == [0, 1, 2]
     assert followed([[node] for node in range(10_000)]) == [round(i * 9999 / 11) for i in range(12)]
+
+
+def test_recorder_drops_tracks_during_the_run_once_they_exceed_the_page(monkeypatch):
+    monkeypatch.setattr("priomon_results.recording.MOST_LEARNED", 5)
+    recorder = Recorder([], [0, 1, 2], [0, 1])
+    for version in range(1, 5):
+        recorder.learn_many(np.array([[version, 2, track, version, track, version - 1] for track in (0, 1)]))
+    assert [len(rows) // 4 for rows in recorder.learned] == [4]
