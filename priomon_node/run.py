@@ -38,6 +38,7 @@ from priomon_node.network.udp import EVERYBODY, UdpTransport, bind, family
 from priomon_node.settings.agent import AgentSettings, show
 from priomon_node.settings.values import heed, is_loopback
 from priomon_node.shared_state import SharedState
+from priomon_node.slow_lines import SlowLineNotices
 from priomon_node.spending import FILE as DATA
 from priomon_node.spending import Spending
 from priomon_node.state import DISKS, MEMBERS, PEERS, Kept, State, end_former_name, kept_of, restore_members, restore_stores
@@ -172,6 +173,7 @@ class Program:
             agent, lambda present: self.own_address.find(peers.list, present, self.transport), self._check, log.report, is_local
         )
         self.neighbours = Neighbours(agent, self.tokens, lambda: self.http, self.certificate is not None)
+        self.slow_line_notices = SlowLineNotices(lambda: self.agent)
         self.spending = Spending(agent, settings.data or 0, log.report)
         self.spending.restore(await state.read(DATA))
         past, ask = None if self.history is None else self.history.series, partial(fullest, agent, self.samples.machine, self.neighbours)
@@ -221,6 +223,7 @@ class Program:
         return {
             "members": self._see_members,
             "file systems": lambda: self.shared_state.publish(self.samples.machine.disks, self.samples.missing),
+            "slow lines": self.slow_line_notices.update,
             "data budget": self.spending.look,
             "alerts": self.alerts.evaluate,
             "shared alerting": self.shared.look,

@@ -24,6 +24,7 @@ from priomon_node.cli import examples
 from priomon_node.cluster import choose, connect, host_of, place_of
 from priomon_node.network.keys import Keyring
 from priomon_node.settings.values import Written, duration, in_megabytes
+from priomon_node.slow_lines import describe
 from priomon_node.web.tokens import TOKEN_VARIABLES, Right, find_local_token, find_token, local_token_of, token_of
 
 if TYPE_CHECKING:
@@ -32,7 +33,20 @@ if TYPE_CHECKING:
 
 MARGIN = 5.0  # seconds beyond the deadline of a query
 # parts of the status that are shown in other words
-HIDDEN = ("counters", "unready", "machine", "problems", "keys", "history", "channels", "data", "failing", "unmeasured", "paths")
+HIDDEN = (
+    "counters",
+    "unready",
+    "machine",
+    "problems",
+    "keys",
+    "history",
+    "channels",
+    "data",
+    "failing",
+    "unmeasured",
+    "paths",
+    "slow_lines",
+)
 READING = ("metric", "value", "between", "age")
 
 
@@ -235,6 +249,7 @@ def status(agent: Client, as_json: bool) -> None:
     shown |= {f"not measured: {each['what']}": each["why"] for each in answer.get("unmeasured", ())}
     shown |= {f"failing: {part['part']}": f"{part['failures']} times, {part['reason']}" for part in answer.get("failing", ())}
     shown |= {f"path to {announced}": used for announced, used in answer.get("paths", {}).items()}
+    shown |= {f"slow line: {line['node']}": describe(line) for line in answer.get("slow_lines", ()) if line["bottleneck"]}
     for key in answer["keys"]:
         opened = key["opened_seconds"]
         shown[f"key {key['id']}"] = "decrypted no datagram yet" if opened is None else f"decrypted a datagram {opened:.1f} s ago"

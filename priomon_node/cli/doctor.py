@@ -18,6 +18,7 @@ from priomon_core.errors import PriomonError
 from priomon_core.identity import Address
 from priomon_core.incidents import CUT_OFF
 from priomon_core.words import listed, time_in_words
+from priomon_node import slow_lines
 from priomon_node.cli import examples
 from priomon_node.cli.ask import asking
 from priomon_node.cli.doctor_history import history_findings
@@ -76,6 +77,7 @@ def examine(agent: Client) -> Iterator[Finding]:
     yield from _own(status, overview["notices"])
     if history := status.get("history"):
         yield from (Finding(*finding) for finding in history_findings(history, overview["unix_seconds"]))
+    yield from _slow_lines(status)
     yield from _releases(overview["nodes"])
     if not others:
         yield Finding(None, "It sees no other machine", "`priomon invite` prints a line that makes another one join")
@@ -131,6 +133,14 @@ def _paths(status: Json, alive: Sequence[Json]) -> Iterator[Finding]:
             yield Finding(True, f"It reaches {node['name']} at {used}, because {node['address']} does not answer from here")
 
 
+def _slow_lines(status: Json) -> Iterator[Finding]:
+    """Yield the machines whose line is a bottleneck. That is a failure only if critical updates do not fit."""
+    advice = "raise `period` or the `bound` of busy metrics on all machines, or use a faster line"
+    for line in status.get("slow_lines", ()):
+        if line["bottleneck"]:
+            yield Finding(False if line["overloaded"] else None, slow_lines.describe(line).removesuffix("."), advice)
+
+
 def _releases(nodes: Sequence[Json]) -> Iterator[Finding]:
     """Machines that run another release than this one."""
     running: dict[str, list[str]] = {}
@@ -144,7 +154,7 @@ def _releases(nodes: Sequence[Json]) -> Iterator[Finding]:
 
 def _own(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
     """The problems of this machine, including those that its page does not show."""
-    told_below = (CUT_OFF, "same_name")
+    told_below = (CUT_OFF, slow_lines.RULE, "same_name")
     yield from (Finding(False, each["text"]) for each in notices if each["node"] == status["name"] and each.get("rule") not in told_below)
     for each in status.get("unmeasured", ()):  # which older agents do not tell
         if not each["broken"]:

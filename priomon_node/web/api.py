@@ -40,6 +40,7 @@ from priomon_node.network.invitations import InvitationError
 from priomon_node.network.nat import reaches
 from priomon_node.settings import former
 from priomon_node.settings.values import HTTP_PORT, SettingsError
+from priomon_node.slow_lines import slow_lines
 from priomon_node.spending import Cost
 from priomon_node.web import prometheus, view
 from priomon_node.web.pages import Pages, explain
@@ -128,7 +129,7 @@ class Api:
     @answers("GET /v1/overview")
     def overview(self, request: Request) -> Json:
         """All nodes at a glance, and what needs somebody."""
-        return overview(self._agent, self._program.alerts.notices(), self._program.alerts.exempt) | {"cost": self._cost(self._agent)}
+        return overview(self._agent, _notices(self._program), self._program.alerts.exempt) | {"cost": self._cost(self._agent)}
 
     @answers("GET /v1/live")
     def live(self, request: Request) -> Json | Response:
@@ -137,7 +138,7 @@ class Api:
         return look(0)[1] if "once" in request.query_params else Stream(news(look), self._program.stop)
 
     def _news(self, since: float | None, key: Key | None, turn: int) -> tuple[int, Json]:
-        turn, news = self._changes.since(turn, self._agent, self._program.alerts.notices(), self._program.alerts.exempt)
+        turn, news = self._changes.since(turn, self._agent, _notices(self._program), self._program.alerts.exempt)
         return turn, news | {
             "version": __version__,
             "cost": self._cost(self._agent),
@@ -244,6 +245,7 @@ class Api:
             "failing": program.supervisor.status(),
             "channels": program.messenger.status(program.messenger.channels),
             "data": program.spending.status(),
+            "slow_lines": slow_lines(self._agent),
             "paths": {str(announced): str(used) for announced, used in self._agent.routes.paths.alternatives().items()},
         }
 
@@ -430,11 +432,16 @@ def _as_response(handler: Callable[[Request], Any], program: Program, is_saved: 
     return answer
 
 
+def _notices(program: Program) -> list[Json]:
+    """Return everything that needs attention, the worst first."""
+    return [*program.alerts.notices(), *program.slow_line_notices.notices()]
+
+
 def create_app(program: Program, tokens: Tokens, events: EventSource, leave: Callable[[], None], more: Sequence[BaseRoute] = ()) -> App:
     """The application for the agent of `program`, with `more` routes. `leave` makes the agent leave and returns at once."""
     api = Api(program, tokens, events, leave)
     paths = [(method, path, _as_response(getattr(api, name), program, path.startswith(SAVED_PATHS))) for method, path, name in ROUTES]
     paths += [(method, former_path, answer) for method, path, answer in paths for former_path, now in former.PATHS.items() if now == path]
     routes = [Route(path, answer, methods=[method]) for method, path, answer in paths]
-    pages = Pages(lambda: overview(program.agent, program.alerts.notices(), program.alerts.exempt), tokens)
+    pages = Pages(lambda: overview(program.agent, _notices(program), program.alerts.exempt), tokens)
     return application([*routes, *pages.routes, *more], events, tokens, Right.READ, explain, REFUSALS)

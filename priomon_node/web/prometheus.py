@@ -1,6 +1,7 @@
 """What an agent knows, in the text format of Prometheus (version 0.0.4).
 
     priomon_node_...    what this agent knows of every node, labelled node="a"
+    priomon_line_...    the same for the lines of nodes that have to limit their rate
     priomon_machine_... the machine of this agent, exactly
     priomon_agent_...   this agent itself
     priomon_build_info, process_...   as other exporters have them
@@ -26,6 +27,7 @@ from priomon_core.identity import usual
 from priomon_core.metrics import Metric
 from priomon_node.logs import KINDS
 from priomon_node.settings import former
+from priomon_node.slow_lines import slow_lines
 from priomon_node.spending import memory
 from priomon_node.web import view
 from priomon_node.web.view import Json
@@ -54,6 +56,14 @@ NODES = {
     "priomon_node_age_seconds": "Time since the newest sample that this agent has of a node.",
     "priomon_node_info": "The address, the generation, the release and the tags of a node.",
     "priomon_node_metric_missing_seconds": "For how long a metric of a node has not been measured, while it is not.",
+}
+
+# key of a slow line -> family and help text. Only nodes that limit their rate have these series.
+LINES = {
+    "rate_bytes_per_second": ("priomon_line_rate_bytes_per_second", "The rate to which a node limits its gossip because its line is slow."),
+    "bottleneck": ("priomon_line_bottleneck", "Whether the line of a node delays updates."),
+    "overloaded": ("priomon_line_overloaded", "Whether even critical updates do not fit the line of a node."),
+    "behind_seconds": ("priomon_line_behind_seconds", "How long the oldest low-priority update has been waiting for the line of a node."),
 }
 
 # counter of an agent -> family and help text. All are exported from the start, or rate() would miss their first event.
@@ -138,7 +148,7 @@ def _tags(node: Json) -> dict[str, str]:
 
 def exposition(agent: Agent, counters: Mapping[str, int], machine: Machine) -> str:
     """The whole page. Raises `SettingError` as `families` does."""
-    present = (*_nodes(agent), *_machine(machine), *_agent(agent), *_counters(counters), *_process())
+    present = (*_nodes(agent), *_lines(agent), *_machine(machine), *_agent(agent), *_counters(counters), *_process())
     found = {family[0]: family for family in present}
     return "".join(line for family in (*present, *_formerly(agent, found)) for line in _written(*family))
 
@@ -182,6 +192,12 @@ def _nodes(agent: Agent) -> Iterator[Family]:
         measured = [(name, each["value"]) for name, of, each in readings if (of, each["unit"]) == (metric.name, metric.unit)]
         series = [({"node": name}, value / scale) for name, value in measured if value is not None]
         yield family, "gauge", f"The metric {metric.name} of a node, {_precision(metric, scale)}.", series
+
+
+def _lines(agent: Agent) -> Iterator[Family]:
+    lines = {line["node"]: line for line in slow_lines(agent)}
+    for key, (family, text) in LINES.items():
+        yield family, "gauge", text, [({"node": name}, float(line[key])) for name, line in lines.items()]
 
 
 def _precision(metric: Metric, scale: int) -> str:

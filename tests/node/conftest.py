@@ -34,6 +34,7 @@ from priomon_node.measure.system import Room
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.nat import Routes
 from priomon_node.shared_state import SharedState
+from priomon_node.slow_lines import SlowLineNotices
 from priomon_node.state import State
 from tests.node.virtual_cluster import VirtualLoop
 
@@ -92,6 +93,8 @@ class StillNode:
 
     def __init__(self, agent: StillAgent) -> None:
         self._agent = agent
+        self.lines: dict[int, Any] = {}
+        self.congestion = SimpleNamespace(slow_lines=lambda now: self.lines)
 
     def __getattr__(self, name: str) -> Any:
         if name not in ("replica", "watch", "notes", "stores"):
@@ -114,6 +117,7 @@ def program_of(agent: Any, *channels: str) -> Any:
         agent=agent,
         samples=SimpleNamespace(machine=MACHINE, missing={}),
         alerts=alerts,
+        slow_line_notices=SlowLineNotices(lambda: agent),
         messenger=messenger,
         history=None,
         state=SimpleNamespace(trouble=None),

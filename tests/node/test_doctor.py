@@ -118,6 +118,16 @@ def test_machine_behind_nat_needs_no_open_port(found: Any) -> None:
     assert "It is behind 192.168.1.2" in findings[-1][1]
 
 
+@pytest.mark.parametrize(("overloaded", "fine", "text"), [(False, None, "values are 12 s behind"), (True, False, "even critical updates")])
+def test_slow_line_is_a_failure_only_if_it_is_overloaded(found: Any, overloaded: bool, fine: bool | None, text: str) -> None:
+    line = {"node": "me", "rate_bytes_per_second": 1000, "bottleneck": True, "overloaded": overloaded, "behind_seconds": 12.0}
+    overview = {"nodes": NODES, "notices": [{"node": "me", "rule": "slow_line", "text": "me has a slow line"}]}
+    findings = found({"/v1/status": HEALTHY | {"slow_lines": [line]}, "/v1/overview": overview})
+    (finding,) = [finding for finding in findings if finding[0] is not True]
+    assert finding[0] is fine
+    assert text in finding[1]
+
+
 def test_peer_with_a_silent_address_is_named(found: Any) -> None:
     findings = found({"/v1/status": HEALTHY | {"paths": {"10.0.0.2:7946": "100.64.0.2:7946"}}})
     assert (True, "It reaches a at 100.64.0.2:7946, because 10.0.0.2:7946 does not answer from here → ") in findings

@@ -116,6 +116,7 @@ def test_what_the_agent_knows(agent: Any, app: App) -> None:
         "channels": [],
         "data": data,
         "paths": {},
+        "slow_lines": [],
         "failing": [],
         "unmeasured": [],
     }

@@ -34,7 +34,11 @@ def site(still_agent: New) -> Callable[[Tokens], App]:
     agent = still_agent()
     agent.hear(Identity("web", 1, Address("10.0.0.9", 7946)), 1, ((0, 10),))
     program = SimpleNamespace(
-        agent=agent, http=Address("0.0.0.0", 7947), stop=asyncio.Event(), alerts=SimpleNamespace(notices=list, exempt=())
+        agent=agent,
+        http=Address("0.0.0.0", 7947),
+        stop=asyncio.Event(),
+        slow_line_notices=SimpleNamespace(notices=list),
+        alerts=SimpleNamespace(notices=list, exempt=()),
     )
     return lambda tokens: create_app(program, tokens, EventSource(), lambda: None)
 

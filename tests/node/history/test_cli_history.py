@@ -72,7 +72,12 @@ def asked(still_agent: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.M
     down = [Happening(BEGIN + 1200 + i, name, "died", f"{name} is down. Last load: cpu {i} %.") for i, name in enumerate("ab")]
     others = [Happening(BEGIN - 3600, "db-1", "alert", "db-1 uses 96 % of its disk."), Happening(BEGIN + 1800, "a", "returned", "is back")]
     asyncio.run(history.add(blocks, [Happening(BEGIN + 400, "web-3", "died", "died: no answer"), *down, *others]))
-    program = SimpleNamespace(agent=agent, history=history, alerts=SimpleNamespace(notices=list, exempt=frozenset()))
+    program = SimpleNamespace(
+        agent=agent,
+        history=history,
+        slow_line_notices=SimpleNamespace(notices=list),
+        alerts=SimpleNamespace(notices=list, exempt=frozenset()),
+    )
     monkeypatch.setattr(client, "Client", lambda url, *_, **__: AppClient(program, url))
     ask = AppClient.ask
 
