@@ -7,6 +7,7 @@
     store-NAME.json     its copy of each store that the cluster shares: config, members, incidents, status and custom
     notes.json          the shared state of releases before 0.3.0; it is imported and left as it is
     data.json           what it has spent of its data budget this month
+    alerts.json         the pending and firing alerts, and the notifications that a channel still has to retry
     disks.json          the folders at which disks were mounted, so that one is missed that is not there after a reboot
 
 Each is a `Stored` file with a version, so that a later release can read it. A file is replaced as a whole or not at all, and only its
