@@ -4,7 +4,7 @@ from priomon_node.history.blocks import Happening
 
 
 def text_without_node_name(event: Happening) -> str:
-    """Return an event's text so that it can follow the machine's name. Earlier releases stored whole sentences."""
+    """Return an event's text so that it can follow the machine's name. Earlier releases stored the name in every alert."""
     name, text = event.node, event.text
     if text.removeprefix("over: ").startswith(f"{name} "):
         return text.replace(f"{name} ", "", 1)

@@ -278,9 +278,12 @@ class History:
         style = told(kind, fields)
         if not style.past:
             return
-        text = style.one
-        if not text or kind == "alert fires":  # an alert has details
+        if not style.one:
             text = fields.get("summary") or sentence(kind, fields)
+        elif kind == "alert fires":  # a machine is down; the full text has its last load
+            text = sentence(kind, fields)
+        else:
+            text = style.one
         self._record_event(fields["name"], style.past, text)
 
     def _was_already_running(self, node: str) -> bool:

@@ -138,7 +138,7 @@ def test_what_happened_to_a_node(story: Story) -> None:
     story.hear(100)
     story.report("node suspected", name="b", accuser="me", rule="no answer")
     story.report("node died", name="b", rule="no answer")
-    story.report("alert fires", name="b", rule="down", text="b is down")
+    story.report("alert fires", name="b", rule="down", text="b is down", summary="only a part")
     story.wait(20)
     story.report("node refuted", name="b", was_dead=True, incarnation=2)
     story.report("alert is over", name="b", rule="down", text="b is down")
