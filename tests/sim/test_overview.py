@@ -1,6 +1,7 @@
 """The short summary that a run prints, and the measures behind it."""
 
 import json
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
@@ -78,6 +79,14 @@ def test_a_saturated_line_is_reported_with_the_backlog(tmp_path, rate, fits):
     assert "Bandwidth was the bottleneck: the 1 Mbit/s" in text
     assert "Low-priority values were over 40 s behind" in text
     assert ("Even critical updates did not fit: only 40%" in text) is not fits
+
+
+@pytest.mark.verify
+def test_the_priorities_scenario_shows_critical_updates_ahead_on_a_saturated_line():
+    result = sim.run(Path(__file__).parents[2] / "scenarios/priorities.yaml", quiet=True)
+    latencies = result.delivery["by_priority"]
+    assert 1.5 * latencies["critical"]["p50"] < latencies["low"]["p50"]
+    assert "Bandwidth was the bottleneck" in repr(result)
 
 
 def test_maximum_lag_includes_origins_that_are_not_followed():
