@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 
 from priomon_core.config import SECOND, GossipSettings
+from priomon_core.echoes import Echo
 from priomon_core.messages import Delta, Digest
 from priomon_core.repair import Scuttlebutt
 from priomon_sim.clock import Clock
@@ -20,8 +21,10 @@ from tests.sim.weighed import weighed
 LINK = LinkModel(constant(SECOND // 20), Loss(0.2), duplicate=0.1)
 
 
-def part(message: Digest | Delta, origins: int) -> str:
+def part(message: Digest | Delta | Echo, origins: int) -> str:
     """What a message is, and whether of the whole roster."""
+    if isinstance(message, Echo):
+        return "echo"
     whole = "whole" if message.count == origins else "part"
     return f"{whole} {'delta' if isinstance(message, Delta) else 'explicit' if message.roster is None else 'positional'}"
 
