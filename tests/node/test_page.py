@@ -121,7 +121,7 @@ def test_a_check_works_or_fails_on_the_page_and_in_the_terminal(visitor: Visitor
     until(lambda: answers("127.0.0.2", port))
     visitor.open(f"/#machine={socket.gethostname()}")
     until(lambda: "Blog\nworks" in visitor.read("main") and "Shop\nfails" in visitor.read("main"))
-    assert "failing" not in visitor.read("main")
+    assert "failing" not in visitor.read("#one > .cards")  # the unit of a check is not shown
     shown = subprocess.run(
         [sys.executable, "-m", "priomon", "show", "--url", visitor.site], capture_output=True, text=True, check=True
     ).stdout
