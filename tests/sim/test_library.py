@@ -148,7 +148,7 @@ def test_a_protocol_of_ones_own_in_a_notebook() -> None:
     strategy, coverage, rounds = figures.split()
     assert (strategy, coverage) == ("__main__:PushPull", "1.0")
     assert 2 <= float(rounds) <= 9
-    assert "by PushPull" in sentences
+    assert "with the PushPull strategy" in sentences
 
 
 def test_a_class_inside_of_a_function_cannot_be_found_again() -> None:
