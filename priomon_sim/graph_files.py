@@ -87,7 +87,7 @@ def _parse_edge_list(path: Path, text: str) -> nx.Graph:
     """Parse lines of two names, each optionally followed by a dict of attributes, a weight, or the columns that a header names."""
     graph = nx.DiGraph() if re.match(r"#\s*Directed graph", text) else nx.Graph()  # SNAP's first line
     lines = [(number, line.partition("#")[0].strip()) for number, line in enumerate(text.splitlines(), 1)]
-    lines = [(number, line) for number, line in lines if line.strip(",; \t") and not line.startswith("%")]
+    lines = [(number, line) for number, line in lines if line.strip(",; \t") and not line.startswith(("%", "sep="))]
     separator = next((mark for mark in ";,\t" if all(mark in line.partition("{")[0] for _, line in lines)), None)
     columns = ["weight"]
     for number, line in lines:

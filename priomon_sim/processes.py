@@ -78,7 +78,7 @@ class Processes:
 
 
 class Cluster:
-    """What a process can read and change. A node is given by its name, or as a vertex of the graph. Methods raise `SettingError`."""
+    """A process's handle on the cluster. Give a node by its name, or as a vertex of the graph. Methods raise `SettingError`."""
 
     def __init__(self, world: World, watch: Watch, restarts: int) -> None:
         self._world = world

@@ -34,7 +34,9 @@ def custom_measures(groups: Groups, only: str | None = None) -> Chart:
         bands(panel, {group: found for group, found in curves.items() if found})
         panels.append(panel)
     note = f"the first {MAX_PANELS} of {len(described)} measures" if len(described) > MAX_PANELS else ""
-    return chart_of("Custom measures", groups, panels, note, reason="No custom measure was stored.")
+    if not panels:
+        return chart_of("Custom measures", groups, reason="No custom measure was stored.")
+    return chart_of("Custom measures", groups, panels, note)
 
 
 def _curve(run: RunRows, name: str, is_counter: bool) -> Curve:

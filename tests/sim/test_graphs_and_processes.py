@@ -65,7 +65,7 @@ def test_attributes_in_a_file_apply_on_request(tmp_path, name, write):
     ("name", "content"),
     [
         ("weights.txt", b"0 1 1.5\n1 2 1.5\n"),
-        ("header.csv", b"Source,Target\r\n0,1\r\n1,2\r\n"),
+        ("header.csv", b"sep=,\r\nSource,Target\r\n0,1\r\n1,2\r\n"),
         ("bom.txt", b"\xef\xbb\xbf0 1\n1 2\n"),
         ("loop.txt.gz", gzip.compress(b"# Directed graph\n0\t1\n1\t1\n1\t2\n", mtime=0)),
         (
