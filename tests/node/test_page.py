@@ -264,9 +264,10 @@ def test_a_link_leads_to_its_machine_through_the_password_and_the_list_says_what
     visitor.site = f"http://127.0.0.1:{port}"
     until(lambda: answers("127.0.0.1", port))
     visitor.open("/#machine=web-3")
-    for guess in ("guess", "reader"):
-        visitor.until("#hint", "This machine uses token files")
-        visitor.driver.switch_to.active_element.send_keys(f"{guess}\n")
+    visitor.until("#hint", "This machine uses token files")
+    visitor.driver.find_element(By.NAME, "password").send_keys("guess\n")
+    visitor.until("#wrong", "That is not the password")
+    visitor.driver.find_element(By.NAME, "password").send_keys("reader\n")
     visitor.until("#headline", "web-3")
     visitor.driver.find_element(By.ID, "back").click()
     visitor.until("#day", "Last day")
