@@ -252,12 +252,12 @@ class Notifier:
         """Take the next step towards sending the notifications of one rule. Return the changes once they can be sent."""
         state = self._rules.setdefault(rule, RuleState())
         due = [each for each in differences if each.at <= now]
-        if not state.sending:
+        if _resolutions_wait([each for each in differences if not each.firing], undecided, now):
+            due = [each for each in due if each.firing]  # an announcement that is not followed by its resolution would only cause doubt
             if not due:
-                return []
-            if _resolutions_wait(differences, undecided, now):
                 state.held_back_at = now
-                return []
+        if not due and not state.sending:
+            return []
         if not self._hold_lease(rule, state, due, now) or state.sending:
             return []
 
@@ -340,14 +340,14 @@ def _needs_reminder(incident: str, record: Entry | None, worse: Container[str]) 
     return record is not None and kind_of(incident) == DOWN and (age(record) >= REMINDER_INTERVAL or incident in worse)
 
 
-def _resolutions_wait(differences: Sequence[Difference], undecided: int, now: int) -> bool:
-    """Return whether only resolutions are due, and more of their rule may follow soon."""
-    if any(each.firing for each in differences):
+def _resolutions_wait(resolutions: Sequence[Difference], undecided: int, now: int) -> bool:
+    """Return whether resolutions are due but should wait, because more of their rule may follow soon."""
+    first = min((each.at for each in resolutions), default=None)
+    if first is None or first > now:
         return False
-    first = min(each.at for each in differences)
     if undecided and now < first + MAX_BATCH_WAIT:
         return True
-    return any(now < each.at <= first + RESOLVE_WINDOW for each in differences)
+    return any(now < each.at <= first + RESOLVE_WINDOW for each in resolutions)
 
 
 def _new_incidents_wait(due: Sequence[Difference], undecided: int, now: int) -> bool:
