@@ -93,7 +93,7 @@ def release_environment(commit: str, folder: Path) -> dict[str, str]:
 def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(commit: str, machines: Machines) -> None:
     earlier = release_environment(commit, machines.folder)
     machines.start(NAMES[0], earlier)
-    machines.tell(NAMES[0], earlier, "alerts", "silence", "db-2", "--for", "2h", "--reason", "upgrade")
+    machines.tell(NAMES[0], earlier, "alerts", "silence", "db-2*", "--for", "2h", "--reason", "upgrade")
     for name in NAMES[1:]:
         machines.start(name, earlier)
     firing = [("db-1", "firing"), ("web-1", "firing")]
@@ -113,7 +113,7 @@ def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(commit: str, machines: 
             past = agent.get(f"/v1/history/{other}?metric=queue&seconds=600&until={before}")
             assert any(past["metrics"]["queue"]["mean"]), (name, other)
         (silence,) = agent.get("/v1/silences")["silences"]
-        assert (silence["nodes"], silence["reason"]) == ("db-2", "upgrade")
+        assert (silence["nodes"], silence["reason"]) == ("db-2*", "upgrade")
         until(lambda: told_at(agent))  # noqa: B023
         mixed = {*releases.values()} == {version, __version__}
         for client in (earlier, {}):  # also an old client understands a new agent
