@@ -356,6 +356,10 @@ class Membership:
             suspicion.postpone(by)
         self._schedule()
 
+    def doubt_itself(self, now: int) -> None:
+        """Pass on no accusations for a while, because this node's own messages seem not to get through."""
+        self._sure_at = now + DOUBT * self.period
+
     def stretch_suspicions(self, factor_of: Callable[[int], float]) -> None:
         """Let each suspicion last `factor_of(key)` times as long as usual, because a refutation travels slowly on slow lines."""
         for key, suspicion in self._suspects.items():

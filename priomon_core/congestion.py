@@ -7,8 +7,8 @@ the node's own line.
 
     State      Event                                              Next state
     OPEN       a datagram is lost or an answer is late            CHECKING
-    CHECKING   an echo returns in time, or none returns at all    OPEN
-    CHECKING   three echoes in a row return late                  LIMITED, at less than the rate that was arriving
+    CHECKING   an echo returns in time, or nothing arrives at all OPEN
+    CHECKING   three echoes in a row return late                  LIMITED, unless the delays look like jitter
     LIMITED    three echoes in a row return late                  LIMITED, at a lower rate
     LIMITED    an echo returns in time, and the rate was in use   LIMITED, at a higher rate
     LIMITED    lower rates do not shorten the delay               OPEN: the peers are just far away
@@ -47,9 +47,12 @@ TARGET_DELAY_NS = SECOND // 4  # more queueing delay than this means congestion
 FIRST_DISTANCE_NS = SECOND * 2 // 5  # the round trip without queues, until a shorter one was measured
 MAX_DISTANCE_NS = SECOND  # the longest round trip that distance can explain; a geostationary satellite takes 0.6 s
 LATE_ECHOES = 3  # in a row, that prove a queue in front of the node's own line
+MAX_JITTER_NS = SECOND * 5 // 4  # the longest round trip that varying latency explains
+STEADY_ECHOES = 4  # late ones with about the same round trip, which prove a short queue
 BLOCKED_ECHOES = 4  # in a row without an answer, after which a node holds back even without proof
 PEER_SAMPLE = 5  # answers from which a node judges whether slow lines are common
 MAX_UNCONFIRMED = 32  # echoes without an answer in time that are remembered
+MAX_SILENCE_NS = 15 * SECOND  # without any message, after which a node is cut off rather than blocked
 MAX_CHECK_NS = 30 * SECOND  # if no echo returns for so long, the node is cut off or alone, and a limit would not help
 MIN_REST_NS, MAX_REST_NS = 2 * SECOND, 16 * SECOND  # between two checks; the pause doubles while they find nothing
 MIN_HOLD_NS, MAX_HOLD_NS = 120 * SECOND, 1920 * SECOND  # calm time that ends a limit; it grows whenever the limit comes back
@@ -241,7 +244,7 @@ class Congestion:
     def expire(self, now: int) -> None:
         """Drop what is out of date, and end a limit that is no longer needed. Called once a round while `is_active`."""
         self._weigh_evidence(now)
-        if self.state is State.CHECKING and now - self._checked_at > MAX_CHECK_NS:
+        if self.state is State.CHECKING and now - self._checked_at > MAX_CHECK_NS and not self.is_blocked(now):
             self._open(now)
         if self.state is State.LIMITED and now - self._needed_at > self._hold:
             self._hold = min(4 * self._hold, MAX_HOLD_NS)
@@ -282,10 +285,17 @@ class Congestion:
         """Lower the rate if enough echoes were late. A full queue also drops echoes, so lost ones count, but never by themselves."""
         if not self._late or self._overdue(now) < LATE_ECHOES:
             return
-        if self.state is State.CHECKING:
+        if self.state is State.CHECKING and self._exceeds_jitter():
             self._limit(now)
         elif self.state is State.LIMITED:
             self._decrease(now)
+
+    def _exceeds_jitter(self) -> bool:
+        """Return whether the late echoes look like a full queue: their delay is very long, or it is steady. Jitter is neither."""
+        if max(self._late) > MAX_JITTER_NS:
+            return True
+        recent = self._late[-STEADY_ECHOES:]
+        return len(recent) == STEADY_ECHOES and 4 * min(recent) > 3 * max(recent)
 
     def _forget_evidence(self, until: int) -> None:
         self._late.clear()
@@ -365,8 +375,10 @@ class Congestion:
 
         The first answer may take many seconds then. Until it proves or disproves congestion, the node does not add to the queue needlessly.
         """
-        if self.state is State.OPEN or now - self._heard_at > SECOND:
+        if self.state is State.OPEN or not self._unconfirmed:
             return False
+        if self._heard_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
+            return False  # the node is cut off altogether
         was_clear = self.state is State.CHECKING and now - self._clear_at < ROUND_TRIP_TTL_NS  # so random loss is the likelier cause
         return self._overdue(now) >= (2 * BLOCKED_ECHOES if was_clear else BLOCKED_ECHOES)
 

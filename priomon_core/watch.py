@@ -293,6 +293,8 @@ class Watch(Receiver):
         """Do what is due. Called once a round, and when `due` has come."""
         if self.membership.deadline != NEVER:
             self._stretch_suspicions(now)
+        if self.membership.is_troubled and self._congestion.is_blocked(now):
+            self.membership.doubt_itself(now)
         self.membership.expire(now)
         self.detector.wake(now)
 

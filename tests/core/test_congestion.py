@@ -51,6 +51,13 @@ def test_three_late_echoes_set_a_limit_below_what_was_arriving():
     assert 600 < line.congestion.rate < 800
 
 
+def test_varying_delays_below_a_second_are_jitter():
+    line = Line()
+    for round_trip in (680, 1000, 720, 960, 680):
+        line.echo(round_trip * SECOND // 1000)
+    assert line.congestion.rate == 0
+
+
 def test_one_echo_in_time_ends_a_check():
     line = Line()
     line.echo(SLOW, 2)
@@ -63,6 +70,8 @@ def test_loss_alone_never_sets_a_limit():
     for _ in range(MAX_CHECK_NS // SECOND + 1):
         line.echo(SECOND, lost=True)
         assert line.congestion.rate == 0
+    assert line.congestion.is_blocked(line.now)
+    line.congestion.expire(line.now + MAX_CHECK_NS)  # nothing arrives any more
     assert line.congestion.state is State.OPEN
 
 
@@ -97,7 +106,7 @@ def test_delay_that_does_not_follow_the_rate_is_distance():
     line.echo(FAST)
     line.wait(5 * SECOND)
     line.congestion.note_trouble(line.now)
-    line.echo(SECOND, 3)
+    line.echo(SECOND, 4)
     assert line.congestion.state is State.LIMITED
     line.echo(SECOND, 9)
     assert line.congestion.state is State.OPEN
