@@ -190,6 +190,15 @@ def test_a_goodbye_is_no_death() -> None:
     assert len(cluster.events(Left, "n4")) == 9 and not cluster.events(Died) + cluster.events(Suspected)
 
 
+def test_goodbyes_arrive_when_most_nodes_leave_together() -> None:
+    cluster = settled(24)
+    leaving = [f"n{i}" for i in range(2, 24)]
+    for name in leaving:
+        cluster.leave(name)
+    cluster.run(30)
+    assert cluster.all_hold(State.LEFT, *leaving)
+
+
 def test_flapping_is_noticed_and_damped() -> None:
     cluster = settled(8)
     suspected = []
