@@ -1,0 +1,68 @@
+"""Runs the long-run test and prints the verdict. The exit code is 1 if a delivery guarantee was broken."""
+
+import os
+import sys
+import time
+import traceback
+from contextlib import ExitStack, closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import click
+
+from tests.longrun.faults import FAULTS
+from tests.longrun.hosts import World
+from tests.longrun.judge import DAY, judge
+from tests.longrun.scenario import EVENTS, Scenario
+from tests.node.virtual_cluster import VirtualLoop
+
+MAX_DUPLICATE_SHARE = 0.01
+MAX_PRINTED_FINDINGS = 50
+PROGRESS_DAYS = 10
+MEMORY_FOLDER = Path("/dev/shm")  # the agents replace their state files far too often for a disk
+
+
+def print_verdict(scenario):
+    """Judge the run so far, print the result, and return whether it passed."""
+    world, counts = scenario.world, scenario.counts
+    verdict = judge(scenario.facts, scenario.notifications, world.time())
+    for finding in verdict.findings[:MAX_PRINTED_FINDINGS]:
+        print(f"{finding.time:10.1f} s  {finding.kind}: {' '.join(finding.alert).strip()}: {finding.detail}")
+    if world.errors:
+        traceback.print_exception(world.errors[0])
+    lost, false, duplicates = (verdict.count(kind) for kind in ("lost", "false", "duplicate"))
+    by_rule = ", ".join(f"{count} {rule}" for rule, count in verdict.incidents.most_common())
+    print(f"{world.time() / DAY:.0f} days, {counts['guests']} guests, {counts['removals']} removals")
+    print(f"{verdict.incidents.total()} incidents ({by_rule}), {verdict.notifications} notifications")
+    print(f"{lost} lost, {false} false, {duplicates} sent twice, {len(world.errors)} exceptions; {time.process_time():.0f} s of CPU time")
+    return not (lost or false or world.errors) and duplicates <= MAX_DUPLICATE_SHARE * verdict.notifications
+
+
+@click.command(help=__doc__)
+@click.option("--days", default=9, show_default=True, help="Eventful days. 9 cover every kind of event, and 125 are the full size.")
+@click.option("--seed", default=1, show_default=True)
+@click.option("--event", type=click.Choice(list(EVENTS)), help="Use only this kind of event.")
+@click.option("--fault", type=click.Choice(list(FAULTS)), help="Put a known fault into the agent.")
+@click.option("--log", type=click.File("w"), help="Write all facts, notifications and agent logs to this file.")
+def main(days, seed, event, fault, log):
+    def print_progress(day):
+        if day % PROGRESS_DAYS == 0 and day < days:
+            print(f"After {day} of {days} eventful days:")
+            print_verdict(scenario)
+            print(flush=True)
+
+    with ExitStack() as stack:
+        folder = stack.enter_context(TemporaryDirectory(dir=MEMORY_FOLDER if MEMORY_FOLDER.is_dir() else None))
+        loop = VirtualLoop()
+        world = World(loop, Path(folder), seed, log)
+        scenario = Scenario(world, seed, [event] if event else list(EVENTS))
+        for replacement in FAULTS[fault]() if fault else ():
+            stack.enter_context(replacement)
+        with world.installed(), closing(loop):
+            loop.run_until_complete(scenario.run(days, print_progress))
+    sys.exit(0 if print_verdict(scenario) else 1)
+
+
+if os.environ.get("PYTHONHASHSEED") != "0":  # the order of sets must not differ between runs of one seed
+    os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})
+main()

@@ -1,0 +1,280 @@
+"""Checks the notifications of a run against what was really true.
+
+The judge sees two lists: the facts that the scenario recorded, and the notifications that the receiver got. It replays both and reports:
+
+- lost: an alert or its resolution was due, delivery was possible for long enough, and the receiver did not get it;
+- false: a notification was not true when it arrived, or arrived for a silenced alert;
+- duplicate: a notification repeated what the receiver already knew, and was neither a daily reminder nor an escalation.
+"""
+
+import math
+from collections import Counter, deque
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+MINUTE, HOUR, DAY = 60, 3600, 86_400
+
+# Times from docs/alerts.md, in seconds.
+AWAY_AFTER = 10 * MINUTE
+GUEST_EXPIRY = HOUR
+MISSING_AFTER_POWER_CUT = 3 * MINUTE
+RESOLVE_AFTER = MINUTE  # doubles each time the same alert fires again,
+MAX_RESOLVE_AFTER = 32 * MINUTE  # up to this
+FLAP_MEMORY = DAY
+RESOLVE_BATCH = MINUTE  # resolutions that fall due together share a message
+HANDOVER = MINUTE  # until another agent resolves an alert whose sender has restarted or gone
+REMINDER_INTERVAL = DAY
+
+# The time that the cluster gets to measure, spread and send a change, while nothing prevents delivery.
+DELIVERY_SECONDS = 90
+# The time for which a notification may lag behind the truth: disks are measured every 10 s, and detection and sending take a few more.
+STALE_SECONDS = 30
+TICK_SECONDS = 5
+
+
+class Alert(NamedTuple):
+    """The identity of an alert. `subject` is a mount point, or empty for the machine itself."""
+
+    rule: str
+    machine: str
+    subject: str = ""
+
+
+class Fact(NamedTuple):
+    """A change in the world at `time`. `Truth.apply` lists the kinds."""
+
+    time: float
+    kind: str
+    key: object = None
+    value: object = None
+
+
+class Notification(NamedTuple):
+    time: float
+    alert: Alert
+    firing: bool
+    severity: str
+    sender: str
+
+
+class Rule(NamedTuple):
+    metric: str
+    above: float
+    wait: float
+
+
+class Finding(NamedTuple):
+    time: float
+    kind: str
+    alert: Alert
+    detail: str
+
+
+@dataclass
+class Verdict:
+    incidents: Counter = field(default_factory=Counter)
+    """Alerts that were due and arrived, by rule."""
+    notifications: int = 0
+    findings: list = field(default_factory=list)
+
+    def count(self, kind):
+        return sum(finding.kind == kind for finding in self.findings)
+
+
+@dataclass
+class Machine:
+    state: str  # up, crashed, stopped or isolated
+    since: float
+    values: dict = field(default_factory=dict)  # by (metric, subject)
+
+
+class Truth:
+    """The state of the world, built from facts."""
+
+    def __init__(self):
+        self.machines = {}
+        self.rules = {}
+        self.silences = {}  # (start, end) by (machine, subject); an empty subject covers the whole machine
+        self.obstacles = set()  # reasons why nothing can be delivered
+        self.power_restored = -math.inf
+
+    def apply(self, fact):
+        match fact.kind:
+            case "joined":
+                self.machines[fact.key] = Machine("up", fact.time)
+            case "state":
+                self.machines[fact.key].state = fact.value
+                self.machines[fact.key].since = fact.time
+            case "removed":
+                del self.machines[fact.key]
+            case "value":
+                machine, metric, subject = fact.key
+                self.machines[machine].values[metric, subject] = fact.value
+            case "rule" if fact.value is None:
+                del self.rules[fact.key]
+            case "rule":
+                self.rules[fact.key] = fact.value
+            case "silence":
+                self.silences[fact.key] = fact.time, fact.value
+            case "blocked":
+                self.obstacles.add(fact.key)
+            case "unblocked":
+                self.obstacles.remove(fact.key)
+                if fact.key == "power cut":
+                    self.power_restored = fact.time
+            case _:
+                raise ValueError(f"unknown fact {fact}")
+
+    def conditions(self):
+        """Return the alerts whose condition holds, each with the seconds for which it must hold before it fires."""
+        holding = {}
+        for name, machine in self.machines.items():
+            if machine.state != "up":
+                holding[Alert("down", name)] = AWAY_AFTER if machine.state == "stopped" else 0
+            if machine.state == "isolated":
+                holding[Alert("cut-off", name)] = 0
+            for rule_name, rule in self.rules.items():
+                for (metric, subject), value in machine.values.items():
+                    if metric == rule.metric and value >= rule.above:
+                        holding[Alert(rule_name, name, subject)] = rule.wait
+        return holding
+
+    def is_silenced(self, alert, time, margin=0):
+        """Return whether a silence covers an alert, ignoring the first and last `margin` seconds of each silence."""
+        periods = [self.silences[key] for key in ((alert.machine, ""), (alert.machine, alert.subject)) if key in self.silences]
+        return any(start + margin <= time < end - margin for start, end in periods)
+
+    def can_observe(self, alert, time):
+        """Return whether the cluster can know the state of an alert. If it cannot, no notification is due."""
+        machine = self.machines.get(alert.machine)
+        if machine is None:
+            return True
+        if alert.rule == "down" and machine.state != "up":
+            return time >= self.power_restored + MISSING_AFTER_POWER_CUT
+        if alert.rule == "cut-off" and machine.state == "isolated":
+            return True
+        return machine.state == "up"
+
+
+@dataclass
+class Track:
+    """What the judge knows about one alert."""
+
+    holds: bool = False
+    changed: float = -math.inf  # when `holds` last changed
+    last_firing: float = -math.inf  # the last time at which the condition had held for long enough to fire
+    due_since: float | None = None  # since when a notification has been due and deliverable
+    reported_lost: bool = False
+    received: Notification | None = None  # the last one
+    times_fired: int = 0
+
+    @property
+    def known_firing(self):
+        return self.received is not None and self.received.firing
+
+    @property
+    def resolve_after(self):
+        return min(RESOLVE_AFTER * 2 ** max(self.times_fired - 1, 0), MAX_RESOLVE_AFTER)
+
+
+class Judge:
+    def __init__(self):
+        self.truth = Truth()
+        self.verdict = Verdict()
+        self.tracks = {}
+        self.active = set()  # alerts whose condition holds, or that the receiver takes for firing
+
+    def replay(self, facts, notifications, end):
+        events = deque(sorted([*facts, *notifications], key=lambda event: event.time))
+        time = events[0].time
+        while time <= end:
+            if events and events[0].time <= time + TICK_SECONDS:
+                event = events.popleft()
+                time = event.time
+                self.check_deadlines(time)
+                if isinstance(event, Fact):
+                    self.truth.apply(event)
+                    self.check_deadlines(time)
+                else:
+                    self.check_notification(event)
+            elif "quiet days" in self.truth.obstacles:
+                time = events[0].time - TICK_SECONDS / 2
+            else:
+                time += TICK_SECONDS
+                self.check_deadlines(time)
+        return self.verdict
+
+    def check_deadlines(self, time):
+        """Update the state of every alert, and report notifications that are overdue."""
+        conditions = self.truth.conditions()
+        self.active |= conditions.keys()
+        for alert in sorted(self.active):
+            track = self.tracks.setdefault(alert, Track())
+            if track.holds != (alert in conditions):
+                track.holds, track.changed, track.due_since, track.reported_lost = not track.holds, time, None, False
+            held = time - track.changed
+            if track.holds and held >= conditions[alert] - TICK_SECONDS:
+                track.last_firing = time
+
+            if track.holds:
+                is_due = not track.known_firing and held >= conditions[alert]
+            else:
+                is_due = track.known_firing and held >= track.resolve_after
+            is_deliverable = not self.truth.obstacles and not self.truth.is_silenced(alert, time) and self.truth.can_observe(alert, time)
+            if not (is_due and is_deliverable):
+                track.due_since = None
+            elif track.due_since is None:
+                track.due_since = time
+            elif time - track.due_since > self.time_allowed(track) and not track.reported_lost:
+                track.reported_lost = True
+                self.report(time, "lost", alert, f"no {'alert' if track.holds else 'resolution'}, {held:.0f} s after the change")
+            if not track.holds and not track.known_firing:
+                self.active.remove(alert)
+
+    def time_allowed(self, track):
+        """Return the seconds that a notification may take once it is due."""
+        if track.holds:
+            return DELIVERY_SECONDS
+        sender = self.truth.machines.get(track.received.sender)
+        sender_has_stayed = sender is not None and sender.since <= track.received.time
+        return DELIVERY_SECONDS + RESOLVE_BATCH + (0 if sender_has_stayed else HANDOVER)
+
+    def check_notification(self, notification):
+        time, alert = notification.time, notification.alert
+        track = self.tracks.setdefault(alert, Track())
+        previous = track.received
+        what = f"{'alert' if notification.firing else 'resolution'} from {notification.sender}"
+        self.verdict.notifications += 1
+
+        if self.truth.is_silenced(alert, time, margin=TICK_SECONDS):
+            self.report(time, "false", alert, f"{what} during a silence")
+        elif notification.firing and time - track.last_firing > STALE_SECONDS:
+            self.report(time, "false", alert, f"{what}, but the condition has not held for long enough")
+        elif not notification.firing and track.holds and time - track.changed > STALE_SECONDS and track.known_firing:
+            self.report(time, "false", alert, f"{what}, but the condition has held for {time - track.changed:.0f} s")
+        elif notification.firing == track.known_firing and not is_expected_repeat(notification, previous):
+            self.report(time, "duplicate", alert, what)
+
+        if notification.firing and not track.known_firing:
+            if previous is not None and time - previous.time > FLAP_MEMORY:
+                track.times_fired = 0
+            track.times_fired += 1
+            self.verdict.incidents[alert.rule] += 1
+        track.received = notification
+        self.active.add(alert)
+
+    def report(self, time, kind, alert, detail):
+        self.verdict.findings.append(Finding(time, kind, alert, detail))
+
+
+def is_expected_repeat(notification, previous):
+    """Return whether a repeated alert is the daily reminder of a machine that is down, or says that things got worse."""
+    if previous is None or not notification.firing:
+        return False
+    is_reminder = notification.alert.rule == "down" and notification.time - previous.time >= REMINDER_INTERVAL - HOUR
+    return is_reminder or (previous.severity, notification.severity) == ("warning", "critical")
+
+
+def judge(facts, notifications, end):
+    """Return the verdict on a run that ended at time `end`."""
+    return Judge().replay(facts, notifications, end)

@@ -1,0 +1,51 @@
+"""The judge of the long-run test, on histories written by hand."""
+
+import pytest
+
+from tests.longrun.judge import DAY, Alert, Fact, Notification, Rule, judge
+
+DISK = Alert("disk_full", "nas", "/srv")
+DOWN = Alert("down", "nas")
+SET_UP = [Fact(0, "joined", "nas"), Fact(0, "rule", "disk_full", Rule("storage", 95, 60))]
+
+
+def disk(time, percent):
+    return Fact(time, "value", ("nas", "storage", "/srv"), percent)
+
+
+def fired(time, alert=DISK, severity="warning"):
+    return Notification(time, alert, True, severity, "web")
+
+
+def resolved(time, alert=DISK):
+    return Notification(time, alert, False, "warning", "web")
+
+
+FULL_THEN_FREED = [disk(100, 99), disk(400, 40)]
+CRASH = [Fact(100, "state", "nas", "crashed")]
+CASES = {
+    "alert and resolution on time": (FULL_THEN_FREED, [fired(170), resolved(470)], []),
+    "alert never sent": (FULL_THEN_FREED, [], ["lost"]),
+    "alert sent late": (FULL_THEN_FREED, [fired(300), resolved(470)], ["lost"]),
+    "resolution never sent": (FULL_THEN_FREED, [fired(170)], ["lost"]),
+    "condition shorter than the rule's time": ([disk(100, 99), disk(130, 40)], [], []),
+    "alert before the rule's time": (FULL_THEN_FREED, [fired(110), resolved(470)], ["false"]),
+    "resolution while the condition holds": (FULL_THEN_FREED, [fired(170), resolved(350)], ["false"]),
+    "alert sent twice": (FULL_THEN_FREED, [fired(170), fired(180), resolved(470)], ["duplicate"]),
+    "resolution without an alert": ([], [resolved(100)], ["duplicate"]),
+    "escalation": (CRASH, [fired(110, DOWN), fired(200, DOWN, "critical")], []),
+    "daily reminder": (CRASH, [fired(110, DOWN), fired(110 + DAY, DOWN)], []),
+    "silenced alert withheld": ([*FULL_THEN_FREED, Fact(50, "silence", ("nas", "/srv"), 600)], [], []),
+    "silenced alert sent": ([disk(100, 99), Fact(50, "silence", ("nas", ""), 600)], [fired(170)], ["false"]),
+    "alert owed after a silence": ([disk(100, 99), Fact(50, "silence", ("nas", "/srv"), 600)], [], ["lost"]),
+    "alert delayed by an outage": ([disk(100, 99), Fact(90, "blocked", "outage"), Fact(500, "unblocked", "outage")], [fired(550)], []),
+    "alert owed after an outage": ([disk(100, 99), Fact(90, "blocked", "outage"), Fact(500, "unblocked", "outage")], [], ["lost"]),
+    "removed machine never resolved": ([*CRASH, Fact(300, "removed", "nas")], [fired(110, DOWN)], ["lost"]),
+}
+
+
+@pytest.mark.parametrize(("facts", "notifications", "expected"), CASES.values(), ids=CASES)
+def test_judge_findings(facts, notifications, expected):
+    end = max([1000, *(notification.time for notification in notifications)])
+    verdict = judge([*SET_UP, *facts], notifications, end)
+    assert [finding.kind for finding in verdict.findings] == expected

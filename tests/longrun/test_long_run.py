@@ -1,0 +1,44 @@
+"""The long-run test at the sizes that fit into `make test` and `make verify`."""
+
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+
+
+def long_run(*options):
+    """Run in a process of its own, because the run replaces the clocks."""
+    return subprocess.run([sys.executable, "-m", "tests.longrun", *options], cwd=ROOT, capture_output=True, text=True)
+
+
+def assert_passed(done, min_incidents):
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert int(re.search(r"(\d+) incidents", done.stdout)[1]) >= min_incidents
+
+
+def test_no_alert_is_lost_across_a_power_cut():
+    assert_passed(long_run("--days", "1", "--event", "power_cut"), min_incidents=20)
+
+
+@pytest.mark.verify
+def test_no_alert_is_lost_in_any_kind_of_event():
+    assert_passed(long_run("--days", "9"), min_incidents=200)
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(
+    ("fault", "finding"),
+    [
+        ("shared_table", r"lost: down \S+: no alert"),
+        ("forgotten_on_restart", r"lost: \w+_full .*: no resolution"),
+        ("fullest_disk_only", r"lost: disk_full \S+ /\S*: no alert"),
+    ],
+)
+def test_judge_finds_planted_fault(fault, finding):
+    done = long_run("--days", "1", "--event", "power_cut", "--fault", fault)
+    assert done.returncode == 1
+    assert re.search(finding, done.stdout), done.stdout + done.stderr
