@@ -54,7 +54,8 @@ PEER_SAMPLE = 5  # answers from which a node judges whether slow lines are commo
 MAX_UNCONFIRMED = 32  # echoes without an answer in time that are remembered
 MAX_SILENCE_NS = 15 * SECOND  # without any message, after which a node is cut off rather than blocked
 MAX_CHECK_NS = 30 * SECOND  # if no echo returns for so long, the node is cut off or alone, and a limit would not help
-MIN_REST_NS, MAX_REST_NS = 2 * SECOND, 16 * SECOND  # between two checks; the pause doubles while they find nothing
+MIN_REST_NS, MAX_REST_NS = 4 * SECOND, 64 * SECOND  # between two checks; the pause grows fourfold while they find nothing
+SERIOUS_REST_NS = 2 * SECOND  # the same while a node is suspected
 MIN_HOLD_NS, MAX_HOLD_NS = 120 * SECOND, 1920 * SECOND  # calm time that ends a limit; it grows whenever the limit comes back
 
 DRAIN_NS = 30 * SECOND  # after the first limit, in which the queues of other nodes still cause delays, so that it falls only a little
@@ -141,7 +142,7 @@ class Congestion:
 
         # Checks
         self._checked_at = -NEVER
-        self._rest = MIN_REST_NS // 2
+        self._rest = MIN_REST_NS // 4
 
         # Delay
         self._shortest_round_trip = FIRST_DISTANCE_NS
@@ -175,7 +176,7 @@ class Congestion:
             return
         if self._replica.pace(self._replica.key):
             return  # a node with a data budget sends little anyway, and cannot afford echoes
-        if now - self._checked_at >= (MIN_REST_NS if is_serious else self._rest):
+        if now - self._checked_at >= (SERIOUS_REST_NS if is_serious else self._rest):
             self.state, self.is_active = State.CHECKING, True
             self._sent, self._received = Meter(now), Meter(now)
             self._checked_at = now
@@ -186,9 +187,19 @@ class Congestion:
         """The number of echoes in a row that have not returned in time, or not yet."""
         return len(self._unconfirmed)
 
+    def needs_counting(self) -> bool:
+        """Return whether the node has to count its messages. Most checks end with their first echo, and need no throughput."""
+        return bool(self.rate or self.reports.limited) or (self.state is State.CHECKING and len(self._unconfirmed) > 1)
+
+    def is_clear(self, now: int) -> bool:
+        """Return whether the node has no limit, and an echo has just shown that its line has no queue."""
+        return not self.rate and now - self._clear_at < WINDOW_NS
+
     def note_echo(self, now: int) -> None:
         """Note that a measuring echo was sent."""
         self._unconfirmed = [*self._unconfirmed[-MAX_UNCONFIRMED:], now]
+        if self.state is State.CHECKING and len(self._unconfirmed) == 2:  # see `needs_counting`
+            self._sent, self._received = Meter(now), Meter(now)
 
     def note_round_trip(self, sent_at: int, now: int) -> int:
         """Take the measurement of an echo that has returned. Returns how many more echoes should confirm it at once."""
@@ -306,12 +317,12 @@ class Congestion:
         self.is_active = bool(self.reports)
         self._sent = self._received = _IDLE
         self._checked_at = now
-        self._rest = min(2 * self._rest, MAX_REST_NS)
+        self._rest = min(4 * self._rest, MAX_REST_NS)
 
     def _limit(self, now: int) -> None:
         """Set the first limit. What was sent may be many times what the line carries, but what has arrived did fit."""
         self.state, self.limited_at = State.LIMITED, now
-        self._rest = MIN_REST_NS // 2
+        self._rest = MIN_REST_NS // 4
         self._decreases.clear()
         arrived = self._received.throughput(now)
         self._set_lower_rate(START_FACTOR * arrived, now)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from priomon_core.config import NEVER, NO_LIMIT, SECOND
-from priomon_core.congestion import BLOCKED_ECHOES, DATAGRAM_OVERHEAD, TARGET_DELAY_NS, Congestion, State
+from priomon_core.congestion import BLOCKED_ECHOES, DATAGRAM_OVERHEAD, TARGET_DELAY_NS, WINDOW_NS, Congestion, State
 from priomon_core.lines import HEARSAY, LineReport
 from priomon_core.messages import HEADER, Buckets, Claim, Delta, Digest, Message, Selection, age_code, age_of, claims_size
 from priomon_core.relays import Directory
@@ -22,7 +22,7 @@ FORMAT = 3  # of the wire, from which on there are echoes
 MAX_REPORTS = 8  # in one echo
 MAX_PENDING = 32  # echoes whose answer is awaited
 CANDIDATES = 4  # random peers among which the target of an echo is chosen
-HEARSAY_FANOUT = 3  # echoes that pass a report about a suspect on at once, because it must arrive before the verdict
+HEARSAY_FANOUT = 3  # echoes that pass on hearsay or the end of a limit at once, because verdicts depend on them
 ECHO_SHARE = 0.03  # of a node's rate, for its own echoes; answering those of others takes about as much
 ROUND_TRIPS_BETWEEN_ECHOES = 8  # at least, because the peers' lines may be slow, too
 MAX_ECHO_INTERVAL_NS = 5 * SECOND
@@ -67,7 +67,7 @@ class LineMonitor(Receiver):
         self._others = others
         self._number = 0  # of the last echo
         self._pending: dict[int, tuple[Peer, int]] = {}  # the target of each measuring echo and when it was sent, by number
-        self._measured_at = -NEVER
+        self._measured_at = self._denied_at = -NEVER
         self._report: LineReport | None = None  # the last one about this node's own line
         self._notified: dict[int, tuple[float, int]] = {}  # the share that each neighbour was told, and when
 
@@ -87,11 +87,13 @@ class LineMonitor(Receiver):
         """Take the reports of an echo, and answer it or measure its round trip."""
         assert isinstance(message, Echo)
         congestion = self._congestion
-        has_hearsay = False
-        for report in message.reports:
-            if report.key != self._replica.key and congestion.is_enabled and congestion.add_report(report, now):
-                has_hearsay |= report.number == HEARSAY
-        if has_hearsay and not congestion.rate and congestion.round_trip(now) < TARGET_DELAY_NS:
+        is_urgent = False
+        for report in message.reports if congestion.is_enabled else ():
+            if report.key == self._replica.key:
+                is_urgent |= report.number == HEARSAY and self._deny_hearsay(now)
+            elif congestion.add_report(report, now):
+                is_urgent |= report.number == HEARSAY or not report.rate
+        if is_urgent and not congestion.rate and congestion.round_trip(now) < TARGET_DELAY_NS:
             for _ in range(HEARSAY_FANOUT):
                 self._measure(now)
         if message.backlog and not congestion.rate_of(message.sender):  # the sender has no limit, so its updates wait for this line
@@ -166,10 +168,19 @@ class LineMonitor(Receiver):
         self._pending.pop(self._number, None)
         return self._number
 
-    def _publish_report(self, now: int) -> None:
-        """Bring the report about this node's line up to date."""
+    def _deny_hearsay(self, now: int) -> bool:
+        """Correct the guess that this node's line is slow if it is not, or others would wait too long for it. Returns whether it did."""
+        if not self._congestion.is_clear(now) or now - self._denied_at < WINDOW_NS:
+            self._congestion.note_trouble(now, True)
+            return False
+        self._denied_at = now
+        self._publish_report(now, always=True)
+        return True
+
+    def _publish_report(self, now: int, always: bool = False) -> None:
+        """Bring the report about this node's line up to date. A node that has no limit and had none says nothing, unless `always`."""
         congestion, former = self._congestion, self._report
-        if not congestion.rate and (former is None or not former.rate):
+        if not always and not congestion.rate and (former is None or not former.rate):
             return
         status = congestion.status(now)
         self._report = LineReport(

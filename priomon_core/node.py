@@ -89,7 +89,7 @@ class GossipNode(Receiver):
         self.congestion.is_enabled = self.strategy.adapts_rate
         self.congestion.key_at = directory.key_at
         self.monitor = LineMonitor(replica, self.congestion, self.outbox, directory, self._others)
-        self._is_counting = False  # a copy of `congestion.is_active`, which is cheaper to read for every message
+        self._is_counting = False  # `Congestion.needs_counting` at the start of the round
         self.reads: Reads | None = None
         self.watch: Watch | None = None
         if reads:
@@ -182,9 +182,10 @@ class GossipNode(Receiver):
             self.monitor.enforce_rate(start, now)
 
     def _round(self, now: int) -> None:
-        self._is_counting = self.congestion.is_active
-        if self._is_counting:
+        self._is_counting = False
+        if self.congestion.is_active:
             self.monitor.round(now)  # first, so that an echo does not wait behind the messages of this round
+            self._is_counting = self.congestion.needs_counting()
         before, watch = len(self.outbox), self.watch
         if watch is not None and watch.relays.some:
             self.strategy.guests = watch.relays.callers()
