@@ -31,6 +31,7 @@ MIN_PAYLOAD = 60  # bytes of entries that make a datagram worthwhile
 RESERVED_PAYLOAD = 24  # bytes of every datagram for updates that are not critical
 MAX_CRITICAL_PAYLOAD = 400  # bytes up to which critical updates may overdraw the bucket
 MAX_PUSHES_PER_PERIOD = 4
+MAX_ORDINARY_BACKLOG_NS = SECOND // 10
 MIN_RETRY_NS = 2 * SECOND
 
 
@@ -71,9 +72,13 @@ class Throttle:
     def _capacity(self) -> float:
         return self._batch() + self._reserve()
 
-    def has_spare(self) -> bool:
+    def has_spare(self, now: int) -> bool:
         """Return whether a worthwhile datagram would leave the reserve untouched."""
-        return self._tokens >= 2 * self._reserve()
+        return self._tokens >= 2 * self._reserve() and not self._is_crowded(now)
+
+    def _is_crowded(self, now: int) -> bool:
+        """Return whether other datagrams are still on the line. Ordinary updates would build a queue in front of the next critical one."""
+        return self._congestion.backlog(now) > MAX_ORDINARY_BACKLOG_NS
 
     def is_ready(self, now: int) -> bool:
         """Return whether the link, and the line that it shares with others, have room for a worthwhile datagram."""
@@ -95,7 +100,7 @@ class Throttle:
 
     def select(self, audience: Audience, keyed: bool, is_due: bool, now: int) -> Entries | None:
         """Return the updates for the next push, or None if they should wait. If a push `is_due` anyway, they never wait."""
-        needs_critical = not is_due and self._tokens < self._capacity()
+        needs_critical = not is_due and (self._tokens < self._capacity() or self._is_crowded(now))
         if not audience.untold.count or (needs_critical and audience.untold.count == self._examined):
             return None
         values = self._replica.values
@@ -122,7 +127,8 @@ class Throttle:
         room = int(self._tokens) - PUSH_OVERHEAD
         left_out, used = _fill(critical, max(room, MAX_CRITICAL_PAYLOAD))
         self._critical_since = {key: self._critical_since[key] for key in left_out.values()}
-        left_out |= _fill(ordinary, max(room - used - int(self._reserve()), RESERVED_PAYLOAD))[0]
+        spare = 0 if self._is_crowded(now) else room - used - int(self._reserve())
+        left_out |= _fill(ordinary, max(spare, RESERVED_PAYLOAD))[0]
         self._waiting_since = {key: waiting_since[key] for key in left_out.values()}
         self._report_backlog(now)
         return self._without(listed, left_out)

@@ -342,7 +342,7 @@ class Tree(Strategy):
             throttle.lost = None
             self._retransmit(link, after, upto, now)
         else:
-            is_due = (has_pulse and throttle.has_spare()) or is_overdue or throttle.owes_answer
+            is_due = (has_pulse and throttle.has_spare(now)) or is_overdue or throttle.owes_answer
             is_due = is_due or (link.has_gap and throttle.may_retry("gap", now))
             listed = throttle.select(audience, not self._shares_roster(link), is_due, now)
             if listed is None and not is_due:
