@@ -390,7 +390,7 @@ class Congestion:
             return False
         if self._heard_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
             return False  # the node is cut off altogether
-        was_clear = self.state is State.CHECKING and now - self._clear_at < ROUND_TRIP_TTL_NS  # so random loss is the likelier cause
+        was_clear = self.state is State.CHECKING and now - self._clear_at < 3 * MAX_REST_NS  # so random loss is the likelier cause
         return self._overdue(now) >= (2 * BLOCKED_ECHOES if was_clear else BLOCKED_ECHOES)
 
     def room_for(self, peer: Any, now: int) -> int:
