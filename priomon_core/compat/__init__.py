@@ -119,6 +119,10 @@ class MovedModuleFinder:
         from priomon_core.compat import aliases
 
         old_path = module.__name__
+        parent_path, _, name = old_path.rpartition(".")
+        parent = sys.modules.get(parent_path)
+        if parent is not None and name in vars(parent):
+            parent.__class__ = _PackageThatKeepsItsNames
         if old_path not in aliases.MOVED_MODULES:
             add_fallback(module)
             return
@@ -130,6 +134,17 @@ class MovedModuleFinder:
             vars(module)["__getattr__"] = partial(_forward, module, new_module)
         else:
             sys.modules[old_path] = new_module
+
+
+class _PackageThatKeepsItsNames(ModuleType):
+    """A package in which an old submodule has the name of a current object, such as `priomon_node.cli.main`.
+
+    Python binds each imported submodule in its package, which would replace that object.
+    """
+
+    def __setattr__(self, name: str, value: object) -> None:
+        if name not in vars(self) or not isinstance(value, ModuleType):
+            super().__setattr__(name, value)
 
 
 def _forward(old_module: ModuleType, new_module: ModuleType, name: str) -> object:

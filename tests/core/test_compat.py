@@ -56,6 +56,11 @@ def test_submodule_of_a_moved_package_can_be_imported_by_name():
     assert done.stdout == "priomon_core.repair\n"
 
 
+def test_old_submodule_does_not_replace_a_current_name():
+    done = run_python("import priomon_node.cli.main; from priomon_node.cli import main; print(callable(main))")
+    assert done.stdout == "True\n"
+
+
 def test_table_is_not_loaded_by_imports_that_succeed():
     done = run_python("import sys, priomon_node.run; from priomon_core import wire; print('priomon_core.compat.aliases' in sys.modules)")
     assert done.stdout == "False\n"
