@@ -127,8 +127,12 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
 def differences(pairs: Mapping[str, Mapping[str, Sequence[Pair]]]) -> list[Difference]:
     """All lines of a comparison, given what runs came to on both sides, by measure and point: those over all points come first."""
     lines = [line for measure, points in pairs.items() for line in _of_measure(measure, points)]
-    chances = iter(holm([line.chance for line in lines if line.chance is not None]))
-    corrected = [line if line.chance is None else replace(line, chance=next(chances)) for line in lines]
+    # A measure that is equal in every pair of runs can never stand out. Counting it would only hide differences in the others.
+    varying = {line.measure for line in lines if line.relative != 0}
+    tested = {index: line.chance for index, line in enumerate(lines) if line.chance is not None and line.measure in varying}
+    corrected = list(lines)
+    for index, chance in zip(tested, holm(list(tested.values())), strict=True):
+        corrected[index] = replace(lines[index], chance=chance)
     return sorted(corrected, key=lambda line: line.point != EVERYWHERE)
 
 
