@@ -139,6 +139,7 @@ def test_long_cookie_is_refused_before_it_is_parsed():
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux binds to an address that comes later")
 def test_agent_listens_at_an_address_that_the_machine_lacks(caplog):
+    caplog.set_level("INFO")  # other tests configure the root logger
     with listen("203.0.113.7", 0, wait_for_address=True) as listener:
         assert listener.getsockname()[0] == "203.0.113.7"
     assert "waiting for it" in caplog.text

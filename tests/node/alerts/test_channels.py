@@ -19,8 +19,8 @@ import pytest
 from priomon_core.errors import SettingError
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.channel import Channel, Message, Part, read_channels
-from priomon_node.alerts.messenger import compose
-from priomon_node.alerts.messenger import test as trial
+from priomon_node.alerts.message import compose
+from priomon_node.alerts.message import test as trial
 from priomon_node.alerts.send import mail
 from priomon_node.settings.values import Written
 from tests.node.alerts.conftest import serving
@@ -101,7 +101,7 @@ def test_a_test_is_no_alert_of_the_past_for_alertmanager_which_would_tell_nobody
 
 def test_ntfy_gets_whole_lines_within_its_limit_and_umlauts_as_they_are(hook: str, heard: list[Any]) -> None:
     many: list[Part] = [
-        {**DOWN, "text": f"größte-maschine-{i}.example.org is down. {'Ruf das Rechenzentrum an. ' * 12}"} for i in range(30)
+        {**DOWN, "text": f"größte-maschine-{i:02}.example.org is down. {'Ruf das Rechenzentrum an. ' * 12}"} for i in range(30)
     ]
     send(f"ntfy:http://{hook}/topic", compose(many, "lab", "web-1", ""))
     *lines, last = heard[0][2]["message"].split("\n")
