@@ -166,10 +166,11 @@ faults:
 
 @pytest.mark.verify
 def test_faults_happen_to_agents_as_to_their_twin(tmp_path: Path) -> None:
-    one = scenario(tmp_path, SCENARIO + FAULTS, nodes="5", duration="45 s")
-    ((lived, twin),), _ = validate([one], start_agents, tmp_path, watch, Event(), ["cluster"])
+    seeds = [scenario(tmp_path, SCENARIO + FAULTS, nodes="5", duration="45 s", seed=str(seed)) for seed in (1, 2, 3)]
+    pairs, _ = validate(seeds, start_agents, tmp_path, watch, Event(), ["cluster"])
+    lived, twin = pairs[0]
     with Store(tmp_path / "brief.db", readonly=True) as store:
-        real, simulated = (store.load(run.id) for run in store.runs())
+        real, simulated = (store.load(run.id) for run in store.runs()[:2])
         real_living, simulated_living = living(real), living(simulated)
         assert real_living.keys() == simulated_living.keys()
         differing = [t for t, number in real_living.items() if number != simulated_living[t]]
@@ -180,7 +181,9 @@ def test_faults_happen_to_agents_as_to_their_twin(tmp_path: Path) -> None:
     assert lived["coverage_final"] == twin["coverage_final"] == 1
     assert lived["examination"]["finding"] is None, lived["examination"]["verdict"]
     assert lived["examination"]["converged_after"] < 12.5  # of the 12.5 s after the last node is back
-    assert lived["bytes_per_node_per_second"] == pytest.approx(twin["bytes_per_node_per_second"], rel=0.15)
+    # The traffic of recovering from faults varies by about 6% from run to run on each side, so a single pair cannot show agreement.
+    live_bytes, simulated_bytes = np.mean([[summary["bytes_per_node_per_second"] for summary in pair] for pair in pairs], axis=0)
+    assert live_bytes == pytest.approx(simulated_bytes, rel=0.15)
     for found in (lived["detection"], twin["detection"]):
         assert (found["crashes"], found["leaves"], found["unnoticed"]) == (1, 1, 0)
         assert 0.25 < found["seconds"]["first"]["max"] < 10
