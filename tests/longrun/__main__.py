@@ -39,7 +39,7 @@ def print_verdict(scenario):
 
 
 @click.command(help=__doc__)
-@click.option("--days", default=9, show_default=True, help="Eventful days. 9 cover every kind of event, and 125 are the full size.")
+@click.option("--days", default=9, show_default=True, help="Eventful days. 9 cover every kind of event, and 180 are the full size.")
 @click.option("--seed", default=1, show_default=True)
 @click.option("--event", type=click.Choice(list(EVENTS)), help="Use only this kind of event.")
 @click.option("--fault", type=click.Choice(list(FAULTS)), help="Put a known fault into the agent.")

@@ -40,6 +40,9 @@ class Alert(NamedTuple):
     subject: str = ""
 
 
+CUT_OFF = Alert("cut-off", "")  # one incident for the whole minority, whichever of its machines reports it
+
+
 class Fact(NamedTuple):
     """A change in the world at `time`. `Truth.apply` lists the kinds."""
 
@@ -95,8 +98,9 @@ class Truth:
         self.machines = {}
         self.rules = {}
         self.silences = {}  # (start, end) by (machine, subject); an empty subject covers the whole machine
-        self.obstacles = set()  # reasons why nothing can be delivered
+        self.obstacles = {}  # reasons why nothing can be delivered, and since when
         self.power_restored = -math.inf
+        self.last_pause = (-math.inf, -math.inf)  # the start and end of the last period in which no agent ran
 
     def apply(self, fact):
         match fact.kind:
@@ -117,9 +121,11 @@ class Truth:
             case "silence":
                 self.silences[fact.key] = fact.time, fact.value
             case "blocked":
-                self.obstacles.add(fact.key)
+                self.obstacles[fact.key] = fact.time
             case "unblocked":
-                self.obstacles.remove(fact.key)
+                began = self.obstacles.pop(fact.key)
+                if fact.key in ("power cut", "quiet days"):
+                    self.last_pause = began, fact.time
                 if fact.key == "power cut":
                     self.power_restored = fact.time
             case _:
@@ -132,7 +138,7 @@ class Truth:
             if machine.state != "up":
                 holding[Alert("down", name)] = AWAY_AFTER if machine.state == "stopped" else 0
             if machine.state == "isolated":
-                holding[Alert("cut-off", name)] = 0
+                holding[CUT_OFF] = 0
             for rule_name, rule in self.rules.items():
                 for (metric, subject), value in machine.values.items():
                     if metric == rule.metric and value >= rule.above:
@@ -144,6 +150,11 @@ class Truth:
         periods = [self.silences[key] for key in ((alert.machine, ""), (alert.machine, alert.subject)) if key in self.silences]
         return any(start + margin <= time < end - margin for start, end in periods)
 
+    def first_seen(self, changed):
+        """Return when an agent could first see a change: at once, or at the end of the pause in which it happened."""
+        start, end = self.last_pause
+        return end if start <= changed <= end else changed
+
     def can_observe(self, alert, time):
         """Return whether the cluster can know the state of an alert. If it cannot, no notification is due."""
         machine = self.machines.get(alert.machine)
@@ -151,8 +162,6 @@ class Truth:
             return True
         if alert.rule == "down" and machine.state != "up":
             return time >= self.power_restored + MISSING_AFTER_POWER_CUT
-        if alert.rule == "cut-off" and machine.state == "isolated":
-            return True
         return machine.state == "up"
 
 
@@ -219,7 +228,7 @@ class Judge:
             if track.holds:
                 is_due = not track.known_firing and held >= conditions[alert]
             else:
-                is_due = track.known_firing and held >= track.resolve_after
+                is_due = track.known_firing and time - self.truth.first_seen(track.changed) >= track.resolve_after
             is_deliverable = not self.truth.obstacles and not self.truth.is_silenced(alert, time) and self.truth.can_observe(alert, time)
             if not (is_due and is_deliverable):
                 track.due_since = None

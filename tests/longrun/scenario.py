@@ -12,19 +12,20 @@ from itertools import count
 from random import Random
 
 from tests.longrun.hosts import Host
-from tests.longrun.judge import AWAY_AFTER, DAY, GUEST_EXPIRY, MINUTE, Alert, Fact, Notification, Rule
+from tests.longrun.judge import AWAY_AFTER, CUT_OFF, DAY, GUEST_EXPIRY, MINUTE, Alert, Fact, Notification, Rule
 
 SERVERS = 6
 MOUNT_POINTS = ("/", "/home", "/var")
 LEVELS = (40.0, 88.0, 99.0)  # percent; each is far from every threshold
 THRESHOLDS = (80, 95)
 RULE_WAIT_SECONDS = 30
-# Machines that died recently still count towards the majority, so a wave has fewer deaths than there are servers.
-WAVE_SECONDS = 45
+# A machine counts towards the majority for 30 s after it is declared dead, which can take 20 s. So that the servers keep their
+# majority, a wave has fewer deaths than there are servers, and lasts until its deaths no longer count.
+WAVE_SECONDS = 60
 VISIT_SECONDS = 4
 JOIN_SECONDS = 10
-WORKERS_PER_WAVE = 4
-GUESTS_PER_WAVE = 7
+WORKERS_PER_WAVE = 3
+GUESTS_PER_WAVE = 8
 VANISHING_GUESTS_PER_WAVE = 1
 SETTLE_SECONDS = 3 * MINUTE  # after an event, so that the judge sees whether all that is due arrives
 
@@ -54,6 +55,8 @@ class Scenario:
             subject = part.get("subject") or {}
             mount_point = subject["name"] if subject.get("kind") == "filesystem" else ""
             alert = Alert(part["rule"], part["node"], mount_point)
+            if alert.rule == CUT_OFF.rule:
+                alert = CUT_OFF
             notification = Notification(self.world.time(), alert, part["state"] == "firing", part["severity"], message["sender"])
             self.notifications.append(notification)
             if self.world.log_stream is not None:

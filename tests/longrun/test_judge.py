@@ -40,6 +40,11 @@ CASES = {
     "alert owed after a silence": ([disk(100, 99), Fact(50, "silence", ("nas", "/srv"), 600)], [], ["lost"]),
     "alert delayed by an outage": ([disk(100, 99), Fact(90, "blocked", "outage"), Fact(500, "unblocked", "outage")], [fired(550)], []),
     "alert owed after an outage": ([disk(100, 99), Fact(90, "blocked", "outage"), Fact(500, "unblocked", "outage")], [], ["lost"]),
+    "resolution owed after a power cut": (
+        [*FULL_THEN_FREED, Fact(350, "blocked", "power cut"), Fact(600, "unblocked", "power cut")],
+        [fired(170)],
+        ["lost"],
+    ),
     "removed machine never resolved": ([*CRASH, Fact(300, "removed", "nas")], [fired(110, DOWN)], ["lost"]),
 }
 
