@@ -20,7 +20,7 @@ from random import Random
 
 from priomon_core.cluster.entry import Entry
 from priomon_core.cluster.peers import PeerSampler
-from priomon_core.cluster.ranges import MAX_DEPTH, Range, short_hash
+from priomon_core.cluster.ranges import MAX_DEPTH, Range, RangeIndex, short_hash
 from priomon_core.cluster.store import Store
 from priomon_core.cluster.sync import EntryItem, RangeItem, Step, Sync, pack
 from priomon_core.config import GossipSettings
@@ -30,13 +30,15 @@ from priomon_core.strategy import Outbox, Peer
 
 URGENT_FANOUT = 6  # reaches 99% of the nodes with 20% packet loss
 BULK_FANOUT = 3  # reaches 94% without loss
+EMPTY_HASH = RangeIndex().hash(Range())
 MAX_LISTED = 32  # a range with more entries is split
 MAX_BURSTS_PER_ROUND = 4  # limits the answers to comparisons, in units of the setting `burst`
 MAX_ENTRIES_PER_ANSWER = 1024
 
 # The rounds from one comparison to the next. A change moves a node back to an earlier position, and the last interval repeats.
-COMPARE_INTERVALS = (1, 1, 1, 1, 4, 16, 64, 128)
-AFTER_URGENT_CHANGE, AFTER_OTHER_CHANGE = 0, 2
+# A node that missed an urgent push depends on being picked: with 20% packet loss, eight comparisons by every node miss it 0.2% of the time.
+COMPARE_INTERVALS = (1, 1, 1, 1, 1, 1, 1, 1, 4, 16, 64, 128)
+AFTER_URGENT_CHANGE, AFTER_OTHER_CHANGE = 0, 6
 BULK_SPREAD_ROUNDS = 8  # by then a bulk push has died out, and a comparison shows what it missed
 STARTUP_COMPARISONS = 8
 
@@ -255,7 +257,11 @@ class Replicator:
             if item.store >= len(self._stores) or not self._may_compare(self._stores[item.store], now):
                 continue
             self._stores[item.store].expire(now)
-            if item.step in (Step.HASH, Step.SPLIT):
+            if item.step == Step.HASH and item.values == (EMPTY_HASH,):
+                # The peer lacks everything. Sending it at once saves two datagrams, each of which could be lost.
+                has_nothing = RangeItem(item.store, Step.HAVE, item.span, ())
+                entries += self._entries_for(has_nothing, MAX_ENTRIES_PER_ANSWER - len(entries), now)
+            elif item.step in (Step.HASH, Step.SPLIT):
                 ranges += self._narrow(item)
             else:
                 ranges += self._request_missing(item)
