@@ -73,11 +73,11 @@ def test_an_agent_needs_no_more_than_the_package(ending: str, tmp_path: Path) ->
     run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=tmp_path)
     run(UV, "pip", "install", "--quiet", "--python", "new", package(ending), folder=tmp_path)
     assert "priomon" in run("new/bin/priomon", "--version", folder=tmp_path)
-    missing = f"Error: pydantic is not installed; simulations need it: {tmp_path}/new/bin/python"
+    missing = f"Error: pydantic is not installed; simulations need it: uv pip install --python {tmp_path}/new/bin/python"
     for command in (["priomon", "sim"], ["priomon-sim"], ["python", "-m", "priomon_sim"], ["python", "-m", "priomon_lab", "cluster"]):
         told = subprocess.run([f"new/bin/{command[0]}", *command[1:], "quick.yaml"], cwd=tmp_path, capture_output=True, text=True)
         assert (told.returncode, told.stderr[: len(missing)]) == (1, missing)
-        assert f"pip install 'priomon[sim] @ file://{package(ending)}'" in told.stderr
+        assert f" 'priomon[sim] @ file://{package(ending)}'" in told.stderr
 
 
 def test_the_wheel_takes_the_place_of_the_last_release(last_source: Path, tmp_path: Path) -> None:
