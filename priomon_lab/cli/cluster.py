@@ -52,12 +52,14 @@ def cluster(
     3 a measure is outside but the host was overloaded, 130 interrupted.
     """
     try:
-        from priomon_lab.orchestrator.validation import repetitions
         from priomon_sim.cli.main import EXIT_CODES, chosen_scenarios
     except ImportError as error:
         raise click.ClickException(f"{error}; install the simulator as well, in a clone of PrioMon: pip install '.[sim]'") from None
     try:
         chosen = chosen_scenarios(scenario, overrides, seeds)
+
+        from priomon_lab.orchestrator.validation import repetitions
+
         exit_code = _run(chosen if seeds else repetitions(chosen[0]), output, as_json, quiet)
     except PriomonError as error:
         click.echo(f"error: {error}" if "\n" not in str(error) else str(error), err=True)
