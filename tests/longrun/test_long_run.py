@@ -39,6 +39,6 @@ def test_no_alert_is_lost_in_any_kind_of_event():
     ],
 )
 def test_judge_finds_planted_fault(fault, finding):
-    done = long_run("--days", "1", "--event", "power_cut", "--fault", fault)
+    done = long_run("--days", "2", "--seed", "2", "--event", "power_cut", "--fault", fault)
     assert done.returncode == 1
     assert re.search(finding, done.stdout), done.stdout + done.stderr
