@@ -32,7 +32,7 @@ def to_json(value: Any) -> Any:
         return None if math.isnan(value) else value
     if is_dataclass(value):
         kind: Any = type(value)
-        return {"type": kind.__name__} | {name: to_json(getattr(value, name)) for name in types_of(kind)}
+        return {"type": _type_name(kind)} | {name: to_json(getattr(value, name)) for name in types_of(kind)}
     if isinstance(value, Mapping):
         return [[to_json(key), to_json(each)] for key, each in value.items()]
     return [to_json(each) for each in value] if isinstance(value, tuple | frozenset) else value
@@ -44,7 +44,7 @@ def from_json(name: str, found: Any, hint: Any) -> Any:
     if kind is UnionType:
         if NoneType in parts:
             return None if found is None else from_json(name, found, parts[0])
-        kinds = {part.__name__: part for part in parts}
+        kinds = {_type_name(part): part for part in parts}
         if not isinstance(found, dict) or str(found.get("type")) not in kinds:
             refuse(name, found, f"an object whose type is one of {', '.join(kinds)}")
         return from_json(name, found, kinds[found["type"]])
@@ -62,6 +62,11 @@ def from_json(name: str, found: Any, hint: Any) -> Any:
 def refuse(name: str, found: object, expected: str) -> NoReturn:
     """Raise a `SettingError` for a wrong value."""
     raise SettingError(f"{name}: found {shortened(found)}, expected {expected}; is it from another version of PrioMon?")
+
+
+def _type_name(kind: type) -> str:
+    """Return the value of the key `type` for a class. A class that was renamed keeps its released name in `json_type`."""
+    return getattr(kind, "json_type", kind.__name__)
 
 
 def _fields(name: str, found: Any, types: Mapping[str, Any]) -> dict[str, Any]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Literal
+from typing import ClassVar, Literal
 
 from priomon_sim.links import LinkModel, Links
 
@@ -12,6 +12,7 @@ from priomon_sim.links import LinkModel, Links
 class Stops:
     """The node stops and loses what it knows, without a word or `announced` by a goodbye."""
 
+    json_type: ClassVar[str] = "Stops"
     node: int
     announced: bool = False
 
@@ -20,6 +21,7 @@ class Stops:
 class Starts:
     """The node starts again, as this generation."""
 
+    json_type: ClassVar[str] = "Starts"
     node: int
     generation: int
 
@@ -28,6 +30,7 @@ class Starts:
 class Freezes:
     """The node stands still, by a fault of this kind."""
 
+    json_type: ClassVar[str] = "Freezes"
     node: int
     kind: Literal["pause", "starve"] = "pause"
 
@@ -36,6 +39,7 @@ class Freezes:
 class Thaws:
     """The node goes on."""
 
+    json_type: ClassVar[str] = "Thaws"
     node: int
 
 
@@ -43,6 +47,7 @@ class Thaws:
 class Cuts:
     """No datagram passes from `sources` to `targets` any more."""
 
+    json_type: ClassVar[str] = "Cuts"
     cut: int
     sources: frozenset[int]
     targets: frozenset[int]
@@ -52,6 +57,7 @@ class Cuts:
 class Mends:
     """The cut of this number is over."""
 
+    json_type: ClassVar[str] = "Mends"
     cut: int
 
 
@@ -59,6 +65,7 @@ class Mends:
 class Alters:
     """Links that begin or end at `nodes` get this model."""
 
+    json_type: ClassVar[str] = "Alters"
     change: int
     nodes: frozenset[int]
     model: LinkModel
@@ -68,6 +75,7 @@ class Alters:
 class Restores:
     """The change of this number is over."""
 
+    json_type: ClassVar[str] = "Restores"
     change: int
 
 
@@ -75,6 +83,7 @@ class Restores:
 class Skews:
     """The node's clock runs at this rate from now on."""
 
+    json_type: ClassVar[str] = "Skews"
     node: int
     rate: float
 
