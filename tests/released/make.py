@@ -26,7 +26,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Collection, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from hashlib import sha256
 from pathlib import Path
@@ -221,7 +221,10 @@ def _past(release: Release, port: int, verbs: Collection[str]) -> None:
 def told_by_agents(release: Release, port: int, verbs: Collection[str], paths: Iterable[str], late: int = 0) -> offer.Json:
     """The names in what the agent db-1 tells, of which one peer is silenced and the other one dies: answers, events and series."""
     url, happened = f"127.0.0.1:{port + 1}", set[str]()
-    with release.agent("db-2", port + 2, port, late=late), release.agent("db-1", port, port + 2, late=late):
+    with release.agent("db-1", port, port + 2, late=late), ExitStack() as peers:
+        # The history records only peers that start later, and an empty list of events would show no keys.
+        _know(port + 1, {"db-1": "alive"})
+        peers.enter_context(release.agent("db-2", port + 2, port, late=late))
         _know(port + 1, {"db-1": "alive", "db-2": "alive"})
         listener = Thread(target=_listen, args=(url, happened))
         listener.start()
