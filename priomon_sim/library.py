@@ -48,6 +48,7 @@ from priomon_sim.scenario.document import Scenario, checked, doubt
 from priomon_sim.scenario.yaml_source import Place, Source, YamlPath, read
 from priomon_sim.sweeps.plan import plan_of
 from priomon_sim.sweeps.pools import make_pool
+from priomon_sim.sweeps.resume import explain_restart
 from priomon_sim.sweeps.run import FailedRunsError, causes, run_sweep, store_plan
 from priomon_sim.witness import Witness
 
@@ -234,6 +235,8 @@ def sweep(
     named = {path: [_plain(value) for value in values] for path, values in grid.items()}
     planned = plan_of(*_written(file, settings | {"sweep": {"grid": named, "seeds": seeds}}))
     with _kept(folder, f"{planned.scenario.name}-sweep.db") as store:
+        if not quiet and (reason := explain_restart(planned, store)):
+            print(f"note: {reason}", file=sys.stderr)
         number = store_plan(planned, store)
         with (
             closing(make_pool(planned.base, "processes" if jobs > 1 else "serial", jobs)) as pool,

@@ -112,9 +112,12 @@ def _run(
     from priomon_results.store import Store
     from priomon_sim.cli.progress import sweep_progress
     from priomon_sim.sweeps.pools import make_pool
+    from priomon_sim.sweeps.resume import explain_restart
     from priomon_sim.sweeps.run import causes, run_sweep, store_plan
 
     with Store(folder / database) as store:
+        if not quiet and (reason := explain_restart(planned, store)):
+            click.echo(f"note: {reason}", err=True)
         number = store_plan(planned, store)
         with closing(make_pool(planned.base, on, workers(on, jobs))) as pool, sweep_progress(planned.scenario.name, quiet) as progress:
             state = run_sweep(number, store, pool, progress, ["failed"] if only_failed else ["pending", "failed"])

@@ -79,6 +79,7 @@ def tune(
     from priomon_sim.cli.progress import sweep_progress
     from priomon_sim.cli.tables import tell
     from priomon_sim.sweeps.pools import make_pool
+    from priomon_sim.sweeps.resume import explain_restart
     from priomon_sim.tune.candidates import candidates
     from priomon_sim.tune.report import Found
     from priomon_sim.tune.search import problem, search
@@ -92,6 +93,8 @@ def tune(
         closing(make_pool(posed.plan.base, on, workers(on, jobs))) as pool,
         sweep_progress(own.name, quiet) as progress,
     ):
+        if not quiet and (reason := explain_restart(posed.plan, store)):
+            click.echo(f"note: {reason}", err=True)
         ranked, runs = search(
             posed,
             lambda scores: candidates(sampler, posed.space, trials, own.seed, scores),

@@ -73,6 +73,12 @@ def test_the_same_command_runs_nothing_again_and_json_is_one_document(database: 
     assert document["database"] == str(database)
 
 
+def test_sweep_says_why_it_starts_over(database: Path, file: Path, tmp_path: Path) -> None:
+    copy(database, tmp_path)
+    done = run("sweep", file, "--on", "serial", "-o", tmp_path, "--set", "duration=2s")
+    assert done.stderr.startswith("note: starting over instead of resuming: the scenario has changed (duration).")
+
+
 def test_a_dry_run_lists_points_and_stores_nothing(file: Path, tmp_path: Path) -> None:
     done = run("sweep", file, "--dry-run", "--jobs", 2, "-o", tmp_path / "out")
     assert done.exit_code == 0, done.output
