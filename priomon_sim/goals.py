@@ -18,6 +18,10 @@ from priomon_sim.scenario.units import DURATION, NUMBER, RATE, SIZE, Quantity
 
 GOAL = re.compile(rf"\s*(?P<name>[^<>=]+?)\s*(?P<relation><=|>=)\s*(?P<limit>{NUMBER})\s*(?P<unit>\S.*?)?\s*")
 EXAMPLE = "expected a measure, <= or >=, and a limit, such as lag_p99 <= 3 s"
+CUSTOM_MEASURE_HINT = (
+    "Custom measures (count_event, record_value) cannot be used here, because other strategies do not record them; "
+    "to compare them, run a sweep and read it with `points`"
+)
 QUANTITIES: dict[str, tuple[Quantity, int]] = {"s": (DURATION, SECOND), "B/s": (RATE, 1), "B": (SIZE, 1)}  # and how many base units one is
 
 
@@ -38,7 +42,10 @@ def measures(scenario: Scenario) -> dict[str, Measure]:
 
 def find_measure(text: str, known: Mapping[str, Measure]) -> Measure:
     """The measure that is called `text`. Raises `SettingError` that lists all."""
-    return known[find_name(text, known)]
+    try:
+        return known[find_name(text, known)]
+    except SettingError as error:
+        raise SettingError(f"{error}. {CUSTOM_MEASURE_HINT}") from None
 
 
 def parse_goals(texts: Sequence[str], known: Mapping[str, Measure]) -> list[Goal]:

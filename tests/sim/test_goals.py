@@ -103,6 +103,11 @@ def test_what_is_wrong_with_a_goal_is_told(text: str, message: str) -> None:
     assert message in str(caught.value)
 
 
+def test_custom_measure_is_refused_with_the_reason() -> None:
+    with pytest.raises(SettingError, match=r"unknown measure 'hops mean'.*Custom measures .* cannot be used here.*run a sweep"):
+        one("hops mean <= 3")
+
+
 def test_the_worst_seed_counts() -> None:
     assert one("lag_p99 <= 3 s").worst([1.0, 2.0]) == 2.0
     assert one("coverage_at_the_end >= 1").worst([1.0, 0.5]) == 0.5
