@@ -76,14 +76,14 @@ ODD = [
 
 
 def test_gossip_is_encrypted() -> None:
-    """Nobody without the key can read gossip."""
+    """Gossip cannot be read without the key."""
     datagram = seal(OLD).close(b"web-1 is at 97 %")
     assert b"web" not in datagram
     assert cause(seal(NEW), datagram) == "unknown key"
 
 
 def test_gossip_is_authenticated() -> None:
-    """Nobody without the key is heard."""
+    """Datagrams without the key are ignored."""
     datagram, receiver = bytearray(seal(OLD).close(b"web-1 is down")), seal(OLD)
     assert cause(receiver, b"web-1 is down") == "plain"
     assert cause(receiver, seal(NEW).close(b"web-1 is down")) == "unknown key"
@@ -92,7 +92,7 @@ def test_gossip_is_authenticated() -> None:
 
 
 def test_no_datagram_counts_twice() -> None:
-    """A node takes each datagram once."""
+    """A node accepts each datagram only once."""
     datagram, receiver = seal(OLD).close(b"web-1 is down"), seal(OLD)
     assert receiver.open(datagram) == b"web-1 is down"
     assert cause(receiver, datagram) == "replayed"
@@ -110,7 +110,7 @@ def test_an_open_agent_is_a_decision() -> None:
 
 
 def test_other_users_read_nothing(tmp_path: Path) -> None:
-    """Files with secrets are for their owner only"""
+    """Files with secrets are readable by their owner only."""
     former, folder = os.umask(0o022), tmp_path / "state"  # the usual one, with which others may read
     try:
         archive = Archive(folder / "history.db", 1_000_000)
@@ -146,7 +146,7 @@ print(Path("/proc/self/cmdline").read_text().split("\\0")[3:-1])
 
 
 def test_everybody_may_read_a_unit(tmp_path: Path) -> None:
-    """The unit of the service has no passwords."""
+    """The systemd unit contains no passwords."""
     assert [*options_of(None, {"notify": (CHANNEL,), "name": "x"})] == ["--name=x"]
     file = tmp_path / "environment"
     file.write_text("PRIOMON_DATA=1GB/month\nPRIOMON_NOTIFY=ntfy:former\n")
@@ -180,7 +180,7 @@ def test_commands_have_a_smaller_environment(monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_an_exchange_hides_its_code() -> None:
-    """The code never travels."""
+    """The code is never sent over the network."""
     secret = bytes(range(10))
     request = Request(secret)
     public = opened(request.datagram, secret)
@@ -193,7 +193,7 @@ def test_an_exchange_hides_its_code() -> None:
 
 
 def test_an_old_line_is_worth_little() -> None:
-    """An invitation ends"""
+    """An invitation expires."""
     host = Host()
     host.guest()
     host.now = 3599
@@ -208,7 +208,7 @@ def test_an_old_line_is_worth_little() -> None:
 
 
 def test_strangers_get_health_only() -> None:
-    """Other machines need a token"""
+    """Other machines need a token."""
     with pytest.raises(SettingsError, match="there is neither a key nor a token"):
         load({"http": "0.0.0.0:7947"}, {})
     door = access.gate(reader=Right.READ)
@@ -220,13 +220,13 @@ def test_strangers_get_health_only() -> None:
 
 
 def test_token_files_are_for_all() -> None:
-    """With token files this machine needs one too."""
+    """With token files, local clients need a token too."""
     assert access.ask(access.guarded())[0] == 401
     assert access.ask(access.gate())[0] == 200
 
 
 def test_reading_is_not_commanding() -> None:
-    """Readers cannot command."""
+    """Readers cannot change anything."""
     for path in ("/v1/leave", "/v1/silences", "/v1/invitations", "/v1/reload"):
         assert access.ask(access.guarded(), "POST", path, **access.READER)[0] == 403
         assert access.ask(access.gate(), "POST", path)[0] == 403  # a program on this machine
@@ -235,7 +235,7 @@ def test_reading_is_not_commanding() -> None:
 
 @pytest.mark.parametrize("header", ["x_forwarded_for", "x_forwarded_host", "x_real_ip", "forwarded", "via"])
 def test_a_proxy_on_this_machine_opens_nothing(header: str) -> None:
-    """A proxy speaks for others."""
+    """Proxied requests do not count as local."""
     door = access.gate(reader=Right.READ)
     door._tokens.trusts_machine = True
     assert access.ask(door)[0] == 200
@@ -244,7 +244,7 @@ def test_a_proxy_on_this_machine_opens_nothing(header: str) -> None:
 
 
 def test_a_newcomer_gets_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Agents never send each other tokens"""
+    """Agents never send each other tokens."""
     sent: list[Any] = []
     monkeypatch.setattr("priomon_node.client.Client.ask", lambda client, *_, **__: sent.append(client._headers.get("Authorization")))
     known = tokens.Tokens()
@@ -257,7 +257,7 @@ def test_a_newcomer_gets_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_ticket_is_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A ticket only reads, and ends after five minutes."""
+    """A ticket is read-only and expires after five minutes."""
     door, bearer = access.gate(commander=Right.COMMAND), {"authorization": f"Bearer {ticket_of(OLD)}"}
     door._tokens.keys = (OLD,)
     assert access.ask(door, **bearer)[0] == 200
@@ -272,7 +272,7 @@ def test_a_ticket_is_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_visitor_can_open_any_site() -> None:
-    """Other websites cannot use your browser"""
+    """Other websites cannot use your browser."""
     page = {"cookie": f"{access.COOKIE}={access.cookie('commander')}", "host": "web-1:7947"}
     for site in ({"sec_fetch_site": "cross-site"}, {"origin": "https://evil.example"}, {"origin": "null"}):
         for door in (access.gate(local=Right.COMMAND), access.guarded()):
@@ -280,7 +280,7 @@ def test_a_visitor_can_open_any_site() -> None:
 
 
 def test_there_is_room_for_who_asks(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Slow and many clients keep nobody out."""
+    """Slow or numerous clients cannot lock others out."""
 
     async def talk(clients: server.Clients) -> None:
         silent = [await clients.connect() for _ in range(40)]
@@ -297,7 +297,7 @@ def test_there_is_room_for_who_asks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_noise_is_no_message() -> None:
-    """Damaged datagrams change nothing."""
+    """Malformed datagrams change nothing."""
     random, replica, codec = Random(1), AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN), Codec("test")
     before, refused = [*replica.holdings.identities()], 0
     for _ in range(2000):
@@ -310,7 +310,7 @@ def test_noise_is_no_message() -> None:
 
 
 def test_names_cost_memory(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nobody fills an agent's memory."""
+    """Peers cannot exhaust an agent's memory."""
     assert replica_module.MOST_ORIGINS == 20_000
     monkeypatch.setattr(replica_module, "MOST_ORIGINS", 20)
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
@@ -320,7 +320,7 @@ def test_names_cost_memory(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_line_of_the_log_is_ours() -> None:
-    """Nobody forges lines of the log."""
+    """Peers cannot forge log lines."""
     logged = Logged("text")
     logged.log.report("node joined", name="x\r\n2026-01-01 error priomon_node: forged\x1b[31m")
     (line,) = logged.stream.getvalue().splitlines()
@@ -339,7 +339,7 @@ def service(still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_a_name_is_no_program(service: Service) -> None:
-    """A shell gets plain names only."""
+    """Only plain names are passed to a shell."""
     for name in ("web-1", "Büro", "机器_2", "हिन्दी", "ไทยที่", "9", "web.example.org", "web@[fd00::1]:7946"):
         assert is_plain(name)
         assert not any(map(is_plain, [f"-{name}", f"{name} ", f"{name}\n", f"{name}\u202e", f"{name}$", ""]))
@@ -352,7 +352,7 @@ def test_a_name_is_no_program(service: Service) -> None:
 
 
 def test_an_answer_is_text(still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch) -> None:
-    """No text from others commands a terminal"""
+    """Text from peers cannot control a terminal."""
     told = {"channels": [{"answer": "ok \x1b[2J\r\nnothing fires", "\x07": "\u202e", "code": 200}]}
     assert all_for_terminal(told) == {"channels": [{"answer": "ok ?[2J??nothing fires", "?": "?", "code": 200}]}
     monkeypatch.setattr("priomon_node.web.view.unready", lambda agent: "\x1b]0;title\x07")
@@ -361,7 +361,7 @@ def test_an_answer_is_text(still_agent: Callable[..., Any], monkeypatch: pytest.
 
 
 def test_a_name_is_text_elsewhere_too(monkeypatch: pytest.MonkeyPatch) -> None:
-    """No name becomes a formula"""
+    """A node name cannot become a formula."""
     past = {"times": [1.0], "node": "=1+1", "metrics": {"cpu": {"mean": [5.0]}}}
     assert [*_rows(past, [{"name": "cpu"}])] == [(1.0, "'=1+1", 5.0)]
     assert [for_spreadsheet(text) for text in ("web-1", " +1", "-1", "@x", "\t=1")] == ["web-1", "' +1", "'-1", "'@x", "'\t=1"]
@@ -388,7 +388,7 @@ def test_a_name_is_text_elsewhere_too(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_neighbour_may_be_broken() -> None:
-    """A member that lies, or is broken, ends no other agent."""
+    """A lying or broken member cannot crash other agents."""
     tell(seed=0)  # test_liar.py has more such stories
 
 
@@ -396,7 +396,7 @@ def test_a_neighbour_may_be_broken() -> None:
 
 
 def test_monitors_are_not_played_with(still_agent: Callable[..., Any]) -> None:
-    """Agents of `priomon run` take part in no experiments."""
+    """Agents started with `priomon run` never take part in experiments."""
     app: Any = create_app(program_of(still_agent()), tokens.Tokens(), SimpleNamespace(), lambda: None)
     assert not [route for route in app.routes if "experiment" in route.path]
 
