@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=schema.json
-# loss20 as the prototype would run it: all counters as JSON over HTTP to three peers each second, every sample published.
-# Nodes, graph, network, workload and seed are those of loss20.yaml, so that only the protocol differs.
-description: The workload of loss20 through the protocol of the prototype.
+# loss20 with the baseline protocol: every second, each node sends all version counters as JSON over HTTP to
+# three peers, and every sample is published. Nodes, topology, network, workload and seed are the same as in
+# loss20.yaml, so only the protocol differs.
+description: The workload of loss20 with the baseline protocol.
 seed: 1
 nodes: 1000
 duration: 60 s
@@ -22,7 +23,7 @@ network:
     kind: uniform
     low: 10 ms
     high: 100 ms
-  loss: 20 %              # TCP repeats what is lost: it costs bytes and time, not messages
+  loss: 20%               # TCP retransmits, so loss costs bytes and time, but no message is lost
 
 workload:
   kind: trace

@@ -1,14 +1,15 @@
 # yaml-language-server: $schema=schema.json
-# A sweep: what error bounds buy. All bounds are made wider or narrower together; the baseline publishes every sample.
-description: A hundred nodes; bounds against the bytes that they save.
+# A sweep that shows how much traffic the error bounds save. All bounds are scaled together. The baseline
+# publishes every sample.
+description: Traffic saved by wider or narrower error bounds, on 100 nodes.
 seed: 1
 nodes: 100
 duration: 60 s
-start: known             # nodes know each other from the beginning
+start: known             # the nodes already know each other
 
 network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
-  loss: 5 %
+  loss: 5%
 
 workload:
   kind: trace

@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=schema.json
-# Nodes come and go all the time, as laptops and phones do. Every departure has to be noticed, every newcomer to be met.
-description: A hundred nodes, thirty departures a minute, each back after half a minute on average.
+# Nodes join and leave all the time, like laptops and phones. The cluster must notice every departure and
+# every return.
+description: 100 nodes with 30 departures per minute; a node returns after 30 s on average.
 seed: 1
 nodes: 100
 duration: 120 s
@@ -11,16 +12,16 @@ detection:
 
 network:
   latency: {kind: uniform, low: 5 ms, high: 50 ms}
-  loss: 2 %
+  loss: 2%
 
 faults:
   - kind: churn
     at: 10 s
-    lasts: 80 s           # calm after that: the end shows whether all agree again
-    nodes: not node00     # one node is always there
-    per_minute: 30        # departures of all nodes together, at random moments
-    leave: 50 %           # every second says goodbye, the others crash
-    down: 30 s            # mean time until a node is back, as a newer generation of itself
+    lasts: 80 s           # no faults afterwards, to show whether the cluster converges
+    nodes: not node00     # one node always stays up
+    per_minute: 30        # departures in the whole cluster, at random times
+    leave: 50%            # half of them leave gracefully, the others crash
+    down: 30 s            # mean time until a node restarts
 
 workload:
   kind: synthetic

@@ -1,26 +1,26 @@
 # yaml-language-server: $schema=schema.json
-# A sweep: ways to find out who is alive, side by side, as datagrams are lost, as the cluster grows, and where nodes are slow.
-description: Three nodes crash; detectors against loss, number of nodes and starved nodes.
+# A sweep that compares failure detectors under packet loss, in larger clusters, and with slow nodes.
+description: Three nodes crash; failure detectors by packet loss, cluster size and share of CPU-starved nodes.
 seed: 1
 nodes: 50
 duration: 180 s
 start: known
 
 gossip:
-  strategy: scuttlebutt   # what is detected travels with either alike
+  strategy: scuttlebutt   # spreads the verdicts of all detectors in the same way
 
 detection:
   detector: swim
 
 network:
   latency: {kind: uniform, low: 5 ms, high: 50 ms}
-  loss: 10 %
+  loss: 10%
 
 faults:
   - kind: crash
     at: 40 s
     nodes: 3
-  - kind: starve          # these get the processor only now and then
+  - kind: starve          # these nodes only get CPU time occasionally
     at: 10 s
     nodes: 0 %
     blocked: 5 s
@@ -33,7 +33,7 @@ sweep:
   grid:
     detection.detector: [swim, phi, count]
   either:
-    - grid: {nodes: [50], network.loss: {from: 0 %, to: 30 %, points: 4}, faults.1.nodes: [0 %]}
-    - grid: {nodes: [200, 1000], network.loss: [10 %], faults.1.nodes: [0 %]}
-    - grid: {nodes: [50], network.loss: [10 %], faults.1.nodes: [4 %, 10 %, 20 %]}
+    - grid: {nodes: [50], network.loss: {from: 0%, to: 30%, points: 4}, faults.1.nodes: [0 %]}
+    - grid: {nodes: [200, 1000], network.loss: [10%], faults.1.nodes: [0 %]}
+    - grid: {nodes: [50], network.loss: [10%], faults.1.nodes: [4 %, 10 %, 20 %]}
   seeds: 3

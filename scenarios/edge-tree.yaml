@@ -1,15 +1,15 @@
 # yaml-language-server: $schema=schema.json
-# Edge sites behind narrow lines: the network underneath is a tree that grew hub by hub, and every byte counts.
-description: A hundred and fifty edge nodes on a tree of 2 Mbit/s lines.
+# Edge sites on slow links. The physical network is a tree with a few hubs, and bandwidth is scarce.
+description: 150 edge nodes on a tree of 2 Mbit/s links.
 nodes: 150
 duration: 120 s
 
 gossip:
-  period: 2 s             # half the rounds, half the bytes
+  period: 2 s             # half as many rounds, half the traffic
 
 topology:
   kind: barabasi-albert
-  attach: 1               # one link per new node: a tree
+  attach: 1               # one link per new node gives a tree
   role: underlay
   hop_latency:
     kind: normal
@@ -18,11 +18,11 @@ topology:
     minimum: 1 ms
 
 network:
-  loss: 1 %
-  bandwidth: 2 Mbit/s     # of each cable, shared by all that crosses it; 250 kB/s would mean the same
-  queue: 16 kB            # 64 ms of waiting, then datagrams are dropped
+  loss: 1%
+  bandwidth: 2 Mbit/s     # per link, shared by all traffic on it; the same as 250 kB/s
+  queue: 16 kB            # datagrams are dropped beyond 64 ms of queueing
 
-# Say what matters here: temperature is new, so it needs a unit and a bound; cpu may be off by 10 points instead of 5.
+# temperature is a custom metric, so it needs a unit and an error bound. The bound of cpu is 10 points instead of 5.
 metrics:
   cpu:
     bound: 10
@@ -31,7 +31,7 @@ metrics:
     bound: 1.5
     priority: critical
     signed: true
-    alarm: 85             # crossing it is published at once
+    alarm: 85             # crossing this threshold is published immediately
 
 workload:
   kind: synthetic
@@ -39,5 +39,5 @@ workload:
     model: diurnal
     mean: 45
     amplitude: 15
-    period: 10 min        # a short day, to see one in a short run
+    period: 10 min        # a short day, so that the run includes one
     noise: 0.5

@@ -1,23 +1,24 @@
 # yaml-language-server: $schema=schema.json
-# Half of the cluster dies at once, without a word. How soon do the others know, and does anybody accuse a node that lives?
-# Another share: --set "faults.0.nodes=80 %"; all of them in one table: python -m priomon_sim sweep scenarios/failures.yaml
-description: Two hundred nodes on a lossy network, of which half crash at the same moment.
+# Half of the cluster crashes at once. How quickly do the others notice, and is any healthy node declared dead?
+# Try another share with --set faults.0.nodes=80%, or all of them with:
+#   python -m priomon_sim sweep scenarios/failures.yaml
+description: 200 nodes with 5% packet loss; half of them crash at the same time.
 seed: 1
 nodes: 200
 duration: 60 s
-start: known              # as after a long uptime: all have met before anything happens
+start: known              # the nodes already know each other
 
 detection:
-  detector: swim          # whoever does not answer is asked again through others, then suspected, then held dead
+  detector: swim          # a silent node is probed through other nodes, then suspected, then declared dead
 
 network:
   latency: {kind: uniform, low: 5 ms, high: 50 ms}
-  loss: 5 %
+  loss: 5%
 
 faults:
   - kind: crash
     at: 15 s
-    nodes: 50 %           # drawn by the seed among those that run; or names: "node007, node01*"
+    nodes: 50 %           # a random sample of the running nodes; or names: "node007, node01*"
 
 workload:
   kind: synthetic

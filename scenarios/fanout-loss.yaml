@@ -1,10 +1,10 @@
 # yaml-language-server: $schema=schema.json
-# A sweep: how many peers to gossip with where datagrams are lost.
-description: A hundred nodes; fan-out against loss.
+# A sweep that shows how many peers a node should gossip with under packet loss.
+description: Fan-out and packet loss, on 100 nodes.
 seed: 1
 nodes: 100
 gossip:
-  strategy: scuttlebutt   # for the others the fan-out matters little
+  strategy: scuttlebutt   # fan-out matters little for the other strategies
 duration: 60 s
 
 network:
@@ -17,5 +17,5 @@ workload:
 sweep:
   grid:
     gossip.fanout: [1, 2, 3, 4]
-    network.loss: {from: 0 %, to: 40 %, points: 5}
+    network.loss: {from: 0%, to: 40%, points: 5}
   seeds: 6

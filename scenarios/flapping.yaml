@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=schema.json
-# A loose contact: three nodes lose the network for some seconds, again and again. Detection should calm down, not shout each time.
-description: Sixty nodes, three of which drop off the network every twenty seconds.
+# A loose cable: three nodes repeatedly lose the network for 12 s. The detector should adapt instead of
+# declaring them dead every time.
+description: 60 nodes, three of which drop off the network every 20 s.
 seed: 1
 nodes: 60
 duration: 140 s
 start: known
 
 detection:
-  detector: swim          # who came back from the dead lately is suspected for longer, up to six times
+  detector: swim          # waits up to six times as long for a node that recently came back
 
 faults:
   - {kind: partition, at: 10 s, lasts: 12 s, nodes: &loose "node01, node02, node03"}

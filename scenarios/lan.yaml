@@ -1,20 +1,20 @@
 # yaml-language-server: $schema=schema.json
-# One rack: everybody can reach everybody in 0.2 ms and next to nothing is lost, so rounds decide, not the network.
-description: A hundred nodes of one rack.
+# One rack, with 0.2 ms latency and almost no packet loss. The gossip period determines the lag, not the network.
+description: 100 nodes in one rack.
 nodes: 100
 duration: 60 s
 
 gossip:
-  period: 500 ms          # traffic is cheap here: halve the period, halve the lag
+  period: 500 ms          # traffic is cheap here, and half the period gives half the lag
 
 network:
   latency: 0.2 ms
-  loss: 0.01 %
+  loss: 0.01%
   bandwidth: 1 Gbit/s
 
 workload:
   kind: synthetic
-  cpu:                    # a model of your own in place of the built-in one; values are in the metric's unit, here %
+  cpu:                    # replaces the default model; values are in the metric's unit, here %
     model: ornstein-uhlenbeck
     mean: 55
     deviation: 20

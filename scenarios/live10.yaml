@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# Ten nodes that real agents can be on one machine: the scenario for asking whether the simulation tells the truth.
+# Ten real agents on one machine, to check the simulator against reality.
 #   python -m priomon_lab cluster scenarios/live10.yaml
 description: Ten nodes, run by real agents and simulated.
 seed: 1
@@ -7,20 +7,20 @@ nodes: 10
 duration: 60 s
 
 gossip:
-  strategy: scuttlebutt   # single runs and their twins can be compared: a tree depends on who of two is heard first
+  strategy: scuttlebutt   # comparable in a single run; a tree's shape depends on the order of arrival
   period: 1 s
-  sealed: true            # agents with a key encrypt: 33 B more in every datagram
+  sealed: true            # agents with a key encrypt, which adds 33 B to every datagram
 
 detection:
-  detector: swim          # as agents do by default
+  detector: swim          # the agents' default
 
-# One way, on top of what the machine's own network takes.
+# One-way delay, added to the machine's own network delay.
 network:
   latency:
     kind: uniform
     low: 5 ms
     high: 50 ms
-  loss: 0 %               # --set network.loss=20%
+  loss: 0%                # --set network.loss=20%
 
 workload:
   kind: trace

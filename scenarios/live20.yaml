@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=schema.json
-# What agents in containers send, and how late it is known. They measure the machine themselves: there is no workload.
+# Traffic and lag of agents in containers. They measure their real machine, so there is no workload.
 #   docker-compose up --detach --scale node=20
 #   python docs/measure_figure.py http://127.0.0.1:4000 live20 1
 description: Twenty nodes, run by real agents that measure their machine.
@@ -9,7 +9,7 @@ duration: 90 s
 
 gossip:
   strategy: tree
-  sealed: true            # agents with a key encrypt: 33 B more in every datagram
+  sealed: true            # agents with a key encrypt, which adds 33 B to every datagram
 
 detection:
   detector: swim

@@ -1,33 +1,33 @@
 # yaml-language-server: $schema=schema.json
-# The main job: a thousand nodes know each other's cpu, memory, network and storage although every fifth datagram is lost.
-description: A thousand nodes, 20 % loss, the load of a recorded machine.
+# The main benchmark: 1,000 nodes share their CPU, memory, network and storage with 20% packet loss.
+description: 1,000 nodes with 20% packet loss, replaying a recorded machine.
 seed: 1
 nodes: 1000
 duration: 60 s
 
-# Publish a sample only when it is further from the last published value than the metric's bound (cpu: 5 points).
+# Publish a sample only if it differs from the last published value by more than the error bound (cpu: 5 points).
 filter: bounded
 
-# As agents do it by default: news go up and down a tree once a period, and nodes find out who is alive.
+# The agents' defaults: updates travel up and down a tree once per period, and SWIM detects failures.
 gossip:
-  strategy: tree          # scuttlebutt compares versions with random peers instead
+  strategy: tree          # scuttlebutt would compare versions with random peers instead
   period: 1 s
 detection:
   detector: swim
 
-# Overlay: a node gossips with its 16 neighbours only, as peer sampling would give them.
+# An overlay: each node gossips only with its 16 neighbours, as it would with peer sampling.
 topology:
   kind: random-regular
   degree: 16
 
 network:
-  latency:                # one way; a plain "30 ms" would mean always 30 ms
+  latency:                # one way; a plain "30 ms" would be a constant delay
     kind: uniform
     low: 10 ms
     high: 100 ms
-  loss: 20 %              # every datagram on its own; for bursts see wan.yaml
+  loss: 20%               # independent for each datagram; see wan.yaml for bursts
 
-# One recorded machine; each node replays it from its own random place. One row lasts one gossip period.
+# Each node replays the same recording from a random offset. One row lasts one gossip period.
 workload:
   kind: trace
   path: traces/workstation.csv.gz

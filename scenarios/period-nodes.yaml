@@ -1,17 +1,17 @@
 # yaml-language-server: $schema=schema.json
-# A sweep: how often to gossip as a cluster grows.
-description: 25 to 400 nodes; the gossip period against the number of nodes.
+# A sweep that shows how often to gossip as a cluster grows.
+description: Gossip period and cluster size, from 25 to 400 nodes.
 seed: 1
 nodes: 100
 gossip:
-  strategy: scuttlebutt   # the others do not wait for rounds
+  strategy: scuttlebutt   # the other strategies do not wait for rounds
 duration: 60 s
 
 network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
-  loss: 5 %
+  loss: 5%
 
-sample_every: 1 s        # by the clock, so that the period changes how news travels and not how much there is
+sample_every: 1 s        # fixed, so that the period does not change the number of updates
 
 workload:
   kind: trace

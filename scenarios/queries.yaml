@@ -1,5 +1,6 @@
-# Reads through other nodes after a share of all has crashed: once the others have noticed, three still answer. The sweep draws the curve.
-description: Quorum reads among two hundred nodes of which a share has crashed
+# Quorum reads after some nodes have crashed. Once the crashes are detected, three nodes still answer. The sweep
+# varies the share of crashed nodes.
+description: Quorum reads among 200 nodes, some of which have crashed.
 nodes: 200
 duration: 100 s
 start: known

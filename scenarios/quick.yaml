@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
-# The smallest useful run: fifty nodes of one room, three seconds of your time. Change a value and run it again.
-description: Fifty nodes on a fast network; what the protocol does when nothing goes wrong.
-seed: 1            # the same seed gives the same run, on every machine
+# The smallest useful run: 50 nodes on a local network. It takes a few seconds. Change a value and run it again.
+description: 50 nodes on a fast network, without faults.
+seed: 1            # the same seed gives the same run on every machine
 nodes: 50
 duration: 20 s     # virtual time; units: ns, us, ms, s, min, h
 
@@ -13,4 +13,4 @@ network:
   latency: 1 ms
 
 workload:
-  kind: synthetic  # cpu, memory, network and storage drawn from built-in models
+  kind: synthetic  # cpu, memory, network and storage follow the default models

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=schema.json
-# Some nodes get the processor only now and then, as in Lifeguard's experiments (Dadgar et al., 2018). They are late, not dead; and what they
-# missed while they stood still is no reason to accuse others.
-description: A hundred and twenty-eight nodes, eight of them starved of the processor.
+# Some nodes only get CPU time occasionally, as in the Lifeguard experiments (Dadgar et al., 2018). They are slow
+# but alive, and they must not accuse other nodes because of messages that they missed.
+description: 128 nodes, eight of which are starved of CPU time.
 seed: 1
 nodes: 128
 duration: 120 s
@@ -18,8 +18,8 @@ faults:
     at: 15 s
     lasts: 75 s
     nodes: 8
-    blocked: 16 s         # stands still for so long on average ...
-    running: 500 ms       # ... and then runs for so long
+    blocked: 16 s         # mean time that a node is blocked ...
+    running: 500 ms       # ... and mean time that it then runs
 
 workload:
   kind: synthetic

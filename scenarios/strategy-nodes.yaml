@@ -1,13 +1,14 @@
 # yaml-language-server: $schema=schema.json
-# A sweep: strategies as a cluster grows, all with the same filter and fan-out. The baseline is the prototype as its users know it.
-description: 25 to 400 nodes; strategies side by side.
+# A sweep that compares strategies as a cluster grows, with the same filter and fan-out. The baseline is the
+# protocol of the original prototype with its own defaults.
+description: Strategies and cluster size, from 25 to 400 nodes.
 seed: 1
 nodes: 100
 duration: 60 s
 
 network:
   latency: {kind: uniform, low: 10 ms, high: 100 ms}
-  loss: 5 %
+  loss: 5%
 
 workload:
   kind: trace

@@ -1,19 +1,20 @@
 # yaml-language-server: $schema=schema.json
-# Replay a recording of your own: say which column holds what. `python -m priomon_lab record` makes such a file.
-description: Twenty nodes that replay a recorded machine; those beyond the recording reuse it from a random place.
+# Replays a recording, with an explicit mapping from columns to metrics. To record your own machine, run
+# `python -m priomon_lab record`.
+description: 20 nodes that replay one recorded machine, each from a random offset.
 nodes: 20
 duration: 5 min
 
-start: known              # as after a long uptime: at the start, everyone knows everyone's first values
+start: known              # the nodes already know each other's first values
 
 workload:
   kind: trace
   path: traces/workstation.csv.gz       # .csv or .csv.gz, relative to this file
-  every: period                         # virtual time that a row lasts: one gossip period (or a duration, such as 5 s)
-  gaps: hold                            # a missing cell repeats the last value, and is counted
+  every: period                         # how long a row lasts: one gossip period, or a duration such as 5 s
+  gaps: hold                            # fill missing cells with the last value, and report how many
   columns:
     time: time_s
-    node: none                          # or the column that names the machine, if several are in the file
+    node: none                          # or the column with the machine's name, if the file has several
     cpu: cpu_percent
     memory: memory_percent
     storage: storage_percent

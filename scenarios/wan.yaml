@@ -1,29 +1,30 @@
 # yaml-language-server: $schema=schema.json
-# Sites of a continent: the graph is the network underneath. Any two nodes may gossip; a datagram crosses every hop between them.
-description: Two hundred nodes across a wide-area network that loses datagrams in bursts.
+# Sites across a continent. The graph is the physical network: any two nodes can gossip, and a datagram crosses
+# every hop between them.
+description: 200 nodes on a wide-area network with bursty packet loss.
 nodes: 200
 duration: 120 s
 
 topology:
-  kind: random-geometric  # sites in the plane, linked when near
+  kind: random-geometric  # sites at random positions, linked if they are close
   role: underlay
-  hop_latency:            # drawn for each hop: mostly short, with the long tail of the internet
+  hop_latency:            # per hop: usually short, with a long tail
     kind: lognormal
     median: 8 ms
     sigma: 0.5
 
 network:
-  loss:                   # now and then a site's line is bad for two seconds
+  loss:                   # about once a minute, a site's connection is bad for 2 s
     kind: bursts
     apart: 60 s
     lasts: 2 s
-    heavy: 50 %
-    usual: 0.1 %
-  reorder:                # a few datagrams take a detour
-    share: 1 %
+    heavy: 50%
+    usual: 0.1%
+  reorder:                # a few datagrams arrive late
+    share: 1%
     extra: 50 ms
 
-# Storage changes slowly and matters little across a continent: do not measure it.
+# Storage changes slowly and matters little here, so it is not measured.
 metrics:
   storage:
     enabled: false

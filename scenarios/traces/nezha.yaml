@@ -1,8 +1,9 @@
 # yaml-language-server: $schema=../schema.json
-# A tournament on measured microservices: 46 pods of the public data set Nezha (https://github.com/IntelligentDDS/Nezha, MIT licence),
-# one of its samples per round, so that nothing is held still between samples. The data set is not part of this repository; README.md in
-# this folder says how to get it. Another path is named with --set workload.path=PATH, relative to this folder.
-description: A thousand nodes that replay the pods of Nezha; strategies, loss and detection.
+# A tournament on real microservice metrics: 46 pods from the public data set Nezha
+# (https://github.com/IntelligentDDS/Nezha, MIT licence). Each round replays one sample, so no value is repeated.
+# The data set is not included; README.md in this folder explains how to get it. To use another file, pass
+# --set workload.path=PATH, relative to this folder.
+description: 1,000 nodes that replay Nezha's pods, by strategy, packet loss and failure detector.
 seed: 1
 nodes: 1000
 duration: 60 s
@@ -19,7 +20,7 @@ topology:
   degree: 16
 
 metrics:
-  storage: {enabled: false}          # the data set has none
+  storage: {enabled: false}          # not in the data set
 
 workload:
   kind: trace
@@ -35,6 +36,6 @@ workload:
 sweep:
   grid:
     gossip.strategy: [scuttlebutt, rumor, tree]
-    network.loss: [0 %, 20 %]
+    network.loss: [0%, 20%]
     detection.detector: [none, swim]
   seeds: 3
