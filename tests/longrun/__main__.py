@@ -35,6 +35,7 @@ def print_verdict(scenario):
     print(f"{world.time() / DAY:.0f} days, {counts['guests']} guests, {counts['removals']} removals")
     print(f"{verdict.incidents.total()} incidents ({by_rule}), {verdict.notifications} notifications")
     print(f"{lost} lost, {false} false, {duplicates} sent twice, {len(world.errors)} exceptions; {time.process_time():.0f} s of CPU time")
+    print(f"trace hash {world.trace.hexdigest()}")
     return not (lost or false or world.errors) and duplicates <= MAX_DUPLICATE_SHARE * verdict.notifications
 
 

@@ -6,8 +6,11 @@ socket, threads, the kernel's view of memory and disks, and the process that sen
 
 import asyncio
 import contextvars
+import hashlib
 import json
 import os
+import random
+import secrets
 import time
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager
@@ -56,6 +59,7 @@ class World:
         self.receiver_is_up = True
         self.on_message = lambda message: None
         self.errors = []  # unexpected exceptions in agents
+        self.trace = hashlib.blake2b(digest_size=8)  # of all datagrams and notifications, to compare runs
         self.token_file = folder / "admin.token"
         self.token_file.write_text(ADMIN_TOKEN)
         self.token_file.chmod(0o600)
@@ -69,6 +73,7 @@ class World:
         self.skipped_seconds += seconds
 
     def deliver(self, data, sender, target):
+        self.trace.update(f"{self.time()} {sender.address} {target} {len(data)}".encode())
         receiver = self.sockets.get(target)
         if receiver is None or self.random.random() < PACKET_LOSS:
             return
@@ -81,6 +86,7 @@ class World:
             raise ChannelError("the alert changed", is_outdated=True)
         if not self.receiver_is_up:
             raise ChannelError("connection refused")
+        self.trace.update(json.dumps(message).encode())
         self.on_message(message)
         return "200"
 
@@ -109,7 +115,13 @@ class World:
         async def listens(_channel):
             return self.receiver_is_up
 
+        # Nonces must come from the seed too. A channel is stored encrypted, and the hash of the
+        # ciphertext decides in which order agents exchange it.
+        nonces = Random(self.random.random())
+        random.seed(self.random.random())
         replacements = [
+            (os, "urandom", nonces.randbytes),
+            (secrets, "token_bytes", nonces.randbytes),
             (time, "time", wall_clock),
             (time, "time_ns", lambda: round(wall_clock() * 1e9)),
             (time, "clock_gettime_ns", boot_clock_ns),

@@ -25,6 +25,13 @@ def test_no_alert_is_lost_across_a_power_cut():
 
 
 @pytest.mark.verify
+def test_two_runs_of_one_seed_send_the_same_traffic():
+    runs = [long_run("--days", "1", "--event", "power_cut") for _ in range(2)]
+    first, second = (re.search(r"trace hash (\w+)", done.stdout)[1] for done in runs)
+    assert first == second
+
+
+@pytest.mark.verify
 def test_no_alert_is_lost_in_any_kind_of_event():
     assert_passed(long_run("--days", "9"), min_incidents=200)
 
