@@ -73,7 +73,7 @@ class Ledger(Values):
         if version > LARGEST_VERSION:
             raise VersionOverflowError(f"{self.identities[slot].name} published more than {LARGEST_VERSION} times")
         if version >= self.depth:
-            self._deepen(self.depth)
+            self._deepen(self.depth // 2)
         line = slot * self.depth + version
         self._newest.cells[slot] = version
         self.published.cells[line] = self.time(now)

@@ -110,4 +110,5 @@ def test_recorder_drops_tracks_during_the_run_once_they_exceed_the_page(monkeypa
     recorder = Recorder([], [0, 1, 2], [0, 1])
     for version in range(1, 5):
         recorder.learn_many(np.array([[version, 2, track, version, track, version - 1] for track in (0, 1)]))
-    assert [len(rows) // 4 for rows in recorder.learned] == [4]
+    assert recorder.learned.tracks == 1
+    assert recorder.learned.of_track(0).tolist() == [[version, 2, 0, version] for version in range(1, 5)]

@@ -212,7 +212,7 @@ def test_who_holds_what_is_recorded_at_every_look() -> None:
     run = Run()
     run.tell(0, published(1, 40), run.held(1, 1, 0), run.held(2, 1, 0))
     run.tell(1, run.held(1, 0, 0), run.held(2, 1, 0))
-    assert [learned.tolist() for learned in run.recorder.learned] == [[200, 1, NOBODY, 1], []]
+    assert [run.recorder.learned.of_track(track).tolist() for track in (0, 1)] == [[[200, 1, NOBODY, 1]], []]
     assert [times.tolist() for times, _ in run.traces.published()] == [[40], []]
 
 
