@@ -40,7 +40,7 @@ RUN python -m priomon_sim scenarios/quick.yaml --output /tmp/quick --quiet \
  && rm -r /tmp/quick && chmod -R a+rwX /var/cache/priomon
 # Keeps what agents and health checks compile: else every start would do so again, for four times as long and with 2 MB more.
 RUN export PYTHONDONTWRITEBYTECODE= && ! priomon healthcheck \
- && python -c "import priomon_node.cli.up, priomon_node.history.keeper, priomon_node.network.seal, priomon_node.web.api"
+ && python -c "import priomon_node.cli.up, priomon_node.history.service, priomon_node.network.seal, priomon_node.web.api"
 
 USER 10001
 EXPOSE 7946/udp 7947

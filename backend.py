@@ -1,4 +1,7 @@
-"""Builds the package with setuptools. If PRIOMON_COMPILE is set, asks PyPI for Cython, and for a C compiler where the machine has none."""
+"""Builds the package with setuptools.
+
+If PRIOMON_COMPILE is set, asks PyPI for Cython, and for a C compiler where the machine has none.
+"""
 
 import os
 import shutil
@@ -21,6 +24,9 @@ def get_requires_for_build_editable(config_settings: Any = None) -> list[str]:
 
 
 def _compiler() -> list[str]:
-    if not os.environ.get("PRIOMON_COMPILE") or not (Path(sysconfig.get_path("include")) / "Python.h").exists():
+    if (
+        not os.environ.get("PRIOMON_COMPILE")
+        or not (Path(sysconfig.get_path("include")) / "Python.h").exists()
+    ):
         return []
     return ["cython>=3.1", *([] if shutil.which(os.environ.get("CC", "cc")) else ["ziglang"])]

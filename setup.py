@@ -1,7 +1,8 @@
 """Compiles core and simulator if PRIOMON_COMPILE is set. All else is in setup.cfg.
 
-Otherwise, and where that is impossible, PrioMon is installed as plain Python, which gives the same results. Agents do not need more;
-simulations take several times as long, until `priomon sim compile`.
+Otherwise, and where that is impossible, PrioMon is installed as plain Python, which gives the same
+results. Agents do not need more; simulations take several times as long, until `priomon sim
+compile`.
 """
 
 import os
@@ -16,18 +17,27 @@ def compiled() -> dict[str, Any]:
     """What setuptools needs to know to compile."""
     spec = spec_from_file_location("compiling", "priomon_sim/compiling.py")
     assert spec and spec.loader
-    compiling = module_from_spec(spec)  # importing the package would import what may not be installed yet
+    # Importing the package would import what may not be installed yet.
+    compiling = module_from_spec(spec)
     spec.loader.exec_module(compiling)
 
     class Build(compiling.Compile):  # type: ignore[misc, name-defined]
-        """Compiles all modules or none, because a compiled module does not work with the plain form of another."""
+        """Compiles all modules or none, because a compiled module does not work with the plain form
+        of another.
+        """
 
         def run(self) -> None:
             """Compile, or say why not."""
             try:
                 super().run()
             except Exception as error:
-                print(f"PrioMon is installed as plain Python, which takes several times as long to simulate: {error}", file=sys.stderr)
+                print(
+                    (
+                        "PrioMon is installed as plain Python, which takes several times as long "
+                        f"to simulate: {error}"
+                    ),
+                    file=sys.stderr,
+                )
                 self.extensions = []
 
     return {"ext_modules": compiling.extensions(), "cmdclass": {"build_ext": Build}}

@@ -1,7 +1,8 @@
 """Measures what a mass failure costs one agent: `python benchmarks/mass_failure.py [MEMBERS...]`.
 
-One real agent runs in virtual time among members that only answer its pings. 49% of them die at once, and later return at once. The script
-prints the number of messages each way and the longest step of the event loop, in processor time.
+One real agent runs in virtual time among members that only answer its pings. 49% of them die at
+once, and later return at once. The script prints the number of messages each way and the longest
+step of the event loop, in processor time.
 """
 
 from __future__ import annotations
@@ -18,13 +19,13 @@ sys.path.insert(0, str(Path(__file__).parent.parent))
 
 from priomon_core.config import DetectionSettings, GossipSettings
 from priomon_core.filter import Publisher
-from priomon_core.identity import Address, Identity, describe
+from priomon_core.identity import Address, Identity, format_description
 from priomon_core.messages import Ask, Call, Claim, State, Update
 from priomon_core.metrics import BUILT_IN
-from priomon_node.alerts.rules import BUILT_IN as RULES
 from priomon_node.alerts.service import Alerting
 from priomon_node.logs import Log
-from tests.node.virtual_cluster import Cluster, VirtualLoop, each_second
+from priomon_node.settings.rules import BUILT_IN_RULES as RULES
+from tests.support.virtual_cluster import VirtualCluster, VirtualLoop, call_each_second
 
 DYING_PERCENT = 49
 
@@ -42,7 +43,7 @@ class Inbox:
         return "ok"
 
 
-class Crowd(Cluster):
+class Crowd(VirtualCluster):
     """The agent n0, and members that exist only in its replica."""
 
     def __init__(self, loop: VirtualLoop, count: int) -> None:
@@ -51,12 +52,17 @@ class Crowd(Cluster):
         self.inbox: Any = Inbox()
         self.start("n0")
         self.agent = agent = self.agents["n0"]
-        alerting = Alerting(agent, RULES, [self.inbox], Log("text", "info", io.StringIO()), lambda: None, str)
-        looks = each_second(lambda: agent.roll.look(agent.now_ns(), int(time.time())), alerting.alerts.evaluate)
-        self.tasks = [loop.create_task(looks), loop.create_task(alerting.messenger.run())]
+        alerting = Alerting(
+            agent, RULES, [self.inbox], Log("text", "info", io.StringIO()), lambda: None, str
+        )
+        looks = call_each_second(
+            lambda: agent.registry.update(agent.now_ns(), int(time.time())),
+            alerting.evaluator.evaluate,
+        )
+        self.tasks = [loop.create_task(looks), loop.create_task(alerting.dispatcher.run())]
         self.addresses = [Address(f"10.1.{i // 250}.{1 + i % 250}", 7946) for i in range(count - 1)]
 
-    def carry(self, data: bytes, source: Address, target: Address) -> None:
+    def deliver(self, data: bytes, source: Address, target: Address) -> None:
         if target in self.answering:
             self.loop.call_soon(self._acknowledge, self.answering[target])
 
@@ -65,9 +71,14 @@ class Crowd(Cluster):
         self.agent.flush()
 
     async def boot(self, addresses: Sequence[Address], generation: int) -> None:
-        replica, levels = self.agent.replica, tuple(Publisher(BUILT_IN).select([20.0, 40.0, 2e5, 30.0], 0))
+        replica, levels = (
+            self.agent.replica,
+            tuple(Publisher(BUILT_IN).select([20.0, 40.0, 2e5, 30.0], 0)),
+        )
         for address in addresses:
-            member = self.answering[address] = Identity(f"host-{address.host}", generation, address, describe(BUILT_IN))
+            member = self.answering[address] = Identity(
+                f"host-{address.host}", generation, address, format_description(BUILT_IN)
+            )
             slot = replica.introduce(member)
             assert slot is not None
             replica.values.store(slot, Update(1, 0, levels), self.agent.now_ns())
@@ -81,7 +92,9 @@ class Crowd(Cluster):
         for address in addresses:
             victim = self.answering.pop(address)
             for state in (State.SUSPECT, State.DEAD):
-                self.agent.watch.membership.hear(Claim(victim.key, state, 0, witness), self.agent.now_ns())
+                self.agent.watch.membership.apply_claim(
+                    Claim(victim.key, state, 0, witness), self.agent.now_ns()
+                )
 
 
 def longest_step(crowd: Crowd, seconds: float) -> float:
@@ -103,7 +116,9 @@ def longest_step(crowd: Crowd, seconds: float) -> float:
 
 
 def measure(count: int) -> tuple[list[int], list[int], float]:
-    """Return the sizes of the messages about the deaths and about the returns, and the longest step."""
+    """Return the sizes of the messages about the deaths and about the returns, and the longest
+    step.
+    """
     loop = VirtualLoop()
     try:
         crowd = Crowd(loop, count)
@@ -123,4 +138,7 @@ def measure(count: int) -> tuple[list[int], list[int], float]:
 if __name__ == "__main__":
     for members in map(int, sys.argv[1:] or ["500", "2000"]):
         down, back, step = measure(members)
-        print(f"{members} members: alerts per message: down {down}, back {back}; longest step {step:.3f} s")
+        print(
+            f"{members} members: alerts per message: down {down}, back {back}; "
+            f"longest step {step:.3f} s"
+        )

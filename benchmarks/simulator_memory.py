@@ -1,4 +1,5 @@
-"""Compare the peak memory of a long and a short run of loss20 with 200 nodes, and each with the estimate of `validate`.
+"""Compare the peak memory of a long and a short run of loss20 with 200 nodes, and each with the
+estimate of `validate`.
 
 python benchmarks/simulator_memory.py
 """
@@ -16,14 +17,21 @@ SCENARIO = Path(__file__).parent.parent / "scenarios/loss20.yaml"
 def measure(seconds: int) -> float:
     """Run the scenario, print its peak memory beside the estimate, and return the peak in MB."""
     arguments = [str(SCENARIO), "--set", "nodes=200", "--set", f"duration={seconds} s"]
-    validated = subprocess.check_output([sys.executable, "-m", "priomon_sim", "validate", *arguments], text=True)
+    validated = subprocess.check_output(
+        [sys.executable, "-m", "priomon_sim", "validate", *arguments], text=True
+    )
     with TemporaryDirectory() as folder:
-        process = subprocess.Popen([sys.executable, "-m", "priomon_sim", *arguments, "--quiet", "-o", folder])
+        process = subprocess.Popen(
+            [sys.executable, "-m", "priomon_sim", *arguments, "--quiet", "-o", folder]
+        )
         _, status, usage = os.wait4(process.pid, 0)
     if status:
         sys.exit("the run failed")
     peak = usage.ru_maxrss * 1024 / 1e6
-    print(f"{seconds} s: peak {peak:.0f} MB, estimate {re.findall(r'([0-9,]+) MB of memory', validated)[0]} MB")
+    print(
+        f"{seconds} s: peak {peak:.0f} MB, estimate "
+        f"{re.findall(r'([0-9,]+) MB of memory', validated)[0]} MB"
+    )
     return peak
 
 

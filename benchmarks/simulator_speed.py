@@ -1,4 +1,5 @@
-"""Compare the processor time of `bench exchange` and of loss20 with that in another compiled checkout, which has its own .venv.
+"""Compare the processor time of `bench exchange` and of loss20 with that in another compiled
+checkout, which has its own .venv.
 
 python benchmarks/simulator_speed.py ../priomon-0.2.0 [REPEATS]
 """
@@ -15,7 +16,12 @@ HERE = Path(__file__).parent.parent
 def processor_seconds(checkout: Path, arguments: list[str]) -> float:
     """Run the simulator of a checkout and return the processor time of the whole command."""
     before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    subprocess.run([checkout / ".venv/bin/python", "-m", "priomon_sim", *arguments], cwd=checkout, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(
+        [checkout / ".venv/bin/python", "-m", "priomon_sim", *arguments],
+        cwd=checkout,
+        check=True,
+        stdout=subprocess.DEVNULL,
+    )
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
 
@@ -25,16 +31,25 @@ def compare(other: Path, arguments: list[str], repeats: int) -> None:
     with TemporaryDirectory() as folder:
         times = [
             [
-                processor_seconds(checkout, [word.format(output=f"{folder}/{side}-{turn}") for word in arguments])
+                processor_seconds(
+                    checkout, [word.format(output=f"{folder}/{side}-{turn}") for word in arguments]
+                )
                 for side, checkout in enumerate((other, HERE))
             ]
             for turn in range(repeats)
         ]
     theirs, ours = map(min, zip(*times, strict=True))
-    print(f"{' '.join(arguments[:2])}: {theirs:.2f} s there, {ours:.2f} s here, ratio {ours / theirs:.2f}")
+    print(
+        f"{' '.join(arguments[:2])}: {theirs:.2f} s there, {ours:.2f} s here, "
+        f"ratio {ours / theirs:.2f}"
+    )
 
 
 if __name__ == "__main__":
     repeats = int(sys.argv[2]) if len(sys.argv) > 2 else 3
     compare(Path(sys.argv[1]).resolve(), ["bench", "exchange"], repeats)
-    compare(Path(sys.argv[1]).resolve(), ["run", "scenarios/loss20.yaml", "--quiet", "-o", "{output}"], repeats)
+    compare(
+        Path(sys.argv[1]).resolve(),
+        ["run", "scenarios/loss20.yaml", "--quiet", "-o", "{output}"],
+        repeats,
+    )

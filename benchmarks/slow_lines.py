@@ -1,4 +1,6 @@
-"""Measure how a cluster copes with slow lines: python benchmarks/slow_lines.py [--nodes N] [--seed S] KBIT_PER_SECOND..."""
+"""Measure how a cluster copes with slow lines: python benchmarks/slow_lines.py [--nodes N] [--seed
+S] KBIT_PER_SECOND...
+"""
 
 from __future__ import annotations
 
@@ -9,7 +11,9 @@ import priomon_sim as sim
 
 
 def measure(speed: int, nodes: int, seed: int) -> str:
-    """Run a cluster with one critical and one low-priority metric for two minutes, and describe the second minute."""
+    """Run a cluster with one critical and one low-priority metric for two minutes, and describe the
+    second minute.
+    """
     run = sim.run(
         nodes=nodes,
         seed=seed,
@@ -35,7 +39,10 @@ def measure(speed: int, nodes: int, seed: int) -> str:
     critical = run.dissemination_seconds_by_class["critical"]["t99"] or math.inf
     low_lag = run.lag_seconds_by_class["low"]["p99"]
     deaths = run.summary["detection"]["accused"]["death"]
-    return f"{speed} kbit/s: critical to 99% {critical:.1f} s, low lag p99 {low_lag:.1f} s, dropped {run.loss:.1%}, false deaths {deaths}"
+    return (
+        f"{speed} kbit/s: critical to 99% {critical:.1f} s, low lag p99 {low_lag:.1f} s, "
+        f"dropped {run.loss:.1%}, false deaths {deaths}"
+    )
 
 
 def main() -> None:

@@ -9,9 +9,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from priomon_results.store import Store
-from priomon_sim.bench import HEADER
+from priomon_sim.runner.bench import HEADER
 
-ROWS = [(float(t), node, t * 1000, t, t * 1000, 1000, 0.5) for t in range(20) for node in range(1000)]
+ROWS = [
+    (float(t), node, t * 1000, t, t * 1000, 1000, 0.5) for t in range(20) for node in range(1000)
+]
 
 
 def timed(name: str, work: Callable[[], object]) -> None:
@@ -30,4 +32,7 @@ if __name__ == "__main__":
         with store.transaction():
             timed("write, sqlite-utils", lambda: store.db.table("node_sample").insert_all(records))
         timed("read into arrays, cursor", lambda: store.rows(first.run, "node_sample"))
-        timed("read into dicts, sqlite-utils", lambda: store.select("node_sample", "run = ?", first.run))
+        timed(
+            "read into dicts, sqlite-utils",
+            lambda: store.select("node_sample", "run = ?", first.run),
+        )

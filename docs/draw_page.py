@@ -2,7 +2,8 @@
 
 PYTHONPATH=. python docs/draw_page.py
 
-It needs Chromium, as the tests with a browser do. The picture in the repository was made with Inter as the system's font.
+It needs Chromium, as the tests with a browser do. The picture in the repository was made with Inter
+as the system's font.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from pathlib import Path
 
 from PIL import Image
 
-from tests.node.test_page import answers, free_port
+from tests.node.web.test_page_in_browser import answers, free_port
 from tests.until import until
 from tests.visitor import visiting
 
@@ -26,7 +27,9 @@ COLOURS = 200  # in the picture, which then takes a third of the space
 
 def main() -> None:
     port = free_port()
-    agent = subprocess.Popen([sys.executable, "-m", "tests.node.pretend_cluster", "20", "--http", f"127.0.0.1:{port}"])
+    agent = subprocess.Popen(
+        [sys.executable, "-m", "tests.support.demo_cluster", "20", "--http", f"127.0.0.1:{port}"]
+    )
     try:
         until(lambda: answers("127.0.0.1", port))
         with visiting(PICTURE.parent) as visitor:
@@ -34,7 +37,8 @@ def main() -> None:
             visitor.emulate("light", deviceScaleFactor=2, mobile=False, **SIZE)
             visitor.site = f"http://127.0.0.1:{port}"
             visitor.open("/")
-            visitor.until("#notices li:nth-child(2) time", "for 2 min")  # once the disk that fills was noticed
+            # Once the disk that fills was noticed.
+            visitor.until("#notices li:nth-child(2) time", "for 2 min")
             shot = visitor.driver.execute_cdp_cmd("Page.captureScreenshot", {})
     finally:
         agent.kill()

@@ -2,8 +2,8 @@
 
 PYTHONPATH=. python docs/draw_play.py
 
-It simulates scenarios/partition.yaml, and needs Chromium, as the tests with a browser do. The pictures in the repository were made with
-Inter as the system's font.
+It simulates scenarios/partition.yaml, and needs Chromium, as the tests with a browser do. The
+pictures in the repository were made with Inter as the system's font.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from typing import Any
 
 from PIL import Image
 
-from priomon_results.recording import write_page
-from priomon_sim.experiment import record
+from priomon_results.recording import write_player
+from priomon_sim.runner.experiment import record_replay
 from priomon_sim.scenario.document import load
 from tests.until import until
 from tests.visitor import Visitor, visiting
@@ -29,8 +29,12 @@ SIZE = {"width": 1280, "height": 720}
 COLOURS = 200
 RATE = 7  # frames per second
 CLIP = {"x": 0, "y": 0, "width": 915, "height": 600, "scale": 0.7}
-SCENES = {"update": 6.5, "cut": 6.5, "healing": 7.0}  # the first of each kind, and for how many seconds it is shown
-TALE = "player.play(false); player.go(player.story.chapters.find(({ kind }) => kind === arguments[0]).from + arguments[1])"
+# The first of each kind, and for how many seconds it is shown.
+SCENES = {"update": 6.5, "cut": 6.5, "healing": 7.0}
+TALE = (
+    "player.play(false); player.go(player.story.chapters.find(({ kind }) => kind === "
+    "arguments[0]).from + arguments[1])"
+)
 
 
 def shot(visitor: Visitor, **options: Any) -> Image.Image:
@@ -40,7 +44,9 @@ def shot(visitor: Visitor, **options: Any) -> Image.Image:
 
 def frames(visitor: Visitor) -> Iterator[Image.Image]:
     """The scenes, frame by frame: the page's own clock stands still."""
-    visitor.driver.execute_script("window.requestAnimationFrame = () => 0; window.clock = player.last;")
+    visitor.driver.execute_script(
+        "window.requestAnimationFrame = () => 0; window.clock = player.last;"
+    )
     for kind, seconds in SCENES.items():
         visitor.driver.execute_script(f"{TALE}; player.play(true)", kind, 0.1)
         for _ in range(round(seconds * RATE)):
@@ -50,19 +56,35 @@ def frames(visitor: Visitor) -> Iterator[Image.Image]:
 
 def main() -> None:
     with TemporaryDirectory() as folder, visiting(PICTURES) as visitor:
-        write_page(record(load(SCENARIO), lambda now: None), "partition", Path(folder) / "play.html")
+        write_player(
+            record_replay(load(SCENARIO), lambda now: None), "partition", Path(folder) / "play.html"
+        )
         visitor.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
         visitor.emulate("light", deviceScaleFactor=2, mobile=False, **SIZE)
         visitor.site = f"file://{folder}/"
         visitor.open("play.html")
         until(lambda: visitor.driver.execute_script("return !!window.player"))
         visitor.driver.execute_script(TALE, "cut", 2.2)
-        until(lambda: visitor.driver.execute_script("return player.stage.goal !== '' && player.stage.rests"))
-        shot(visitor).quantize(COLOURS, Image.Quantize.MAXCOVERAGE).save(PICTURES / "play.png", optimize=True)
+        until(
+            lambda: visitor.driver.execute_script(
+                "return player.stage.goal !== '' && player.stage.rests"
+            )
+        )
+        shot(visitor).quantize(COLOURS, Image.Quantize.MAXCOVERAGE).save(
+            PICTURES / "play.png", optimize=True
+        )
         visitor.emulate("light", deviceScaleFactor=1, mobile=False, **SIZE)
         visitor.driver.execute_script("player.stage.resize()")
         first, *others = frames(visitor)
-        first.save(PICTURES / "play.webp", save_all=True, append_images=others, duration=1000 // RATE, loop=0, quality=45, method=4)
+        first.save(
+            PICTURES / "play.webp",
+            save_all=True,
+            append_images=others,
+            duration=1000 // RATE,
+            loop=0,
+            quality=45,
+            method=4,
+        )
 
 
 if __name__ == "__main__":

@@ -1,4 +1,5 @@
-"""Writes settings.md: every setting of a scenario, of the protocol and of an agent, every built-in metric, every verb and option.
+"""Writes settings.md: every setting of a scenario, of the protocol and of an agent, every built-in
+metric, every verb and option.
 
 python docs/generate_settings.py            write docs/settings.md
 python docs/generate_settings.py --check    exit with 1 if it is stale
@@ -20,16 +21,16 @@ from pydantic import BaseModel
 from pydantic.fields import FieldInfo
 
 from priomon_core.config import DetectionSettings, GossipSettings
-from priomon_core.metrics import BUILT_IN, USUAL
+from priomon_core.metrics import BUILT_IN, STANDARD_METRICS
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
-from priomon_node.cli.run import flags as agent_flags
+from priomon_node.cli.run import setting_options as agent_flags
 from priomon_node.settings.agent import FILE_ONLY, PREFIX, AgentSettings, former
 from priomon_results.schema import TABLES, VIEWS
 from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.messages import TAGS
-from priomon_sim.scenario.settings import ClassName, Settings, Shorthand, Word, descriptions
+from priomon_sim.scenario.error_messages import TAG_KEYS
+from priomon_sim.scenario.fields import ClassName, Keyword, Settings, Shorthand, field_descriptions
 from priomon_sim.scenario.units import Quantity
 
 TARGET = Path(__file__).parent / "settings.md"
@@ -106,13 +107,20 @@ def page() -> str:
         _table(("View", "Has a row for"), ((_code(name), text) for name, text in VIEWS.items())),
     ]
     parts += [AGENTS, _agents(), COMMANDS]
-    for program, group in (("priomon", node_cli), ("priomon sim", sim_cli), ("priomon lab", lab_cli)):
+    for program, group in (
+        ("priomon", node_cli),
+        ("priomon sim", sim_cli),
+        ("priomon lab", lab_cli),
+    ):
         parts += _commands(program, group)
     return "\n".join(part.strip() + "\n" for part in parts)
 
 
 def _table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    return "".join(f"| {' | '.join(map(_one_line, line))} |\n" for line in (header, ["---"] * len(header), *rows))
+    return "".join(
+        f"| {' | '.join(map(_one_line, line))} |\n"
+        for line in (header, ["---"] * len(header), *rows)
+    )
 
 
 def _one_line(cell: str) -> str:
@@ -127,7 +135,9 @@ def _code(value: Any) -> str:
 
 
 def _models(model: type[BaseModel]) -> list[type[BaseModel]]:
-    """`model`, the models that its settings take, and what they inherit from, each once and in the order of their first mention."""
+    """`model`, the models that its settings take, and what they inherit from, each once and in the
+    order of their first mention.
+    """
     found: dict[type[BaseModel], None] = {}
 
     def visit(one: type[BaseModel]) -> None:
@@ -151,7 +161,11 @@ def _parents(model: type[BaseModel]) -> list[type[BaseModel]]:
 
 def _own(model: type[BaseModel]) -> list[str]:
     """The settings that a model has beyond those that it inherits, and the key in its title."""
-    return [name for name in model.model_fields if name in model.__annotations__ and name not in TAGS]
+    return [
+        name
+        for name in model.model_fields
+        if name in model.__annotations__ and name not in TAG_KEYS
+    ]
 
 
 def _inner_models(hint: Any) -> Iterator[type[BaseModel]]:
@@ -163,7 +177,7 @@ def _inner_models(hint: Any) -> Iterator[type[BaseModel]]:
 
 def _title(model: type[BaseModel]) -> str:
     """The model's name, and the `kind` or `model` that chooses it: two are called Constant."""
-    for key in TAGS:
+    for key in TAG_KEYS:
         if key in model.model_fields:
             return f"{model.__name__} ({key}: {get_args(model.model_fields[key].annotation)[0]})"
     return model.__name__
@@ -182,16 +196,25 @@ def _model(model: type[BaseModel]) -> str:
     parents = _parents(model)
     also = f" It also has the settings of {' and '.join(map(_link, parents))}." if parents else ""
     text = f"### {_title(model)}\n\n{cleandoc(model.__doc__ or '')}{also}\n"
-    rows, described = [], descriptions(model)
+    rows, described = [], field_descriptions(model)
     for name in _own(model):
         info = model.model_fields[name]
         default = _default(info)
         meaning = " ".join(described.get(name, "").split())
-        meaning = meaning.removesuffix(NO_DEFAULT if info.is_required() else f" Default: {default.strip('`')}.")
+        meaning = meaning.removesuffix(
+            NO_DEFAULT if info.is_required() else f" Default: {default.strip('`')}."
+        )
         rows.append((_code(info.alias or name), _type(info.rebuild_annotation()), default, meaning))
     if "__pydantic_extra__" in model.__annotations__:
         extra = get_type_hints(model, include_extras=True)["__pydantic_extra__"]
-        rows.append(("any metric's name", _type(get_args(extra)[1]), "", "Where this metric's values come from."))
+        rows.append(
+            (
+                "any metric's name",
+                _type(get_args(extra)[1]),
+                "",
+                "Where this metric's values come from.",
+            )
+        )
     return f"{text}\n{_table(('Key', 'Type', 'Default', 'Meaning'), rows)}" if rows else text
 
 
@@ -210,7 +233,12 @@ def _default(info: FieldInfo) -> str:
 
 
 def _limits(metadata: Iterable[Any]) -> str:
-    limits = [f"{words} {getattr(mark, name):,}" for mark in metadata for name, words in LIMITS.items() if hasattr(mark, name)]
+    limits = [
+        f"{words} {getattr(mark, name):,}"
+        for mark in metadata
+        for name, words in LIMITS.items()
+        if hasattr(mark, name)
+    ]
     return f", {', '.join(limits)}" if limits else ""
 
 
@@ -229,7 +257,13 @@ def _type(hint: Any) -> str:
         return f"a mapping from names to {_type(get_args(hint)[1])}"
     if isinstance(hint, type) and issubclass(hint, BaseModel):
         return _link(hint)
-    return {int: "a whole number", float: "a number", str: "text", bool: "`true` or `false`", Any: "any value"}[hint]
+    return {
+        int: "a whole number",
+        float: "a number",
+        str: "text",
+        bool: "`true` or `false`",
+        Any: "any value",
+    }[hint]
 
 
 def _annotated(base: Any, marks: Sequence[Any]) -> str:
@@ -238,8 +272,11 @@ def _annotated(base: Any, marks: Sequence[Any]) -> str:
             units = ", ".join(mark.units)
             plain = (
                 ""
-                if mark.bare is None
-                else f"; plain: {next((u for u, worth in mark.units.items() if worth == mark.bare), 'a fraction of 1')}"
+                if mark.default_factor is None
+                else (
+                    "; plain: "
+                    f"{next((u for u, worth in mark.units.items() if worth == mark.default_factor), 'a fraction of 1')}"
+                )
             )
             return f"{mark.name} ({units}{plain})"
         if isinstance(mark, ClassName):
@@ -248,7 +285,7 @@ def _annotated(base: Any, marks: Sequence[Any]) -> str:
     for mark in marks:
         if isinstance(mark, FieldInfo):
             text += _limits(mark.metadata)
-        elif isinstance(mark, Word):
+        elif isinstance(mark, Keyword):
             text += f", or the word `{mark.word}`"
         elif isinstance(mark, Shorthand):
             text = f"{_type(mark.bare)}, or {text}"
@@ -259,7 +296,10 @@ def _annotated(base: Any, marks: Sequence[Any]) -> str:
 
 
 def _protocol(settings: type) -> str:
-    rows = [(_code(s.name), s.metadata["unit"], _code(_plain(s.default)), s.metadata["reason"]) for s in fields(settings)]
+    rows = [
+        (_code(s.name), s.metadata["unit"], _code(_plain(s.default)), s.metadata["reason"])
+        for s in fields(settings)
+    ]
     return _table(("Name", "Unit", "Default", "Reason"), rows)
 
 
@@ -269,8 +309,14 @@ def _plain(value: Any) -> str:
 
 def _metrics() -> str:
     names = [field.name for field in fields(BUILT_IN[0]) if field.init]
-    rows = [[_cell(getattr(metric, name)) for name in names] for metric in (*BUILT_IN, *USUAL)]
-    rows = [[*row, f"{metric.longest_silence:g} s"] for row, metric in zip(rows, (*BUILT_IN, *USUAL), strict=True)]
+    rows = [
+        [_cell(getattr(metric, name)) for name in names]
+        for metric in (*BUILT_IN, *STANDARD_METRICS)
+    ]
+    rows = [
+        [*row, f"{metric.longest_silence:g} s"]
+        for row, metric in zip(rows, (*BUILT_IN, *STANDARD_METRICS), strict=True)
+    ]
     return _table([*names, "longest silence"], rows)
 
 
@@ -288,12 +334,28 @@ def _cell(value: Any) -> str:
 
 
 def _agents() -> str:
-    written = {option.name: ", ".join(map(_code, [*option.opts, *option.secondary_opts])) for option in agent_flags()}
+    written = {
+        option.name: ", ".join(map(_code, [*option.opts, *option.secondary_opts]))
+        for option in agent_flags()
+    }
     rows = []
     for setting in fields(AgentSettings):
         name, documented = setting.name, setting.metadata
-        flag, variable = ("only in a file", "") if name in FILE_ONLY else (written[name], _code(PREFIX + name.upper()))
-        rows.append((_code(name), documented["unit"], documented["default"], flag, variable, documented["reason"]))
+        flag, variable = (
+            ("only in a file", "")
+            if name in FILE_ONLY
+            else (written[name], _code(PREFIX + name.upper()))
+        )
+        rows.append(
+            (
+                _code(name),
+                documented["unit"],
+                documented["default"],
+                flag,
+                variable,
+                documented["reason"],
+            )
+        )
     return _table(("Name", "Unit", "Default", "Flag", "Variable", "Reason"), rows)
 
 
@@ -329,7 +391,9 @@ def _parameters(command: click.Command) -> str:
             rows.append((_code((parameter.name or "").upper()), _value(parameter), meaning))
         elif isinstance(parameter, click.Option) and parameter.name not in former.SETTINGS:
             shown = f" Default: `{_shown(parameter)}`." if parameter.show_default else ""
-            rows.append((names, _value(parameter), (parameter.help or "") + shown + _variable(parameter)))
+            rows.append(
+                (names, _value(parameter), (parameter.help or "") + shown + _variable(parameter))
+            )
     return _table(("Argument or option", "Value", "Meaning"), rows) if rows else ""
 
 
@@ -350,11 +414,19 @@ def _value(parameter: click.Parameter) -> str:
     if isinstance(parameter.type, click.Choice):
         return " or ".join(map(_code, parameter.type.choices))
     if isinstance(parameter.type, (click.IntRange, click.FloatRange)):
-        ends = [f"{words} {end:g}" for words, end in (("at least", parameter.type.min), ("at most", parameter.type.max)) if end is not None]
-        return ", ".join(["a whole number" if isinstance(parameter.type, click.IntRange) else "a number", *ends])
+        ends = [
+            f"{words} {end:g}"
+            for words, end in (("at least", parameter.type.min), ("at most", parameter.type.max))
+            if end is not None
+        ]
+        return ", ".join(
+            ["a whole number" if isinstance(parameter.type, click.IntRange) else "a number", *ends]
+        )
     if parameter.metavar:
         return _code(parameter.metavar)
-    return {"integer": "a whole number", "float": "a number", "path": "a path"}.get(parameter.type.name, parameter.type.name)
+    return {"integer": "a whole number", "float": "a number", "path": "a path"}.get(
+        parameter.type.name, parameter.type.name
+    )
 
 
 def main(arguments: Sequence[str]) -> int:

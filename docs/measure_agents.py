@@ -1,4 +1,5 @@
-"""What running agents cost and know: `python docs/measure_agents.py COUNT SECONDS`, for agents with HTTP at 127.0.0.1:22001 and up.
+"""What running agents cost and know: `python docs/measure_agents.py COUNT SECONDS`, for agents with
+HTTP at 127.0.0.1:22001 and up.
 
 It reads the system's figures for the processes, and the agents' own over HTTP.
 """
@@ -14,7 +15,7 @@ from urllib.request import urlopen
 
 import psutil
 
-from priomon_results.quantiles import median
+from priomon_results.stats.quantiles import median
 
 FIRST_PORT = 22001
 HEADERS = 28  # bytes of UDP and IPv4 that each datagram costs beside what the agent counts
@@ -26,9 +27,15 @@ TRAFFIC = {"samples", "bytes_sent", "bytes_received", "datagrams_sent", "datagra
 def main(count: int, seconds: float) -> None:
     """Print the figures of `count` agents over `seconds`."""
     ports = [f"127.0.0.1:{FIRST_PORT + i}" for i in range(count)]
-    agents = [process for process in psutil.process_iter(["cmdline"]) if _is_agent(process.info["cmdline"] or [], ports)]
+    agents = [
+        process
+        for process in psutil.process_iter(["cmdline"])
+        if _is_agent(process.info["cmdline"] or [], ports)
+    ]
     if len(agents) != count:
-        raise SystemExit(f"expected {count} agents with HTTP at {ports[0]} and up, found {len(agents)}")
+        raise SystemExit(
+            f"expected {count} agents with HTTP at {ports[0]} and up, found {len(agents)}"
+        )
 
     def ask(path: str) -> list[Any]:
         return [json.load(urlopen(f"http://{port}{path}")) for port in ports]
@@ -36,11 +43,25 @@ def main(count: int, seconds: float) -> None:
     def figures() -> tuple[float, list[float], list[float], list[int], list[int]]:
         counters = [status["counters"] for status in ask("/v1/status")]
         sent = [counted["bytes_sent"] + HEADERS * counted["datagrams_sent"] for counted in counters]
-        received = [counted["bytes_received"] + HEADERS * counted["datagrams_received"] for counted in counters]
-        datagrams = [counted["datagrams_sent"] + counted["datagrams_received"] for counted in counters]
-        both = [out + back + ETHERNET * count for out, back, count in zip(sent, received, datagrams, strict=True)]
+        received = [
+            counted["bytes_received"] + HEADERS * counted["datagrams_received"]
+            for counted in counters
+        ]
+        datagrams = [
+            counted["datagrams_sent"] + counted["datagrams_received"] for counted in counters
+        ]
+        both = [
+            out + back + ETHERNET * count
+            for out, back, count in zip(sent, received, datagrams, strict=True)
+        ]
         cpu = [sum(agent.cpu_times()[:2]) for agent in agents]
-        return time.monotonic(), cpu, [agent.memory_info().rss / 2**20 for agent in agents], sent, both
+        return (
+            time.monotonic(),
+            cpu,
+            [agent.memory_info().rss / 2**20 for agent in agents],
+            sent,
+            both,
+        )
 
     begin, cpu, rss, sent, both = figures()
     time.sleep(seconds)
@@ -49,15 +70,27 @@ def main(count: int, seconds: float) -> None:
     _show("resident at the start, MiB", rss)
     _show("resident at the end, MiB", rss_then)
     _show("growth, MiB", _differences(rss, rss_then))
-    _show(f"cpu over {lasted:.0f} s, % of one core", [100 * used / lasted for used in _differences(cpu, cpu_then)])
+    _show(
+        f"cpu over {lasted:.0f} s, % of one core",
+        [100 * used / lasted for used in _differences(cpu, cpu_then)],
+    )
     _show("sent, B/s", [more / lasted for more in _differences(sent, sent_then)])
-    _show("sent and received, with Ethernet headers, B/s", [more / lasted for more in _differences(both, both_then)])
+    _show(
+        "sent and received, with Ethernet headers, B/s",
+        [more / lasted for more in _differences(both, both_then)],
+    )
     states = [answer["nodes"] for answer in ask("/v1/nodes")]
     print("nodes known by each agent:", sorted({len(state) for state in states}))
     values = [node["metrics"].get(name) for state in states for node in state for name in METRICS]
     print("values:", len(values), "missing:", values.count(None))
-    _show("age of others' values, s", [node["age_seconds"] for state in states for node in state if not node["self"]])
-    print("counted beside traffic:", sorted({key for status in ask("/v1/status") for key in status["counters"]} - TRAFFIC))
+    _show(
+        "age of others' values, s",
+        [node["age_seconds"] for state in states for node in state if not node["self"]],
+    )
+    print(
+        "counted beside traffic:",
+        sorted({key for status in ask("/v1/status") for key in status["counters"]} - TRAFFIC),
+    )
 
 
 def _is_agent(command: list[str], ports: list[str]) -> bool:

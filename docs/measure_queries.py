@@ -3,8 +3,9 @@
 python docs/measure_queries.py            the curve from 0 to 90 %, into docs/pictures/query-success.png
 python docs/measure_queries.py 50 200     shares in % and the number of nodes, printed only
 
-Reads are measured right after the crashes, and again once all survivors consider the crashed nodes dead. The detection between the two is
-not simulated, because it takes minutes and changes nothing for reads; the survivors are told.
+Reads are measured right after the crashes, and again once all survivors consider the crashed nodes
+dead. The detection between the two is not simulated, because it takes minutes and changes nothing
+for reads; the survivors are told.
 """
 
 from __future__ import annotations
@@ -17,15 +18,15 @@ from tempfile import TemporaryDirectory
 import numpy as np
 
 from priomon_core.config import SECOND
-from priomon_results.plots.chart import PALETTE, Axis, Chart, Panel, in_percent
-from priomon_results.plots.pictures import save
-from priomon_results.quantiles import quantile, quantiles
-from priomon_results.queries import Query
-from priomon_sim.driver import Driver
-from priomon_sim.queries import QueryLoad
+from priomon_results.measure.queries import Query
+from priomon_results.plots.chart import PALETTE, Axis, Chart, Panel, format_percent_tick
+from priomon_results.plots.render import save_chart
+from priomon_results.stats.quantiles import quantile, quantiles
+from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.queries import QueryLoad
+from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.faults import Queries
-from priomon_sim.world import build
 
 PICTURE = Path(__file__).parent / "pictures" / "query-success.png"
 SCENARIO = """
@@ -52,7 +53,7 @@ def measure(nodes: int, share: int) -> dict[tuple[str, bool], list[Query]]:
     with TemporaryDirectory() as folder:
         path = Path(folder) / "queries.yaml"
         path.write_text(SCENARIO.format(nodes=nodes, share=share))
-        driver = build(load(path)).driver
+        driver = build_simulation(load(path)).driver
     driver.clock.run_to(CRASH)
     found: dict[tuple[str, bool], list[Query]] = {}
     for detected, until in ((False, TOLD), (True, END)):
@@ -60,23 +61,32 @@ def measure(nodes: int, share: int) -> dict[tuple[str, bool], list[Query]]:
             tell(driver)
         loads = {
             level: QueryLoad(
-                driver, Queries.model_validate({"rate": rate, "level": level, "from": readers}), seed=share + detected, end=until
+                driver,
+                Queries.model_validate({"rate": rate, "level": level, "from": readers}),
+                seed=share + detected,
+                end=until,
             )
             for level, (rate, readers) in LOADS.items()
         }
         driver.clock.run_to(until)
-        found |= {(level, detected): one.take() for level, one in loads.items()}
+        found |= {(level, detected): one.take_finished() for level, one in loads.items()}
     return found
 
 
 def tell(driver: Driver) -> None:
     """Let all who run hold all others dead."""
-    gone = [int(driver.ledger.keys[driver.slots[node]]) for node, runs in enumerate(driver.running) if not runs]
+    gone = [
+        int(driver.publications.keys[driver.slots[node]])
+        for node, runs in enumerate(driver.running)
+        if not runs
+    ]
     for index, node in enumerate(driver.nodes):
-        if driver.running[index] and node.watch is not None:
+        if driver.running[index] and node.detection is not None:
             for key in gone:
-                node.watch.membership.condemn(key, driver.clocks.of(index, driver.now), "told")
-                node.watch.membership.claims.drop(key)
+                node.detection.membership.declare_dead(
+                    key, driver.clocks.to_local(index, driver.now), "told"
+                )
+                node.detection.membership.claims.drop(key)
 
 
 def describe(share: int, level: str, detected: bool, queries: Sequence[Query]) -> str:
@@ -85,8 +95,10 @@ def describe(share: int, level: str, detected: bool, queries: Sequence[Query]) -
     ages = quantiles([query.age or 0 for query in queries], [0.5, 0.99]) / SECOND
     messages = np.mean([query.messages for query in queries])
     return (
-        f"{share:3} %  {level:9} {'known' if detected else 'fresh'}  {success(queries) * 100:7.3f} % of {len(queries):5,}"
-        f"  latency p50 {took[0]:.3f} p99 {took[1]:.3f} s ({took[1] / TRIP:.1f} trips)  {messages:6.1f} messages  age p50 {ages[0]:.1f} s"
+        f"{share:3} %  {level:9} {'known' if detected else 'fresh'}  "
+        f"{success(queries) * 100:7.3f} % of {len(queries):5,}"
+        f"  latency p50 {took[0]:.3f} p99 {took[1]:.3f} s ({took[1] / TRIP:.1f} trips)  "
+        f"{messages:6.1f} messages  age p50 {ages[0]:.1f} s"
     )
 
 
@@ -96,20 +108,30 @@ def success(queries: Sequence[Query]) -> float:
 
 
 def draw(nodes: int, measured: dict[int, dict[tuple[str, bool], list[Query]]]) -> None:
-    """The share of reads that succeed, and how long they take, against the share of nodes that have crashed."""
+    """The share of reads that succeed, and how long they take, against the share of nodes that have
+    crashed.
+    """
     shares = sorted(measured)
     crashed = "nodes that have crashed (%)"
-    succeeding = Panel(Axis(crashed, high=100), Axis("reads that met their level", high=1.03, form=in_percent))
+    succeeding = Panel(
+        Axis(crashed, high=100),
+        Axis("reads that met their level", high=1.03, formatter=format_percent_tick),
+    )
     taking = Panel(Axis(crashed, high=100), Axis("99th percentile of the latency (s)", high=2.05))
     for index, level in enumerate(LOADS):
         for detected, dash in ((True, ""), (False, "5 3")):
             label = f"{level}, {'once the others know' if detected else 'in the first 2 s'}"
             reads = [measured[share][level, detected] for share in shares]
-            succeeding.line(shares, [success(queries) for queries in reads], PALETTE[index], label, dash=dash)
-            latencies = [quantile([query.latency or 0 for query in queries], 0.99) / SECOND for queries in reads]
+            succeeding.line(
+                shares, [success(queries) for queries in reads], PALETTE[index], label, dash=dash
+            )
+            latencies = [
+                quantile([query.latency or 0 for query in queries], 0.99) / SECOND
+                for queries in reads
+            ]
             taking.line(shares, latencies, PALETTE[index], label, dash=dash)
     title = f"Reads among {nodes:,} nodes of which some have crashed"
-    svg, _ = save(Chart(title, "", [succeeding, taking], 2, 340), PICTURE.with_suffix(""))
+    svg, _ = save_chart(Chart(title, "", [succeeding, taking], 2, 340), PICTURE.with_suffix(""))
     svg.unlink()
 
 

@@ -1,4 +1,5 @@
-"""Measures how soon nodes know all others, in the cluster of scenarios/loss20.yaml: python docs/measure_starts.py
+"""Measures how soon nodes know all others, in the cluster of scenarios/loss20.yaml: python
+docs/measure_starts.py
 
 First all nodes start together, then newcomers come one after the other.
 """
@@ -9,10 +10,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from priomon_core.config import SECOND
-from priomon_results.quantiles import median
-from priomon_sim.driver import Driver
+from priomon_results.stats.quantiles import median
+from priomon_sim.engine.driver import Driver
+from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import load
-from priomon_sim.world import build
 
 SCENARIO = Path(__file__).parents[1] / "scenarios/loss20.yaml"
 SEEDS = (1, 2, 3)
@@ -23,7 +24,7 @@ STEP = SECOND // 20
 
 def cluster(seed: int) -> Driver:
     """The nodes of the scenario, which know nothing yet."""
-    return build(load(SCENARIO, [("seed", str(seed))])).driver
+    return build_simulation(load(SCENARIO, [("seed", str(seed))])).driver
 
 
 def seconds_until(driver: Driver, true: Callable[[], bool]) -> float:
@@ -39,10 +40,15 @@ def starts() -> None:
     most, whole = [], []
     for seed in SEEDS:
         driver = cluster(seed)
-        most.append(seconds_until(driver, lambda driver=driver: (driver.versions > 0).mean() >= 0.99))  # type: ignore[misc]
-        whole.append(most[-1] + seconds_until(driver, lambda driver=driver: (driver.versions > 0).all()))  # type: ignore[misc]
+        most.append(
+            seconds_until(driver, lambda driver=driver: (driver.versions > 0).mean() >= 0.99)
+        )  # type: ignore[misc]
+        whole.append(
+            most[-1] + seconds_until(driver, lambda driver=driver: (driver.versions > 0).all())
+        )  # type: ignore[misc]
     print(
-        f"all start together: 99 % is known after {median(most):.1f} s, all to all after {median(whole):.1f} s (at most {max(whole):.1f} s)"
+        f"all start together: 99 % is known after {median(most):.1f} s, "
+        f"all to all after {median(whole):.1f} s (at most {max(whole):.1f} s)"
     )
 
 
@@ -55,9 +61,21 @@ def newcomers() -> None:
     knows, known = [], []
     for node in NEWCOMERS:
         driver.start(node, 1)
-        knows.append(seconds_until(driver, lambda node=node: (driver.versions[node] > 0).sum() >= sum(driver.running)))  # type: ignore[misc]
-        known.append(knows[-1] + seconds_until(driver, lambda node=node: (driver.versions[driver.running, node] > 0).all()))  # type: ignore[misc]
-    print(f"a newcomer: knows all after {median(knows):.1f} s (at most {max(knows):.1f} s), is known to all after {median(known):.1f} s")
+        knows.append(
+            seconds_until(
+                driver, lambda node=node: (driver.versions[node] > 0).sum() >= sum(driver.running)
+            )
+        )  # type: ignore[misc]
+        known.append(
+            knows[-1]
+            + seconds_until(
+                driver, lambda node=node: (driver.versions[driver.running, node] > 0).all()
+            )
+        )  # type: ignore[misc]
+    print(
+        f"a newcomer: knows all after {median(knows):.1f} s (at most {max(knows):.1f} s), "
+        f"is known to all after {median(known):.1f} s"
+    )
 
 
 if __name__ == "__main__":

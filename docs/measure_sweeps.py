@@ -1,4 +1,5 @@
-"""Measures sweeps: how much faster on processes and on Dask, what killing changes, how fast 10,000 points are stored.
+"""Measures sweeps: how much faster on processes and on Dask, what killing changes, how fast 10,000
+points are stored.
 
 python docs/measure_sweeps.py speed     200 runs of 100 nodes and 30 s: serial, on processes, on a local Dask cluster
 python docs/measure_sweeps.py kills     a worker, the whole sweep, a Dask scheduler, each killed ten times at random moments
@@ -23,9 +24,16 @@ from typing import Any
 import psutil
 
 from priomon_results.store import Store
-from priomon_results.sweep.store import Outcome, Point, Sweep, begin_sweep, planned_points, record
-from priomon_results.sweep.table import columns, read_table
-from priomon_sim.experiment import execute
+from priomon_results.sweep.store import (
+    Outcome,
+    Point,
+    Sweep,
+    begin_sweep,
+    planned_points,
+    record_outcomes,
+)
+from priomon_results.sweep.table import read_table, table_columns
+from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 
 KILLS = 10
@@ -49,14 +57,27 @@ def write(folder: Path, nodes: int, duration: int, seeds: int) -> Path:
 
 def sweep(scenario: Path, output: Path, on: str, jobs: int = 2) -> subprocess.Popen[bytes]:
     """Start a sweep."""
-    command = [sys.executable, "-m", "priomon_sim", "sweep", str(scenario), "--on", on, "--jobs", str(jobs), "-o", str(output), "--quiet"]
+    command = [
+        sys.executable,
+        "-m",
+        "priomon_sim",
+        "sweep",
+        str(scenario),
+        "--on",
+        on,
+        "--jobs",
+        str(jobs),
+        "-o",
+        str(output),
+        "--quiet",
+    ]
     return subprocess.Popen(command, stderr=subprocess.DEVNULL)
 
 
 def table(output: Path) -> dict[str, list[Any]]:
     """The final table of a sweep."""
     with Store(output / "measured-sweep.db", readonly=True) as store:
-        return columns(read_table(store))
+        return table_columns(read_table(store))
 
 
 def speed() -> None:
@@ -70,11 +91,16 @@ def speed() -> None:
             assert sweep(scenario, folder / on, on).wait() == 0
             walls[on] = time.perf_counter() - began
             with Store(folder / on / "measured-sweep.db", readonly=True) as store:
-                ((work, runs),) = store.query("SELECT sum(wall_seconds), count(*) FROM point WHERE status = 'complete'")
+                ((work, runs),) = store.query(
+                    "SELECT sum(wall_seconds), count(*) FROM point WHERE status = 'complete'"
+                )
             workers = 1 if on == "serial" else 2
             overhead = walls[on] * workers / work - 1
             times = walls["serial"] / walls[on]
-            print(f"{on:9} {runs} runs  wall {walls[on]:6.1f} s  work {work:6.1f} s  overhead {overhead:6.1%}  {times:.2f} times")
+            print(
+                f"{on:9} {runs} runs  wall {walls[on]:6.1f} s  work {work:6.1f} s  overhead "
+                f"{overhead:6.1%}  {times:.2f} times"
+            )
             assert table(folder / on) == table(folder / "serial")
 
 
@@ -87,9 +113,16 @@ def kills() -> None:
         assert sweep(scenario, folder / "undisturbed", "processes").wait() == 0
         length = time.perf_counter() - began
         undisturbed = table(folder / "undisturbed")
-        for what, disturb in (("worker", _kill_workers), ("sweep", _kill_sweep), ("scheduler", _kill_scheduler)):
+        for what, disturb in (
+            ("worker", _kill_workers),
+            ("sweep", _kill_sweep),
+            ("scheduler", _kill_scheduler),
+        ):
             disturb(scenario, folder / what, length)
-            print(f"{what}: killed {KILLS} times; the table is {'equal' if table(folder / what) == undisturbed else 'DIFFERENT'}")
+            print(
+                f"{what}: killed {KILLS} times; the table is "
+                f"{'equal' if table(folder / what) == undisturbed else 'DIFFERENT'}"
+            )
 
 
 def _kill_workers(scenario: Path, output: Path, length: float) -> None:
@@ -98,7 +131,11 @@ def _kill_workers(scenario: Path, output: Path, length: float) -> None:
     killed = 0
     while process.poll() is None and killed < KILLS:
         time.sleep(random.uniform(0.5, 1.0) * length / KILLS)
-        if workers := [child for child in psutil.Process(process.pid).children(recursive=True) if _is_worker(child)]:
+        if workers := [
+            child
+            for child in psutil.Process(process.pid).children(recursive=True)
+            if _is_worker(child)
+        ]:
             random.choice(workers).kill()
             killed += 1
     assert process.wait() == 0
@@ -124,13 +161,18 @@ def _kill_sweep(scenario: Path, output: Path, length: float) -> None:
 
 
 def _kill_scheduler(scenario: Path, output: Path, length: float) -> None:
-    """A Dask cluster of three processes, of which the first is killed; then a new one, and the same command."""
+    """A Dask cluster of three processes, of which the first is killed; then a new one, and the same
+    command.
+    """
     for attempt in range(KILLS + 1):
         with socket.socket() as free:
             free.bind(("127.0.0.1", 0))
             port = free.getsockname()[1]
         cluster = [_dask("scheduler", "--host", "127.0.0.1", "--port", str(port), "--no-dashboard")]
-        cluster += [_dask("worker", f"tcp://127.0.0.1:{port}", "--nthreads", "1", "--no-dashboard") for _ in range(2)]
+        cluster += [
+            _dask("worker", f"tcp://127.0.0.1:{port}", "--nthreads", "1", "--no-dashboard")
+            for _ in range(2)
+        ]
         process = sweep(scenario, output, f"dask://127.0.0.1:{port}")
         if attempt < KILLS:
             time.sleep(random.uniform(0.6, 1.0) * length)
@@ -143,7 +185,11 @@ def _kill_scheduler(scenario: Path, output: Path, length: float) -> None:
 
 
 def _dask(*arguments: str) -> subprocess.Popen[bytes]:
-    return subprocess.Popen([sys.executable, "-m", "dask", *arguments], stderr=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+    return subprocess.Popen(
+        [sys.executable, "-m", "dask", *arguments],
+        stderr=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+    )
 
 
 def store() -> None:
@@ -154,18 +200,34 @@ def store() -> None:
         with Store(folder / "run.db") as other:
             _, summary = execute(scenario, other, lambda now: None)
         plan = [Point(n, 1, {"n": n}, {"n": n}) for n in range(1, 10_001)]
-        about = Sweep(scenario="measured", scenario_hash="1", code_version="1", units={"n": ""}, parameters=scenario.dump(), machine={})
+        about = Sweep(
+            scenario="measured",
+            scenario_hash="1",
+            code_version="1",
+            units={"n": ""},
+            parameters=scenario.dump(),
+            machine={},
+        )
         began = time.perf_counter()
         with Store(folder / "sweep.db") as opened:
             number = begin_sweep(opened, about, plan)
             waiting = planned_points(opened, number, ["pending"])
             for first, second in zip(waiting[::2], waiting[1::2], strict=True):
-                record(opened, [Outcome(p.id, "complete", 0.1, _changed(summary, p.id)) for p in (first, second)])
+                record_outcomes(
+                    opened,
+                    [
+                        Outcome(p.id, "complete", 0.1, _changed(summary, p.id))
+                        for p in (first, second)
+                    ],
+                )
             stored = time.perf_counter() - began
             rows = len(read_table(opened).rows)
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1000
         read = time.perf_counter() - began
-        print(f"{len(plan):,} runs: stored in {stored:.2f} s, with their table of {rows:,} rows {read:.2f} s; {peak:.0f} MB")
+        print(
+            f"{len(plan):,} runs: stored in {stored:.2f} s, with their table of {rows:,} rows "
+            f"{read:.2f} s; {peak:.0f} MB"
+        )
 
 
 def _changed(summary: dict[str, Any], number: int) -> bytes:

@@ -1,4 +1,5 @@
-"""Measures which cheaper runs rank candidates as full runs with several seeds do: the table "Tuning with less" in results/README.md.
+"""Measures which cheaper runs rank candidates as full runs with several seeds do: the table "Tuning
+with less" in results/README.md.
 
 python docs/measure_tuning.py [CANDIDATES]
 """
@@ -13,12 +14,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from priomon_results.quantiles import median
+from priomon_results.stats.quantiles import median
 from priomon_results.sweep.store import Point
-from priomon_sim.sweeps.task import compute
-from priomon_sim.tune.candidates import latin
-from priomon_sim.tune.search import Problem
-from priomon_sim.tune.search import problem as pose
+from priomon_sim.sweeps.worker import run_point
+from priomon_sim.tune.samplers import sample_latin
+from priomon_sim.tune.search import TuningProblem
+from priomon_sim.tune.search import load_problem as pose
 from priomon_sim.tune.space import Candidate
 
 SCENARIO = """
@@ -30,21 +31,28 @@ workload: {kind: synthetic}
 """
 GOALS = ["lag_p99 <= 2 s"]
 SEEDS = range(1, 4)
-CHEAPER = {"one seed": [], "one seed, a third of the time": [("duration", "20 s")], "one seed, a third of the nodes": [("nodes", "8")]}
+CHEAPER = {
+    "one seed": [],
+    "one seed, a third of the time": [("duration", "20 s")],
+    "one seed, a third of the nodes": [("nodes", "8")],
+}
 
 Figures = list[tuple[float, float]]  # bytes and lag p99 of each candidate
 
 
-def problem(path: Path, settings: Sequence[tuple[str, str]]) -> Problem:
+def problem(path: Path, settings: Sequence[tuple[str, str]]) -> TuningProblem:
     """What is tuned, with other settings of the scenario."""
     return pose(path, settings, GOALS, "bytes", [], SEEDS)
 
 
-def figures(found: Problem, candidates: Sequence[Candidate], seeds: Sequence[int]) -> Figures:
+def figures(found: TuningProblem, candidates: Sequence[Candidate], seeds: Sequence[int]) -> Figures:
     """Median bytes and the largest lag p99 over some seeds."""
     result = []
     for candidate in candidates:
-        outcomes = [compute(found.plan.base, Point(0, seed, found.space.values(candidate), {})) for seed in seeds]
+        outcomes = [
+            run_point(found.plan.base, Point(0, seed, found.space.values(candidate), {}))
+            for seed in seeds
+        ]
         summaries: list[dict[str, Any]] = [json.loads(outcome.summary) for outcome in outcomes]
         bytes_ = median([one["bytes_per_node_per_second"] for one in summaries])
         result.append((bytes_, max(one["lag_seconds"]["p99"] for one in summaries)))
@@ -53,7 +61,10 @@ def figures(found: Problem, candidates: Sequence[Candidate], seeds: Sequence[int
 
 def order(ours: Sequence[float], theirs: Sequence[float]) -> float:
     """Kendall's rank correlation of two rows of figures, tau-a: 1 for the same order, 0 for none."""
-    signs = [_sign(ours[a] - ours[b]) * _sign(theirs[a] - theirs[b]) for a, b in combinations(range(len(ours)), 2)]
+    signs = [
+        _sign(ours[a] - ours[b]) * _sign(theirs[a] - theirs[b])
+        for a, b in combinations(range(len(ours)), 2)
+    ]
     return sum(signs) / len(signs)
 
 
@@ -65,14 +76,22 @@ def main(path: Path, count: int) -> None:
     """Print the table of `count` candidates, with the scenario written to `path`."""
     path.write_text(SCENARIO, "utf-8")
     whole = problem(path, [])
-    candidates = [candidate for batch in latin(whole.space, count, 1) for candidate in batch]
+    candidates = [candidate for batch in sample_latin(whole.space, count, 1) for candidate in batch]
     truth = figures(whole, candidates, SEEDS)
     (goal,) = whole.goals
-    print(f"{len(candidates)} candidates, against {len(SEEDS)} seeds: bytes, lag p99, goals judged otherwise")
+    print(
+        f"{len(candidates)} candidates, against {len(SEEDS)} seeds: bytes, lag p99, "
+        "goals judged otherwise"
+    )
     for name, settings in CHEAPER.items():
         cheap = figures(problem(path, settings), candidates, SEEDS[:1])
-        ranks = [order([one[index] for one in truth], [one[index] for one in cheap]) for index in (0, 1)]
-        flips = sum(bool(goal.miss(a[1])) != bool(goal.miss(b[1])) for a, b in zip(truth, cheap, strict=True))
+        ranks = [
+            order([one[index] for one in truth], [one[index] for one in cheap]) for index in (0, 1)
+        ]
+        flips = sum(
+            bool(goal.shortfall(a[1])) != bool(goal.shortfall(b[1]))
+            for a, b in zip(truth, cheap, strict=True)
+        )
         print(f"{name}: {ranks[0]:.2f}, {ranks[1]:.2f}, {flips}", flush=True)
 
 

@@ -3,9 +3,9 @@
     python docs/publish.py                     all of them, in some 20 minutes on one core
     python docs/publish.py tournament sweeps   some of them
 
-Runs are kept in results/published, so the same command goes on after an interruption. The tables stand in results/bandwidth.md, each
-between two comments. The data set of `saving` and `growth` is not part of this repository (scenarios/traces/README.md); without it they
-are left as they are.
+Runs are kept in results/published, so the same command goes on after an interruption. The tables
+stand in results/bandwidth.md, each between two comments. The data set of `saving` and `growth` is
+not part of this repository (scenarios/traces/README.md); without it they are left as they are.
 """
 
 from __future__ import annotations
@@ -20,20 +20,29 @@ from pathlib import Path
 from shutil import copy
 from textwrap import fill
 
-from priomon_results.saving import measured, saving_of
+from priomon_results.formatting import Findings, Section
+from priomon_results.measure.saving import load_saving_runs, saving_findings
 from priomon_results.store import Store
 from priomon_results.sweep.table import read_table
-from priomon_results.sweep.tournament import judge
-from priomon_results.words import Findings, Section
-from priomon_sim.experiment import code_version
+from priomon_results.sweep.tournament import rank_strategies
+from priomon_sim.runner.experiment import code_version
 from priomon_sim.scenario.document import load
-from priomon_sim.sweeps.plan import plan
+from priomon_sim.sweeps.plan import load_plan
 
 ROOT = Path(__file__).parents[1]
-FOLDER, PICTURES, TABLES = ROOT / "results/published", ROOT / "docs/pictures", ROOT / "results/bandwidth.md"
-EXAMPLE = re.compile(r"^```(yaml|python) run\n(?:# (\S+\.yaml)\n)?(.*?)^```$", re.MULTILINE | re.DOTALL)
+FOLDER, PICTURES, TABLES = (
+    ROOT / "results/published",
+    ROOT / "docs/pictures",
+    ROOT / "results/bandwidth.md",
+)
+EXAMPLE = re.compile(
+    r"^```(yaml|python) run\n(?:# (\S+\.yaml)\n)?(.*?)^```$", re.MULTILINE | re.DOTALL
+)
 NEZHA = "scenarios/traces/nezha.yaml"
-LARGER = "{seeds: 1, goal: lag_p99 <= 8 s, grid: {gossip.strategy: [tree, scuttlebutt], nodes: [100, 300, 1000, 2000]}}"
+LARGER = (
+    "{seeds: 1, goal: lag_p99 <= 8 s, grid: {gossip.strategy: [tree, scuttlebutt], nodes: [100, "
+    "300, 1000, 2000]}}"
+)
 WIDEST = 9  # columns of a table
 WIDTH = 140  # characters of a line
 
@@ -41,7 +50,12 @@ WIDTH = 140  # characters of a line
 def simulate(*arguments: str | Path, folder: Path = ROOT) -> None:
     """Run a command of the simulator."""
     print("priomon sim", *arguments, flush=True)
-    subprocess.run([sys.executable, "-m", "priomon_sim", *arguments], cwd=folder, check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(
+        [sys.executable, "-m", "priomon_sim", *arguments],
+        cwd=folder,
+        check=True,
+        stdout=subprocess.DEVNULL,
+    )
 
 
 def examples() -> None:
@@ -57,8 +71,21 @@ def examples() -> None:
         simulate(scenario, folder=folder)
     (folder / "results/both/quick.db").unlink(missing_ok=True)
     for setting in ("gossip.period=1s", "gossip.period=2s"):
-        simulate("scenarios/quick.yaml", "--seeds", "1..6", "--set", setting, "-o", "results/both", folder=folder)
-    subprocess.run([sys.executable, "-m", "priomon_sim", "compare", "results/both/quick.db"], cwd=folder, stdout=subprocess.DEVNULL)
+        simulate(
+            "scenarios/quick.yaml",
+            "--seeds",
+            "1..6",
+            "--set",
+            setting,
+            "-o",
+            "results/both",
+            folder=folder,
+        )
+    subprocess.run(
+        [sys.executable, "-m", "priomon_sim", "compare", "results/both/quick.db"],
+        cwd=folder,
+        stdout=subprocess.DEVNULL,
+    )
     subprocess.run([sys.executable, "mine.py"], cwd=folder, check=True)
     for name, plot in {
         "quick-spread": "results/quick/plots/spread.svg",
@@ -83,7 +110,9 @@ def tuning() -> None:
     folder.mkdir(parents=True, exist_ok=True)
     page = (ROOT / "docs/tuning.md").read_text("utf-8")
     (folder / "site.yaml").write_text(EXAMPLE.findall(page)[0][2], "utf-8")
-    command = next(line for line in page.splitlines() if line.startswith("$ python -m priomon_sim tune"))
+    command = next(
+        line for line in page.splitlines() if line.startswith("$ python -m priomon_sim tune")
+    )
     subprocess.run([sys.executable, *shlex.split(command)[2:]], cwd=folder, check=True)
     copy(folder / "results/site/plots/frontier.png", PICTURES / "tuning.png")
 
@@ -97,9 +126,9 @@ def tournament(
     """A tournament with its pictures and tables."""
     changes = [word for path, value in settings.items() for word in ("--set", f"{path}={value}")]
     simulate("tournament", scenario, *changes, "-o", FOLDER / name)
-    planned = plan(ROOT / scenario, [*settings.items()])
+    planned = load_plan(ROOT / scenario, [*settings.items()])
     with Store(FOLDER / name / f"{planned.scenario.name}-sweep.db", readonly=True) as store:
-        verdict = judge(read_table(store), planned.goals)
+        verdict = rank_strategies(read_table(store), planned.goals)
     for plot in plots:
         copy(FOLDER / name / f"plots/{plot}.png", PICTURES / f"{name}-{plot}.png")
     publish(name, ["tournament", scenario, *changes], verdict.findings())
@@ -108,7 +137,9 @@ def tournament(
 def growth() -> None:
     """Bytes of up to 2,000 nodes."""
     if has_nezha():
-        tournament("pods", NEZHA, {"name": "growth", "duration": "30 s", "sweep": LARGER}, ["growth"])
+        tournament(
+            "pods", NEZHA, {"name": "growth", "duration": "30 s", "sweep": LARGER}, ["growth"]
+        )
 
 
 def saving() -> None:
@@ -117,7 +148,10 @@ def saving() -> None:
         simulate("saving", NEZHA, "-o", FOLDER / "saving")
         scenario = load(ROOT / NEZHA)
         with Store(FOLDER / "saving/nezha.db", readonly=True) as store:
-            findings = saving_of(scenario.gossip.strategy, measured(store, scenario.hash, code_version(), scenario.seed))
+            findings = saving_findings(
+                scenario.gossip.strategy,
+                load_saving_runs(store, scenario.hash, code_version(), scenario.seed),
+            )
         assert findings is not None
         publish("saving", ["saving", NEZHA], findings)
 
@@ -131,17 +165,29 @@ def notebooks() -> None:
     """What the cells of the notebooks show."""
     for notebook in sorted((ROOT / "examples").glob("*.ipynb")):
         print(notebook.name, flush=True)
-        subprocess.run([sys.executable, ROOT / "docs/run_notebook.py", notebook], cwd=notebook.parent, check=True)
+        subprocess.run(
+            [sys.executable, ROOT / "docs/run_notebook.py", notebook],
+            cwd=notebook.parent,
+            check=True,
+        )
 
 
 def publish(name: str, command: list[str], findings: Findings) -> None:
     """Put findings between the comments of this name in the page of tables."""
-    about = f"{datetime.now(UTC):%Y-%m-%d}, PrioMon {code_version()}:\n\n    python -m priomon_sim {shlex.join(command)}"
+    about = (
+        f"{datetime.now(UTC):%Y-%m-%d}, PrioMon {code_version()}:\n\n"
+        f"    python -m priomon_sim {shlex.join(command)}"
+    )
     notes = " ".join(section.note for section in findings.sections)
-    said = fill(" ".join(sentence for sentence in findings.sentences if sentence not in notes), WIDTH)
+    said = fill(
+        " ".join(sentence for sentence in findings.sentences if sentence not in notes), WIDTH
+    )
     text = "\n\n".join(filter(None, [about, said, *map(table, findings.sections)]))
     page, count = re.subn(
-        rf"(<!-- {name} -->\n).*?(\n<!-- end -->)", lambda found: found[1] + text + found[2], TABLES.read_text("utf-8"), flags=re.DOTALL
+        rf"(<!-- {name} -->\n).*?(\n<!-- end -->)",
+        lambda found: found[1] + text + found[2],
+        TABLES.read_text("utf-8"),
+        flags=re.DOTALL,
     )
     assert count == 1, f"{TABLES} has no comment {name}"
     TABLES.write_text(page, "utf-8")
@@ -149,13 +195,20 @@ def publish(name: str, command: list[str], findings: Findings) -> None:
 
 def table(section: Section) -> str:
     """A section as Markdown, without columns that say nothing."""
-    told = [i for i in range(len(section.headings)) if any(row[i] not in ("", "-") for row in section.rows)][:WIDEST]
+    told = [
+        i
+        for i in range(len(section.headings))
+        if any(row[i] not in ("", "-") for row in section.rows)
+    ][:WIDEST]
     rows = [section.headings, ["---"] * len(section.headings), *section.rows]
     lines = ["| " + " | ".join(row[i] for i in told) + " |" for row in rows]
     return "\n".join([fill(f"**{section.title}.** {section.note}".strip(), WIDTH), "", *lines])
 
 
-PARTS: dict[str, Callable[[], None]] = {part.__name__: part for part in (examples, tournament, saving, growth, sweeps, tuning, notebooks)}
+PARTS: dict[str, Callable[[], None]] = {
+    part.__name__: part
+    for part in (examples, tournament, saving, growth, sweeps, tuning, notebooks)
+}
 
 
 if __name__ == "__main__":

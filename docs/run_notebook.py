@@ -1,4 +1,5 @@
-"""Runs the cells of a notebook in a fresh process and stores what they show, as Jupyter does; only the simulator has to be installed.
+"""Runs the cells of a notebook in a fresh process and stores what they show, as Jupyter does; only
+the simulator has to be installed.
 
 python docs/run_notebook.py examples/first-steps.ipynb [COPY]
 """
@@ -29,18 +30,34 @@ def outputs(value: Any, printed: str, number: int) -> list[dict[str, Any]]:
     """What a cell has printed, and its value in every form that it has."""
     found: list[dict[str, Any]] = []
     if printed:
-        found.append({"name": "stdout", "output_type": "stream", "text": printed.splitlines(keepends=True)})
+        found.append(
+            {"name": "stdout", "output_type": "stream", "text": printed.splitlines(keepends=True)}
+        )
     if value is not None:
-        data = {form: getattr(value, method)().splitlines(keepends=True) for form, method in FORMS.items() if hasattr(value, method)}
-        found.append({"data": data, "execution_count": number, "metadata": {}, "output_type": "execute_result"})
+        data = {
+            form: getattr(value, method)().splitlines(keepends=True)
+            for form, method in FORMS.items()
+            if hasattr(value, method)
+        }
+        found.append(
+            {
+                "data": data,
+                "execution_count": number,
+                "metadata": {},
+                "output_type": "execute_result",
+            }
+        )
     return found
 
 
 def main(path: Path, copy: Path) -> None:
     """Run all cells of one notebook."""
     notebook = json.loads(path.read_text("utf-8"))
-    cells = sys.modules["__main__"] = ModuleType("__main__")  # where the simulator looks for classes of a notebook
-    for number, cell in enumerate((cell for cell in notebook["cells"] if cell["cell_type"] == "code"), 1):
+    # Where the simulator looks for classes of a notebook.
+    cells = sys.modules["__main__"] = ModuleType("__main__")
+    for number, cell in enumerate(
+        (cell for cell in notebook["cells"] if cell["cell_type"] == "code"), 1
+    ):
         with redirect_stdout(StringIO()) as printed:
             value = run("".join(cell["source"]), f"{path.name}, cell {number}", vars(cells))
         cell["execution_count"] = number

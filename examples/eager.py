@@ -1,9 +1,10 @@
-"""A strategy of one's own: nodes exchange what changed up to four times a period, and rest while nothing does.
+"""A strategy of one's own: nodes exchange what changed up to four times a period, and rest while
+nothing does.
 
 python -m priomon_sim scenarios/quick.yaml --set gossip.strategy=examples.eager:Eager
 
-Scuttlebutt begins an exchange once a period: both sides tell what the other lacks. This strategy begins another one soon after the node
-has published or learnt something.
+Scuttlebutt begins an exchange once a period: both sides tell what the other lacks. This strategy
+begins another one soon after the node has published or learnt something.
 """
 
 from priomon_core.config import GossipSettings
@@ -23,7 +24,8 @@ class Eager(Scuttlebutt):
         """Begin an exchange if there is something to tell."""
         self.deadline = now + self.settings.period // 4
         replica = self.replica
-        news = replica.useful, replica.versions[replica.own]  # how much the node has learnt and published
+        # How much the node has learnt and published.
+        news = replica.useful, replica.versions[replica.own]
         if news != self._told:
             self._told = news
             self.send_digest(self.choose())

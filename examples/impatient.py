@@ -1,4 +1,5 @@
-"""A detector of one's own: it suspects a node that has not answered within two periods, and asks nobody else.
+"""A detector of one's own: it suspects a node that has not answered within two periods, and asks
+nobody else.
 
 python -m priomon_sim scenarios/failures.yaml --set detection.detector=examples.impatient:Impatient
 """

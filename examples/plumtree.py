@@ -1,8 +1,10 @@
-"""Plumtree (Leitão, Pereira and Rodrigues, Epidemic Broadcast Trees, 2007): an example of timers and custom measures.
+"""Plumtree (Leitão, Pereira and Rodrigues, Epidemic Broadcast Trees, 2007): an example of timers
+and custom measures.
 
-A node pushes new values to its eager neighbours and only announces them to the others. A duplicate turns its link lazy (prune), so the
-eager links shrink to a spanning tree. If announced values do not arrive before a timer fires, the node asks for them and turns that link
-eager again (graft). As in Riak's implementation, each origin has its own tree.
+A node pushes new values to its eager neighbours and only announces them to the others. A duplicate
+turns its link lazy (prune), so the eager links shrink to a spanning tree. If announced values do
+not arrive before a timer fires, the node asks for them and turns that link eager again (graft). As
+in Riak's implementation, each origin has its own tree.
 
     python -m priomon_sim scenarios/quick.yaml --set gossip.strategy=examples.plumtree:Plumtree
 """
@@ -25,8 +27,10 @@ class Plumtree(Protocol):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self.lazy: defaultdict[int, set[int]] = defaultdict(set)  # by origin; all other neighbours are eager
-        self.hops: dict[int, int] = {}  # by origin: how far the values that this node holds have travelled
+        # By origin; all other neighbours are eager.
+        self.lazy: defaultdict[int, set[int]] = defaultdict(set)
+        # By origin: how far the values that this node holds have travelled.
+        self.hops: dict[int, int] = {}
 
     def begin(self, peers: Sequence[int]) -> None:
         """Do nothing: Plumtree has no rounds."""

@@ -12,7 +12,9 @@ from priomon_sim.protocol import Protocol  # sim.Protocol, after `import priomon
 
 
 class Push(Protocol):
-    """Infect and die: whoever hears something new tells three others, once, and at most ten hops from its origin."""
+    """Infect and die: whoever hears something new tells three others, once, and at most ten hops
+    from its origin.
+    """
 
     def begin(self, peers: Sequence[int]) -> None:
         """Nothing happens in rounds."""
@@ -33,7 +35,9 @@ class Push(Protocol):
 
 
 class Feedback(Protocol):
-    """Rumour mongering with feedback and a coin (Demers et al. 1987): who tells a peer what that knew loses interest, by a coin."""
+    """Rumour mongering with feedback and a coin (Demers et al. 1987): who tells a peer what that
+    knew loses interest, by a coin.
+    """
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
@@ -60,7 +64,9 @@ class Feedback(Protocol):
 
 
 class Views(Protocol):
-    """Push-pull with partial views: each node knows six others, and exchanges three of them with one of them in every round."""
+    """Push-pull with partial views: each node knows six others, and exchanges three of them with
+    one of them in every round.
+    """
 
     view: Sequence[int] = ()
 
@@ -91,7 +97,9 @@ class Views(Protocol):
 
 
 class Median(Protocol):
-    """The median rule (Doerr et al. 2011): take the median of one's own value and those of two others until all agree on one."""
+    """The median rule (Doerr et al. 2011): take the median of one's own value and those of two
+    others until all agree on one.
+    """
 
     values: ClassVar[dict[int, float]] = {}  # of all nodes, to look at after a run
 
@@ -113,7 +121,9 @@ class Median(Protocol):
 
 
 class PushSum(Protocol):
-    """Push-sum (Kempe, Dobra and Gehrke 2003): all nodes come to know the mean of their values, as long as no message is lost."""
+    """Push-sum (Kempe, Dobra and Gehrke 2003): all nodes come to know the mean of their values, as
+    long as no message is lost.
+    """
 
     means: ClassVar[dict[int, float]] = {}  # as each node estimates them, to look at after a run
     sum, weight = 0.0, 0.0

@@ -1,4 +1,5 @@
-"""A filter of one's own: a change is published once two samples in a row show it, so that a short spike costs nothing.
+"""A filter of one's own: a change is published once two samples in a row show it, so that a short
+spike costs nothing.
 
 python -m priomon_sim scenarios/quick.yaml --set filter=examples.steady:Steady
 """

@@ -7,7 +7,8 @@
 
     print(priomon.pick("memory < 80", by="cpu").name)
 
-Programs ask the agent on their machine, which knows all others. The command `priomon` does the same for people.
+Programs ask the agent on their machine, which knows all others. The command `priomon` does the same
+for people.
 """
 
 TYPE_CHECKING = False  # importing `typing` would delay the moment from which commands handle Ctrl-C

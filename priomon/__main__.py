@@ -1,18 +1,18 @@
 """`python -m priomon`, and the entry points of the installed commands."""
 
-from priomon_node.__main__ import loading
+from priomon_node.__main__ import quiet_interrupt
 
 
 def main() -> None:
     """The command `priomon`."""
-    with loading():
+    with quiet_interrupt():
         from priomon.command import main as command
     command(prog_name="priomon")
 
 
 def sim() -> None:
     """The command `priomon-sim` of the first release."""
-    with loading():
+    with quiet_interrupt():
         import priomon_sim.cli.main
     priomon_sim.cli.main.main()
 

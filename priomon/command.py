@@ -1,26 +1,29 @@
-"""The command `priomon`: the verbs of an agent, the simulator, and experiments. Without a verb it shows all machines, or this one."""
+"""The command `priomon`: the verbs of an agent, the simulator, and experiments.
+
+Without a verb it shows all machines, or this one.
+"""
 
 from __future__ import annotations
 
 import click
 
-from priomon_node.cli import SECTIONS, Verbs
+from priomon_node.cli import SECTIONS, CommandGroup
 
-MORE = {"sim": "priomon_sim.cli.main:main", "lab": "priomon_lab.cli.main:main"}
+SIMULATION_COMMANDS = {"sim": "priomon_sim.cli.main:main", "lab": "priomon_lab.cli.main:main"}
 
 
 @click.pass_context
-def look(context: click.Context) -> None:
+def show_default_view(context: click.Context) -> None:
     """Show what there is to see if no verb is given."""
     if context.invoked_subcommand is None:
-        from priomon_node.cli.ask import nearest
+        from priomon_node.cli.common import default_view
 
-        nearest.main([], "priomon", standalone_mode=False)
+        default_view.main([], "priomon", standalone_mode=False)
 
 
-main = Verbs(
-    SECTIONS | {"Simulate": MORE},
-    callback=look,
+main = CommandGroup(
+    SECTIONS | {"Simulate": SIMULATION_COMMANDS},
+    callback=show_default_view,
     invoke_without_command=True,
     help="""See every machine of your cluster from any of them.
 

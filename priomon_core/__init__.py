@@ -1,10 +1,12 @@
 """The protocol of PrioMon as a pure state machine: no clock, no socket, no file, no numpy.
 
-Start reading at `node.GossipNode`; docs/algorithm.md tells the theory and the invariants. This file chooses between the compiled and
-the plain modules, and installs the import hooks that keep the import paths of earlier releases working (see `compat`).
+Start reading at `node.GossipNode`; docs/algorithm.md tells the theory and the invariants. This file
+chooses between the compiled and the plain modules, and installs the import hooks that keep the
+import paths of earlier releases working (see `compat`).
 
-Modules with a .pxd file beside them can be compiled (see setup.py). The same source also runs as it is, only slower. That is what happens
-where nothing was compiled, where the variable PRIOMON_PURE is set, and in a checkout whose source has changed since.
+Modules with a .pxd file beside them can be compiled (see setup.py). The same source also runs as it
+is, only slower. That is what happens where nothing was compiled, where the variable PRIOMON_PURE is
+set, and in a checkout whose source has changed since.
 """
 
 from __future__ import annotations
@@ -30,8 +32,16 @@ def _is_current() -> bool:
             continue
         if not built.exists():
             return False
-        if is_checkout and built.stat().st_mtime < max(source.stat().st_mtime, types.stat().st_mtime):
-            print(f"priomon: {source} has changed since it was compiled, so all runs as plain Python; make compile", file=sys.stderr)
+        if is_checkout and built.stat().st_mtime < max(
+            source.stat().st_mtime, types.stat().st_mtime
+        ):
+            print(
+                (
+                    f"priomon: {source} has changed since it was compiled, "
+                    "so all runs as plain Python; make compile"
+                ),
+                file=sys.stderr,
+            )
             return False
     return True
 
@@ -40,7 +50,9 @@ IS_COMPILED = not os.environ.get("PRIOMON_PURE") and _is_current()
 
 if not IS_COMPILED:  # look for source files only
     for folder in {types.parent for types in ROOT.glob("priomon_*/**/*.pxd")}:
-        sys.path_importer_cache[str(folder)] = FileFinder(str(folder), (SourceFileLoader, SOURCE_SUFFIXES))
+        sys.path_importer_cache[str(folder)] = FileFinder(
+            str(folder), (SourceFileLoader, SOURCE_SUFFIXES)
+        )
 
 compat.install()
 compat.add_fallback(sys.modules[__name__])

@@ -1,9 +1,10 @@
 """Congestion control: how many bytes per second a node may send and receive.
 
-The signal is queueing delay, as in LEDBAT (RFC 6817). Loss alone says nothing: a radio link loses datagrams at any rate, and sending less
-would only make the values older. A full queue, however, delays every datagram that it does not drop. The node measures the round trip to
-random peers (see echoes.py). One late answer may be the peer's fault, but if several peers answer late in a row, the queue is in front of
-the node's own line.
+The signal is queueing delay, as in LEDBAT (RFC 6817). Loss alone says nothing: a radio link loses
+datagrams at any rate, and sending less would only make the values older. A full queue, however,
+delays every datagram that it does not drop. The node measures the round trip to random peers (see
+echoes.py). One late answer may be the peer's fault, but if several peers answer late in a row, the
+queue is in front of the node's own line.
 
     State      Event                                              Next state
     OPEN       a datagram is lost or an answer is late            CHECKING
@@ -14,17 +15,19 @@ the node's own line.
     LIMITED    lower rates do not shorten the delay               OPEN: the peers are just far away
     LIMITED    no queue and nothing held back for minutes         OPEN
 
-An OPEN node has no limit and counts nothing, so on fast lines the protocol runs as if this module did not exist.
+An OPEN node has no limit and counts nothing, so on fast lines the protocol runs as if this module
+did not exist.
 
-A node keeps no queue of datagrams. Updates wait in the replica, where a newer one replaces an older one, and a datagram is built only when
-there is room for it. Everything that is sent counts against the rate, in this order of precedence:
+A node keeps no queue of datagrams. Updates wait in the replica, where a newer one replaces an older
+one, and a datagram is built only when there is room for it. Everything that is sent counts against
+the rate, in this order of precedence:
 
 1. Probes, acknowledgements, reads, leases and incidents are never held back.
 2. The links of the tree share most of the rate, and spend it by priority (see throttle.py).
 3. Comparisons and other bulk messages get what is left: see `has_room` and `room_for`.
 
-One rate serves for both directions, because a round trip does not tell which of them has the queue. The node publishes the rate (see
-lines.py), and its neighbours keep to their share of it.
+One rate serves for both directions, because a round trip does not tell which of them has the queue.
+The node publishes the rate (see line_reports.py), and its neighbours keep to their share of it.
 """
 
 from __future__ import annotations
@@ -36,33 +39,42 @@ from statistics import median_low
 from typing import Any
 
 from priomon_core.config import NEVER, NO_LIMIT, SEAL_OVERHEAD, SECOND, UDP_IPV4_HEADERS
-from priomon_core.lines import HEARSAY, MAX_RATE, LineReport, LineReports, LineStatus
-from priomon_core.messages import age_code, age_of
+from priomon_core.line_reports import HEARSAY, MAX_RATE, LineReport, LineReports, LineStatus
+from priomon_core.messages import decode_age, encode_age
 from priomon_core.replica import Replica
 
 DATAGRAM_OVERHEAD = UDP_IPV4_HEADERS + SEAL_OVERHEAD  # bytes that are counted beside each message
 TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is no sign of congestion
 
 TARGET_DELAY_NS = SECOND // 4  # more queueing delay than this means congestion
-FIRST_DISTANCE_NS = SECOND * 2 // 5  # the round trip without queues, until a shorter one was measured
-MAX_DISTANCE_NS = SECOND  # the longest round trip that distance can explain; a geostationary satellite takes 0.6 s
+# The round trip without queues, until a shorter one was measured.
+FIRST_DISTANCE_NS = SECOND * 2 // 5
+# The longest round trip that distance can explain; a geostationary satellite takes 0.6 s.
+MAX_DISTANCE_NS = SECOND
 LATE_ECHOES = 3  # in a row, that prove a queue in front of the node's own line
 MAX_JITTER_NS = SECOND * 5 // 4  # the longest round trip that varying latency explains
 STEADY_ECHOES = 4  # late ones with about the same round trip, which prove a short queue
 BLOCKED_ECHOES = 4  # in a row without an answer, after which a node holds back even without proof
 PEER_SAMPLE = 5  # answers from which a node judges whether slow lines are common
 MAX_UNCONFIRMED = 32  # echoes without an answer in time that are remembered
-MAX_SILENCE_NS = 15 * SECOND  # without any message, after which a node is cut off rather than blocked
-MAX_CHECK_NS = 30 * SECOND  # if no echo returns for so long, the node is cut off or alone, and a limit would not help
-MIN_REST_NS, MAX_REST_NS = 4 * SECOND, 64 * SECOND  # between two checks; the pause grows fourfold while they find nothing
+# Without any message, after which a node is cut off rather than blocked.
+MAX_SILENCE_NS = 15 * SECOND
+# If no echo returns for so long, the node is cut off or alone, and a limit would not help.
+MAX_CHECK_NS = 30 * SECOND
+# Between two checks; the pause grows fourfold while they find nothing.
+MIN_REST_NS, MAX_REST_NS = 4 * SECOND, 64 * SECOND
 SERIOUS_REST_NS = 2 * SECOND  # the same while a node is suspected
-MIN_HOLD_NS, MAX_HOLD_NS = 120 * SECOND, 1920 * SECOND  # calm time that ends a limit; it grows whenever the limit comes back
+# Calm time that ends a limit; it grows whenever the limit comes back.
+MIN_HOLD_NS, MAX_HOLD_NS = 120 * SECOND, 1920 * SECOND
 
-DRAIN_NS = 30 * SECOND  # after the first limit, in which the queues of other nodes still cause delays, so that it falls only a little
+# After the first limit, in which the queues of other nodes still cause delays, so that it falls
+# only a little.
+DRAIN_NS = 30 * SECOND
 MIN_RATE = 150  # bytes per second
 START_FACTOR = 0.7  # the first limit, as a share of the rate that was arriving
 MIN_DECREASE_FACTOR, MAX_DECREASE_FACTOR = 0.5, 0.85  # the longer the queue, the smaller the factor
-MIN_INCREASE, MAX_INCREASE = 0.04, 0.25  # per echo; the step grows with every echo in a row that returns in time
+# Per echo; the step grows with every echo in a row that returns in time.
+MIN_INCREASE, MAX_INCREASE = 0.04, 0.25
 LINK_SHARE = 0.9  # of the rate, for the links of the tree together
 BULK_SHARE = 0.3  # of a slow peer's rate, for the bulk messages of any one node
 
@@ -88,7 +100,8 @@ class Meter:
 
     def __init__(self, now: int) -> None:
         self._started_at = now
-        self._busy_until = now  # when a line of exactly the allowed rate would have carried everything
+        # When a line of exactly the allowed rate would have carried everything.
+        self._busy_until = now
         self._recent: deque[tuple[int, int]] = deque()
 
     def count(self, size: int, rate: float, now: int) -> None:
@@ -97,7 +110,9 @@ class Meter:
         while now - self._recent[0][0] > WINDOW_NS:
             self._recent.popleft()
         if rate:
-            self._busy_until = min(max(self._busy_until, now) + int(size * SECOND / rate), now + MAX_DEBT_NS)
+            self._busy_until = min(
+                max(self._busy_until, now) + int(size * SECOND / rate), now + MAX_DEBT_NS
+            )
 
     def backlog(self, now: int) -> int:
         """Return how far the traffic is ahead of the rate."""
@@ -110,7 +125,10 @@ class Meter:
 
 
 def _senders(links: int) -> float:
-    """Return into how many shares a rate is divided. The link to the parent carries only the news from below, so it counts half."""
+    """Return into how many shares a rate is divided.
+
+    The link to the parent carries only the news from below, so it counts half.
+    """
     return max(links - 0.5, 1)
 
 
@@ -119,11 +137,13 @@ def _unknown(peer: Any) -> int | None:
 
 
 class Congestion:
-    """The rate of the node that owns `replica`, and what follows from it and from the rates of other nodes. All times are in ns.
+    """The rate of the node that owns `replica`, and what follows from it and from the rates of
+    other nodes. All times are in ns.
 
-    `rate` is in bytes per second, and 0 unless the `state` is LIMITED. `reports` are those of all slow lines. `neighbours` are the keys of
-    the nodes that share the rate; the strategy sets them. `key_at` returns the key of the node at a peer; the node sets it.
-    Unless the object `is_active`, there is neither a limit nor a check nor a report, and callers can skip it.
+    `rate` is in bytes per second, and 0 unless the `state` is LIMITED. `reports` are those of all
+    slow lines. `neighbours` are the keys of the nodes that share the rate; the strategy sets them.
+    `key_at` returns the key of the node at a peer; the node sets it. Unless the object `is_active`,
+    there is neither a limit nor a check nor a report, and callers can skip it.
     """
 
     def __init__(self, replica: Replica) -> None:
@@ -150,28 +170,35 @@ class Congestion:
         self._round_trips: list[int] = []  # the last three
         self._measured_at = 0
         self._late: list[int] = []  # the round trips of the late echoes since the last decision
-        self._unconfirmed: list[int] = []  # when the echoes since then were sent; none of them has returned in time
+        # When the echoes since then were sent; none of them has returned in time.
+        self._unconfirmed: list[int] = []
         self._decided_at = 0  # an echo that was sent earlier says nothing new
         self._stalled_at = 0
         self._heard_at = 0
         self._clear_at = -NEVER  # when an echo last returned in time
 
         # Rate
-        self._decreases: list[int] = []  # the round trips that caused the decreases since the last echo in time
+        # The round trips that caused the decreases since the last echo in time.
+        self._decreases: list[int] = []
         self._echoes_in_time = 0
-        self._fast_below = 0.0  # up to this rate the line is known to cope, so the limit rises quickly
+        # Up to this rate the line is known to cope, so the limit rises quickly.
+        self._fast_below = 0.0
         self._needed_at = 0  # when the limit last had an effect, or a queue was seen
         self._hold = MIN_HOLD_NS
 
         # Status
         self._held_back_at = -NEVER
         self._overloaded_at = -NEVER
-        self._backlogs: dict[int, tuple[int, int]] = {}  # by neighbour: how long updates had waited, and when that was noted
+        # By neighbour: how long updates had waited, and when that was noted.
+        self._backlogs: dict[int, tuple[int, int]] = {}
 
     # Inputs
 
     def note_trouble(self, now: int, is_serious: bool = False) -> None:
-        """Start a check because a datagram was lost or late, unless one has just found nothing. A suspicion `is_serious`."""
+        """Start a check because a datagram was lost or late, unless one has just found nothing.
+
+        A suspicion `is_serious`.
+        """
         if self.state is not State.OPEN or not self.is_enabled:
             return
         if self._replica.pace(self._replica.key):
@@ -188,11 +215,18 @@ class Congestion:
         return len(self._unconfirmed)
 
     def needs_counting(self) -> bool:
-        """Return whether the node has to count its messages. Most checks end with their first echo, and need no throughput."""
-        return bool(self.rate or self.reports.limited) or (self.state is State.CHECKING and len(self._unconfirmed) > 1)
+        """Return whether the node has to count its messages.
+
+        Most checks end with their first echo, and need no throughput.
+        """
+        return bool(self.rate or self.reports.limited) or (
+            self.state is State.CHECKING and len(self._unconfirmed) > 1
+        )
 
     def is_clear(self, now: int) -> bool:
-        """Return whether the node has no limit, and an echo has just shown that its line has no queue."""
+        """Return whether the node has no limit, and an echo has just shown that its line has no
+        queue.
+        """
         return not self.rate and now - self._clear_at < WINDOW_NS
 
     def note_echo(self, now: int) -> None:
@@ -202,7 +236,10 @@ class Congestion:
             self._sent, self._received = Meter(now), Meter(now)
 
     def note_round_trip(self, sent_at: int, now: int) -> int:
-        """Take the measurement of an echo that has returned. Returns how many more echoes should confirm it at once."""
+        """Take the measurement of an echo that has returned.
+
+        Returns how many more echoes should confirm it at once.
+        """
         round_trip = now - sent_at
         if sent_at < self._stalled_at:
             return 0
@@ -229,7 +266,9 @@ class Congestion:
         return max(LATE_ECHOES - len(self._unconfirmed), 0)
 
     def note_stall(self, now: int) -> None:
-        """Disregard the echoes that are under way, because this node itself did not run for a while."""
+        """Disregard the echoes that are under way, because this node itself did not run for a
+        while.
+        """
         self._stalled_at = now
         self._forget_evidence(now)
 
@@ -245,7 +284,9 @@ class Congestion:
             self._received.count(size + DATAGRAM_OVERHEAD, self.rate, now)
 
     def note_backlog(self, key: int, waited: int, now: int, critical_waited: int = 0) -> None:
-        """Note how long the oldest update to or from the node `key` has been waiting for a rate; 0 if none is waiting."""
+        """Note how long the oldest update to or from the node `key` has been waiting for a rate; 0
+        if none is waiting.
+        """
         self._backlogs[key] = waited, now
         if self.state is State.LIMITED and waited:
             self._held_back_at = self._needed_at = now
@@ -253,16 +294,25 @@ class Congestion:
                 self._overloaded_at = now
 
     def expire(self, now: int) -> None:
-        """Drop what is out of date, and end a limit that is no longer needed. Called once a round while `is_active`."""
+        """Drop what is out of date, and end a limit that is no longer needed.
+
+        Called once a round while `is_active`.
+        """
         self._weigh_evidence(now)
-        if self.state is State.CHECKING and now - self._checked_at > MAX_CHECK_NS and not self.is_blocked(now):
+        if (
+            self.state is State.CHECKING
+            and now - self._checked_at > MAX_CHECK_NS
+            and not self.is_blocked(now)
+        ):
             self._open(now)
         if self.state is State.LIMITED and now - self._needed_at > self._hold:
             self._hold = min(4 * self._hold, MAX_HOLD_NS)
             self._open(now)
         self.reports.expire(now)
         self._bulk_to = {key: meter for key, meter in self._bulk_to.items() if meter.backlog(now)}
-        self._backlogs = {key: entry for key, entry in self._backlogs.items() if now - entry[1] < MEMORY_NS}
+        self._backlogs = {
+            key: entry for key, entry in self._backlogs.items() if now - entry[1] < MEMORY_NS
+        }
         self.is_active = self.state is not State.OPEN or bool(self.reports)
 
     def add_report(self, report: LineReport, now: int) -> bool:
@@ -273,9 +323,17 @@ class Congestion:
         return self.reports.add(report, now)
 
     def note_slow_suspect(self, key: int, now: int) -> None:
-        """Report a node that is still heard but does not refute a suspicion. Its queues may be so long that it cannot say so in time."""
+        """Report a node that is still heard but does not refute a suspicion.
+
+        Its queues may be so long that it cannot say so in time.
+        """
         if self.is_enabled and not self.rate and self.are_slow_lines_rare():
-            self.add_report(LineReport(key, HEARSAY, 2 * MIN_RATE, 1, age_code(MAX_ANSWER_TIME_NS), 0, False, False), now)
+            self.add_report(
+                LineReport(
+                    key, HEARSAY, 2 * MIN_RATE, 1, encode_age(MAX_ANSWER_TIME_NS), 0, False, False
+                ),
+                now,
+            )
 
     # Transitions
 
@@ -293,7 +351,10 @@ class Congestion:
         return sum(self._is_late(now - sent_at) for sent_at in self._unconfirmed)
 
     def _weigh_evidence(self, now: int) -> None:
-        """Lower the rate if enough echoes were late. A full queue also drops echoes, so lost ones count, but never by themselves."""
+        """Lower the rate if enough echoes were late.
+
+        A full queue also drops echoes, so lost ones count, but never by themselves.
+        """
         if not self._late or self._overdue(now) < LATE_ECHOES:
             return
         if self.state is State.CHECKING and self._exceeds_jitter():
@@ -302,7 +363,11 @@ class Congestion:
             self._decrease(now)
 
     def _exceeds_jitter(self) -> bool:
-        """Return whether the late echoes look like a full queue: their delay is very long, or it is steady. Jitter is neither."""
+        """Return whether the late echoes look like a full queue: their delay is very long, or it is
+        steady.
+
+        Jitter is neither.
+        """
         if max(self._late) > MAX_JITTER_NS:
             return True
         recent = self._late[-STEADY_ECHOES:]
@@ -320,7 +385,10 @@ class Congestion:
         self._rest = min(4 * self._rest, MAX_REST_NS)
 
     def _limit(self, now: int) -> None:
-        """Set the first limit. What was sent may be many times what the line carries, but what has arrived did fit."""
+        """Set the first limit.
+
+        What was sent may be many times what the line carries, but what has arrived did fit.
+        """
         self.state, self.limited_at = State.LIMITED, now
         self._rest = MIN_REST_NS // 4
         self._decreases.clear()
@@ -337,7 +405,10 @@ class Congestion:
             return
         if self.rate == MIN_RATE:
             self._overloaded_at = now
-        factor = max(MAX_DECREASE_FACTOR - self._queueing_delay(round_trip) / (8 * SECOND), MIN_DECREASE_FACTOR)
+        factor = max(
+            MAX_DECREASE_FACTOR - self._queueing_delay(round_trip) / (8 * SECOND),
+            MIN_DECREASE_FACTOR,
+        )
         if self._decreases and round_trip < self._decreases[-1] * 3 // 4:
             factor = 1.0  # the queue is already draining
         rate = factor * self.rate
@@ -349,7 +420,9 @@ class Congestion:
         self._echoes_in_time = 0
 
     def _is_distance(self, round_trip: int) -> bool:
-        """Return whether the round trip has stayed the same through several decreases, which a queue would not do."""
+        """Return whether the round trip has stayed the same through several decreases, which a
+        queue would not do.
+        """
         round_trips = [*self._decreases[-3:], round_trip]
         is_steady = max(round_trips) - min(round_trips) < TARGET_DELAY_NS // 2
         return len(round_trips) > 3 and is_steady and round_trip <= MAX_DISTANCE_NS
@@ -361,12 +434,21 @@ class Congestion:
         self._decided_at = self._needed_at = now
 
     def _increase(self, now: int) -> None:
-        """Raise the rate if it is in use. A rate that is not in use has not been tested, so it must not grow (RFC 7661)."""
+        """Raise the rate if it is in use.
+
+        A rate that is not in use has not been tested, so it must not grow (RFC 7661).
+        """
         self._decreases.clear()
         throughput = max(self._sent.throughput(now), self._received.throughput(now))
-        if 2 * throughput > self.rate or (now - self._held_back_at < WINDOW_NS and 4 * throughput > self.rate):
+        if 2 * throughput > self.rate or (
+            now - self._held_back_at < WINDOW_NS and 4 * throughput > self.rate
+        ):
             self._echoes_in_time += 1
-            step = MAX_INCREASE if self.rate < self._fast_below else min(MIN_INCREASE * self._echoes_in_time, MAX_INCREASE)
+            step = (
+                MAX_INCREASE
+                if self.rate < self._fast_below
+                else min(MIN_INCREASE * self._echoes_in_time, MAX_INCREASE)
+            )
             self.rate = min(int(self.rate * (1 + step)), MAX_RATE)
 
     # What may be sent
@@ -376,35 +458,48 @@ class Congestion:
         return self._sent.backlog(now)
 
     def has_room(self, peer: Any, now: int) -> bool:
-        """Return whether to start an exchange that can wait, such as a comparison. Without a `peer`, only the node's own line counts."""
+        """Return whether to start an exchange that can wait, such as a comparison.
+
+        Without a `peer`, only the node's own line counts.
+        """
         if not self.is_active:
             return True
         return self._bulk_backlog(peer, now) < MAX_BACKLOG_NS // 4 and not self.is_blocked(now)
 
     def is_blocked(self, now: int) -> bool:
-        """Return whether the node still hears others while its echoes do not return, as happens behind a long, full queue.
+        """Return whether the node still hears others while its echoes do not return, as happens
+        behind a long, full queue.
 
-        The first answer may take many seconds then. Until it proves or disproves congestion, the node does not add to the queue needlessly.
+        The first answer may take many seconds then. Until it proves or disproves congestion, the
+        node does not add to the queue needlessly.
         """
         if self.state is State.OPEN or not self._unconfirmed:
             return False
         if self._heard_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
             return False  # the node is cut off altogether
-        was_clear = self.state is State.CHECKING and now - self._clear_at < 3 * MAX_REST_NS  # so random loss is the likelier cause
+        # So random loss is the likelier cause.
+        was_clear = self.state is State.CHECKING and now - self._clear_at < 3 * MAX_REST_NS
         return self._overdue(now) >= (2 * BLOCKED_ECHOES if was_clear else BLOCKED_ECHOES)
 
     def room_for(self, peer: Any, now: int) -> int:
-        """Return how many bytes a bulk message to a peer should have at most: half a second of the slower line, or `NO_LIMIT`."""
+        """Return how many bytes a bulk message to a peer should have at most: half a second of the
+        slower line, or `NO_LIMIT`.
+        """
         rates = [rate for rate in (self.rate, self.rate_of(self.key_at(peer))) if rate]
         return min(rates) // 2 if rates else NO_LIMIT
 
     def admit_bulk(self, peer: Any, size: int, now: int) -> bool:
-        """Return whether a bulk message of `size` bytes may be sent. If so, it counts against the peer's rate."""
+        """Return whether a bulk message of `size` bytes may be sent.
+
+        If so, it counts against the peer's rate.
+        """
         if self._bulk_backlog(peer, now) > MAX_BACKLOG_NS:
             return False
         key = self.key_at(peer)
         if key is not None and (rate := self.rate_of(key)):
-            self._bulk_to.setdefault(key, Meter(now)).count(size + DATAGRAM_OVERHEAD, rate * BULK_SHARE, now)
+            self._bulk_to.setdefault(key, Meter(now)).count(
+                size + DATAGRAM_OVERHEAD, rate * BULK_SHARE, now
+            )
         return True
 
     def _bulk_backlog(self, peer: Any, now: int) -> int:
@@ -422,7 +517,9 @@ class Congestion:
         return bool(self.rate or self.rate_of(self.key_at(peer)))
 
     def link_rate(self, key: int) -> int:
-        """Return the bytes per second for the link to a neighbour: the smaller share of the two lines, or 0 if neither has a limit."""
+        """Return the bytes per second for the link to a neighbour: the smaller share of the two
+        lines, or 0 if neither has a limit.
+        """
         shares = []
         if self.rate:
             shares.append(self.rate / _senders(len(self.neighbours)))
@@ -433,11 +530,15 @@ class Congestion:
     # What follows for the tree and for failure detection
 
     def are_slow_lines_rare(self) -> bool:
-        """Return whether most nodes have no limit, so that they can take over the work of the others.
+        """Return whether most nodes have no limit, so that they can take over the work of the
+        others.
 
-        Where many have one, their reports spread slowly. The peers that have answered echoes lately show it sooner.
+        Where many have one, their reports spread slowly. The peers that have answered echoes lately
+        show it sooner.
         """
-        return 3 * len(self.reports.limited) <= self._replica.roster_size and 2 * sum(self._peers_limited) <= len(self._peers_limited)
+        return 3 * len(self.reports.limited) <= self._replica.roster_size and 2 * sum(
+            self._peers_limited
+        ) <= len(self._peers_limited)
 
     def note_peer(self, key: int) -> None:
         """Note whether a random peer that has just answered has a limit."""
@@ -450,14 +551,19 @@ class Congestion:
         return median_low(self._round_trips)
 
     def answer_time(self, key: int, now: int) -> int:
-        """Return how long a healthy node may take to answer this one, or 0 if nothing is known about that."""
+        """Return how long a healthy node may take to answer this one, or 0 if nothing is known
+        about that.
+        """
         expected = self.round_trip(now)
         if self.is_blocked(now):
             expected = MAX_ANSWER_TIME_NS
         if self.rate:
             expected += 3 * TYPICAL_DATAGRAM * SECOND // self.rate
         if (report := self.reports.limited.get(key)) is not None:
-            expected = max(expected, age_of(report.round_trip) + 3 * TYPICAL_DATAGRAM * SECOND // report.rate)
+            expected = max(
+                expected,
+                decode_age(report.round_trip) + 3 * TYPICAL_DATAGRAM * SECOND // report.rate,
+            )
         return min(expected, MAX_ANSWER_TIME_NS)
 
     # What people are shown
@@ -476,9 +582,16 @@ class Congestion:
         return LineStatus(self.rate, is_bottleneck, is_overloaded, behind)
 
     def slow_lines(self, now: int) -> dict[int, LineStatus]:
-        """Return the condition of every line that has a limit, by the key of its node. This node's own is included."""
+        """Return the condition of every line that has a limit, by the key of its node.
+
+        This node's own is included.
+        """
         reports = [report for report in self.reports.limited.values() if report.number != HEARSAY]
-        lines = {report.key: report.status for report in reports if self._replica.known(report.key) is not None}
+        lines = {
+            report.key: report.status
+            for report in reports
+            if self._replica.known(report.key) is not None
+        }
         lines.pop(self._replica.key, None)
         if self.rate:
             lines[self._replica.key] = self.status(now)

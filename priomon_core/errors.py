@@ -10,11 +10,16 @@ class SettingError(PriomonError, ValueError):
 
 
 class SampleError(PriomonError, ValueError):
-    """A sample cannot be published (wrong number of values, or a negative value of an unsigned metric); it was dropped."""
+    """A sample cannot be published (wrong number of values, or a negative value of an unsigned
+    metric); it was dropped.
+    """
 
 
 class WireError(PriomonError, ValueError):
-    """A datagram could not be read; it was dropped and no state changed. `cause` is a word to count it by."""
+    """A datagram could not be read; it was dropped and no state changed.
+
+    `cause` is a word to count it by.
+    """
 
     def __init__(self, explanation: str, cause: str = "malformed") -> None:
         super().__init__(explanation)
@@ -26,8 +31,12 @@ class VersionOverflowError(PriomonError, OverflowError):
 
 
 class QueryError(PriomonError, ValueError):
-    """A read cannot begin: its target is not known here, or its level needs more nodes than there are; nothing was sent."""
+    """A read cannot begin: its target is not known here, or its level needs more nodes than there
+    are; nothing was sent.
+    """
 
 
 class MemberError(PriomonError, ValueError):
-    """A machine cannot be removed from the cluster: it is no member, or it is there; nothing was changed."""
+    """A machine cannot be removed from the cluster: it is no member, or it is there; nothing was
+    changed.
+    """

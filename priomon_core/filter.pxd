@@ -2,9 +2,9 @@
 
 cimport cython
 
-from priomon_core.cells cimport logarithm, nearest
+from priomon_core.arrays cimport logarithm, round_nearest
 
-cdef long long NEVER, ABSENT, HICCUP, SECOND
+cdef long long NEVER, ABSENT, MISSING_GRACE_NS, SECOND
 cdef int STEPS_PER_BOUND
 cdef double inf
 
@@ -14,7 +14,7 @@ cdef class Filter:
 cdef class Bounded(Filter):
     cpdef bint worth(self, double position, double held, long long now) except -1
 
-cdef class Rule:
+cdef class MetricRule:
     cdef readonly object metric, filter
     cdef readonly Filter shared
     cdef readonly double alarm
@@ -23,8 +23,8 @@ cdef class Rule:
     @cython.locals(position=cython.double)
     cpdef double locate(self, double value) except? -1
 
-cdef class Gate:
-    cdef Rule rule
+cdef class MetricGate:
+    cdef MetricRule rule
     cdef Filter _filter
     cdef double position, _phase
     cdef public long long held, published, filtered, missing
@@ -36,5 +36,5 @@ cdef class Gate:
 
 cdef class Publisher:
     cdef readonly tuple gates
-    @cython.locals(gate=Gate, index=cython.Py_ssize_t)
+    @cython.locals(gate=MetricGate, index=cython.Py_ssize_t)
     cpdef list select(self, object values, long long now, bint early=*)

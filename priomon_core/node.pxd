@@ -3,7 +3,7 @@
 cimport cython
 
 from priomon_core.filter cimport Publisher
-from priomon_core.watch cimport Watch
+from priomon_core.detection cimport FailureDetection
 from priomon_core.messages cimport Message
 from priomon_core.replica cimport Replica
 from priomon_core.strategy cimport Receiver, Strategy
@@ -23,14 +23,14 @@ cdef class GossipNode(Receiver):
     cdef object _random
     cdef public Strategy strategy
     cdef public list outbox
-    cdef public Watch watch
-    @cython.locals(watch=Watch, handler=Receiver, start=cython.Py_ssize_t)
+    cdef public FailureDetection detection
+    @cython.locals(watch=FailureDetection, handler=Receiver, start=cython.Py_ssize_t)
     cpdef receive(self, Message message, object source, long long now)
     cpdef sample(self, object values, long long now)
     @cython.locals(rounds=cython.longlong, near=cython.longlong)
     cdef long long _next_sample(self) except -1
-    @cython.locals(watch=Watch, late=cython.longlong, strategy=Strategy, start=cython.Py_ssize_t)
+    @cython.locals(watch=FailureDetection, late=cython.longlong, strategy=Strategy, start=cython.Py_ssize_t)
     cpdef wake(self, long long now)
-    @cython.locals(before=cython.Py_ssize_t, watch=Watch)
+    @cython.locals(before=cython.Py_ssize_t, watch=FailureDetection)
     cdef _round(self, long long now)
     cdef _choose(self)

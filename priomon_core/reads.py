@@ -1,14 +1,18 @@
 """Reading the state of a node through others.
 
-A read asks as many nodes in parallel as its level needs, in random order and those first that are held alive, and is over as soon as the
-level is met. Where nothing comes in time it asks others, twice as many each time, so that it gets through although most are dead and
-nobody has noticed yet; once everybody was asked it asks again whoever is silent, half as often each time. A node that knows nothing of the
-target, that disagrees where agreement is wanted, or that is found dead before it answers, is replaced at once. A read ends before its
-deadline only when its level is met, or when every live node was asked and has answered.
+A read asks as many nodes in parallel as its level needs, in random order and those first that are
+held alive, and is over as soon as the level is met. Where nothing comes in time it asks others,
+twice as many each time, so that it gets through although most are dead and nobody has noticed yet;
+once everybody was asked it asks again whoever is silent, half as often each time. A node that knows
+nothing of the target, that disagrees where agreement is wanted, or that is found dead before it
+answers, is replaced at once. A read ends before its deadline only when its level is met, or when
+every live node was asked and has answered.
 
-Nothing here decides about clocks or sockets: the driver calls `wake` at the `deadline`, and drains `outcomes`.
+Nothing here decides about clocks or sockets: the driver calls `wake` at the `deadline`, and drains
+`outcomes`.
 
-How long it waits for an answer before somebody else is asked is decided by what round trips took so far, as in TCP (RFC 6298).
+How long it waits for an answer before somebody else is asked is decided by what round trips took so
+far, as in TCP (RFC 6298).
 """
 
 from __future__ import annotations
@@ -22,21 +26,31 @@ from typing import Protocol
 
 from priomon_core.config import NEVER
 from priomon_core.errors import QueryError, SettingError
-from priomon_core.messages import HEADER, NUMBER_BYTES, Answer, Message, Query, State, age_code, age_of
+from priomon_core.messages import (
+    HEADER_BYTES,
+    READ_NUMBER_BYTES,
+    Answer,
+    Message,
+    Query,
+    State,
+    decode_age,
+    encode_age,
+)
 from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver
 from priomon_core.table import varint_size
 
-NUMBER_END = 1 << (8 * NUMBER_BYTES)
-MOST_READS = 1024  # under way at a time
-MOST_AT_ONCE = 64  # questions in one step, so that a read of everybody does not flood the reader's own socket
+NUMBER_END = 1 << (8 * READ_NUMBER_BYTES)
+MAX_READS = 1024  # under way at a time
+# Questions in one step, so that a read of everybody does not flood the reader's own socket.
+MAX_PARALLEL_QUERIES = 64
 
 Levels = tuple[tuple[int, int], ...]
 StateOf = Callable[[int], State]
-IsThere = Callable[[int], bool]
+IsReachable = Callable[[int], bool]
 
 
-class Finder(Protocol):
+class PeerLocator(Protocol):
     """Where origins live. An `AgentReplica` is one."""
 
     def peer_of(self, key: int) -> Peer | None:
@@ -45,11 +59,13 @@ class Finder(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Held:
-    """What the node `key` holds of a read's target: a version, the time of its sample (ns of the reader's clock), and levels.
+class Reading:
+    """What the node `key` holds of a read's target: a version, the time of its sample (ns of the
+    reader's clock), and levels.
 
-    The levels are those that changed after the version that the reader held, or all. `times` says of each metric when the sample was taken
-    that its level comes from, as far as the reader can know (see replica.py).
+    The levels are those that changed after the version that the reader held, or all. `times` says
+    of each metric when the sample was taken that its level comes from, as far as the reader can
+    know (see replica.py).
     """
 
     key: int
@@ -63,8 +79,9 @@ class Held:
 class Outcome:
     """How a read ended, from `began` to `ended` (ns). Unless the level was `met`, it is partial.
 
-    `answers` are what other nodes hold, one each, in the order in which they came. `result` is the freshest of these and of what the reader
-    held itself, or what was agreed upon, with all levels. `messages` were sent and received.
+    `answers` are what other nodes hold, one each, in the order in which they came. `result` is the
+    freshest of these and of what the reader held itself, or what was agreed upon, with all levels.
+    `messages` were sent and received.
     """
 
     number: int
@@ -74,17 +91,28 @@ class Outcome:
     began: int
     ended: int
     messages: int
-    answers: tuple[Held, ...]
-    result: Held
+    answers: tuple[Reading, ...]
+    result: Reading
 
 
 class Read:
-    """One read under way. `own` is what the reader held when it began, with all levels; `needed` other nodes have to answer.
+    """One read under way. `own` is what the reader held when it began, with all levels; `needed`
+    other nodes have to answer.
 
-    `is_there` says whether a node (a key) can be expected to answer now: it has an address and is not held dead.
+    `is_there` says whether a node (a key) can be expected to answer now: it has an address and is
+    not held dead.
     """
 
-    def __init__(self, target: int, level: Level, needed: int, own: Held, began: int, end: int, is_there: IsThere) -> None:
+    def __init__(
+        self,
+        target: int,
+        level: Level,
+        needed: int,
+        own: Reading,
+        began: int,
+        end: int,
+        is_there: IsReachable,
+    ) -> None:
         self.target = target
         self.level = level
         self.own = own
@@ -94,44 +122,48 @@ class Read:
         self.pause = 0  # ns between two steps
         self.steps = 0
         self.messages = 0
-        self.fresh: list[int] = []  # whom it may still ask: held alive,
-        self.doubtful: list[int] = []  # and suspected, who come last
-        self.silent: dict[int, list[int]] = {}  # when each was asked who has not answered
-        self.is_there = is_there
-        self.answers: dict[int, Held] = {}
+        self.alive: list[int] = []  # whom it may still ask: held alive,
+        self.suspected: list[int] = []  # and suspected, who come last
+        self.unanswered: dict[int, list[int]] = {}  # when each was asked who has not answered
+        self.is_reachable = is_there
+        self.answers: dict[int, Reading] = {}
         self._needed = needed
 
     @property
     def since(self) -> int:
-        """The version that the others are told: where they have to agree, all send all that they hold."""
+        """The version that the others are told: where they have to agree, all send all that they
+        hold.
+        """
         return 0 if self.level.agrees else self.own.version
 
     @property
     def missing(self) -> int:
         """How many answers are wanted yet."""
         if self.level.agrees:
-            return self._needed - max(Counter(map(_content, self.answers.values())).values(), default=0)
+            return self._needed - max(
+                Counter(map(_content, self.answers.values())).values(), default=0
+            )
         return self._needed - len(self.answers)
 
     @property
     def expected(self) -> list[int]:
         """The nodes that were asked and may still answer."""
-        return [key for key in self.silent if self.is_there(key)]
+        return [key for key in self.unanswered if self.is_reachable(key)]
 
     @property
     def deadline(self) -> int:
         """When there is something to do at the latest (ns)."""
         return min(self.next_step, self.end)
 
-    def draw(self, count: int, random: Random) -> list[int]:
+    def draw_peers(self, count: int, random: Random) -> list[int]:
         """Some of those who were not asked yet."""
         drawn: list[int] = []
-        for pool in (self.fresh, self.doubtful):
+        for pool in (self.alive, self.suspected):
             while pool and len(drawn) < count:
                 at = int(random.random() * len(pool))
                 pool[at], pool[-1] = pool[-1], pool[at]
                 key = pool.pop()
-                if self.is_there(key):
+                if self.is_reachable(key):
                     drawn.append(key)
         return drawn
 
@@ -145,52 +177,83 @@ class Read:
             result = next(held for held in answers if _content(held) == content)
         elif result is not self.own and not self.level.agrees:
             levels = dict(self.own.levels) | dict(result.levels)
-            result = replace(result, levels=tuple(sorted(levels.items())), times={**self.own.times, **result.times})
-        return Outcome(number, self.target, self.level, met, self.began, now, self.messages, answers, result)
+            result = replace(
+                result,
+                levels=tuple(sorted(levels.items())),
+                times={**self.own.times, **result.times},
+            )
+        return Outcome(
+            number, self.target, self.level, met, self.began, now, self.messages, answers, result
+        )
 
 
-def _content(held: Held) -> tuple[int, Levels]:
+def _content(held: Reading) -> tuple[int, Levels]:
     return held.version, held.levels
 
 
 class Reads(Receiver):
     """The reads of one node, and its answers to those of others. Both go to `outbox`.
 
-    `deadline` is when `wake` has something to do; `outcomes` collects how reads ended, for the driver to drain.
+    `deadline` is when `wake` has something to do; `outcomes` collects how reads ended, for the
+    driver to drain.
     """
 
-    def __init__(self, replica: Replica, outbox: Outbox, finder: Finder, random: Random) -> None:
+    def __init__(
+        self, replica: Replica, outbox: Outbox, finder: PeerLocator, random: Random
+    ) -> None:
         self.outbox = outbox
         self.outcomes: list[Outcome] = []
         self.deadline = NEVER
         self._replica = replica
         self._finder = finder
         self._random = random
-        self._number = int(random.random() * NUMBER_END)  # so that late answers to an earlier process are ignored
+        # So that late answers to an earlier process are ignored.
+        self._number = int(random.random() * NUMBER_END)
         self._reads: dict[int, Read] = {}
-        self._patience = Patience()
+        self._patience = RetryTimer()
 
-    def begin(self, target: int, level: Level, within: int, now: int, state: StateOf) -> int:
-        """Read the origin `target` (a key) within so many ns; returns the number of the read, whose outcome may be there already.
+    def start(self, target: int, level: Level, within: int, now: int, state: StateOf) -> int:
+        """Read the origin `target` (a key) within so many ns; returns the number of the read, whose
+        outcome may be there already.
 
         `state` says for what a node is held. Raises `QueryError`.
         """
         replica, values = self._replica, self._replica.values
         slot = replica.known(target)
         if slot is None:
-            raise QueryError(f"origin {target:08x} is not known here; it has left, or has not been heard of yet")
-        if len(self._reads) >= MOST_READS:
-            raise QueryError(f"{MOST_READS} reads are under way; try again when some have ended")
-        others = [key for key, version in zip(values.keys, replica.versions, strict=True) if version and key != replica.key]
+            raise QueryError(
+                f"origin {target:08x} is not known here; it has left, or has not been heard of yet"
+            )
+        if len(self._reads) >= MAX_READS:
+            raise QueryError(f"{MAX_READS} reads are under way; try again when some have ended")
+        others = [
+            key
+            for key, version in zip(values.keys, replica.versions, strict=True)
+            if version and key != replica.key
+        ]
         states = {key: state(key) for key in others}
         needed = level.others(1 + sum(held != State.LEFT for held in states.values()))
         version = replica.versions[slot]
         times = dict(enumerate(values.sampled(slot, version)))
-        own = Held(replica.key, version, now - values.age(slot, version, now), values.changes(slot, 0, version), times)
+        own = Reading(
+            replica.key,
+            version,
+            now - values.age(slot, version, now),
+            values.changes(slot, 0, version),
+            times,
+        )
         find = self._finder.peer_of
-        read = Read(target, level, needed, own, now, now + within, lambda key: state(key) < State.DEAD and find(key) is not None)
-        read.fresh = [key for key in others if states[key] == State.ALIVE]
-        read.doubtful = [key for key in others if states[key] == State.SUSPECT]
+        read = Read(
+            target,
+            level,
+            needed,
+            own,
+            now,
+            now + within,
+            lambda key: state(key) < State.DEAD and find(key) is not None,
+        )
+        read.alive = [key for key in others if states[key] == State.ALIVE]
+        read.suspected = [key for key in others if states[key] == State.SUSPECT]
         read.pause = self._patience.delay
         self._number = (self._number + 1) % NUMBER_END
         while self._number in self._reads:
@@ -218,27 +281,31 @@ class Reads(Receiver):
         replica, values = self._replica, self._replica.values
         slot = replica.known(query.target)
         version = 0 if slot is None else replica.versions[slot]
-        age, size = 0, HEADER + NUMBER_BYTES + varint_size(version)
+        age, size = 0, HEADER_BYTES + READ_NUMBER_BYTES + varint_size(version)
         levels: Levels = ()
         if slot is not None:
-            levels = tuple(values.changes(slot, query.since, version)) if version > query.since else ()
-            age = age_code(values.age(slot, version, now))
+            levels = (
+                tuple(values.changes(slot, query.since, version)) if version > query.since else ()
+            )
+            age = encode_age(values.age(slot, version, now))
             size += values.size_of_changes(slot, query.since, version)
         self.outbox.append((source, Answer(replica.key, query.number, version, age, levels, size)))
 
     def _hear(self, answer: Answer, now: int) -> None:
         """Take an answer, unless it is a second one, late, or from somebody who was not asked."""
         read = self._reads.get(answer.number)
-        asked = None if read is None else read.silent.pop(answer.sender, None)
+        asked = None if read is None else read.unanswered.pop(answer.sender, None)
         if read is None or asked is None:
             return
         read.messages += 1
         if len(asked) == 1:  # else nobody knows which question this answers
-            self._patience.took(now - asked[0])
+            self._patience.add_round_trip(now - asked[0])
         if answer.version:
-            sampled_at = now - age_of(answer.age)
+            sampled_at = now - decode_age(answer.age)
             times = dict.fromkeys(dict(answer.levels), sampled_at)
-            read.answers[answer.sender] = Held(answer.sender, answer.version, sampled_at, answer.levels, times)
+            read.answers[answer.sender] = Reading(
+                answer.sender, answer.version, sampled_at, answer.levels, times
+            )
         self._proceed(answer.number, read, now)
 
     def _proceed(self, number: int, read: Read, now: int) -> None:
@@ -247,7 +314,14 @@ class Reads(Receiver):
             if now >= read.next_step:
                 self._step(number, read, now)
             else:
-                self._ask(number, read, read.draw(min(read.missing, MOST_AT_ONCE) - len(read.expected), self._random), now)
+                self._ask(
+                    number,
+                    read,
+                    read.draw_peers(
+                        min(read.missing, MAX_PARALLEL_QUERIES) - len(read.expected), self._random
+                    ),
+                    now,
+                )
         if read.missing <= 0 or now >= read.end or not read.expected:
             del self._reads[number]
             self.outcomes.append(read.outcome(number, now))
@@ -255,9 +329,9 @@ class Reads(Receiver):
 
     def _step(self, number: int, read: Read, now: int) -> None:
         """Ask others, since too few have answered in time."""
-        keys = read.draw(min(read.missing << read.steps, MOST_AT_ONCE), self._random)
+        keys = read.draw_peers(min(read.missing << read.steps, MAX_PARALLEL_QUERIES), self._random)
         if not keys:
-            keys = self._random.sample(read.expected, min(len(read.expected), MOST_AT_ONCE))
+            keys = self._random.sample(read.expected, min(len(read.expected), MAX_PARALLEL_QUERIES))
             read.pause *= 2
         read.steps = min(read.steps + 1, 16)
         read.next_step = now + read.pause
@@ -268,51 +342,53 @@ class Reads(Receiver):
         for key in keys:
             peer = self._finder.peer_of(key)
             if peer is not None:
-                read.silent.setdefault(key, []).append(now)
+                read.unanswered.setdefault(key, []).append(now)
                 read.messages += 1
                 self.outbox.append((peer, query))
 
 
-FIRST = 200_000_000  # ns, before anything was measured
-LEAST = 1_000_000  # ns
+INITIAL_RETRY_NS = 200_000_000  # ns, before anything was measured
+MIN_RETRY_NS = 1_000_000  # ns
 
 
-class Patience:
+class RetryTimer:
     """`delay` (ns) is half above the mean round trip, and four times their mean deviation more.
 
-    So where all take equally long, an answer of the second node asked still comes within two and a half round trips.
+    So where all take equally long, an answer of the second node asked still comes within two and a
+    half round trips.
     """
 
     __slots__ = ("_deviation", "_mean", "delay")
 
     def __init__(self) -> None:
         self._mean = self._deviation = 0
-        self.delay = FIRST
+        self.delay = INITIAL_RETRY_NS
 
-    def took(self, trip: int) -> None:
+    def add_round_trip(self, trip: int) -> None:
         """A round trip took so many ns."""
         if self._mean == 0:
             self._mean, self._deviation = trip, trip // 2
         else:
             self._deviation += (abs(trip - self._mean) - self._deviation) // 4
             self._mean += (trip - self._mean) // 8
-        self.delay = max(LEAST, self._mean * 3 // 2 + 4 * self._deviation)
+        self.delay = max(MIN_RETRY_NS, self._mean * 3 // 2 + 4 * self._deviation)
 
 
-COUNTED = ("from", "agree")
+COUNTED_LEVELS = ("from", "agree")
 _WRITTEN = re.compile(r"(local|majority|all)|(from|agree)\(\s*(\d{1,6})\s*\)")
 
 
 @dataclass(frozen=True, slots=True)
 class Level:
-    """`local`: what the reader holds itself. `from(n)`: n other nodes answered. `majority`, `all`: so many of the nodes that the reader
-    knows and that have not left, dead ones and itself among them. `agree(n)`: n other nodes answered with the same version and values."""
+    """`local`: what the reader holds itself. `from(n)`: n other nodes answered. `majority`, `all`:
+    so many of the nodes that the reader knows and that have not left, dead ones and itself among
+    them. `agree(n)`: n other nodes answered with the same version and values."""
 
     kind: str
     count: int = 0
 
     def __str__(self) -> str:
-        return f"{self.kind}({self.count})" if self.kind in COUNTED else self.kind
+        return f"{self.kind}({self.count})" if self.kind in COUNTED_LEVELS else self.kind
 
     @property
     def agrees(self) -> bool:
@@ -320,10 +396,15 @@ class Level:
         return self.kind == "agree"
 
     def others(self, nodes: int) -> int:
-        """How many nodes beside the reader have to answer of `nodes` in all. Raises `QueryError` if there are fewer."""
+        """How many nodes beside the reader have to answer of `nodes` in all.
+
+        Raises `QueryError` if there are fewer.
+        """
         wanted = {"local": 0, "majority": nodes // 2, "all": nodes - 1}.get(self.kind, self.count)
         if wanted >= nodes:
-            raise QueryError(f"level {self}: expected at most {nodes - 1}, the other nodes that this one knows")
+            raise QueryError(
+                f"level {self}: expected at most {nodes - 1}, the other nodes that this one knows"
+            )
         return wanted
 
 
@@ -331,5 +412,7 @@ def parse_level(text: str) -> Level:
     """Read a level. Raises `SettingError` for anything else."""
     found = _WRITTEN.fullmatch(text.strip())
     if found is None or (found[3] and not int(found[3])):
-        raise SettingError(f"level {text!r}: expected local, from(n), majority, all or agree(n), with n from 1 on")
+        raise SettingError(
+            f"level {text!r}: expected local, from(n), majority, all or agree(n), with n from 1 on"
+        )
     return Level(found[1]) if found[1] else Level(found[2], int(found[3]))

@@ -3,12 +3,12 @@
 cimport cython
 
 from priomon_core cimport table
-from priomon_core.messages cimport Buckets, Delta, Digest, Message, Pulse, Selection, Summary, delta_of
+from priomon_core.messages cimport Buckets, Delta, Digest, Message, Pulse, Selection, Summary, new_delta
 from priomon_core.replica cimport Replica
 from priomon_core.strategy cimport Strategy
-from priomon_core.table cimport Row, Values, answer, blank, cut_digest, fulfil, snapshot, unwritten, varint_size
+from priomon_core.table cimport Row, Values, answer_digest, zero_row, digest_end, serve_requests, copy_versions, uninitialized_row, varint_size
 
-cdef int KEY_BYTES, DIGEST_HEADER, DELTA_HEADER, INTERVAL, COUNT, LARGEST_SLACK, ORIGINS_PER_BUCKET, ENTRY, LULL
+cdef int KEY_BYTES, DIGEST_HEADER_BYTES, DELTA_HEADER_BYTES, INTERVAL_BYTES, COUNT_BYTES, MAX_SLACK_BYTES, ORIGINS_PER_BUCKET, DIGEST_ENTRY_BYTES, LULL_ROUNDS
 
 cdef class Scuttlebutt(Strategy):
     cdef long long _limit, _settling, _turn, _stable_rounds, _skipped_rounds, _shed_count

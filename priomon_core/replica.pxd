@@ -2,10 +2,10 @@
 
 cimport cython
 
-from priomon_core cimport news, table
+from priomon_core cimport update_log, table
 from priomon_core.messages cimport Delta, Push
-from priomon_core.news cimport Audience, Entries
-from priomon_core.table cimport Row, Values, blank, unwritten
+from priomon_core.update_log cimport PeerGroup, Entries
+from priomon_core.table cimport Row, Values, zero_row, uninitialized_row
 
 cdef class Replica:
     cdef public Values values
@@ -34,9 +34,9 @@ cdef class Replica:
     cdef _sift(self)
     cpdef survey(self)
     cpdef (int, long long) roster_of(self, Py_ssize_t start, Py_ssize_t count)
-    @cython.locals(before=cython.longlong, version=cython.longlong, audience=Audience)
+    @cython.locals(before=cython.longlong, version=cython.longlong, audience=PeerGroup)
     cpdef publish(self, object changes, long long now)
-    @cython.locals(own=Row, audience=Audience, useful=int, discovered=int)
+    @cython.locals(own=Row, audience=PeerGroup, useful=int, discovered=int)
     cpdef learn(self, Delta delta, long long now)
-    @cython.locals(told=Entries, j=int, useful=int, discovered=int, gaps=int, audience=Audience)
-    cpdef Row take(self, Push push, int link, long long now, Audience teller=*)
+    @cython.locals(told=Entries, j=int, useful=int, discovered=int, gaps=int, audience=PeerGroup)
+    cpdef Row take(self, Push push, int link, long long now, PeerGroup teller=*)

@@ -11,7 +11,7 @@ cdef class Awareness:
     cpdef long long scale(self, long long timeout) except -1
 
 cdef class Probe:
-    cdef public long long began_at, ping_at, ask_at, judge_at
+    cdef public long long began_at, ping_at, ask_at, expires_at
     cdef public int pings, rounds
     cdef public bint is_slow
     cdef readonly dict helpers

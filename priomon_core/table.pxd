@@ -2,7 +2,7 @@
 
 cimport cython
 
-from priomon_core.cells cimport copy_ints, copy_longs, from_cell, ints, ints_of, longs, longs_of, release, scratch, wide
+from priomon_core.arrays cimport copy_ints, copy_longs, view_from, alloc_ints, view_ints, alloc_longs, view_longs, free_cells, alloc_uninitialized, wide
 
 cdef int _KEY, _AGE, _REQUEST, _CLASSES
 cdef unsigned int _WORD, _STEP, _FIRST, _SECOND
@@ -31,10 +31,10 @@ cdef class LongRow:
     cpdef resize(self, Py_ssize_t at, Py_ssize_t by)
 
 @cython.locals(row=Row)
-cpdef Row blank(Py_ssize_t length)
+cpdef Row zero_row(Py_ssize_t length)
 
 @cython.locals(row=Row)
-cpdef Row unwritten(Py_ssize_t length)
+cpdef Row uninitialized_row(Py_ssize_t length)
 
 @cython.locals(size=int)
 cpdef int varint_size(long long number) noexcept
@@ -42,42 +42,42 @@ cpdef int varint_size(long long number) noexcept
 cpdef int level_size(long long level) noexcept
 
 @cython.locals(cells="int*", ask=int, i=cython.Py_ssize_t, v=int, size=int)
-cpdef int bytes_of(Row versions)
+cpdef int versions_size(Row versions)
 
 @cython.locals(held="int*", copy="int*", i=cython.Py_ssize_t, v=int, known=int, union=int)
-cpdef (int, int) snapshot(Row versions, Row out)
+cpdef (int, int) copy_versions(Row versions, Row out)
 
 @cython.locals(held="int*", gone="int*", copy="int*", i=cython.Py_ssize_t)
-cpdef present(Row versions, Row withheld, Row out)
+cpdef copy_present(Row versions, Row withheld, Row out)
 
 @cython.locals(held="int*", i=cython.Py_ssize_t, v=int, size=cython.longlong)
-cpdef Py_ssize_t cut_digest(Row versions, Py_ssize_t start, Py_ssize_t stop, int entry, long long budget)
+cpdef Py_ssize_t digest_end(Row versions, Py_ssize_t start, Py_ssize_t stop, int entry, long long budget)
 
 @cython.locals(held="int*", names="long long*", i=cython.Py_ssize_t, is_known=int, known=int, total=cython.uint)
-cpdef (int, long long) roster(Row versions, LongRow keys, Py_ssize_t start)
+cpdef (int, long long) compute_roster(Row versions, LongRow keys, Py_ssize_t start)
 
 @cython.locals(held="int*", cells="long long*", i=cython.Py_ssize_t, count=int)
-cpdef int both(Row versions, LongRow others)
+cpdef int count_common(Row versions, LongRow others)
 
 @cython.locals(
     held="int*", told="int*", delta="int*", ask=int, i=cython.Py_ssize_t, o=int, d=int, newer=int, older=int, news=int, introductions=int, requests=int, union=int
 )
-cpdef (int, int, int, int) answer(Row own, Row theirs, Row out)
+cpdef (int, int, int, int) answer_digest(Row own, Row theirs, Row out)
 
 @cython.locals(held="int*", told="int*", ask=int, i=cython.Py_ssize_t, o=int, d=int, newer=int, useful=int, discovered=int)
-cpdef (int, int) merge(Row own, Row delta)
+cpdef (int, int) merge_delta(Row own, Row delta)
 
 @cython.locals(held="int*", asked="int*", delta="int*", ask=int, i=cython.Py_ssize_t, o=int, d=int, newer=int, news=int, introductions=int, union=int)
-cpdef (int, int, int) fulfil(Row own, Row requests, Row out)
+cpdef (int, int, int) serve_requests(Row own, Row requests, Row out)
 
 @cython.locals(told="int*", known="int*", gone="int*", ask=int, i=cython.Py_ssize_t, d=int, dropped=int, size=int)
-cpdef (int, int) withhold(Row delta, Row since, Row withheld)
+cpdef (int, int) drop_introductions(Row delta, Row since, Row withheld)
 
 @cython.locals(held="int*", closed="int*", i=cython.Py_ssize_t)
-cpdef refuse(Row versions, Row barred)
+cpdef clear_barred(Row versions, Row barred)
 
 @cython.locals(held="int*", heirs="int*", slots="int*", i=cython.Py_ssize_t, j=int, dropped=int)
-cpdef int supersede(Row versions, Row younger, Row out)
+cpdef int drop_superseded(Row versions, Row younger, Row out)
 
 cdef class Values:
     cdef public int metrics
@@ -93,9 +93,9 @@ cdef class Values:
     @cython.locals(steps=int, behind=int, line=cython.Py_ssize_t, metric=cython.Py_ssize_t, changed="int*", width="int*", size=int, last=int)
     cpdef int size_of_changes(self, Py_ssize_t slot, int since, int version) noexcept
     @cython.locals(recent="int*", at=cython.Py_ssize_t, steps=int, size=int, sizes=int, follows=int)
-    cpdef note_sizes(self, Py_ssize_t slot, int version)
+    cpdef cache_sizes(self, Py_ssize_t slot, int version)
     cpdef publish(self, Py_ssize_t slot, long long version, object changes, long long now)
-    cpdef int poverty(self, long long key) except -1
+    cpdef int budget_rank(self, long long key) except -1
     cpdef long long time(self, long long now) except -1
     @cython.locals(
         line=cython.Py_ssize_t, first=cython.Py_ssize_t, metric=cython.Py_ssize_t, changed="int*", width="int*", priority="int*", urgency=int,
@@ -108,23 +108,23 @@ cdef class Values:
     cpdef long long shed(self, Row delta, Row since, Py_ssize_t start, Py_ssize_t offset, long long budget, long long now, long long ageing)
 
 @cython.locals(i=cython.Py_ssize_t, n=int)
-cpdef int differ(Row sums, Row others, Row marks)
+cpdef int mark_differences(Row sums, Row others, Row marks)
 
 @cython.locals(i=cython.Py_ssize_t, n=int)
-cpdef int take_requests(Row delta, Row out)
+cpdef int extract_requests(Row delta, Row out)
 
 @cython.locals(h=cython.uint)
-cpdef unsigned int mix(unsigned int key, unsigned int version) noexcept
+cpdef unsigned int hash_version(unsigned int key, unsigned int version) noexcept
 
 @cython.locals(held="int*", names="long long*", i=cython.Py_ssize_t, total=cython.uint)
-cpdef unsigned long long checksum(Row versions, LongRow keys)
+cpdef unsigned long long compute_checksum(Row versions, LongRow keys)
 
 @cython.locals(held="int*", names="long long*", i=cython.Py_ssize_t, bucket=cython.longlong, total=cython.uint)
-cpdef buckets(Row versions, LongRow keys, int shift, Row out)
+cpdef hash_buckets(Row versions, LongRow keys, int shift, Row out)
 
 @cython.locals(i=cython.Py_ssize_t, v=int, known=int, size=int)
-cpdef (int, int) covered(Row versions, LongRow keys, int shift, Row marks, Row out)
+cpdef (int, int) copy_marked(Row versions, LongRow keys, int shift, Row marks, Row out)
 
 @cython.locals(i=cython.Py_ssize_t)
-cpdef complete(Row own, Row theirs, LongRow keys, int shift, Row marks)
+cpdef fill_unmarked(Row own, Row theirs, LongRow keys, int shift, Row marks)
 

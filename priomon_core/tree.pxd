@@ -4,24 +4,24 @@ cimport cython
 
 from priomon_core.links cimport Flow, Heartbeat, Link
 from priomon_core.messages cimport Delta, Digest, Message, Pulse, Push, Selection, Summary
-from priomon_core.pace cimport TokenBucket, RateLimit, Backoff
+from priomon_core.data_budget cimport TokenBucket, RateLimit, Backoff
 from priomon_core.repair cimport Repair
 from priomon_core.replica cimport Replica
 from priomon_core.strategy cimport Strategy
-from priomon_core.news cimport Audience, has_alarm
+from priomon_core.update_log cimport PeerGroup, has_alarm
 from priomon_core.table cimport Row, varint_size
 
-cdef int KEEPALIVE, LOSSY, EARLY_SENDS, ALARMS, EXPLORE, TRICKLE, COMPARISON, PRUNES, FEWEST_LINKS, FIRST_SEARCH, REST, EXPIRY, FULL, MOST_MISSING, _LOW, _CRITICAL
+cdef int KEEPALIVE_PERIODS, LOSSY_PERIODS, MAX_EARLY_SENDS, MAX_ALARM_SENDS, EXPLORE_PERIODS, MAX_TRICKLE_ORIGINS, COMPARISON_ROUND_TRIPS, PRUNE_COPIES, MIN_LINKS, FIRST_SEARCH_DIVISOR, IDLE_PULSE_PERIODS, ROOT_TIMEOUT_PERIODS, NO_FREE_LINK_HOPS, MAX_MISSING, _LOW, _CRITICAL
 cdef long long NEVER, NO_LIMIT
 
-cdef class Paces
+cdef class LinkIntervals
 
 cdef class Tree(Strategy):
     cdef readonly dict links
     cdef Repair _repair
     cdef Flow _flow
     cdef Heartbeat _heartbeat
-    cdef Paces _paces
+    cdef LinkIntervals _paces
     cdef Link _parent
     cdef long long _period, _timeout
     cdef RateLimit _early_sends, _alarms
@@ -76,13 +76,13 @@ cdef class Tree(Strategy):
     cdef _adopt(self, Link link, bint keep, long long now)
     @cython.locals(readable=bint, gaps=Row, useful=cython.longlong, pulse=Pulse, is_latest=bint, is_complete=bint, has_news=bint)
     cdef _receive_push(self, Push push, object peer, Link link, long long now)
-    cdef Audience _sole_audience(self, Link link)
+    cdef PeerGroup _sole_audience(self, Link link)
     cdef bint _shares_roster(self, Link link) except -1
-    @cython.locals(children=Audience, link=Link, acked=cython.longlong, count=int, keyed=bint)
+    @cython.locals(children=PeerGroup, link=Link, acked=cython.longlong, count=int, keyed=bint)
     cdef list _news_for_children(self, int worst, long long now)
     @cython.locals(flow=Flow, link=Link)
     cdef _push_to_children(self, list parts, bint always, long long now)
-    @cython.locals(flow=Flow, audience=Audience, critical=list, parts=list, pushes=list, push=Push, keyed=bint, may_alarm=bint)
+    @cython.locals(flow=Flow, audience=PeerGroup, critical=list, parts=list, pushes=list, push=Push, keyed=bint, may_alarm=bint)
     cdef _push_paced(self, Link link, bint due, long long now, bint always=*)
     @cython.locals(link=Link)
     cdef _push_paced_alarms(self, long long now)
@@ -94,12 +94,12 @@ cdef class Tree(Strategy):
     cdef _send(self, Push push, Link link, bint with_pulse=*)
     @cython.locals(i=int, begin=int)
     cdef _retransmit_missing(self, Link link, long long got, long long missing, long long now)
-    @cython.locals(audience=Audience, parts=list, pushes=list, push=Push)
+    @cython.locals(audience=PeerGroup, parts=list, pushes=list, push=Push)
     cdef _retransmit(self, Link link, long long after, long long upto, long long now)
     @cython.locals(got=cython.longlong, is_polled=bint, asks=bint, answers=bint)
     cdef _acknowledge(self, Push push, Link link, long long now)
 
-cdef class Paces:
+cdef class LinkIntervals:
     cdef readonly long long own
     cdef readonly bint is_leaf
     cdef Replica _replica
@@ -107,9 +107,9 @@ cdef class Paces:
     cdef long long _checksum
     cdef Backoff _seeking
     cdef TokenBucket _alarms
-    cpdef bint renew(self, dict links) except -1
-    cpdef begin(self, Link link)
-    cpdef end(self, Link link)
+    cpdef bint refresh(self, dict links) except -1
+    cpdef add_link(self, Link link)
+    cpdef remove_link(self, Link link)
     cdef long long _of(self, long long key) except -1
     cdef bint may_search(self, long long now) except -1
     cpdef bint is_due(self, Link link, long long now) except -1

@@ -1,7 +1,8 @@
 """Messages <-> bytes. Each message's writer stands beside its reader; docs/wire.md lists the bytes.
 
-Entries stand in the order of their keys, and nothing can be written in two ways, so a message has one encoding. The functions at the end
-write and read the larger fields: news of an origin, the pulse of a tree, and notes. octets.py has the small ones.
+Entries stand in the order of their keys, and nothing can be written in two ways, so a message has
+one encoding. The functions at the end write and read the larger fields: news of an origin, the
+pulse of a tree, and notes. encoding.py has the small ones.
 """
 
 from __future__ import annotations
@@ -11,18 +12,10 @@ from collections.abc import Callable, Sequence
 from hashlib import blake2b
 
 from priomon_core import messages
-from priomon_core.cluster.sync import Sync, decode_sync
+from priomon_core.compat.notes import Note, note_error
 from priomon_core.echoes import Echo
-from priomon_core.errors import WireError
-from priomon_core.filter import Change
-from priomon_core.identity import KEY_BITS, KEY_BYTES, Identity
-from priomon_core.lines import SMALLEST_REPORT, put_report, take_report
-from priomon_core.messages import BUSY, Ask, Message, Pulse, Update, age_code
-from priomon_core.metrics import MAX_METRICS
-from priomon_core.news import INTRODUCED, Entries
-from priomon_core.notes import Note, flaw
-from priomon_core.octets import (
-    CLAIMS,
+from priomon_core.encoding import (
+    CLAIMS_FLAG,
     Reader,
     put_bits,
     put_claims,
@@ -33,12 +26,20 @@ from priomon_core.octets import (
     put_varint,
     put_versions,
 )
+from priomon_core.errors import WireError
+from priomon_core.filter import Change
+from priomon_core.identity import KEY_BITS, KEY_BYTES, Identity
+from priomon_core.line_reports import MIN_REPORT_BYTES, put_report, read_report
+from priomon_core.messages import BUSY_FLAG, Ask, Message, Pulse, Update, encode_age
+from priomon_core.metrics import MAX_METRICS
 from priomon_core.replica import AgentReplica, Replica
-from priomon_core.table import ASK, LARGEST_VERSION, Row, Values, covered, row_of
+from priomon_core.shared.sync import Sync, decode_sync
+from priomon_core.table import MAX_VERSION, REQUEST_FLAG, Row, Values, copy_marked, row_of
+from priomon_core.update_log import INTRODUCED, Entries
 
-SEALED = 0xE1  # the first byte of a datagram that is encrypted, which no plain one has
+SEALED_MARKER = 0xE1  # the first byte of a datagram that is encrypted, which no plain one has
 KEY_END = 1 << KEY_BITS
-MOST_BITS = 16  # the exponent of a number of buckets
+MAX_BUCKET_BITS = 16  # the exponent of a number of buckets
 _POSITIONAL = 128  # beside the exponent of a selection
 
 
@@ -54,11 +55,17 @@ class Codec:
         self._tag = cluster_tag(cluster)
 
     def encode(self, message: Message, replica: Replica, now: int) -> bytes:
-        """The bytes of a message that the owner of `replica` sends at `now` (ns). Raises `TypeError` for a strategy's own message."""
+        """The bytes of a message that the owner of `replica` sends at `now` (ns).
+
+        Raises `TypeError` for a strategy's own message.
+        """
         if type(message) not in _FORMS:
-            raise TypeError(f"{type(message).__name__} has no form on the wire; a strategy with messages of its own can only be simulated")
+            raise TypeError(
+                f"{type(message).__name__} has no form on the wire; "
+                "a strategy with messages of its own can only be simulated"
+            )
         kind, put, _ = _FORMS[type(message)]
-        out = bytearray((kind | CLAIMS if message.claims else kind,))
+        out = bytearray((kind | CLAIMS_FLAG if message.claims else kind,))
         put_integer(out, self._tag, 2)
         put_integer(out, message.sender)
         put(self, out, message, replica, now)
@@ -67,29 +74,47 @@ class Codec:
         return bytes(out)
 
     def decode(self, data: bytes, replica: AgentReplica) -> Message:
-        """Read a datagram for the owner of `replica`, which makes room for the origins that it hears of.
+        """Read a datagram for the owner of `replica`, which makes room for the origins that it
+        hears of.
 
-        News of origins that were never introduced, of older generations and of the node itself are left out: they were not asked for. So is
-        everything in a delta for another node, and what there is no room for.
+        News of origins that were never introduced, of older generations and of the node itself are
+        left out: they were not asked for. So is everything in a delta for another node, and what
+        there is no room for.
 
-        Raises `WireError` and nothing else, and allocates no more than the size of `data` allows. The replica is touched only after
-        `Reader.end`, when the whole datagram is known to be valid.
+        Raises `WireError` and nothing else, and allocates no more than the size of `data` allows.
+        The replica is touched only after `Reader.finish`, when the whole datagram is known to be
+        valid.
         """
         reader = Reader(data)
         kind = reader.byte("format")
-        if kind == SEALED:
-            raise WireError("the datagram is encrypted, and this node has no key; give it the cluster's", "sealed")
-        take, tag = _READERS.get(kind & ~CLAIMS), reader.integer("cluster tag", 2)  # the header is the same in all formats
+        if kind == SEALED_MARKER:
+            raise WireError(
+                "the datagram is encrypted, and this node has no key; give it the cluster's",
+                "sealed",
+            )
+        # The header is the same in all formats.
+        take, tag = _READERS.get(kind & ~CLAIMS_FLAG), reader.integer("cluster tag", 2)
         if tag != self._tag:
             if take is None:
                 raise WireError(f"no message begins with {kind:#04x}")
-            raise WireError(f"expected cluster tag {self._tag:04x}, found {tag:04x}: another cluster", "other cluster")
+            raise WireError(
+                f"expected cluster tag {self._tag:04x}, found {tag:04x}: another cluster",
+                "other cluster",
+            )
         sender = reader.integer("sender")
         if take is None:
-            raise WireError(f"this release knows no messages of kind {kind & ~CLAIMS:#04x}; their sender runs another one", "other release")
+            raise WireError(
+                (
+                    f"this release knows no messages of kind {kind & ~CLAIMS_FLAG:#04x}; "
+                    "their sender runs another one"
+                ),
+                "other release",
+            )
         return take(self, reader, sender, replica)
 
-    def _put_digest(self, out: bytearray, digest: messages.Digest, replica: Replica, now: int) -> None:
+    def _put_digest(
+        self, out: bytearray, digest: messages.Digest, replica: Replica, now: int
+    ) -> None:
         keys, start, stop = replica.values.keys, digest.start, digest.start + digest.count
         is_part = start > 0 or stop < len(keys)
         put_bits(out, (is_part, digest.roster is not None, digest.probe))
@@ -108,7 +133,7 @@ class Codec:
         roster, keys, versions = reader.versions(positional, low)
         if keys and keys[-1] > last:
             raise WireError(f"key {keys[-1]:08x} lies beyond the digest's last key {last:08x}")
-        claims = reader.end()
+        claims = reader.finish()
         row = None if positional else _by_key(replica, keys, versions)
         known = replica.values.keys
         start, stop = bisect_left(known, low), bisect_right(known, last)
@@ -117,30 +142,40 @@ class Codec:
         elif replica.roster_of(start, stop - start) == roster:
             row = _by_rank(replica.present_in(start, stop - start), versions)
         else:
-            start = max(bisect_right(known, low) - 1, 0)  # the answer begins at a known key, so it must begin at or before `low`
-        return messages.Digest(sender, start, stop - start, row, roster, reader.length, probe, claims)
+            # The answer begins at a known key, so it must begin at or before `low`.
+            start = max(bisect_right(known, low) - 1, 0)
+        return messages.Digest(
+            sender, start, stop - start, row, roster, reader.length, probe, claims
+        )
 
     def _put_delta(self, out: bytearray, delta: messages.Delta, replica: Replica, now: int) -> None:
-        values, introductions, news, requests = replica.values, bytearray(), bytearray(), bytearray()
+        values, introductions, news, requests = (
+            replica.values,
+            bytearray(),
+            bytearray(),
+            bytearray(),
+        )
         for i, entry in enumerate(delta.row):
             slot = delta.start + i
-            if entry >= ASK:
+            if entry >= REQUEST_FLAG:
                 put_integer(requests, values.keys[slot])
-                put_varint(requests, entry & LARGEST_VERSION)
+                put_varint(requests, entry & MAX_VERSION)
             elif entry:
-                since = delta.since[i] & LARGEST_VERSION
+                since = delta.since[i] & MAX_VERSION
                 part = news if since else introductions
                 if since:
                     put_integer(part, values.keys[slot])
                 else:
                     put_identity(part, values.identity(slot))
-                put_news(part, values, slot, since, entry, now)
+                put_changes(part, values, slot, since, entry, now)
         put_integer(out, delta.recipient)
         for count in (delta.introductions, delta.news, delta.requests):
             put_varint(out, count)
         out += introductions + news + requests
 
-    def _put_correction(self, out: bytearray, correction: messages.Correction, replica: Replica, now: int) -> None:
+    def _put_correction(
+        self, out: bytearray, correction: messages.Correction, replica: Replica, now: int
+    ) -> None:
         put_integer(out, correction.recipient)
         out += b"\1\0\0"  # one introduction
         put_identity(out, correction.identity)
@@ -148,15 +183,17 @@ class Codec:
 
     def _take_delta(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Delta:
         recipient = reader.integer("recipient")
-        counts = [reader.count(1 + KEY_BYTES, what) for what in ("introductions", "news", "requests")]
-        introduced = [(reader.identity(), take_update(reader, 1)) for _ in range(counts[0])]
+        counts = [
+            reader.count(1 + KEY_BYTES, what) for what in ("introductions", "news", "requests")
+        ]
+        introduced = [(reader.identity(), read_update(reader, 1)) for _ in range(counts[0])]
         updates = {identity.key: update for identity, update in introduced}
         if list(updates) != sorted(updates):
             raise WireError("introductions out of order")
         key = -1
         for _ in range(counts[1]):
             key = reader.key_after(key)
-            updates[key] = take_update(reader, 1)
+            updates[key] = read_update(reader, 1)
         requests: dict[int, int] = {}
         key = -1
         for _ in range(counts[2]):
@@ -164,26 +201,60 @@ class Codec:
             requests[key] = reader.version(0)
         if len(updates.keys() | requests.keys()) < sum(counts):
             raise WireError("an origin has more than one entry in a delta")
-        claims = reader.end()
+        claims = reader.finish()
         if recipient != replica.key:
-            return messages.Delta(sender, recipient, 0, 0, Row(0), Row(0), 0, 0, 0, reader.length, {}, claims)
-        fresh = {identity.key: replica.introduce(identity) is not None for identity, _ in introduced}
+            return messages.Delta(
+                sender, recipient, 0, 0, Row(0), Row(0), 0, 0, 0, reader.length, {}, claims
+            )
+        fresh = {
+            identity.key: replica.introduce(identity) is not None for identity, _ in introduced
+        }
         row, since = Row(len(replica.versions)), Row(len(replica.versions))
         taken: dict[int, Update] = {}
         for key, update in updates.items():
-            slot = replica.holdings.find(key)
-            if slot == replica.own and update.version > replica.versions[slot]:  # nobody knows it better than itself
+            slot = replica.latest.find(key)
+            # Nobody knows it better than itself.
+            if slot == replica.own and update.version > replica.versions[slot]:
                 replica.disputed |= key not in fresh
-            elif slot == replica.own or (slot is not None and fresh.get(key, replica.versions[slot] > 0)):
+            elif slot == replica.own or (
+                slot is not None and fresh.get(key, replica.versions[slot] > 0)
+            ):
                 row[slot], since[slot], taken[slot] = update.version, key not in fresh, update
-        asked = {slot: version for key, version in requests.items() if (slot := replica.holdings.find(key)) is not None}
+        asked = {
+            slot: version
+            for key, version in requests.items()
+            if (slot := replica.latest.find(key)) is not None
+        }
         for slot, version in asked.items():
-            row[slot] = version | ASK
+            row[slot] = version | REQUEST_FLAG
         news = sum([since[slot] for slot in taken])
-        return messages.Delta(sender, recipient, 0, len(row), row, since, len(taken) - news, news, len(asked), reader.length, taken, claims)
+        return messages.Delta(
+            sender,
+            recipient,
+            0,
+            len(row),
+            row,
+            since,
+            len(taken) - news,
+            news,
+            len(asked),
+            reader.length,
+            taken,
+            claims,
+        )
 
     def _put_push(self, out: bytearray, push: messages.Push, replica: Replica, now: int) -> None:
-        put_bits(out, (push.positional, push.pulse is not None, push.begin, push.prune, push.missing, push.asks))
+        put_bits(
+            out,
+            (
+                push.positional,
+                push.pulse is not None,
+                push.begin,
+                push.prune,
+                push.missing,
+                push.asks,
+            ),
+        )
         put_integer(out, push.checksum)
         put_varint(out, push.number)
         put_varint(out, push.number - push.since)
@@ -191,9 +262,9 @@ class Codec:
         if push.missing:
             put_varint(out, push.missing)
         put_pulse(out, push.pulse)
-        put_varint(out, push.told.count)
+        put_varint(out, push.entries.count)
         previous = -1
-        for slot, rank, version, base, _, _ in push.told:
+        for slot, rank, version, base, _, _ in push.entries:
             steps = version - base if base > 0 else 0
             if push.positional:
                 put_varint(out, (rank - previous - 1) * 2 + (steps != 1))
@@ -204,19 +275,24 @@ class Codec:
                 put_identity(out, replica.values.identity(slot))
             elif not push.positional:
                 put_integer(out, replica.values.keys[slot])
-            put_news(out, replica.values, slot, max(base, 0), version, now)
+            put_changes(out, replica.values, slot, max(base, 0), version, now)
 
     def _take_push(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Push:
         positional, beats, begin, prune, lacks, asks = reader.bits(6, "flags of a push")
         checksum = reader.integer("roster")
-        number, distance, got = reader.varint("number"), reader.varint("distance"), reader.varint("push got")
+        number, distance, got = (
+            reader.varint("number"),
+            reader.varint("distance"),
+            reader.varint("push got"),
+        )
         if distance > number:
             raise WireError(f"push {number} cannot come {distance} after another")
         missing = reader.varint("pushes missing") if lacks else 0
         if lacks and not missing:
             raise WireError("a push that asks for a repetition must name at least one number")
-        pulse = take_pulse(reader) if beats else None
-        entries: list[tuple[int, int, Update]] = []  # rank or key, versions since the base, and what is new
+        pulse = read_pulse(reader) if beats else None
+        # Rank or key, versions since the base, and what is new.
+        entries: list[tuple[int, int, Update]] = []
         introduced: list[Identity] = []
         name = -1
         for _ in range(reader.count(4, "entries")):
@@ -233,36 +309,93 @@ class Codec:
                 if introduced[-1].key <= name:
                     raise WireError("introductions out of order")
                 name = introduced[-1].key
-            update = take_update(reader, 1)
+            update = read_update(reader, 1)
             if steps >= update.version:
                 raise WireError(f"version {update.version} has no base {steps} versions before it")
             entries.append((name, steps, update))
-        claims = reader.end()
-        refused = {identity.key for identity in introduced if replica.introduce(identity) is None and identity != replica.identity}
-        refused |= {identity.key for identity in introduced if replica.holdings.find(identity.key) is None}  # a later one took its place
-        known = [slot for slot, version in enumerate(replica.present()) if version] if positional and entries else []
+        claims = reader.finish()
+        refused = {
+            identity.key
+            for identity in introduced
+            if replica.introduce(identity) is None and identity != replica.identity
+        }
+        # A later one took its place.
+        refused |= {
+            identity.key for identity in introduced if replica.latest.find(identity.key) is None
+        }
+        known = (
+            [slot for slot, version in enumerate(replica.present()) if version]
+            if positional and entries
+            else []
+        )
         updates: dict[int, Update] = {}
         told = Entries(len(entries))
         for name, steps, update in entries:
             # an origin that is not known yet is a gap, and will be asked for
-            slot = None if name in refused else replica.slot(name) if not positional else known[name] if name < len(known) else None
-            if slot is not None and (slot != replica.own or update.version <= replica.versions[slot]):  # nobody knows it better than itself
+            slot = (
+                None
+                if name in refused
+                else replica.slot(name)
+                if not positional
+                else known[name]
+                if name < len(known)
+                else None
+            )
+            # Nobody knows it better than itself.
+            if slot is not None and (
+                slot != replica.own or update.version <= replica.versions[slot]
+            ):
                 updates[slot] = update
-                told.put(slot, 0, update.version, update.version - steps if steps else 0 if positional else INTRODUCED)
+                told.put(
+                    slot,
+                    0,
+                    update.version,
+                    update.version - steps if steps else 0 if positional else INTRODUCED,
+                )
         numbers = number, number - distance, got, checksum
-        return messages.Push(sender, *numbers, positional, told, reader.length, pulse, begin, prune, missing, asks, updates, claims)
+        return messages.Push(
+            sender,
+            *numbers,
+            positional,
+            told,
+            reader.length,
+            pulse,
+            begin,
+            prune,
+            missing,
+            asks,
+            updates,
+            claims,
+        )
 
-    def _put_feedback(self, out: bytearray, feedback: messages.Feedback, replica: Replica, now: int) -> None:
+    def _put_feedback(
+        self, out: bytearray, feedback: messages.Feedback, replica: Replica, now: int
+    ) -> None:
         put_varint(out, feedback.number)
         put_varint(out, feedback.count)
         put_bits(out, feedback.marks)
 
-    def _take_feedback(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Feedback:
+    def _take_feedback(
+        self, reader: Reader, sender: int, replica: AgentReplica
+    ) -> messages.Feedback:
         number, count = reader.varint("number of a push"), reader.varint("number of entries")
-        return messages.Feedback(sender, number, row_of(reader.bits(count, "marks")), count, reader.end())
+        return messages.Feedback(
+            sender, number, row_of(reader.bits(count, "marks")), count, reader.finish()
+        )
 
-    def _put_summary(self, out: bytearray, summary: messages.Summary, replica: Replica, now: int) -> None:
-        put_bits(out, (summary.checksum is not None, summary.pulse is not None, summary.asks, summary.probe, summary.firm))
+    def _put_summary(
+        self, out: bytearray, summary: messages.Summary, replica: Replica, now: int
+    ) -> None:
+        put_bits(
+            out,
+            (
+                summary.checksum is not None,
+                summary.pulse is not None,
+                summary.asks,
+                summary.probe,
+                summary.firm,
+            ),
+        )
         if summary.checksum is not None:
             put_integer(out, summary.checksum)
         put_pulse(out, summary.pulse)
@@ -270,10 +403,12 @@ class Codec:
     def _take_summary(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Summary:
         hashes, beats, asks, probe, firm = reader.bits(5, "flags of a summary")
         checksum = reader.integer("hash") if hashes else None
-        pulse = take_pulse(reader) if beats else None
-        return messages.Summary(sender, checksum, pulse, asks, firm, probe, reader.end())
+        pulse = read_pulse(reader) if beats else None
+        return messages.Summary(sender, checksum, pulse, asks, firm, probe, reader.finish())
 
-    def _put_buckets(self, out: bytearray, buckets: messages.Buckets, replica: Replica, now: int) -> None:
+    def _put_buckets(
+        self, out: bytearray, buckets: messages.Buckets, replica: Replica, now: int
+    ) -> None:
         out.append(buckets.bits)
         for bucket in buckets.sums:
             put_integer(out, bucket, messages.BUCKET_BYTES)
@@ -281,14 +416,18 @@ class Codec:
     def _take_buckets(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Buckets:
         bits = _take_exponent(reader.byte("exponent"))
         sums = row_of([reader.integer("bucket", messages.BUCKET_BYTES) for _ in range(1 << bits)])
-        return messages.Buckets(sender, bits, sums, reader.end())
+        return messages.Buckets(sender, bits, sums, reader.finish())
 
-    def _put_selection(self, out: bytearray, selection: messages.Selection, replica: Replica, now: int) -> None:
+    def _put_selection(
+        self, out: bytearray, selection: messages.Selection, replica: Replica, now: int
+    ) -> None:
         out.append(selection.bits | _POSITIONAL if selection.roster else selection.bits)
         put_bits(out, selection.marks)
         put_versions(out, selection.row, selection.roster, replica.values.keys, 0)
 
-    def _take_selection(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Selection:
+    def _take_selection(
+        self, reader: Reader, sender: int, replica: AgentReplica
+    ) -> messages.Selection:
         first = reader.byte("exponent")
         bits = _take_exponent(first & ~_POSITIONAL)
         marks = row_of(reader.bits(1 << bits, "marks"))
@@ -296,14 +435,22 @@ class Codec:
         for key in keys:
             if not marks[key >> KEY_BITS - bits]:
                 raise WireError(f"key {key:08x} lies in no bucket that was selected")
-        claims = reader.end()
+        claims = reader.finish()
         if roster is not None:
             roster, selected = (replica.roster_size, roster[1]), Row(len(replica.versions))
-            known, _ = covered(replica.present(), replica.values.keys, KEY_BITS - bits, marks, selected)
-            row = _by_rank(selected, versions) if roster == replica.roster and known == len(versions) else None
+            known, _ = copy_marked(
+                replica.present(), replica.values.keys, KEY_BITS - bits, marks, selected
+            )
+            row = (
+                _by_rank(selected, versions)
+                if roster == replica.roster and known == len(versions)
+                else None
+            )
         else:
             row = _by_key(replica, keys, versions)
-        return messages.Selection(sender, bits, marks, row, len(versions), roster, reader.length, claims)
+        return messages.Selection(
+            sender, bits, marks, row, len(versions), roster, reader.length, claims
+        )
 
     def _put_call(self, out: bytearray, call: messages.Call, replica: Replica, now: int) -> None:
         out[0] += call.kind - Ask.PING
@@ -313,8 +460,12 @@ class Codec:
 
     def _take_call(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Call:
         kind = Ask(reader.data[0] & 7)
-        subjects = (reader.integer("requester"), reader.integer("target")) if kind >= Ask.PING_REQUEST else (0, 0)
-        return messages.Call(sender, kind, *subjects, reader.end())
+        subjects = (
+            (reader.integer("requester"), reader.integer("target"))
+            if kind >= Ask.PING_REQUEST
+            else (0, 0)
+        )
+        return messages.Call(sender, kind, *subjects, reader.finish())
 
     def _put_echo(self, out: bytearray, echo: Echo, replica: Replica, now: int) -> None:
         put_bits(out, (echo.is_answer,))
@@ -327,29 +478,36 @@ class Codec:
         (is_answer,) = reader.bits(1, "flags of an echo")
         number, backlog = reader.byte("number of an echo"), reader.byte("backlog")
         reports, key = [], -1
-        for _ in range(reader.count(SMALLEST_REPORT, "line reports")):
-            reports.append(take_report(reader, key))
+        for _ in range(reader.count(MIN_REPORT_BYTES, "line reports")):
+            reports.append(read_report(reader, key))
             key = reports[-1].key
-        return Echo(sender, number, is_answer, backlog, tuple(reports), reader.end())
+        return Echo(sender, number, is_answer, backlog, tuple(reports), reader.finish())
 
     def _put_query(self, out: bytearray, query: messages.Query, replica: Replica, now: int) -> None:
-        put_integer(out, query.number, messages.NUMBER_BYTES)
+        put_integer(out, query.number, messages.READ_NUMBER_BYTES)
         put_integer(out, query.target)
         put_varint(out, query.since)
 
     def _take_query(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Query:
-        number, target = reader.integer("read", messages.NUMBER_BYTES), reader.integer("target")
-        return messages.Query(sender, number, target, reader.version(0), reader.end())
+        number, target = (
+            reader.integer("read", messages.READ_NUMBER_BYTES),
+            reader.integer("target"),
+        )
+        return messages.Query(sender, number, target, reader.version(0), reader.finish())
 
-    def _put_answer(self, out: bytearray, answer: messages.Answer, replica: Replica, now: int) -> None:
-        put_integer(out, answer.number, messages.NUMBER_BYTES)
+    def _put_answer(
+        self, out: bytearray, answer: messages.Answer, replica: Replica, now: int
+    ) -> None:
+        put_integer(out, answer.number, messages.READ_NUMBER_BYTES)
         put_update(out, answer.version, answer.age, answer.levels)
 
     def _take_answer(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Answer:
-        number, update = reader.integer("read", messages.NUMBER_BYTES), take_update(reader, 0)
-        return messages.Answer(sender, number, *update, reader.length, reader.end())
+        number, update = reader.integer("read", messages.READ_NUMBER_BYTES), read_update(reader, 0)
+        return messages.Answer(sender, number, *update, reader.length, reader.finish())
 
-    def _put_notes(self, out: bytearray, message: messages.Notes, replica: Replica, now: int) -> None:
+    def _put_notes(
+        self, out: bytearray, message: messages.Notes, replica: Replica, now: int
+    ) -> None:
         put_bits(out, (message.checksum is not None,))
         if message.checksum is not None:
             put_integer(out, message.checksum)
@@ -360,11 +518,11 @@ class Codec:
     def _take_notes(self, reader: Reader, sender: int, replica: AgentReplica) -> messages.Notes:
         checksum = reader.integer("hash") if reader.bits(1, "flags of notes")[0] else None
         notes: list[Note] = []
-        for _ in range(reader.count(SMALLEST_NOTE, "notes")):
-            notes.append(take_note(reader))
+        for _ in range(reader.count(MIN_NOTE_BYTES, "notes")):
+            notes.append(read_note(reader))
             if len(notes) > 1 and notes[-1].key <= notes[-2].key:
                 raise WireError(f"note {notes[-1].key!r} out of order")
-        return messages.Notes(sender, tuple(notes), checksum, reader.end())
+        return messages.Notes(sender, tuple(notes), checksum, reader.finish())
 
     def _put_sync(self, out: bytearray, message: Sync, replica: Replica, now: int) -> None:
         out += message.body
@@ -390,12 +548,13 @@ def _by_rank(present: Row, versions: Sequence[int]) -> Row:
 
 
 def _take_exponent(number: int) -> int:
-    if not 1 <= number <= MOST_BITS:
-        raise WireError(f"expected 2 to 2^{MOST_BITS} buckets, found 2^{number}")
+    if not 1 <= number <= MAX_BUCKET_BITS:
+        raise WireError(f"expected 2 to 2^{MAX_BUCKET_BITS} buckets, found 2^{number}")
     return number
 
 
-_FORMS: dict[type, tuple[int, Callable[..., None], Callable[..., Message]]] = {  # first byte, writer, reader
+# First byte, writer, reader.
+_FORMS: dict[type, tuple[int, Callable[..., None], Callable[..., Message]]] = {
     messages.Answer: (0x40, Codec._put_answer, Codec._take_answer),
     messages.Digest: (0x41, Codec._put_digest, Codec._take_digest),
     messages.Delta: (0x42, Codec._put_delta, Codec._take_delta),
@@ -411,15 +570,24 @@ _FORMS: dict[type, tuple[int, Callable[..., None], Callable[..., Message]]] = { 
     messages.Notes: (0x55, Codec._put_notes, Codec._take_notes),
     Sync: (0x56, Codec._put_sync, Codec._take_sync),
 }
-_READERS = {kind: take for kind, _, take in _FORMS.values()} | dict.fromkeys((0x44, 0x45, 0x46), Codec._take_call)
+_READERS = {kind: take for kind, _, take in _FORMS.values()} | dict.fromkeys(
+    (0x44, 0x45, 0x46), Codec._take_call
+)
 
 
-SMALLEST_NOTE = Note("k", "", 1, 0, 1).size
+MIN_NOTE_BYTES = Note("k", "", 1, 0, 1).size
 
 
-def put_news(out: bytearray, values: Values, slot: int, since: int, version: int, now: int) -> None:
+def put_changes(
+    out: bytearray, values: Values, slot: int, since: int, version: int, now: int
+) -> None:
     """Append what changed in an origin after version `since`."""
-    put_update(out, version, age_code(values.age(slot, version, now)), values.changes(slot, since, version))
+    put_update(
+        out,
+        version,
+        encode_age(values.age(slot, version, now)),
+        values.changes(slot, since, version),
+    )
 
 
 def put_update(out: bytearray, version: int, age: int, levels: tuple[Change, ...]) -> None:
@@ -435,7 +603,7 @@ def put_update(out: bytearray, version: int, age: int, levels: tuple[Change, ...
             put_level(out, level)
 
 
-def take_update(reader: Reader, smallest: int) -> Update:
+def read_update(reader: Reader, smallest: int) -> Update:
     """Read the levels of a version that is at least `smallest`."""
     version = reader.version(smallest)
     if not version:
@@ -456,14 +624,14 @@ def put_pulse(out: bytearray, pulse: Pulse | None) -> None:
     if pulse is not None:
         put_integer(out, pulse.root)
         put_varint(out, pulse.number)
-        out.append(pulse.hops | (BUSY if pulse.busy else 0))
+        out.append(pulse.hops | (BUSY_FLAG if pulse.busy else 0))
         out.append(pulse.lead)
 
 
-def take_pulse(reader: Reader) -> Pulse:
+def read_pulse(reader: Reader) -> Pulse:
     """Read a pulse."""
     root, number, hops = reader.integer("root"), reader.varint("pulse"), reader.byte("hops")
-    return Pulse(root, number, hops & ~BUSY, hops & BUSY != 0, reader.byte("lead"))
+    return Pulse(root, number, hops & ~BUSY_FLAG, hops & BUSY_FLAG != 0, reader.byte("lead"))
 
 
 def put_note(out: bytearray, note: Note) -> None:
@@ -475,10 +643,12 @@ def put_note(out: bytearray, note: Note) -> None:
     put_varint(out, note.life)
 
 
-def take_note(reader: Reader) -> Note:
+def read_note(reader: Reader) -> Note:
     """Read a note."""
     key, text = reader.text("key of a note"), reader.text("text of a note")
-    note = Note(key, text, reader.varint("counter"), reader.integer("writer"), reader.varint("life"))
-    if wrong := flaw(note):
+    note = Note(
+        key, text, reader.varint("counter"), reader.integer("writer"), reader.varint("life")
+    )
+    if wrong := note_error(note):
         raise WireError(wrong)
     return note

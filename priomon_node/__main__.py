@@ -6,7 +6,7 @@ from contextlib import contextmanager
 
 
 @contextmanager
-def loading() -> Iterator[None]:
+def quiet_interrupt() -> Iterator[None]:
     """Meanwhile Ctrl-C ends the process without a traceback."""
     handler = signal.getsignal(signal.SIGINT)
     if handler is not signal.SIG_IGN:
@@ -17,7 +17,7 @@ def loading() -> Iterator[None]:
 
 def main(name: str | None = None) -> None:
     """The command `priomon-node` of the first release."""
-    with loading():
+    with quiet_interrupt():
         from priomon_node.cli import main as command
     command(prog_name=name)
 

@@ -1,7 +1,8 @@
 """Removes secrets from text before it is logged or shown.
 
-Any part of a URL after its host may be a secret: a password, a token in the query, a webhook's path or an ntfy topic. So a URL is shown as
-its scheme and host only. Servers and libraries also repeat parts of a URL in their answers and errors, and those parts are removed too.
+Any part of a URL after its host may be a secret: a password, a token in the query, a webhook's path
+or an ntfy topic. So a URL is shown as its scheme and host only. Servers and libraries also repeat
+parts of a URL in their answers and errors, and those parts are removed too.
 """
 
 from __future__ import annotations
@@ -13,25 +14,40 @@ HIDDEN = "***"
 URL = re.compile(r"(?<![a-z0-9+])(?P<scheme>[a-z0-9+]+)://(?P<rest>[^\s\"<>]+)", re.IGNORECASE)
 SHORT_WORD = re.compile(r"[a-z]{4,7}")
 MAIL_SCHEMES = ("smtp", "smtps")
-SERVER_SCHEMES = ("http", "https", *MAIL_SCHEMES)  # in other URLs, such as Apprise's, even the host may be a token
+# In other URLs, such as Apprise's, even the host may be a token.
+SERVER_SCHEMES = ("http", "https", *MAIL_SCHEMES)
 PUBLIC_PARAMETERS = ("to", "from", "api-version")
 MIN_SECRET_LENGTH = 4  # shorter parts of a path or query, such as "v1", also occur in ordinary text
 
 
 def redact(text: str, *targets: str) -> str:
-    """Return `text` with every URL cut after its host, and without the secret parts of the URLs in `targets`."""
+    """Return `text` with every URL cut after its host, and without the secret parts of the URLs in
+    `targets`.
+    """
     text = URL.sub(_public_part, text)
-    secrets = {secret for target in targets for url in URL.finditer(target) for secret in _secret_parts(url)}
-    spellings = {spelling for secret in secrets for spelling in (secret, unquote(secret), quote(secret, safe=""))}
+    secrets = {
+        secret
+        for target in targets
+        for url in URL.finditer(target)
+        for secret in _secret_parts(url)
+    }
+    spellings = {
+        spelling
+        for secret in secrets
+        for spelling in (secret, unquote(secret), quote(secret, safe=""))
+    }
     for spelling in sorted(spellings, key=len, reverse=True):
-        # A short word such as "status" also occurs in ordinary sentences, so it is hidden only where it is quoted or part of a URL.
+        # A short word such as "status" also occurs in ordinary sentences, so it is hidden only
+        # where it is quoted or part of a URL.
         before = """(?<=[/=:'"])""" if SHORT_WORD.fullmatch(spelling) else "(?<![a-zA-Z0-9])"
         text = re.sub(rf"{before}{re.escape(spelling)}(?![a-zA-Z0-9])", HIDDEN, text)
     return text
 
 
 def _split(url: re.Match[str]) -> tuple[str, str, str]:
-    """Return the login, the host and the rest of a URL. Unlike `urlsplit`, this never fails, and copes with an unescaped password."""
+    """Return the login, the host and the rest of a URL. Unlike `urlsplit`, this never fails, and
+    copes with an unescaped password.
+    """
     authority, *tail = re.split(r"[/?#]", url["rest"], maxsplit=1)
     login, _, host = authority.rpartition("@")
     has_valid_port = re.fullmatch(r"(\[.*\]|[^:]*)(:\d*)?[,;.)']?", host)

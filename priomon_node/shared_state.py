@@ -1,15 +1,17 @@
-"""Connects the stores of the cluster with the rest of an agent: publishes its status, saves changes promptly, and warns about limits."""
+"""Connects the stores of the cluster with the rest of an agent: publishes its status, saves changes
+promptly, and warns about limits.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from priomon_core.cluster.filesystems import FileSystem, publish_filesystems, read_filesystems
 from priomon_core.config import SECOND
+from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
+from priomon_node.concurrency import sleep_until_tick
 from priomon_node.measure import storage
-from priomon_node.state import State, kept_store
-from priomon_node.waiting import beat
+from priomon_node.state import StateDirectory, store_file
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -20,49 +22,78 @@ WARNING_PERCENT = 80
 
 # For each store: what it holds, and how to make room.
 _ADVICE = {
-    "config": ("rules, channels and silences", "New ones are refused at 100%; remove those that you no longer need."),
+    "config": (
+        "rules, channels and silences",
+        "New ones are refused at 100%; remove those that you no longer need.",
+    ),
     "members": ("missing machines", "Remove retired machines with `priomon forget`."),
-    "incidents": ("open alerts", "New alerts are not sent at 100%; fix their causes, or narrow the rules that fire."),
-    "status": ("this machine's status, such as its file systems", "The least important entries are left out at 100%."),
+    "incidents": (
+        "open alerts",
+        "New alerts are not sent at 100%; fix their causes, or narrow the rules that fire.",
+    ),
+    "status": (
+        "this machine's status, such as its file systems",
+        "The least important entries are left out at 100%.",
+    ),
 }
 
 
 class SharedState:
     """Looks after the stores of `agent`, which are saved in `state`."""
 
-    def __init__(self, agent: Agent, state: State) -> None:
+    def __init__(self, agent: Agent, state: StateDirectory) -> None:
         self._agent = agent
         self._state = state
         self._stores = stores = agent.node.stores
         self._publish_at = 0
-        self._edited_by_users = [kept_store(agent, stores.config), kept_store(agent, stores.members)]
-        self._incidents = [kept_store(agent, stores.incidents)]
+        self._edited_by_users = [
+            store_file(agent, stores.config),
+            store_file(agent, stores.members),
+        ]
+        self._incidents = [store_file(agent, stores.incidents)]
 
     async def commit(self) -> str | None:
-        """Save the changes that users make. Return why that failed, or None once they are on disk."""
+        """Save the changes that users make.
+
+        Return why that failed, or None once they are on disk.
+        """
         return await self._state.commit(self._edited_by_users)
 
     async def save_incidents(self) -> None:
-        """Save incidents soon after every change, so that a notification is not repeated after a power cut."""
+        """Save incidents soon after every change, so that a notification is not repeated after a
+        power cut.
+        """
         while True:
-            await beat(SAVE_INTERVAL_SECONDS)
-            if self._state.trouble is None:  # otherwise the regular save retries
+            await sleep_until_tick(SAVE_INTERVAL_SECONDS)
+            if self._state.failure is None:  # otherwise the regular save retries
                 await self._state.save(self._incidents)
 
     def publish(self, measured: Iterable[storage.FileSystem], unreadable: Container[str]) -> None:
-        """Publish this machine's file systems if that is due. Those whose mount points are `unreadable` now keep their last figures."""
+        """Publish this machine's file systems if that is due.
+
+        Those whose mount points are `unreadable` now keep their last figures.
+        """
         agent, status = self._agent, self._stores.status
         now = agent.now_ns()
         if now < self._publish_at:
             return
         metrics = {metric.name for metric in agent.metrics}
-        filesystems = [each for each in read_filesystems(status, agent.identity.name) if each.mount in unreadable]
+        filesystems = [
+            each
+            for each in read_filesystems(status, agent.identity.name)
+            if each.mount in unreadable
+        ]
         for each in measured:
-            metric = storage.called(each.path)
+            metric = storage.storage_metric_name(each.path)
             if metric not in metrics:
                 metric = ""
-            filesystems.append(FileSystem(each.path, each.size, each.used, each.percent, each.inodes_percent, metric))
-        if filesystems or self._publish_at:  # before the first sample, keep what the previous run published
+            filesystems.append(
+                FileSystem(
+                    each.path, each.size, each.used, each.percent, each.inodes_percent, metric
+                )
+            )
+        # Before the first sample, keep what the previous run published.
+        if filesystems or self._publish_at:
             publish_filesystems(status, filesystems, now)
             self._publish_at = now + PUBLISH_INTERVAL_NS
 
@@ -70,13 +101,17 @@ class SharedState:
         """Yield a message for each store that is nearly full or has left something out."""
         dropped = self._stores.status.dropped(self._agent.identity.name)
         if dropped:
-            yield f"This machine's status is over its limit, so other machines do not see its {dropped} least important entries."
+            yield (
+                "This machine's status is over its limit, so other machines do not see its "
+                f"{dropped} least important entries."
+            )
         for usage in self._stores.usage():
             content, advice = _ADVICE[usage.store]
             if usage.percent >= WARNING_PERCENT and not (usage.store == "status" and dropped):
                 yield f"The cluster's space for {content} is {usage.percent:.0f}% full. {advice}"
         if withheld := self._agent.node.notes.bridge.withheld:
             yield (
-                f"Agents older than 0.3.0 have no room for {withheld} of the cluster's rules, channels, silences, alerts and members. "
+                f"Agents older than 0.3.0 have no room for {withheld} of the cluster's rules, "
+                "channels, silences, alerts and members. "
                 "Upgrade them; `priomon doctor` lists the releases in use."
             )

@@ -1,6 +1,7 @@
 """Shows which machines' network connections limit their gossip.
 
-Congestion control (priomon_core/congestion.py) gossips the state of every slow line, so each agent can show it for the whole cluster.
+Congestion control (priomon_core/congestion.py) gossips the state of every slow line, so each agent
+can show it for the whole cluster.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from priomon_core.config import SECOND
-from priomon_core.words import time_in_words
+from priomon_core.formatting import format_duration
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
@@ -19,7 +20,9 @@ RULE = "slow_line"  # identifies the notices of this module
 
 
 def slow_lines(agent: Agent) -> list[Json]:
-    """Return {node, rate_bytes_per_second, bottleneck, overloaded, behind_seconds} for each live machine that limits its rate."""
+    """Return {node, rate_bytes_per_second, bottleneck, overloaded, behind_seconds} for each live
+    machine that limits its rate.
+    """
     departed = () if agent.watch is None else agent.watch.membership.departed
     found = []
     for key, line in agent.node.congestion.slow_lines(agent.now_ns()).items():
@@ -27,7 +30,7 @@ def slow_lines(agent: Agent) -> list[Json]:
         if slot is not None and key not in departed:
             found.append(
                 {
-                    "node": agent.replica.holdings.identity(slot).name,
+                    "node": agent.replica.latest.identity(slot).name,
                     "rate_bytes_per_second": line.rate,
                     "bottleneck": line.is_bottleneck,
                     "overloaded": line.is_overloaded,
@@ -37,11 +40,11 @@ def slow_lines(agent: Agent) -> list[Json]:
     return sorted(found, key=lambda line: line["node"])
 
 
-def describe(line: Json) -> str:
+def describe_slow_line(line: Json) -> str:
     """Return a sentence about a line of `slow_lines` that is a bottleneck."""
     kilobits = round(line["rate_bytes_per_second"] * 8 / 1000, 1)
     subject = f"{line['node']} has a slow line ({kilobits:g} kbit/s)"
-    behind = time_in_words(line["behind_seconds"])
+    behind = format_duration(line["behind_seconds"])
     if line["overloaded"]:
         return f"{subject}: even critical updates are delayed."
     if line["behind_seconds"] < 1:
@@ -50,11 +53,15 @@ def describe(line: Json) -> str:
 
 
 class SlowLineNotices:
-    """Turns bottlenecks into notices for the page and `priomon top`. `agent` returns the running agent."""
+    """Turns bottlenecks into notices for the page and `priomon top`.
+
+    `agent` returns the running agent.
+    """
 
     def __init__(self, agent: Callable[[], Agent]) -> None:
         self._agent = agent
-        self._bottlenecks: dict[str, tuple[int, Json]] = {}  # by name: when it began (ns), and the line
+        # By name: when it began (ns), and the line.
+        self._bottlenecks: dict[str, tuple[int, Json]] = {}
 
     def update(self) -> None:
         """Read the state of all lines. Call this once a second."""
@@ -72,7 +79,7 @@ class SlowLineNotices:
             {
                 "node": name,
                 "severity": "warn",
-                "text": describe(line),
+                "text": describe_slow_line(line),
                 "since_seconds": (now - since) / SECOND,
                 "rule": RULE,
                 "metric": "",

@@ -1,7 +1,7 @@
 """Keeps the parts of an agent at work, and tells systemd that it works.
 
-A part that fails costs what it does, and begins again after a pause. A fault is logged once, with its traceback. After that it is only
-counted, however often it comes back.
+A part that fails costs what it does, and begins again after a pause. A fault is logged once, with
+its traceback. After that it is only counted, however often it comes back.
 """
 
 from __future__ import annotations
@@ -14,14 +14,16 @@ from contextlib import suppress
 from traceback import extract_tb
 from typing import Any
 
+from priomon_node.concurrency import next_tick
 from priomon_node.logs import Log
-from priomon_node.waiting import next_beat
 
-PAUSE, LONGEST_PAUSE = 1.0, 300.0  # seconds until a part begins again, doubled each time
-CALM = 2 * LONGEST_PAUSE  # seconds without a failure, after which a part counts as well again
-MOST_FAULTS = 1000  # that are remembered
+# Seconds until a part begins again, doubled each time.
+MIN_RESTART_DELAY_SECONDS, MAX_RESTART_DELAY_SECONDS = 1.0, 300.0
+# Seconds without a failure, after which a part counts as well again.
+RECOVERY_SECONDS = 2 * MAX_RESTART_DELAY_SECONDS
+MAX_LOGGED_FAILURES = 1000  # that are remembered
 
-Work = Callable[[], Awaitable[object]]
+TaskFunction = Callable[[], Awaitable[object]]
 
 
 class Supervisor:
@@ -33,13 +35,24 @@ class Supervisor:
         self._tasks: list[asyncio.Task[None]] = []
         self._timer: asyncio.Handle | None = None  # of the next looks
         self._counts: dict[str, int] = {}
-        self._last: dict[str, tuple[str, float]] = {}  # why each part failed last, and when (seconds of the event loop)
+        # Why each part failed last, and when (seconds of the event loop).
+        self._last: dict[str, tuple[str, float]] = {}
         self._known: set[tuple[str, ...]] = set()  # faults that were logged
 
-    def start(self, parts: Mapping[str, Work], looks: Mapping[str, Callable[[], object]] | None = None) -> None:
-        """Begin with these parts. One that returns has nothing more to do. `looks` are short, and are called once a second."""
-        self._counts |= dict.fromkeys((*parts, *(looks or ())), 0)  # known from the start, or a rate would miss the first failure
-        self._tasks += [self._loop.create_task(self._keep(part, work)) for part, work in parts.items()]
+    def start(
+        self,
+        parts: Mapping[str, TaskFunction],
+        looks: Mapping[str, Callable[[], object]] | None = None,
+    ) -> None:
+        """Begin with these parts.
+
+        One that returns has nothing more to do. `looks` are short, and are called once a second.
+        """
+        # Known from the start, or a rate would miss the first failure.
+        self._counts |= dict.fromkeys((*parts, *(looks or ())), 0)
+        self._tasks += [
+            self._loop.create_task(self._keep(part, work)) for part, work in parts.items()
+        ]
         if looks:
             self._timer = self._loop.call_soon(self._look, looks)
 
@@ -49,8 +62,8 @@ class Supervisor:
             try:
                 look()
             except Exception as error:
-                self.caught(part, error)
-        self._timer = self._loop.call_at(next_beat(1.0), self._look, looks)
+                self.record_failure(part, error)
+        self._timer = self._loop.call_at(next_tick(1.0), self._look, looks)
 
     async def stop(self) -> None:
         if self._timer is not None:
@@ -59,7 +72,7 @@ class Supervisor:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _keep(self, part: str, work: Work) -> None:
+    async def _keep(self, part: str, work: TaskFunction) -> None:
         pause = 0.0
         while True:
             began = self._loop.time()
@@ -67,11 +80,15 @@ class Supervisor:
                 await work()
                 return
             except Exception as error:
-                pause = PAUSE if not pause or self._loop.time() - began > CALM else min(2 * pause, LONGEST_PAUSE)
-                self.caught(part, error)
+                pause = (
+                    MIN_RESTART_DELAY_SECONDS
+                    if not pause or self._loop.time() - began > RECOVERY_SECONDS
+                    else min(2 * pause, MAX_RESTART_DELAY_SECONDS)
+                )
+                self.record_failure(part, error)
             await asyncio.sleep(pause)
 
-    def caught(self, part: str, error: Exception) -> None:
+    def record_failure(self, part: str, error: Exception) -> None:
         """Take note of an error that nobody expected."""
         while isinstance(error, ExceptionGroup):
             error = error.exceptions[0]
@@ -80,31 +97,43 @@ class Supervisor:
         self._last[part] = reason, self._loop.time()
         places = [f"{each.filename}:{each.lineno}" for each in extract_tb(error.__traceback__)]
         fault = (part, type(error).__name__, *places[-1:])
-        if fault not in self._known and len(self._known) < MOST_FAULTS:
+        if fault not in self._known and len(self._known) < MAX_LOGGED_FAILURES:
             self._known.add(fault)
             advice = "it restarts by itself; please report this with the lines below"
-            self._log.error("a part of this agent failed", part=part, reason=reason, advice=advice, error=error)
+            self._log.error(
+                "a part of this agent failed", part=part, reason=reason, advice=advice, error=error
+            )
 
     def status(self) -> list[dict[str, Any]]:
-        """The parts that failed lately: {part, reason, seconds, failures}; `seconds` ago, and how often since the start."""
+        """The parts that failed lately: {part, reason, seconds, failures}; `seconds` ago, and how
+        often since the start.
+        """
         now = self._loop.time()
         return [
-            {"part": part, "reason": reason, "seconds": round(now - at, 1), "failures": self._counts[part]}
+            {
+                "part": part,
+                "reason": reason,
+                "seconds": round(now - at, 1),
+                "failures": self._counts[part],
+            }
             for part, (reason, at) in self._last.items()
-            if now - at < CALM
+            if now - at < RECOVERY_SECONDS
         ]
 
     def counters(self) -> dict[str, int]:
         """For the agent's counters: how often each part has failed."""
         return {f"failed_{part}": count for part, count in self._counts.items()}
 
-    def complaints(self) -> Iterator[str]:
+    def warnings(self) -> Iterator[str]:
         """A sentence about each part that failed lately."""
         for each in self.status():
-            yield f"A part of this agent fails: {each['part']}. Its log has the details ({each['reason']})."
+            yield (
+                f"A part of this agent fails: {each['part']}. Its log has the details "
+                f"({each['reason']})."
+            )
 
 
-class Service:
+class ServiceManager:
     """The service manager that started this process. Without one, all methods do nothing."""
 
     def __init__(self, environment: Mapping[str, str]) -> None:
@@ -112,7 +141,7 @@ class Service:
         ours = environment.get("WATCHDOG_PID", str(os.getpid())) == str(os.getpid())
         self._patience = int(environment.get("WATCHDOG_USEC", "0")) / 1e6 if ours else 0.0
 
-    def tell(self, *states: str) -> None:
+    def notify(self, *states: str) -> None:
         """Send states such as READY=1."""
         if not self._address:
             return
@@ -122,9 +151,9 @@ class Service:
             channel.settimeout(1)
             channel.sendto("\n".join(states).encode(), address)
 
-    async def feed(self, working: Callable[[], bool]) -> None:
+    async def feed_watchdog(self, working: Callable[[], bool]) -> None:
         """Feed the watchdog, if there is one, for as long as `working()` is true."""
         while self._patience:
             if working():
-                self.tell("WATCHDOG=1")
+                self.notify("WATCHDOG=1")
             await asyncio.sleep(self._patience / 4)

@@ -1,10 +1,12 @@
 """What the store holds: one row of `run` per run, and tables of rows that belong to a run.
 
-A run is keyed by (mode, scenario hash, seed, code version). The key is unique among *complete* runs only: a repeated run lives
-beside the complete one until it is complete itself, so that an interrupted repetition never costs what was stored before.
+A run is keyed by (mode, scenario hash, seed, code version). The key is unique among *complete* runs
+only: a repeated run lives beside the complete one until it is complete itself, so that an
+interrupted repetition never costs what was stored before.
 
-Counts of traffic are cumulative since the start of the run. Times are seconds of virtual time (real time in a live run). A `NULL`
-(`nan` in the arrays that the store returns) says that there was nothing to measure.
+Counts of traffic are cumulative since the start of the run. Times are seconds of virtual time (real
+time in a live run). A `NULL` (`nan` in the arrays that the store returns) says that there was
+nothing to measure.
 """
 
 from __future__ import annotations
@@ -20,7 +22,8 @@ APPLICATION_ID = 0x50724D6E  # "PrMn": tells our files from other SQLite databas
 Status = Literal["running", "complete", "interrupted", "failed"]
 Rows = dict[str, NDArray[Any]]
 
-# One entry per schema version: the statements that lift the version before it. An entry is never edited once it is released.
+# One entry per schema version: the statements that lift the version before it. An entry is never
+# edited once it is released.
 MIGRATIONS: tuple[tuple[str, ...], ...] = (
     (
         """CREATE TABLE run (
@@ -32,7 +35,10 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             started TEXT NOT NULL, wall_seconds REAL, virtual_seconds REAL,
             status TEXT NOT NULL CHECK (status IN ('running', 'complete', 'interrupted', 'failed')),
             trace_hash TEXT NOT NULL DEFAULT '', summary TEXT NOT NULL DEFAULT '{}')""",
-        "CREATE UNIQUE INDEX run_key ON run (mode, scenario_hash, seed, code_version) WHERE status = 'complete'",
+        (
+            "CREATE UNIQUE INDEX run_key ON run (mode, scenario_hash, seed, "
+            "code_version) WHERE status = 'complete'"
+        ),
         """CREATE TABLE sample (
             run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
             t REAL NOT NULL, coverage REAL, live INTEGER NOT NULL,
@@ -73,8 +79,9 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             PRIMARY KEY (run, a, b)) WITHOUT ROWID""",
     ),
     (
-        # A sweep is keyed by what its points are variants of, the settings that vary, and the code. A point keeps its row when the plan
-        # changes; `number` is its place in the plan that was asked for last, and NULL if that one has no such point any more.
+        # A sweep is keyed by what its points are variants of, the settings that vary, and the code.
+        # A point keeps its row when the plan changes; `number` is its place in the plan that was
+        # asked for last, and NULL if that one has no such point any more.
         """CREATE TABLE sweep (
             id INTEGER PRIMARY KEY,
             scenario TEXT NOT NULL, scenario_hash TEXT NOT NULL, paths TEXT NOT NULL, code_version TEXT NOT NULL,
@@ -103,8 +110,9 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             JOIN point AS q ON q.sweep = p.sweep AND q.number = p.baseline AND q.seed = p.seed
             JOIN point_value AS b ON b.point = q.id AND b.measure = 'bytes per node'
             WHERE p.number IS NOT NULL AND p.status = 'complete' AND q.status = 'complete'""",
-        # Quartiles over the seeds, interpolated between neighbours: each value weighs as much as it is near to the quartile's place.
-        # Values that were never reached come last, and a quartile that one of them has a share in is NULL.
+        # Quartiles over the seeds, interpolated between neighbours: each value weighs as much as it
+        # is near to the quartile's place. Values that were never reached come last, and a quartile
+        # that one of them has a share in is NULL.
         """CREATE VIEW point_table AS
             WITH placed AS (
                 SELECT *, row_number() OVER (PARTITION BY sweep, number, measure ORDER BY value IS NULL, value) - 1.0 AS place,
@@ -122,8 +130,8 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             GROUP BY sweep, number, measure""",
     ),
     (
-        # Nodes are numbered as in `node`. The seconds of `detection` count from t; `low`, `median` and `high` of `belief` are over the
-        # live nodes: how many nodes each of them holds alive.
+        # Nodes are numbered as in `node`. The seconds of `detection` count from t; `low`, `median`
+        # and `high` of `belief` are over the live nodes: how many nodes each of them holds alive.
         """CREATE TABLE fault (
             run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
             number INTEGER NOT NULL, t REAL NOT NULL, until REAL, kind TEXT NOT NULL, who TEXT NOT NULL,
@@ -144,8 +152,9 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             PRIMARY KEY (run, t)) WITHOUT ROWID""",
     ),
     (
-        # Quorum reads by their beginnings. `ok` and `partial` are 0 or 1; `latency` and `age` (of the answer) are NULL if there was none,
-        # and so is `behind`, the number of versions that the target had published since.
+        # Quorum reads by their beginnings. `ok` and `partial` are 0 or 1; `latency` and `age` (of
+        # the answer) are NULL if there was none, and so is `behind`, the number of versions that
+        # the target had published since.
         """CREATE TABLE query (
             run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
             number INTEGER NOT NULL, t REAL NOT NULL, node INTEGER NOT NULL, target INTEGER NOT NULL, level TEXT NOT NULL,
@@ -153,19 +162,35 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             PRIMARY KEY (run, number)) WITHOUT ROWID""",
     ),
     (
-        # Whether an update took a metric across its alarm; and the mean lag of what a node holds of the others.
+        # Whether an update took a metric across its alarm; and the mean lag of what a node holds of
+        # the others.
         "ALTER TABLE update_spread ADD COLUMN alarm INTEGER",
         "ALTER TABLE node_sample ADD COLUMN lag REAL",
     ),
     # What `Recorder.finish` gives, for the page that plays the run.
-    ("CREATE TABLE recording (run INTEGER PRIMARY KEY REFERENCES run ON DELETE CASCADE, data BLOB NOT NULL)",),
     (
-        # Releases with schema 4 did not note which updates crossed an alarm, and had other names for two measures.
+        (
+            "CREATE TABLE recording (run INTEGER PRIMARY KEY REFERENCES run ON DELETE CASCADE, "
+            "data BLOB NOT NULL)"
+        ),
+    ),
+    (
+        # Releases with schema 4 did not note which updates crossed an alarm, and had other names
+        # for two measures.
         "UPDATE update_spread SET alarm = 0 WHERE alarm IS NULL",
-        "UPDATE OR REPLACE point_value SET measure = 'every update once' WHERE measure = 'lower bound'",
-        "UPDATE OR REPLACE point_value SET measure = 'bytes over every update once' WHERE measure = 'bytes over the lower bound'",
+        (
+            "UPDATE OR REPLACE point_value SET measure = 'every update once' WHERE measure = "
+            "'lower bound'"
+        ),
+        (
+            "UPDATE OR REPLACE point_value SET measure = 'bytes over every update once' WHERE "
+            "measure = 'bytes over the lower bound'"
+        ),
         "UPDATE OR REPLACE measure SET name = 'every update once' WHERE name = 'lower bound'",
-        "UPDATE OR REPLACE measure SET name = 'bytes over every update once' WHERE name = 'bytes over the lower bound'",
+        (
+            "UPDATE OR REPLACE measure SET name = 'bytes over every update once' WHERE name = "
+            "'bytes over the lower bound'"
+        ),
     ),
     (
         # What a user's protocol or process recorded between the previous probe and `t`.
@@ -204,35 +229,71 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
 
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
-    "node_sample": "a probe and node: the node's traffic, how many others it knows, and the mean lag of what it holds",
+    "node_sample": (
+        "a probe and node: the node's traffic, how many others it knows, "
+        "and the mean lag of what it holds"
+    ),
     "metric_sample": "a probe and metric: samples published and filtered, and the error in bounds",
     "metric_count": "a node and metric: samples published and filtered over the run",
-    "update_spread": "an update that was followed: when 50, 99 and 100 % of the others held it, and whether it crossed an alarm",
-    "distribution": "a bin of a histogram of lag, age, error or dissemination, without the start of the run",
-    "node": "a node: the number that stands for it in all other tables, its name, and its place in the picture of the topology",
+    "update_spread": (
+        "an update that was followed: when 50, 99 and 100 % of the others held it, "
+        "and whether it crossed an alarm"
+    ),
+    "distribution": (
+        "a bin of a histogram of lag, age, error or dissemination, without the start of the run"
+    ),
+    "node": (
+        "a node: the number that stands for it in all other tables, its name, "
+        "and its place in the picture of the topology"
+    ),
     "edge": "an edge of the topology; of a complete one only up to 200 nodes have any",
     "fault": "a fault: its kind, its nodes, when it struck and when it ended",
-    "detection": "a node that stopped: seconds until it was suspected, and until the first, 50, 99 and 100 % of the others held it dead",
-    "false_positive": "a suspicion or verdict about a node that lived and could be reached: who accused whom, and the circumstances",
+    "detection": (
+        "a node that stopped: seconds until it was suspected, and until the first, 50, "
+        "99 and 100 % of the others held it dead"
+    ),
+    "false_positive": (
+        "a suspicion or verdict about a node that lived and could be reached: who accused whom, "
+        "and the circumstances"
+    ),
     "belief": "a probe: how many nodes the nodes consider alive; least, median and most",
     "query": "a quorum read: who read whom, and whether the level was met",
-    "custom_sample": "a probe and custom measure: the count, sum, minimum and maximum of what was recorded since the previous probe",
+    "custom_sample": (
+        "a probe and custom measure: the count, sum, minimum and maximum of what was recorded "
+        "since the previous probe"
+    ),
 }
 """The tables with rows of runs, and what they have a row for."""
 
 VIEWS = {
     "runs": "a run: its scenario, seed and main results",
-    "node_timeline": "a probe and node: the node's name, how many nodes it knows, its mean lag, and its bytes so far",
-    "node_totals": "a node: its name, its number of edges, its bytes over the whole run, and its mean and largest lag",
-    "updates": "a followed update: its origin's name, and the seconds until half, 99% and all of the other nodes had it",
-    "failures": "a node that crashed or left: its name, and the seconds until it was suspected and detected",
+    "node_timeline": (
+        "a probe and node: the node's name, how many nodes it knows, its mean lag, "
+        "and its bytes so far"
+    ),
+    "node_totals": (
+        "a node: its name, its number of edges, its bytes over the whole run, "
+        "and its mean and largest lag"
+    ),
+    "updates": (
+        "a followed update: its origin's name, and the seconds until half, "
+        "99% and all of the other nodes had it"
+    ),
+    "failures": (
+        "a node that crashed or left: its name, and the seconds until it was suspected and detected"
+    ),
 }
-"""The views that join the tables for people, with node names and with units in the column names, and what they have a row for."""
+"""The views that join the tables for people, with node names and with units in the column names,
+and what they have a row for.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunHeader:
-    """What is known of a run before it starts. `parameters` is the whole scenario; `machine` and `notes` explain the numbers."""
+    """What is known of a run before it starts.
+
+    `parameters` is the whole scenario; `machine` and `notes` explain the numbers.
+    """
 
     mode: Literal["sim", "live"]
     scenario: str
@@ -248,7 +309,9 @@ class RunHeader:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Run(RunHeader):
-    """A run as stored. `started` is ISO 8601 in UTC; the seconds are None and the summary is empty until the run has ended."""
+    """A run as stored. `started` is ISO 8601 in UTC; the seconds are None and the summary is empty
+    until the run has ended.
+    """
 
     id: int
     started: str
@@ -261,9 +324,11 @@ class Run(RunHeader):
 
 @dataclass(frozen=True, slots=True)
 class RunRows:
-    """A run and its rows: `rows(table)` gives column -> array, all of one length. It is what every plot is drawn from.
+    """A run and its rows: `rows(table)` gives column -> array, all of one length. It is what every
+    plot is drawn from.
 
-    `rows(table, *columns)` may leave out the other columns, which saves time where there are many rows.
+    `rows(table, *columns)` may leave out the other columns, which saves time where there are many
+    rows.
     """
 
     run: Run

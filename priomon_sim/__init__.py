@@ -1,6 +1,7 @@
-"""PrioMon in virtual time: scenarios in YAML, a SimPy clock, and the protocol of priomon_core on a simulated network.
+"""PrioMon in virtual time: scenarios in YAML, a SimPy clock, and the protocol of priomon_core on a
+simulated network.
 
-From Python: `sim.run`, `sim.sweep`, `sim.reopen` and `sim.load`, see library.py.
+From Python: `sim.run`, `sim.sweep`, `sim.reopen` and `sim.load`, see api.py.
 """
 
 from typing import Any
@@ -13,7 +14,7 @@ __all__ = ["Protocol", "load", "reopen", "run", "sweep"]
 def __getattr__(name: str) -> Any:
     """Load the library when it is first used: the command line does without it."""
     if name in __all__:
-        from priomon_sim import library
+        from priomon_sim import api
 
-        return getattr(library, name)
+        return getattr(api, name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -15,11 +15,16 @@ class _IncludesStrategies(type):
         return cls.__subclasscheck__(type(instance))
 
     def __subclasscheck__(cls, subclass: type) -> bool:
-        return super().__subclasscheck__(subclass) or (cls is Exchange and issubclass(subclass, Strategy))
+        return super().__subclasscheck__(subclass) or (
+            cls is Exchange and issubclass(subclass, Strategy)
+        )
 
 
 class Exchange(Receiver, metaclass=_IncludesStrategies):
-    """In 0.1.0, the base class of `Strategy` and of layers in front of one. It appends (peer, message) to `outbox`."""
+    """In 0.1.0, the base class of `Strategy` and of layers in front of one.
+
+    It appends (peer, message) to `outbox`.
+    """
 
     outbox: Outbox
 
@@ -34,9 +39,11 @@ class Exchange(Receiver, metaclass=_IncludesStrategies):
 
 @cache
 def takes_deltas(send: Callable[..., Any]) -> bool:
-    """Return whether a `send` method has the signature of 0.1.0, `send(draft, peer, now)`, and so expects to see every delta.
+    """Return whether a `send` method has the signature of 0.1.0, `send(draft, peer, now)`, and so
+    expects to see every delta.
 
-    Since 0.2.0 the signature is `send(peer, message, size)`. Both have three parameters, so only their names tell them apart.
+    Since 0.2.0 the signature is `send(peer, message, size)`. Both have three parameters, so only
+    their names tell them apart.
     """
     names = [*signature(send).parameters][1:]
     return names[:1] in (["draft"], ["delta"]) or names[1:2] == ["peer"] or names[2:3] == ["now"]
@@ -44,7 +51,10 @@ def takes_deltas(send: Callable[..., Any]) -> bool:
 
 @cache
 def is_join_hook(join: Callable[..., Any]) -> bool:
-    """Return whether a `join` method overrides `Protocol.join`. In 0.1.0, subclasses were free to use the name for something else."""
+    """Return whether a `join` method overrides `Protocol.join`.
+
+    In 0.1.0, subclasses were free to use the name for something else.
+    """
     try:
         signature(join).bind("self", "me", "neighbours", "random", "lives", "measured")
     except TypeError:

@@ -11,8 +11,8 @@
 
     run = sim.run(nodes=20, duration="10 s", gossip={"strategy": PushPull})
 
-Messages that carry values have the same size as between real agents. docs/your-own.md describes the whole interface;
-examples/protocols.py and examples/plumtree.py use it.
+Messages that carry values have the same size as between real agents. docs/your-own.md describes the
+whole interface; examples/protocols.py and examples/plumtree.py use it.
 """
 
 from __future__ import annotations
@@ -25,18 +25,18 @@ from typing import Any, Generic, TypeVar
 
 from priomon_core.errors import SettingError
 from priomon_core.identity import KEY_BYTES
-from priomon_core.messages import DELTA_HEADER, Delta, Digest, Message
+from priomon_core.messages import DELTA_HEADER_BYTES, Delta, Digest, Message
 from priomon_core.repair import Scuttlebutt
 from priomon_core.strategy import Peer
-from priomon_core.table import Row, answer, blank, merge, snapshot, varint_size
-from priomon_results.custom import CustomMeasures
+from priomon_core.table import Row, answer_digest, copy_versions, merge_delta, varint_size, zero_row
+from priomon_results.measure.custom import CustomMeasures
 from priomon_sim import compat
 from priomon_sim.scenario.units import DURATION
 
 T = TypeVar("T")
 
 
-class Letter(Message):
+class ProtocolMessage(Message):
     """Anything that a protocol sends."""
 
     def __init__(self, sender: int, size: int, content: Any) -> None:
@@ -44,10 +44,12 @@ class Letter(Message):
         self.content = content
 
 
-class Values(Letter):
+class ValuesMessage(ProtocolMessage):
     """The values of the nodes in `slots`, and a note beside them."""
 
-    def __init__(self, sender: int, size: int, content: Any, slots: Sequence[int], row: Row) -> None:
+    def __init__(
+        self, sender: int, size: int, content: Any, slots: Sequence[int], row: Row
+    ) -> None:
         super().__init__(sender, size, content)
         self.slots = slots
         self.row = row
@@ -55,7 +57,10 @@ class Values(Letter):
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """The services that the simulator gives a protocol. `call_later` takes a delay (ns) and a function of the node's time (ns)."""
+    """The services that the simulator gives a protocol.
+
+    `call_later` takes a delay (ns) and a function of the node's time (ns).
+    """
 
     call_later: Callable[[int, Callable[[int], None]], None]
     measures: CustomMeasures
@@ -73,7 +78,9 @@ class ProtocolTimer:
 
 
 class shadowable(Generic[T]):  # noqa: N801  # a decorator, like property
-    """A read-only property that gives way to an instance attribute of the same name, so that subclasses can use the name freely."""
+    """A read-only property that gives way to an instance attribute of the same name, so that
+    subclasses can use the name freely.
+    """
 
     def __init__(self, getter: Callable[[Any], T]) -> None:
         self._getter = getter
@@ -84,7 +91,8 @@ class shadowable(Generic[T]):  # noqa: N801  # a decorator, like property
 
 
 class Protocol(Scuttlebutt):
-    """A gossip protocol. Override `begin`, and any of `asked`, `received`, `pushed` and `published`.
+    """A gossip protocol. Override `begin`, and any of `asked`, `received`, `pushed` and
+    `published`.
 
     Nodes are numbered from 0. `now` is the node's time in nanoseconds since the start of the run.
     """
@@ -100,9 +108,17 @@ class Protocol(Scuttlebutt):
     __host: Host
 
     def join(
-        self, me: int, neighbours: Sequence[int], random: Random, lives: tuple[Sequence[int], Sequence[int]], measured: Callable[[], Any]
+        self,
+        me: int,
+        neighbours: Sequence[int],
+        random: Random,
+        lives: tuple[Sequence[int], Sequence[int]],
+        measured: Callable[[], Any],
     ) -> None:
-        """Called by the simulator before the node starts. `lives` holds the current slot of each node, and the node of each slot."""
+        """Called by the simulator before the node starts.
+
+        `lives` holds the current slot of each node, and the node of each slot.
+        """
         self.__me = me
         self.__neighbours = neighbours
         self.__random = random
@@ -120,7 +136,10 @@ class Protocol(Scuttlebutt):
     # What a protocol defines
 
     def begin(self, peers: Sequence[int]) -> None:
-        """Called once per `gossip.period`, with `gossip.fanout` random peers. With failure detection, each of them must be asked."""
+        """Called once per `gossip.period`, with `gossip.fanout` random peers.
+
+        With failure detection, each of them must be asked.
+        """
         raise NotImplementedError
 
     def asked(self, peer: int, known: Digest) -> None:
@@ -130,7 +149,10 @@ class Protocol(Scuttlebutt):
         """Called when something arrives that a peer has sent with `send`."""
 
     def pushed(self, peer: int, nodes: Sequence[int], news: Sequence[int], note: Any) -> None:
-        """Called when a peer has pushed the values of `nodes`, of which those of `news` were new. This node holds them already."""
+        """Called when a peer has pushed the values of `nodes`, of which those of `news` were new.
+
+        This node holds them already.
+        """
 
     # What it may call
 
@@ -155,13 +177,19 @@ class Protocol(Scuttlebutt):
         return self.__measured()
 
     def version_of(self, node: int) -> int:
-        """Return the version of a node's values that this node holds, or 0 if it holds none. Versions restart with the node."""
+        """Return the version of a node's values that this node holds, or 0 if it holds none.
+
+        Versions restart with the node.
+        """
         return self.replica.versions[self.__slots[node]]
 
-    def set_timer(self, delay: float | str, callback: Callable[..., None], *arguments: Any) -> ProtocolTimer:
+    def set_timer(
+        self, delay: float | str, callback: Callable[..., None], *arguments: Any
+    ) -> ProtocolTimer:
         """Call `callback(*arguments)` after `delay`, given in seconds or as text such as "200 ms".
 
-        The timer follows the node's own clock. It waits while the node is paused, and is dropped when the node stops.
+        The timer follows the node's own clock. It waits while the node is paused, and is dropped
+        when the node stops.
         """
         timer = ProtocolTimer()
 
@@ -186,7 +214,8 @@ class Protocol(Scuttlebutt):
             return self.__host
         except AttributeError:
             raise SettingError(
-                f"{type(self).__name__}: timers and measures are available in the simulator only, and not yet in __init__; use begin"
+                f"{type(self).__name__}: timers and measures are available in the simulator only, "
+                "and not yet in __init__; use begin"
             ) from None
 
     def ask(self, peer: int) -> None:
@@ -197,7 +226,7 @@ class Protocol(Scuttlebutt):
         """Send a peer the values that are newer than what it knows."""
         assert known.versions is not None
         _, best, news = self.__compare(known)
-        count, introductions, _, size = answer(best, known.versions, news)
+        count, introductions, _, size = answer_digest(best, known.versions, news)
         if count:
             draft = Delta(
                 self.replica.key,
@@ -217,9 +246,20 @@ class Protocol(Scuttlebutt):
         """Have a peer send the values of which it knows newer ones than this node."""
         assert known.versions is not None
         mine, best, wanted = self.__compare(known)
-        _, _, count, size = answer(mine, best, wanted)
+        _, _, count, size = answer_digest(mine, best, wanted)
         if count:
-            draft = Delta(self.replica.key, known.sender, known.start, known.count, wanted, known.versions, 0, 0, count, size)
+            draft = Delta(
+                self.replica.key,
+                known.sender,
+                known.start,
+                known.count,
+                wanted,
+                known.versions,
+                0,
+                0,
+                count,
+                size,
+            )
             self.__send_delta(draft, peer)
 
     def __send_delta(self, draft: Delta, peer: int) -> None:
@@ -231,28 +271,32 @@ class Protocol(Scuttlebutt):
     def __compare(self, known: Digest) -> tuple[Row, Row, Row]:
         """The versions of this node, the newer ones of both, and an empty row."""
         assert known.versions is not None
-        mine, best = self.replica.interval(known.start, known.count), blank(known.count)
-        snapshot(mine, best)
-        merge(best, known.versions)
-        return mine, best, blank(known.count)
+        mine, best = self.replica.interval(known.start, known.count), zero_row(known.count)
+        copy_versions(mine, best)
+        merge_delta(best, known.versions)
+        return mine, best, zero_row(known.count)
 
     def push(self, peer: int, nodes: Sequence[int], note: Any = None, size: int = 0) -> None:
-        """Send a peer the values of some nodes as this one knows them, with a note of `size` bytes, in one datagram."""
+        """Send a peer the values of some nodes as this one knows them, with a note of `size` bytes,
+        in one datagram.
+        """
         held, values = self.replica.versions, self.replica.values
         slots = [slot for slot in (self.__slots[node] for node in nodes) if held[slot]]
-        row = blank(len(held))
-        size += DELTA_HEADER
+        row = zero_row(len(held))
+        size += DELTA_HEADER_BYTES
         for slot in slots:
             row[slot] = held[slot]
-            size += KEY_BYTES + varint_size(held[slot]) + values.size_of_changes(slot, 0, held[slot])
-        self.outbox.append((peer, Values(self.replica.key, size, note, slots, row)))
+            size += (
+                KEY_BYTES + varint_size(held[slot]) + values.size_of_changes(slot, 0, held[slot])
+            )
+        self.outbox.append((peer, ValuesMessage(self.replica.key, size, note, slots, row)))
 
     def send(self, peer: Any, message: Any, size: Any) -> None:  # type: ignore[override]
         """Send a peer anything, as a datagram of `size` bytes beside the headers of IP and UDP."""
         if isinstance(peer, Delta):  # by a method of the base class: a delta, its peer, the time
             super().send(peer, message, size)
         else:
-            self.outbox.append((peer, Letter(self.replica.key, size, message)))
+            self.outbox.append((peer, ProtocolMessage(self.replica.key, size, message)))
 
     # What the node calls
 
@@ -263,16 +307,39 @@ class Protocol(Scuttlebutt):
         self.begin(peers)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """See `Strategy.receive`. A digest whose order this node cannot read is answered with one that all can."""
+        """See `Strategy.receive`.
+
+        A digest whose order this node cannot read is answered with one that all can.
+        """
         self.now = now
-        if isinstance(message, Values):
+        if isinstance(message, ValuesMessage):
             held, row = self.replica.versions, message.row
             news = [self.__nodes[slot] for slot in message.slots if row[slot] > held[slot]]
-            self.replica.learn(Delta(message.sender, self.replica.key, 0, len(row), row, row, 0, len(message.slots), 0, 0), now)
-            self.pushed(source, [self.__nodes[slot] for slot in message.slots], news, message.content)
-        elif isinstance(message, Letter):
+            self.replica.learn(
+                Delta(
+                    message.sender,
+                    self.replica.key,
+                    0,
+                    len(row),
+                    row,
+                    row,
+                    0,
+                    len(message.slots),
+                    0,
+                    0,
+                ),
+                now,
+            )
+            self.pushed(
+                source, [self.__nodes[slot] for slot in message.slots], news, message.content
+            )
+        elif isinstance(message, ProtocolMessage):
             self.received(source, message.content)
-        elif isinstance(message, Digest) and message.versions is not None and message.roster in (None, self._roster(message)):
+        elif (
+            isinstance(message, Digest)
+            and message.versions is not None
+            and message.roster in (None, self._roster(message))
+        ):
             self.asked(source, message)
         else:
             super().receive(message, source, now)

@@ -1,6 +1,8 @@
-"""Prints the tests that concern the files named, or else those that git sees changed: `make check` runs these tests.
+"""Prints the tests that concern the files named, or else those that git sees changed: `make check`
+runs these tests.
 
-A test concerns the files that it imports or names. If no test names a file, the tests of the modules that do are taken.
+A test concerns the files that it imports or names. If no test names a file, the tests of the
+modules that do are taken.
 """
 
 from __future__ import annotations
@@ -20,9 +22,15 @@ def mention(path: Path) -> str:
 
 
 def mirror(path: Path) -> Path:
-    """The folder of tests that mirrors the folder of a file; without one, the tests of the documentation."""
+    """The folder of tests that mirrors the folder of a file; without one, the tests of the
+    documentation.
+    """
     for folder in path.parents[:-1]:
-        mirrored = folder if folder.parts[0] == "tests" else Path("tests", str(folder).removeprefix("priomon_"))
+        mirrored = (
+            folder
+            if folder.parts[0] == "tests"
+            else Path("tests", str(folder).removeprefix("priomon_"))
+        )
         if mirrored.is_dir():
             return mirrored
     return Path("tests/test_docs.py")
@@ -36,7 +44,9 @@ def concerning(path: Path, sources: dict[Path, str]) -> set[Path]:
             return tests
         seen |= found
         pattern = re.compile("|".join(map(mention, found)), re.MULTILINE)
-        found = {each for each, text in sources.items() if each not in seen and pattern.search(text)}
+        found = {
+            each for each, text in sources.items() if each not in seen and pattern.search(text)
+        }
     return {mirror(path)}
 
 
@@ -47,6 +57,10 @@ def changed() -> list[str]:
 
 
 if __name__ == "__main__":
-    python = {path: path.read_text("utf-8") for folder in ("priomon_*", "tests") for path in Path().glob(f"{folder}/**/*.py")}
+    python = {
+        path: path.read_text("utf-8")
+        for folder in ("priomon_*", "tests")
+        for path in Path().glob(f"{folder}/**/*.py")
+    }
     tests = {test for name in sys.argv[1:] or changed() for test in concerning(Path(name), python)}
     print(*sorted(tests or {Path("tests/test_docs.py")}))

@@ -11,11 +11,13 @@ from typing import IO, Any
 import pytest
 from hypothesis import settings
 
-# No deadline: a slow machine is no failure. Derandomised: a commit passes or fails alike for everyone.
+# No deadline: a slow machine is no failure. Derandomised: a commit passes or fails alike for
+# everyone.
 settings.register_profile("priomon", deadline=None, derandomize=True)
 settings.load_profile("priomon")
 
-# What is loaded with the tests stays: looking for garbage in it again and again takes a quarter of their time.
+# What is loaded with the tests stays: looking for garbage in it again and again takes a quarter of
+# their time.
 gc.disable()
 
 
@@ -24,8 +26,8 @@ def pytest_collection_finish() -> None:
     gc.enable()
 
 
-# `make test &` and nohup start us with signals ignored, and the programs that tests start would inherit that: a test's SIGINT would do
-# nothing. A handler, even an empty one, is not inherited.
+# `make test &` and nohup start us with signals ignored, and the programs that tests start would
+# inherit that: a test's SIGINT would do nothing. A handler, even an empty one, is not inherited.
 for number in (signal.SIGINT, signal.SIGHUP):
     if signal.getsignal(number) is signal.SIG_IGN:
         signal.signal(number, lambda *_: None)
@@ -33,7 +35,9 @@ for number in (signal.SIGINT, signal.SIGHUP):
 
 @pytest.fixture(scope="module")
 def empty_pictures() -> Iterator[None]:
-    """Pictures are written with nothing in them, which takes a tenth of the time: for tests of what leads to them."""
+    """Pictures are written with nothing in them, which takes a tenth of the time: for tests of what
+    leads to them.
+    """
     from matplotlib.figure import Figure
     from matplotlib.layout_engine import ConstrainedLayoutEngine
 
@@ -52,7 +56,11 @@ def empty_pictures() -> Iterator[None]:
 @pytest.fixture(scope="session")
 def screenshots(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Where pictures of what a browser saw are kept: the folder that SCREENSHOTS names, if it does."""
-    folder = Path(os.environ["SCREENSHOTS"]) if "SCREENSHOTS" in os.environ else tmp_path_factory.mktemp("screenshots")
+    folder = (
+        Path(os.environ["SCREENSHOTS"])
+        if "SCREENSHOTS" in os.environ
+        else tmp_path_factory.mktemp("screenshots")
+    )
     folder.mkdir(parents=True, exist_ok=True)
     return folder
 
@@ -75,5 +83,8 @@ def last_source(tmp_path: Path) -> Path:
     try:
         unpack(commit, source)
     except (OSError, subprocess.CalledProcessError):
-        pytest.skip(f"the last release is commit {commit[:7]}, which git does not have here; try: git fetch --unshallow")
+        pytest.skip(
+            f"the last release is commit {commit[:7]}, which git does not have here; try: "
+            "git fetch --unshallow"
+        )
     return source

@@ -1,28 +1,35 @@
-"""Distributions of delays as rows (see priomon_sim/latency.py), all times in ns."""
+"""Distributions of delays as rows (see priomon_sim/network/latency.py), all times in ns."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterable
 
-from priomon_sim.latency import CONSTANT, EMPIRICAL, LOGNORMAL, NORMAL, UNIFORM, Row
+from priomon_sim.network.latency import (
+    CONSTANT,
+    EMPIRICAL,
+    LOGNORMAL,
+    NORMAL,
+    UNIFORM,
+    Distribution,
+)
 
 
-def constant(value: int) -> Row:
+def constant(value: int) -> Distribution:
     return CONSTANT, value
 
 
-def uniform(low: int, high: int) -> Row:
+def uniform(low: int, high: int) -> Distribution:
     return UNIFORM, low, high - low
 
 
-def normal(mean: int, deviation: int, minimum: int = 0) -> Row:
+def normal(mean: int, deviation: int, minimum: int = 0) -> Distribution:
     return NORMAL, mean, deviation, minimum
 
 
-def lognormal(median: int, sigma: float) -> Row:
+def lognormal(median: int, sigma: float) -> Distribution:
     return LOGNORMAL, math.log(median), sigma
 
 
-def empirical(delays: Iterable[int]) -> Row:
+def empirical(delays: Iterable[int]) -> Distribution:
     return EMPIRICAL, *sorted(delays)

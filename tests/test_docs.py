@@ -1,8 +1,10 @@
-"""The documentation says what the product does: generated pages are fresh, links lead somewhere, and examples work.
+"""The documentation says what the product does: generated pages are fresh, links lead somewhere,
+and examples work.
 
-In docs, a line `$ command` in a ```console block is a command that a reader may type. All of them must parse; those in a block marked
-```console run are run, one after another, in a folder with the scenarios and the page's ```yaml run blocks, each a file that its first
-line names. A ```python run block is run likewise.
+In docs, a line `$ command` in a ```console block is a command that a reader may type. All of them
+must parse; those in a block marked ```console run are run, one after another, in a folder with the
+scenarios and the page's ```yaml run blocks, each a file that its first line names. A ```python run
+block is run likewise.
 """
 
 import importlib.util
@@ -23,31 +25,41 @@ from priomon_core import __version__
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
 from priomon_node.measure import custom as metric_settings
+from priomon_node.network.tokens import Tokens
 from priomon_node.settings.agent import FILE_ONLY, READERS, former, load
-from priomon_node.settings.values import SettingsError, heed
+from priomon_node.settings.values import SettingsError, collect_warnings
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
-from priomon_node.web.tokens import Tokens
 from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import schema
-from priomon_sim.scenario.messages import TAGS
+from priomon_sim.scenario.error_messages import TAG_KEYS
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
 ROOT = Path(__file__).parent.parent
 FOLDERS = (".", "docs", "results", "results/reference", "scenarios/traces")
 PAGES = sorted(page for folder in FOLDERS for page in (ROOT / folder).glob("*.md"))
-CLIS: dict[str, click.Group] = {"priomon": main, "priomon_sim": sim_cli, "priomon_node": node_cli, "priomon_lab": lab_cli}
+CLIS: dict[str, click.Group] = {
+    "priomon": main,
+    "priomon_sim": sim_cli,
+    "priomon_node": node_cli,
+    "priomon_lab": lab_cli,
+}
 REFERENCE = {"priomon": node_cli, "priomon sim": sim_cli, "priomon lab": lab_cli}
 BLOCK = re.compile(r"^```(console|python|yaml)( run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)")
-SOURCE = re.compile(r"`((?:tests|docs|scenarios|results/reference|priomon_\w+)/[a-z0-9_./-]+)(?:::(\w+))?`")  # NAME is a placeholder
+# NAME is a placeholder.
+SOURCE = re.compile(
+    r"`((?:tests|docs|scenarios|results/reference|priomon_\w+)/[a-z0-9_./-]+)(?:::(\w+))?`"
+)
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
 
 
 @pytest.fixture(scope="module")
 def generator() -> ModuleType:
-    spec = importlib.util.spec_from_file_location("generate_settings", ROOT / "docs/generate_settings.py")
+    spec = importlib.util.spec_from_file_location(
+        "generate_settings", ROOT / "docs/generate_settings.py"
+    )
     assert spec and spec.loader
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
@@ -55,10 +67,14 @@ def generator() -> ModuleType:
 
 
 def test_the_reference_is_fresh(generator: ModuleType) -> None:
-    assert generator.TARGET.read_text("utf-8") == generator.page(), "run python docs/generate_settings.py"
+    assert generator.TARGET.read_text("utf-8") == generator.page(), (
+        "run python docs/generate_settings.py"
+    )
 
 
-def test_the_generator_tells_a_stale_page(generator: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_generator_tells_a_stale_page(
+    generator: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(generator, "TARGET", tmp_path / "settings.md")
     assert generator.main(["--check"]) == 1
     assert generator.main([]) == 0
@@ -74,7 +90,13 @@ def test_the_citation_names_this_version() -> None:
 
 def test_the_readme_shows_the_four_uses() -> None:
     readme = (ROOT / "README.md").read_text("utf-8")
-    for command in ("priomon_sim scenarios/loss20.yaml", "docker-compose up", "localhost:4000", "priomon_lab cluster", "priomon_sim sweep"):
+    for command in (
+        "priomon_sim scenarios/loss20.yaml",
+        "docker-compose up",
+        "localhost:4000",
+        "priomon_lab cluster",
+        "priomon_sim sweep",
+    ):
         assert command in readme
 
 
@@ -85,26 +107,36 @@ def commands(program: str, command: click.Command) -> Iterator[tuple[str, click.
             yield from commands(f"{program} {name}", inner)
 
 
-@pytest.mark.parametrize(("title", "command"), [one for name, cli in REFERENCE.items() for one in commands(name, cli)])
-def test_every_verb_and_option_is_in_the_reference(generator: ModuleType, title: str, command: click.Command) -> None:
+@pytest.mark.parametrize(
+    ("title", "command"), [one for name, cli in REFERENCE.items() for one in commands(name, cli)]
+)
+def test_every_verb_and_option_is_in_the_reference(
+    generator: ModuleType, title: str, command: click.Command
+) -> None:
     _, heading, rest = generator.page().partition(f"### {title}\n")
     assert heading
     section = rest.partition("\n### ")[0]
     for parameter in command.params:
         if parameter.name in former.SETTINGS:
             continue
-        for name in parameter.opts if isinstance(parameter, click.Option) else [str(parameter.name).upper()]:
+        for name in (
+            parameter.opts if isinstance(parameter, click.Option) else [str(parameter.name).upper()]
+        ):
             assert f"`{name}`" in section
 
 
 def test_every_setting_of_a_scenario_is_in_the_reference(generator: ModuleType) -> None:
     described: dict[str, Any] = schema()
     page = generator.page()
-    names = {name for part in [described, *described["$defs"].values()] for name in part.get("properties", {})}
+    names = {
+        name
+        for part in [described, *described["$defs"].values()]
+        for name in part.get("properties", {})
+    }
     assert "fanout" in names
-    assert {name for name in names - {*TAGS} if f"\n| `{name}` |" not in page} == set()
+    assert {name for name in names - {*TAG_KEYS} if f"\n| `{name}` |" not in page} == set()
     for shape in described["$defs"].values():
-        for tag in {*TAGS} & shape.get("properties", {}).keys():
+        for tag in {*TAG_KEYS} & shape.get("properties", {}).keys():
             assert f"({tag}: {shape['properties'][tag]['const']})\n" in page
 
 
@@ -119,7 +151,7 @@ def test_every_setting_of_an_agent_is_in_the_reference(generator: ModuleType) ->
         assert f"| `{options[name]}`" in row
         (variable,) = re.findall(r"`(PRIOMON_\w+)` \|", row)
         try:
-            told = heed(lambda: load({}, {variable: "::"}), str)[1][name]  # noqa: B023
+            told = collect_warnings(lambda: load({}, {variable: "::"}), str)[1][name]  # noqa: B023
         except SettingsError as error:
             told = str(error)
         assert f"environment {variable}" in told
@@ -131,10 +163,16 @@ def test_every_path_and_every_key_of_a_metric_is_told_to_those_who_run_agents() 
     agent: Any = SimpleNamespace(metrics=())
     paths = {
         re.sub(r":\w+", "", getattr(route, "path", ""))
-        for route in create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None).routes
+        for route in create_app(
+            SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None
+        ).routes
     } - {*former.PATHS}
     assert "/v1/nodes" in paths
-    assert {path for path in paths if not re.search(rf"^\| `(GET|POST) {re.escape(path)}` \|", page, re.MULTILINE)} == set()
+    assert {
+        path
+        for path in paths
+        if not re.search(rf"^\| `(GET|POST) {re.escape(path)}` \|", page, re.MULTILINE)
+    } == set()
     assert {key for key in metric_settings.READERS if f"`{key}`" not in page} == set()
 
 
@@ -147,7 +185,9 @@ def test_links_lead_somewhere(generator: ModuleType, page: Path) -> None:
         goal = page.parent / path if path else page
         assert goal.exists(), f"{page.name}: {target}"
         if anchor:
-            assert anchor in {generator.slug(title) for title in HEADING.findall(goal.read_text("utf-8"))}, f"{page.name}: {target}"
+            assert anchor in {
+                generator.slug(title) for title in HEADING.findall(goal.read_text("utf-8"))
+            }, f"{page.name}: {target}"
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
@@ -157,17 +197,28 @@ def test_files_and_tests_that_are_named_exist(page: Path) -> None:
         assert not test or f"def {test}(" in (ROOT / path).read_text("utf-8"), f"{path}::{test}"
 
 
-@pytest.mark.parametrize("picture", sorted(ROOT.glob("docs/pictures/*")), ids=lambda picture: picture.name)
+@pytest.mark.parametrize(
+    "picture", sorted(ROOT.glob("docs/pictures/*")), ids=lambda picture: picture.name
+)
 def test_every_picture_is_shown_somewhere(picture: Path) -> None:
     assert any(f"pictures/{picture.name})" in page.read_text("utf-8") for page in PAGES)
 
 
 def examples(page: Path, language: str, *, only_run: bool = False) -> list[str]:
-    return [text for kind, run, text in BLOCK.findall(page.read_text("utf-8")) if kind == language and (run or not only_run)]
+    return [
+        text
+        for kind, run, text in BLOCK.findall(page.read_text("utf-8"))
+        if kind == language and (run or not only_run)
+    ]
 
 
 def typed(blocks: list[str]) -> list[list[str]]:
-    return [shlex.split(line[2:], comments=True) for text in blocks for line in text.splitlines() if line.startswith("$ ")]
+    return [
+        shlex.split(line[2:], comments=True)
+        for text in blocks
+        for line in text.splitlines()
+        if line.startswith("$ ")
+    ]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
@@ -184,8 +235,15 @@ def test_every_command_in_the_docs_parses(page: Path) -> None:
 
 
 def programs(words: list[str]) -> list[int]:
-    """Where a command line calls PrioMon, perhaps behind time or strace. The word may also name an image or a service."""
-    return [i for i, word in enumerate(words) if word in CLIS and (i == 0 or words[i - 1] in ("-m", "sudo"))]
+    """Where a command line calls PrioMon, perhaps behind time or strace.
+
+    The word may also name an image or a service.
+    """
+    return [
+        i
+        for i, word in enumerate(words)
+        if word in CLIS and (i == 0 or words[i - 1] in ("-m", "sudo"))
+    ]
 
 
 def lay_out(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -196,8 +254,14 @@ def lay_out(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(folder)
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if examples(page, "console", only_run=True)], ids=lambda page: page.name)
-def test_the_commands_that_are_marked_work(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "page",
+    [page for page in PAGES if examples(page, "console", only_run=True)],
+    ids=lambda page: page.name,
+)
+def test_the_commands_that_are_marked_work(
+    page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lay_out(page, tmp_path, monkeypatch)
     for words in typed(examples(page, "console", only_run=True)):
         (program,) = programs(words)
@@ -206,8 +270,14 @@ def test_the_commands_that_are_marked_work(page: Path, tmp_path: Path, monkeypat
         assert done.exit_code == 0, (words, done.output)
 
 
-@pytest.mark.parametrize("page", [page for page in PAGES if examples(page, "python", only_run=True)], ids=lambda page: page.name)
-def test_the_python_examples_that_are_marked_work(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "page",
+    [page for page in PAGES if examples(page, "python", only_run=True)],
+    ids=lambda page: page.name,
+)
+def test_the_python_examples_that_are_marked_work(
+    page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lay_out(page, tmp_path, monkeypatch)
     for text in examples(page, "python", only_run=True):
         monkeypatch.setitem(sys.modules, "example", module := ModuleType("example"))

@@ -1,4 +1,6 @@
-"""The examples: a strategy, a filter and a detector of one's own, each by its name and through a scenario; a program; notebooks."""
+"""The examples: a strategy, a filter and a detector of one's own, each by its name and through a
+scenario; a program; notebooks.
+"""
 
 import json
 import os
@@ -12,10 +14,10 @@ from typing import Any
 import pytest
 
 from priomon_results.store import Store
-from priomon_sim.experiment import execute
+from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
-from tests.node.conftest import StillAgent
-from tests.node.test_cli_ask import Service
+from tests.node.cli.test_client_commands import Service
+from tests.node.conftest import FakeAgent
 
 SCENARIO = """
 nodes: 12
@@ -36,7 +38,10 @@ def run(tmp_path: Path) -> Run:
     path.write_text(SCENARIO)
 
     def execute_with(*settings: str) -> dict[str, Any]:
-        scenario = load(path, [(name, value) for name, _, value in (setting.partition("=") for setting in settings)])
+        scenario = load(
+            path,
+            [(name, value) for name, _, value in (setting.partition("=") for setting in settings)],
+        )
         with Store(tmp_path / "small.db") as store:
             return execute(scenario, store, lambda now: None)[1]
 
@@ -45,7 +50,10 @@ def run(tmp_path: Path) -> Run:
 
 @pytest.mark.parametrize("detector", ["none", "swim"])
 def test_a_strategy_of_ones_own(run: Run, detector: str) -> None:
-    eager, usual = (run(f"gossip.strategy={it}", f"detection.detector={detector}") for it in ("examples.eager:Eager", "scuttlebutt"))
+    eager, usual = (
+        run(f"gossip.strategy={it}", f"detection.detector={detector}")
+        for it in ("examples.eager:Eager", "scuttlebutt")
+    )
     assert eager["strategy"] == "examples.eager:Eager" and eager["coverage_final"] == 1
     assert eager["dissemination_seconds"]["t99"] < usual["dissemination_seconds"]["t99"] / 2
     assert detector == "none" or not any(eager["detection"]["false_suspicions"].values())
@@ -58,7 +66,10 @@ def test_a_filter_of_ones_own(run: Run) -> None:
 
 
 def test_a_detector_of_ones_own(run: Run) -> None:
-    found = run("detection.detector=examples.impatient:Impatient", "faults=[{kind: crash, at: 5 s, nodes: 1}]")["detection"]
+    found = run(
+        "detection.detector=examples.impatient:Impatient",
+        "faults=[{kind: crash, at: 5 s, nodes: 1}]",
+    )["detection"]
     assert (found["crashes"], found["missed"], any(found["false_deaths"].values())) == (1, 0, False)
     assert found["seconds"]["suspected"]["max"] > 2
 
@@ -66,7 +77,7 @@ def test_a_detector_of_ones_own(run: Run) -> None:
 def test_a_command_runs_on_the_least_busy_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    ssh, agent = tmp_path / "ssh", StillAgent()
+    ssh, agent = tmp_path / "ssh", FakeAgent()
     ssh.write_text('#!/bin/sh\necho "ssh $*"\nexit 3')
     ssh.chmod(0o755)
     agent.replica.publish(((0, 40), (1, 100)), 0)
@@ -75,22 +86,38 @@ def test_a_command_runs_on_the_least_busy_machine(
     with Service(agent, None).running() as service, pytest.raises(SystemExit, match="3"):
         monkeypatch.setenv("PRIOMON_URL", service.url)
         runpy.run_path(str(ROOT / "examples/elsewhere.py"))
-    assert capfd.readouterr() == ("ssh 10.0.0.1 echo 'two words'\n", "me is 20 % busy and runs: echo 'two words'\n")
+    assert capfd.readouterr() == (
+        "ssh 10.0.0.1 echo 'two words'\n",
+        "me is 20 % busy and runs: echo 'two words'\n",
+    )
 
 
 @pytest.mark.parametrize(
     "notebook",
     [
-        pytest.param(path, id=path.stem, marks=[] if path.stem in ("first-steps", "graph-process-query") else pytest.mark.verify)
+        pytest.param(
+            path,
+            id=path.stem,
+            marks=[] if path.stem in ("first-steps", "graph-process-query") else pytest.mark.verify,
+        )
         for path in sorted(ROOT.glob("examples/*.ipynb"))
     ],
 )
 def test_all_cells_of_a_notebook_run(notebook: Path, tmp_path: Path) -> None:
     copy = tmp_path / notebook.name
     command = [sys.executable, ROOT / "docs/run_notebook.py", notebook, copy]
-    done = subprocess.run(command, cwd=notebook.parent, env=os.environ | {"PYTHONPATH": str(ROOT)}, capture_output=True, text=True)
+    done = subprocess.run(
+        command,
+        cwd=notebook.parent,
+        env=os.environ | {"PYTHONPATH": str(ROOT)},
+        capture_output=True,
+        text=True,
+    )
     assert done.returncode == 0, done.stderr
-    stored, shown = ([[*map(form, cell.get("outputs", []))] for cell in json.loads(path.read_text())["cells"]] for path in (notebook, copy))
+    stored, shown = (
+        [[*map(form, cell.get("outputs", []))] for cell in json.loads(path.read_text())["cells"]]
+        for path in (notebook, copy)
+    )
     assert stored == shown, f"run python docs/run_notebook.py examples/{notebook.name}"
 
 

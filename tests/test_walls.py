@@ -1,6 +1,7 @@
 """The walls between the packages: imports run one way, and an agent stays light.
 
-The rules are in setup.cfg. Each is also tried on a house that breaks it, because a rule that cannot fail keeps nothing out.
+The rules are in setup.cfg. Each is also tried on a house that breaks it, because a rule that cannot
+fail keeps nothing out.
 """
 
 import ast
@@ -12,9 +13,27 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parent.parent
-HEAVY = {"numpy", "networkx", "matplotlib", "simpy", "sqlite_utils", "priomon_sim", "priomon_results"}
-PACKAGES = ("priomon", "priomon_core", "priomon_sim", "priomon_node", "priomon_results", "priomon_lab")
-LINT = "import sys; from importlinter.cli import lint_imports; sys.exit(lint_imports(no_cache=True, no_logo=True))"
+HEAVY = {
+    "numpy",
+    "networkx",
+    "matplotlib",
+    "simpy",
+    "sqlite_utils",
+    "priomon_sim",
+    "priomon_results",
+}
+PACKAGES = (
+    "priomon",
+    "priomon_core",
+    "priomon_sim",
+    "priomon_node",
+    "priomon_results",
+    "priomon_lab",
+)
+LINT = (
+    "import sys; from importlinter.cli import lint_imports; sys.exit(lint_imports(no_cache=True, "
+    "no_logo=True))"
+)
 IMPORT_ALL = """
 import importlib, pkgutil, sys
 for name in sys.argv[1:]:
@@ -26,7 +45,13 @@ print(*sys.modules)
 
 
 def python(program: str, *arguments: str, folder: Path = ROOT) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([sys.executable, "-c", program, *arguments], cwd=folder, capture_output=True, text=True, check=False)
+    return subprocess.run(
+        [sys.executable, "-c", program, *arguments],
+        cwd=folder,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
 
 
 def test_the_packages_keep_the_walls() -> None:
@@ -70,8 +95,14 @@ def imports(tree: ast.AST) -> Iterator[str]:
 
 
 def test_the_core_draws_only_from_streams_it_was_given() -> None:
-    """`random.Random` is a stream with a seed; the module's own functions share one that nobody seeded."""
-    found = {name for path in ROOT.glob("priomon_core/**/*.py") for name in imports(ast.parse(path.read_text()))}
+    """`random.Random` is a stream with a seed; the module's own functions share one that nobody
+    seeded.
+    """
+    found = {
+        name
+        for path in ROOT.glob("priomon_core/**/*.py")
+        for name in imports(ast.parse(path.read_text()))
+    }
     assert "priomon_core.errors.SettingError" in found
     assert {name for name in found if name.split(".")[0] == "random"} <= {"random.Random"}
 
@@ -79,7 +110,20 @@ def test_the_core_draws_only_from_streams_it_was_given() -> None:
 @pytest.mark.parametrize(
     ("package", "heavy"),
     [
-        ("priomon_core", {"numpy", "networkx", "matplotlib", "simpy", "sqlite3", "asyncio", "socket", "psutil", "click"}),
+        (
+            "priomon_core",
+            {
+                "numpy",
+                "networkx",
+                "matplotlib",
+                "simpy",
+                "sqlite3",
+                "asyncio",
+                "socket",
+                "psutil",
+                "click",
+            },
+        ),
         ("priomon_node", HEAVY),
         ("priomon_lab.experiment", HEAVY - {"priomon_sim"}),  # what each of a hundred agents loads
     ],

@@ -6,7 +6,8 @@ import time
 from collections.abc import Callable
 from typing import Literal, TypeVar
 
-PATIENCE = 300.0  # seconds until a test gives up on what it waits for; pass this wherever a limit is asked for
+# Seconds until a test gives up on what it waits for; pass this wherever a limit is asked for.
+PATIENCE = 300.0
 PAUSE = 0.01  # seconds between two attempts
 
 Found = TypeVar("Found")

@@ -65,24 +65,35 @@ class Visitor:
 
     def press(self, words: str) -> None:
         """Press the link or the button that bears these words."""
-        self.driver.find_element(By.XPATH, f"//main//*[(self::a or self::button) and normalize-space()='{words}']").click()
+        self.driver.find_element(
+            By.XPATH, f"//main//*[(self::a or self::button) and normalize-space()='{words}']"
+        ).click()
 
     def read(self, selector: str) -> str:
         return self.driver.find_element(By.CSS_SELECTOR, selector).text
 
     def until(self, selector: str, words: str) -> None:
         """Wait until an element says something that begins with `words`."""
-        wait = WebDriverWait(self.driver, PATIENCE, ignored_exceptions=[StaleElementReferenceException])  # the page may just change
-        wait.until(lambda driver: self.read(selector).startswith(words), f"{selector} never said {words!r}")
+        # The page may just change.
+        wait = WebDriverWait(
+            self.driver, PATIENCE, ignored_exceptions=[StaleElementReferenceException]
+        )
+        wait.until(
+            lambda driver: self.read(selector).startswith(words), f"{selector} never said {words!r}"
+        )
 
     def tab_to(self, words: str) -> None:
-        """Go to the element that bears these words by the Tab key alone; whatever has the focus on the way shows that."""
+        """Go to the element that bears these words by the Tab key alone; whatever has the focus on
+        the way shows that.
+        """
         for _ in range(60):
             self.strike(Keys.TAB)
             focused = self.driver.switch_to.active_element
             if focused.tag_name == "body":
                 continue  # from the last element to the first
-            assert focused.value_of_css_property("outline-style") != "none", focused.get_attribute("outerHTML")
+            assert focused.value_of_css_property("outline-style") != "none", focused.get_attribute(
+                "outerHTML"
+            )
             if focused.text == words:
                 return
         raise AssertionError(f"no press of Tab leads to {words!r}")
@@ -95,11 +106,18 @@ class Visitor:
         """How many pictures there are. Fails for one that does not show."""
         pictures = self.driver.find_elements(By.CSS_SELECTOR, "figure img")
         for picture in pictures:
-            WebDriverWait(self.driver, PATIENCE).until(lambda _, picture=picture: int(picture.get_property("naturalWidth")) > 0)
-        return len(pictures) + len(self.driver.find_elements(By.CSS_SELECTOR, "figure svg[role=img]"))
+            WebDriverWait(self.driver, PATIENCE).until(
+                lambda _, picture=picture: int(picture.get_property("naturalWidth")) > 0
+            )
+        return len(pictures) + len(
+            self.driver.find_elements(By.CSS_SELECTOR, "figure svg[role=img]")
+        )
 
     def emulate(self, colours: str, **device: Any) -> None:
-        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": colours}]})
+        self.driver.execute_cdp_cmd(
+            "Emulation.setEmulatedMedia",
+            {"features": [{"name": "prefers-color-scheme", "value": colours}]},
+        )
         if device:
             self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", device)
 
@@ -109,7 +127,9 @@ class Visitor:
 
     def keep(self, name: str) -> None:
         """Keep a picture of the page."""
-        shot = self.driver.execute_cdp_cmd("Page.captureScreenshot", {"captureBeyondViewport": True})
+        shot = self.driver.execute_cdp_cmd(
+            "Page.captureScreenshot", {"captureBeyondViewport": True}
+        )
         (self._folder / f"{name}.png").write_bytes(b64decode(shot["data"]))
 
     def complaints(self) -> list[str]:

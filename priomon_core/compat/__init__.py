@@ -2,8 +2,10 @@
 
 The table in aliases.py is loaded only when an import would otherwise fail:
 
-- `MovedModuleFinder` is the last finder on `sys.meta_path`, so it sees only modules that do not exist.
-- Each PrioMon module gets a module-level `__getattr__` (PEP 562), which Python calls only for names that the module lacks.
+- `MovedModuleFinder` is the last finder on `sys.meta_path`, so it sees only modules that do not
+  exist.
+- Each PrioMon module gets a module-level `__getattr__` (PEP 562), which Python calls only for names
+  that the module lacks.
 
 Using an alias emits a `DeprecationWarning` that names the new path.
 """
@@ -18,7 +20,14 @@ from importlib import import_module
 from importlib.machinery import ExtensionFileLoader, ModuleSpec, PathFinder, SourceFileLoader
 from types import FrameType, ModuleType
 
-PACKAGES = ("priomon", "priomon_core", "priomon_lab", "priomon_node", "priomon_results", "priomon_sim")
+PACKAGES = (
+    "priomon",
+    "priomon_core",
+    "priomon_lab",
+    "priomon_node",
+    "priomon_results",
+    "priomon_sim",
+)
 
 
 def install() -> None:
@@ -33,8 +42,11 @@ def add_fallback(module: ModuleType) -> None:
 
 
 def find_moved_name(module: ModuleType, name: str) -> object:
-    """Return the object that `module` used to define as `name`, or raise the error for a missing name."""
-    if name.startswith("__") or _has_submodule(module, name):  # the import system probes for both during ordinary imports
+    """Return the object that `module` used to define as `name`, or raise the error for a missing
+    name.
+    """
+    # The import system probes for both during ordinary imports.
+    if name.startswith("__") or _has_submodule(module, name):
         raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
 
     from priomon_core.compat import aliases
@@ -48,7 +60,8 @@ def find_moved_name(module: ModuleType, name: str) -> object:
     if old_path in aliases.MOVED_MODULES:
         return import_module(old_path)
     if "__file__" in vars(module) and module.__name__ in aliases.MOVED_MODULES:
-        # A new module has taken the path of one that moved away. Names that it lacks are still found at the destination.
+        # A new module has taken the path of one that moved away. Names that it lacks are still
+        # found at the destination.
         destination = import_module(aliases.MOVED_MODULES[module.__name__])
         new_path = f"{destination.__name__}.{name}"
         if name in vars(destination) or new_path in aliases.MOVED_NAMES:
@@ -64,14 +77,21 @@ def missing_name_error(module: str, name: str) -> Exception:
     replacement = aliases.REPLACED_NAMES.get(f"{module}.{name}")
     if replacement is None:
         return AttributeError(f"module {module!r} has no attribute {name!r}")
-    return ImportError(f"{module}.{name} was replaced by {replacement}, which has different fields; see docs/algorithm.md")
+    return ImportError(
+        f"{module}.{name} was replaced by {replacement}, which has different fields; "
+        "see docs/algorithm.md"
+    )
 
 
 class FallbackFinder:
     """Finds PrioMon's modules as usual, and gives them a loader that calls `add_fallback`."""
 
-    def find_spec(self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        """See `importlib.abc.MetaPathFinder`, which is too slow to import for the sake of a base class."""
+    def find_spec(
+        self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        """See `importlib.abc.MetaPathFinder`, which is too slow to import for the sake of a base
+        class.
+        """
         if path is None or not _is_ours(fullname):
             return None
         spec = PathFinder.find_spec(fullname, path, target)
@@ -99,7 +119,9 @@ class _ExtensionLoader(ExtensionFileLoader):
 class MovedModuleFinder:
     """Finds and loads modules that no longer exist at their old path."""
 
-    def find_spec(self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
+    def find_spec(
+        self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
         """See `importlib.abc.MetaPathFinder`."""
         if not _is_ours(fullname):
             return None
@@ -129,7 +151,10 @@ class MovedModuleFinder:
         new_path = aliases.MOVED_MODULES[old_path]
         _warn(old_path, new_path)
         new_module = import_module(new_path)
-        has_own_aliases = any(path.startswith(f"{old_path}.") for path in (*aliases.MOVED_MODULES, *aliases.MOVED_NAMES))
+        has_own_aliases = any(
+            path.startswith(f"{old_path}.")
+            for path in (*aliases.MOVED_MODULES, *aliases.MOVED_NAMES)
+        )
         if has_own_aliases:
             vars(module)["__getattr__"] = partial(_forward, module, new_module)
         else:
@@ -137,7 +162,8 @@ class MovedModuleFinder:
 
 
 class _PackageThatKeepsItsNames(ModuleType):
-    """A package in which an old submodule has the name of a current object, such as `priomon_node.cli.main`.
+    """A package in which an old submodule has the name of a current object, such as
+    `priomon_node.cli.main`.
 
     Python binds each imported submodule in its package, which would replace that object.
     """
@@ -148,7 +174,9 @@ class _PackageThatKeepsItsNames(ModuleType):
 
 
 def _forward(old_module: ModuleType, new_module: ModuleType, name: str) -> object:
-    """Return a name of a moved module: its own alias if it has one, otherwise the same name in the new module."""
+    """Return a name of a moved module: its own alias if it has one, otherwise the same name in the
+    new module.
+    """
     try:
         return find_moved_name(old_module, name)
     except AttributeError:
@@ -165,7 +193,10 @@ def _has_submodule(module: ModuleType, name: str) -> bool:
 
 
 def _warn(old_path: str, new_path: str) -> None:
-    """Emit a warning that points at the importing code. `warnings` skips the frames of importlib's bootstrap by itself."""
+    """Emit a warning that points at the importing code.
+
+    `warnings` skips the frames of importlib's bootstrap by itself.
+    """
     stacklevel = 1
     frame: FrameType | None = sys._getframe()
     while frame is not None:

@@ -1,28 +1,39 @@
-"""Shares the stores with agents of releases before 0.3.0, which keep everything in one table of 1,024 notes (notes.py).
+"""Shares the stores with agents of releases before 0.3.0, which keep everything in one table of
+1,024 notes (notes.py).
 
-While such an agent is in the cluster, every node keeps a copy of that table and runs its protocol as well. Notes from old agents are
-imported into the stores, and entries are exported to the table with their version unchanged.
+While such an agent is in the cluster, every node keeps a copy of that table and runs its protocol
+as well. Notes from old agents are imported into the stores, and entries are exported to the table
+with their version unchanged.
 
-An old agent whose table is full stops sending alerts. The copy shows how full the table is, so new keys are exported only while there is
-room to spare. The node that writes an entry exports it at once. Entries that are older than the old agent's arrival, or found no room,
-follow when the table is quiet. All nodes export those in the same order, so together they add no more than one of them would.
+An old agent whose table is full stops sending alerts. The copy shows how full the table is, so new
+keys are exported only while there is room to spare. The node that writes an entry exports it at
+once. Entries that are older than the old agent's arrival, or found no room, follow when the table
+is quiet. All nodes export those in the same order, so together they add no more than one of them
+would.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from priomon_core.cluster.entry import FOREVER, Entry
-from priomon_core.cluster.store import Store
-from priomon_core.cluster.stores import MISSING, REMOVED, Stores
-from priomon_core.cluster.sync import FORMAT
+from priomon_core.compat.notes import (
+    MAX_NOTE_LIFE_SECONDS,
+    STARTUP_ROUNDS,
+    Note,
+    NoteTable,
+    note_error,
+)
 from priomon_core.config import GossipSettings
 from priomon_core.messages import Notes
-from priomon_core.notes import LONGEST_LIFE, YOUNG, Note, Notebook, flaw
 from priomon_core.replica import Replica
+from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.store import Store
+from priomon_core.shared.stores import MISSING, REMOVED, Stores
+from priomon_core.shared.sync import FORMAT
 from priomon_core.strategy import Outbox, Peer
 
-# The keys and lifetimes of the old releases. They derive the age of a note from the life that it has left.
+# The keys and lifetimes of the old releases. They derive the age of a note from the life that it
+# has left.
 _SETTING = "alerting "
 _CONFIG = (_SETTING, "silence ")
 _TOLD = ("told ", "cluster told ")
@@ -32,9 +43,11 @@ _MEMBERS = (MISSING, REMOVED)
 _TOLD_SECONDS = 7 * 24 * 3600
 _GUEST_TAG, _GUEST_SECONDS = "guest=yes", 3600
 
-# A store's new keys are exported while the table has fewer notes than this. The rest is left for leases and the old agents' own notes.
+# A store's new keys are exported while the table has fewer notes than this. The rest is left for
+# leases and the old agents' own notes.
 EXPORT_LIMITS = {"members": 384, "custom": 384, "incidents": 768, "config": 896}
-QUIET_ROUNDS = 3  # the table is compared in every round after a change, so after this many the copy is complete
+# The table is compared in every round after a change, so after this many the copy is complete.
+QUIET_ROUNDS = 3
 
 
 def store_for(stores: Stores, key: str) -> Store:
@@ -52,7 +65,7 @@ def store_for(stores: Stores, key: str) -> Store:
 
 def to_note(entry: Entry) -> Note:
     """Return an entry as an old release would have written it."""
-    life = min(entry.life, LONGEST_LIFE)
+    life = min(entry.life, MAX_NOTE_LIFE_SECONDS)
     if entry.life == FOREVER and entry.key.startswith(_TOLD):
         life = max(_TOLD_SECONDS - entry.age, 24 * 3600)
     return Note(entry.key, entry.text, entry.counter, entry.writer, life)
@@ -69,7 +82,7 @@ def to_entry(note: Note) -> Entry:
         life = note.life if note.text.partition(" ")[0] == "over" else FOREVER
         return entry._replace(life=life, age=max(0, _TOLD_SECONDS - note.life))
     if note.key.startswith(MISSING):
-        age = LONGEST_LIFE - note.life
+        age = MAX_NOTE_LIFE_SECONDS - note.life
         life = _GUEST_SECONDS - age if _GUEST_TAG in note.text.split(" ") else note.life
         return entry._replace(life=life, age=age)
     return entry
@@ -92,8 +105,10 @@ def import_notes(stores: Stores, notes: Iterable[Note], now: int) -> dict[Store,
 class NotesBridge:
     """Connects the `stores` of the node that owns `replica` with the old agents' table."""
 
-    def __init__(self, stores: Stores, replica: Replica, outbox: Outbox, settings: GossipSettings) -> None:
-        self.table: Notebook | None = None
+    def __init__(
+        self, stores: Stores, replica: Replica, outbox: Outbox, settings: GossipSettings
+    ) -> None:
+        self.table: NoteTable | None = None
         """The copy of the old agents' table, while there are old agents."""
         self.withheld = 0
         """The number of entries that found no room in the table."""
@@ -104,7 +119,8 @@ class NotesBridge:
         self._is_complete = False  # whether the copy has caught up with the old agents
         self._table_changes = 0
         self._quiet_rounds = 0
-        self._exported: list[int] = []  # the `changes` of the table and the stores after the last full export
+        # The `changes` of the table and the stores after the last full export.
+        self._exported: list[int] = []
         stores.write_listeners.append(self._on_write)
 
     def receive(self, message: Notes, source: Peer, now: int) -> None:
@@ -123,10 +139,14 @@ class NotesBridge:
             self.table, self.withheld = None, 0
             return
         table = self._open_table()
-        partners = self._sample_all(1) if self._is_complete else peers.sample(peers.groups.legacy, 1)
+        partners = (
+            self._sample_all(1) if self._is_complete else peers.sample(peers.groups.legacy, 1)
+        )
         # Nodes with a data budget get the pushes, and compare only until they have a copy.
         if self._is_complete and self._replica.metered:
-            partners = [] if self._replica.pace(self._replica.key) else peers.sample(self._unmetered(), 1)
+            partners = (
+                [] if self._replica.pace(self._replica.key) else peers.sample(self._unmetered(), 1)
+            )
         table.round(partners, now)
         self._quiet_rounds += 1
         if self._table_changes != table.changes:
@@ -135,10 +155,10 @@ class NotesBridge:
             self._is_complete = True
             self._export_all(table, now)
 
-    def _open_table(self) -> Notebook:
+    def _open_table(self) -> NoteTable:
         if self.table is None:
-            self.table = Notebook(self._replica, self._outbox, self._sample_all, self._settings)
-            self.table.young = YOUNG
+            self.table = NoteTable(self._replica, self._outbox, self._sample_all, self._settings)
+            self.table.young = STARTUP_ROUNDS
             self._is_complete, self._quiet_rounds, self._exported = False, 0, []
         return self.table
 
@@ -154,24 +174,40 @@ class NotesBridge:
         if self._stores.peers.groups.legacy:
             self._export(self._open_table(), store, entries, now)
 
-    def _export_all(self, table: Notebook, now: int) -> None:
-        stores = (self._stores.config, self._stores.incidents, self._stores.members, self._stores.custom)
+    def _export_all(self, table: NoteTable, now: int) -> None:
+        stores = (
+            self._stores.config,
+            self._stores.incidents,
+            self._stores.members,
+            self._stores.custom,
+        )
         if self._exported == [table.changes, *(store.changes for store in stores)]:
             return
         self.withheld = 0
         for store in stores:
-            # Permanent entries come first: rules and channels before silences, and open incidents before resolved ones.
-            entries = sorted(store.dump(now), key=lambda entry: (entry.life != FOREVER, -entry.counter, entry.key))
+            # Permanent entries come first: rules and channels before silences, and open incidents
+            # before resolved ones.
+            entries = sorted(
+                store.dump(now),
+                key=lambda entry: (entry.life != FOREVER, -entry.counter, entry.key),
+            )
             self.withheld += self._export(table, store, entries, now)
         self._exported = [table.changes, *(store.changes for store in stores)]
 
-    def _export(self, table: Notebook, store: Store, entries: Sequence[Entry], now: int) -> int:
-        """Add to the table what it lacks and has room for. Return the number of entries that found no room."""
-        room = len(entries) if store is self._stores.leases else EXPORT_LIMITS.get(store.name, 0) - len(table)
+    def _export(self, table: NoteTable, store: Store, entries: Sequence[Entry], now: int) -> int:
+        """Add to the table what it lacks and has room for.
+
+        Return the number of entries that found no room.
+        """
+        room = (
+            len(entries)
+            if store is self._stores.leases
+            else EXPORT_LIMITS.get(store.name, 0) - len(table)
+        )
         notes, withheld = [], 0
         for entry in entries:
             note, held = to_note(entry), table.entries.get(entry.key)
-            if store_for(self._stores, entry.key) is not store or flaw(note):
+            if store_for(self._stores, entry.key) is not store or note_error(note):
                 continue  # old releases do not know this kind of entry, or it is too long for them
             if held is not None:
                 if (held.counter, held.writer) < entry.version:

@@ -4,20 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from priomon_core.cluster.store import Store
-from priomon_core.cluster.stores import Stores
+from priomon_core.compat.notes import EXPIRY_MARGIN_NS, Note, NoteTable, note_error
 from priomon_core.compat.notes_bridge import NotesBridge, import_notes, store_for, to_note
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_core.messages import Message, Notes
-from priomon_core.notes import LAST, Note, Notebook, flaw
+from priomon_core.shared.store import Store
+from priomon_core.shared.stores import Stores
 from priomon_core.strategy import Peer
 
 
-class NotesView(Notebook):
-    """A `Notebook` that keeps each note in the store that its key belongs to. The `bridge` talks to old agents."""
+class NotesView(NoteTable):
+    """A `NoteTable` that keeps each note in the store that its key belongs to.
 
-    def __init__(self, stores: Stores, bridge: NotesBridge) -> None:  # it has no table of its own, so Notebook.__init__ is not called
+    The `bridge` talks to old agents.
+    """
+
+    # It has no table of its own, so Notebook.__init__ is not called.
+    def __init__(self, stores: Stores, bridge: NotesBridge) -> None:
         self.bridge = bridge
         self.stores = stores
         self._viewed = [store for store in stores.all if store is not stores.status.table]
@@ -29,7 +33,9 @@ class NotesView(Notebook):
     @property
     def entries(self) -> dict[str, Note]:  # type: ignore[override]
         """All notes by key, as of the last round."""
-        return {entry.key: to_note(entry) for store in self._viewed for entry in store.dump(self._now)}
+        return {
+            entry.key: to_note(entry) for store in self._viewed for entry in store.dump(self._now)
+        }
 
     @property
     def changes(self) -> int:  # type: ignore[override]
@@ -46,33 +52,38 @@ class NotesView(Notebook):
         self.stores.start(rounds)
 
     def get(self, key: str, now: int) -> Note | None:
-        """See `Notebook.get`."""
+        """See `NoteTable.get`."""
         entry = store_for(self.stores, key).get(key, now)
         return None if entry is None else to_note(entry)
 
     def find(self, prefix: str, now: int) -> list[Note]:
-        """See `Notebook.find`."""
+        """See `NoteTable.find`."""
         return sorted(to_note(entry) for store in self._viewed for entry in store.find(prefix, now))
 
     def lasting(self, now: int) -> list[Note]:
-        """See `Notebook.lasting`."""
-        return sorted(to_note(entry) for store in self._viewed for entry in store.dump(now) if entry.life >= LAST // SECOND)
+        """See `NoteTable.lasting`."""
+        return sorted(
+            to_note(entry)
+            for store in self._viewed
+            for entry in store.dump(now)
+            if entry.life >= EXPIRY_MARGIN_NS // SECOND
+        )
 
     def put(self, texts: Mapping[str, str], now: int, lifetime: int) -> None:
-        """See `Notebook.put`. Also raises `StoreFullError`."""
+        """See `NoteTable.put`. Also raises `StoreFullError`."""
         for key, text in texts.items():
-            if error := flaw(Note(key, text, 1, 0, lifetime // SECOND)):
+            if error := note_error(Note(key, text, 1, 0, lifetime // SECOND)):
                 raise SettingError(error)
         for store, keys in self._group(texts).items():
             store.put({key: texts[key] for key in keys}, now, lifetime)
 
     def remove(self, keys: Iterable[str], now: int) -> None:
-        """See `Notebook.remove`."""
+        """See `NoteTable.remove`."""
         for store, own_keys in self._group(keys).items():
             store.remove(own_keys, now)
 
     def restore(self, note: Note, now: int) -> None:
-        """See `Notebook.restore`."""
+        """See `NoteTable.restore`."""
         import_notes(self.stores, [note], now)
 
     def round(self, partners: Sequence[Peer], now: int) -> None:

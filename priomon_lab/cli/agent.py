@@ -7,12 +7,19 @@ from pathlib import Path
 
 import click
 
-from priomon_node.cli.run import flags, or_exit, serve
+from priomon_node.cli.run import load_or_exit, serve, setting_options
 from priomon_node.settings.agent import AgentSettings, load
 
 
 @click.command(
-    params=[*flags(), click.Option(["--once"], is_flag=True, help="End after the first experiment, or after two minutes without one.")],
+    params=[
+        *setting_options(),
+        click.Option(
+            ["--once"],
+            is_flag=True,
+            help="End after the first experiment, or after two minutes without one.",
+        ),
+    ],
     epilog="""\b
 Examples:
   python -m priomon_lab agent --http-command-token-file http.token
@@ -21,17 +28,23 @@ Examples:
 def agent(file: Path | None, once: bool, **given: object) -> None:
     """Run an agent like `priomon run`, and let an orchestrator use it in experiments.
 
-    Anyone with a command token can feed this node samples, and delay or drop its datagrams. Do not use it as a monitor.
+    Anyone with a command token can feed this node samples, and delay or drop its datagrams. Do not
+    use it as a monitor.
     """
 
     def read() -> AgentSettings:
         return load(given, os.environ, file)[0]
 
-    settings = or_exit(read)
+    settings = load_or_exit(read)
     if not (settings.http and settings.http_command_token_file):
-        raise click.UsageError("an orchestrator commands over HTTP with a token; name its file with --http-command-token-file")
+        raise click.UsageError(
+            "an orchestrator commands over HTTP with a token; "
+            "name its file with --http-command-token-file"
+        )
     if settings.http_tls_certificate:
-        raise click.UsageError("an orchestrator speaks plain HTTP; leave out --http-tls-certificate")
+        raise click.UsageError(
+            "an orchestrator speaks plain HTTP; leave out --http-tls-certificate"
+        )
     from priomon_lab.experiment.api import ExperimentApi
 
     serve(read, lambda program: [ExperimentApi(program, once).route])

@@ -1,4 +1,6 @@
-"""The verb `cluster`: runs a scenario with real agents on this machine, simulates it, and compares the two."""
+"""The verb `cluster`: runs a scenario with real agents on this machine, simulates it, and compares
+the two.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,7 @@ from priomon_core.errors import PriomonError
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
 
-OUTSIDE, INCONCLUSIVE, INTERRUPTED = 1, 3, 130
+EXIT_FAILED, EXIT_INCONCLUSIVE, EXIT_INTERRUPTED = 1, 3, 130
 
 
 @click.command(
@@ -26,10 +28,25 @@ Examples:
   python -m priomon_lab cluster scenarios/live10.yaml --seeds 1..5 --set network.loss=20%"""
 )
 @click.argument("scenario", type=click.Path(path_type=Path))
-@click.option("--set", "overrides", multiple=True, metavar="PATH=VALUE", help="Change a setting, such as nodes=20. May be repeated.")
-@click.option("--seeds", metavar="FIRST..LAST", help="Run once for each seed of a range, such as 1..5.")
-@click.option("-o", "--output", type=click.Path(path_type=Path), help="Folder of the results. [default: results/NAME]")
-@click.option("--json", "as_json", is_flag=True, help="Print one JSON document on stdout instead of tables.")
+@click.option(
+    "--set",
+    "overrides",
+    multiple=True,
+    metavar="PATH=VALUE",
+    help="Change a setting, such as nodes=20. May be repeated.",
+)
+@click.option(
+    "--seeds", metavar="FIRST..LAST", help="Run once for each seed of a range, such as 1..5."
+)
+@click.option(
+    "-o",
+    "--output",
+    type=click.Path(path_type=Path),
+    help="Folder of the results. [default: results/NAME]",
+)
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print one JSON document on stdout instead of tables."
+)
 @click.option("--quiet", is_flag=True, help="No progress and no table; errors still show.")
 @click.pass_context
 def cluster(
@@ -43,60 +60,76 @@ def cluster(
 ) -> None:
     """Run SCENARIO with real agents, simulate it, and compare.
 
-    Each node is an agent process on the loopback interface. It samples the scenario's workload, or this machine if there is none. The
-    latency and loss of the scenario's network apply to its datagrams. Needs the extra `sim`.
+    Each node is an agent process on the loopback interface. It samples the scenario's workload, or
+    this machine if there is none. The latency and loss of the scenario's network apply to its
+    datagrams. Needs the extra `sim`.
 
     Afterwards the checkers of `python -m priomon_sim check` examine what the agents recorded.
 
-    Exit codes: 0 all is well, 1 a measure is outside its tolerance, a checker objects or the run failed, 2 usage or a bad scenario,
-    3 a measure is outside but the host was overloaded, 130 interrupted.
+    Exit codes: 0 all is well, 1 a measure is outside its tolerance, a checker objects or the run
+    failed, 2 usage or a bad scenario, 3 a measure is outside but the host was overloaded, 130
+    interrupted.
     """
     try:
-        from priomon_sim.cli.main import EXIT_CODES, chosen_scenarios
+        from priomon_sim.cli.main import EXIT_CODES, load_scenarios
     except ImportError as error:
-        raise click.ClickException(f"{error}; install the simulator as well, in a clone of PrioMon: pip install '.[sim]'") from None
+        raise click.ClickException(
+            f"{error}; install the simulator as well, in a clone of PrioMon: pip install '.[sim]'"
+        ) from None
     try:
-        chosen = chosen_scenarios(scenario, overrides, seeds)
+        chosen = load_scenarios(scenario, overrides, seeds)
 
-        from priomon_lab.orchestrator.validation import repetitions
+        from priomon_lab.orchestrator.validation import expand_seeds
 
-        exit_code = _run(chosen if seeds else repetitions(chosen[0]), output, as_json, quiet)
+        exit_code = _run(chosen if seeds else expand_seeds(chosen[0]), output, as_json, quiet)
     except PriomonError as error:
         click.echo(f"error: {error}" if "\n" not in str(error) else str(error), err=True)
-        context.exit(EXIT_CODES.get(type(error).__name__, OUTSIDE))
+        context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
     except KeyboardInterrupt:
         click.echo("interrupted; no agent is left", err=True)
-        context.exit(INTERRUPTED)
+        context.exit(EXIT_INTERRUPTED)
     context.exit(exit_code)
 
 
 def _run(scenarios: Sequence[Scenario], output: Path | None, as_json: bool, quiet: bool) -> int:
     """Run, compare and print the result. Return the exit code."""
     from priomon_lab.orchestrator.fleet import check_size, start_agents
-    from priomon_lab.orchestrator.live import check
+    from priomon_lab.orchestrator.live import check_live_scenario
     from priomon_lab.orchestrator.validation import validate
     from priomon_sim.cli.options import make_folder
-    from priomon_sim.cli.progress import show_progress
-    from priomon_sim.cli.tables import tell
+    from priomon_sim.cli.tables import print_findings
+    from priomon_sim.runner.progress import run_progress
 
     check_size(scenarios[0])  # before there is a folder; others differ in the seed only
-    check(scenarios[0])
+    check_live_scenario(scenarios[0])
     folder = output or Path("results") / scenarios[0].name
     make_folder(folder)
     command = ["python", "-m", "priomon_lab", *sys.argv[1:]]
-    pairs, found = validate(scenarios, start_agents, folder, lambda one, mode: show_progress(one, quiet, mode), Event(), command)
+    pairs, found = validate(
+        scenarios,
+        start_agents,
+        folder,
+        lambda one, mode: run_progress(one, quiet, mode),
+        Event(),
+        command,
+    )
     examinations = [live["examination"] for live, _ in pairs]
     report = folder / "report.html"
     if as_json:
         runs = [{"live": live, "simulated": simulated} for live, simulated in pairs]
-        click.echo(json.dumps({"runs": runs, "comparison": found.findings().document, "report": str(report)}, allow_nan=False))
+        click.echo(
+            json.dumps(
+                {"runs": runs, "comparison": found.findings().document, "report": str(report)},
+                allow_nan=False,
+            )
+        )
     elif not quiet:
-        tell(found.findings())
+        print_findings(found.findings())
         for scenario, examination in zip(scenarios, examinations, strict=True):
             click.echo(f"checkers, seed {scenario.seed}: {examination['verdict']}")
         click.echo(f"report: {report}")
     if any(examination["finding"] is not None for examination in examinations):
-        return OUTSIDE
+        return EXIT_FAILED
     if found.inside:
         return 0
-    return INCONCLUSIVE if found.inconclusive else OUTSIDE
+    return EXIT_INCONCLUSIVE if found.inconclusive else EXIT_FAILED

@@ -1,1 +1,4 @@
-"""Experiments inside an agent. Nothing here loads the simulator or the results, because hundreds of agents run at once."""
+"""Experiments inside an agent.
+
+Nothing here loads the simulator or the results, because hundreds of agents run at once.
+"""

@@ -8,15 +8,15 @@ from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from typing import TYPE_CHECKING, Any
 
-from priomon_core.beliefs import Event
 from priomon_core.config import UDP_IPV4_HEADERS
-from priomon_core.identity import Address, Identity, describe
+from priomon_core.identity import Address, Identity, format_description
+from priomon_core.liveness import Event
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_node.agent import Agent, Tracer
-from priomon_node.logs import kind_of
+from priomon_node.logs import event_type_name
 from priomon_node.network.peers import Peers
-from priomon_sim.links import Links
+from priomon_sim.network.links import Links
 
 if TYPE_CHECKING:
     from priomon_node.run import Program
@@ -31,15 +31,17 @@ class FixedPeers(Peers):
         super().__init__([assignment.address], ())
         self.list = [assignment.nodes[peer] for peer in assignment.peers]
 
-    def know(self, addresses: Iterable[Address]) -> None:
-        """See `Peers.know`."""
+    def set_known(self, addresses: Iterable[Address]) -> None:
+        """See `Peers.set_known`."""
         self.known = list(addresses)
 
 
 class TracedAgent(Tracer):
-    """The agent of one generation, which begins at `began` (ns of the run). It appends to `trace`, see participant.py.
+    """The agent of one generation, which begins at `began` (ns of the run). It appends to `trace`,
+    see participant.py.
 
-    `measure` samples the machine if the assignment has no samples. The node's clock shows `run_time()`, the run's time, until it is skewed.
+    `measure` samples the machine if the assignment has no samples. The node's clock shows
+    `run_time()`, the run's time, until it is skewed.
     """
 
     def __init__(
@@ -62,12 +64,22 @@ class TracedAgent(Tracer):
         self._links = links
         self._run_time = run_time
         self._lost_before = dict(links.lost)
-        self._unsent_before = links.unsent(assignment.node, run_time())
-        self._sendings: Counter[tuple[int, int]] = Counter()  # messages sent: by claimed and true size
-        self._since = self._own_since = began  # the clock: when it was last set, and what it showed then
-        stream = f"{assignment.seed} {assignment.name}" + (f" {generation}" if generation > 1 else "")  # as in the simulator's driver
+        self._unsent_before = links.unsent_bytes(assignment.node, run_time())
+        # Messages sent: by claimed and true size.
+        self._sendings: Counter[tuple[int, int]] = Counter()
+        # The clock: when it was last set, and what it showed then.
+        self._since = self._own_since = began
+        # As in the simulator's driver.
+        stream = f"{assignment.seed} {assignment.name}" + (
+            f" {generation}" if generation > 1 else ""
+        )
         self.agent = Agent(
-            Identity(assignment.name, generation, assignment.address, describe(assignment.metrics)),
+            Identity(
+                assignment.name,
+                generation,
+                assignment.address,
+                format_description(assignment.metrics),
+            ),
             assignment.metrics,
             assignment.gossip,
             assignment.detection,
@@ -83,13 +95,14 @@ class TracedAgent(Tracer):
             began,
             self,
         )
-        self.agent.node.notes.young = 0  # an experiment has no notes, and its simulation asks for none
+        # An experiment has no notes, and its simulation asks for none.
+        self.agent.node.notes.young = 0
         self.agent.replica.trusts = True  # nor liars
 
     def _own_time(self) -> int:
         return self._own_since + int((self._run_time() - self._since) * self.agent.clock_rate)
 
-    def skew(self, rate: float) -> None:
+    def set_clock_rate(self, rate: float) -> None:
         """Change the speed of the node's clock to `rate`."""
         self._own_since, self._since = self._own_time(), self._run_time()
         self.agent.clock_rate = rate
@@ -105,26 +118,38 @@ class TracedAgent(Tracer):
         self._taken += 1
         return self._truth
 
-    def stepped(self) -> None:
-        """See `Tracer.stepped`."""
+    def on_step(self) -> None:
+        """See `Tracer.on_step`."""
         replica, before = self.agent.replica, self._written
         version = replica.versions[replica.own]
         if version > before:
-            self._trace.append(["published", version, self._run_time(), replica.values.changes(replica.own, before, version)])
+            self._trace.append(
+                [
+                    "published",
+                    version,
+                    self._run_time(),
+                    replica.values.changes(replica.own, before, version),
+                ]
+            )
             self._written = version
 
-    def noticed(self, event: Event) -> None:
-        """See `Tracer.noticed`."""
-        self._trace.append(["noticed", self._run_time(), kind_of(event), to_json(event)])
+    def on_event(self, event: Event) -> None:
+        """See `Tracer.on_event`."""
+        self._trace.append(["noticed", self._run_time(), event_type_name(event), to_json(event)])
 
-    def sent(self, message: Any, size: int) -> None:
-        """See `Tracer.sent`."""
+    def on_send(self, message: Any, size: int) -> None:
+        """See `Tracer.on_send`."""
         self._sendings[message.size, size] += 1
 
-    def held(self) -> list[int]:
+    def known_versions(self) -> list[int]:
         """The key and version of every known origin, one after another."""
         replica = self.agent.replica
-        return [number for key, version in zip(replica.values.keys, replica.versions, strict=True) if version for number in (key, version)]
+        return [
+            number
+            for key, version in zip(replica.values.keys, replica.versions, strict=True)
+            if version
+            for number in (key, version)
+        ]
 
     def snapshot(self) -> dict[str, Any]:
         """What it did and measured so far, and what it knows."""
@@ -132,7 +157,7 @@ class TracedAgent(Tracer):
         publisher, counters = agent.publisher, agent.counters
         headers = UDP_IPV4_HEADERS
         return {
-            "held": self.held(),
+            "held": self.known_versions(),
             **self._beliefs(),
             "truth": self._plain_truth(),
             "bytes_sent": counters["bytes_sent"] + headers * counters["datagrams_sent"],
@@ -142,20 +167,29 @@ class TracedAgent(Tracer):
             "delivered": agent.replica.delivered,
             "published": list(publisher.published),
             "filtered": list(publisher.filtered),
-            "lost": {cause: count - self._lost_before[cause] for cause, count in self._links.lost.items()},
-            "unsent": self._links.unsent(self._assignment.node, self._run_time()) - self._unsent_before,
-            "dropped": {cause: count for cause, count in counters.items() if cause.startswith("dropped_")},
+            "lost": {
+                cause: count - self._lost_before[cause] for cause, count in self._links.lost.items()
+            },
+            "unsent": self._links.unsent_bytes(self._assignment.node, self._run_time())
+            - self._unsent_before,
+            "dropped": {
+                cause: count for cause, count in counters.items() if cause.startswith("dropped_")
+            },
         }
 
     def _beliefs(self) -> dict[str, Any]:
-        """How many nodes it considers alive, the state of each (key, state, key, state...), and how many records detection keeps."""
+        """How many nodes it considers alive, the state of each (key, state, key, state...), and how
+        many records detection keeps.
+        """
         watch = self.agent.watch
         if watch is None:
             return {"believed": None, "beliefs": [], "kept": None}
         of = watch.membership
         return {
-            "believed": of.live,
-            "beliefs": [number for key, belief in of.beliefs.items() for number in (key, belief.state)],
+            "believed": of.live_count,
+            "beliefs": [
+                number for key, belief in of.peer_states.items() for number in (key, belief.state)
+            ],
             "kept": [of.claims.count, len(of.departed), len(of.refused)],
         }
 

@@ -1,7 +1,7 @@
 """Runs agents as processes on this machine for one run, and ends them whatever happens.
 
-If this program is killed, they end by themselves, because they take part in one experiment only. Files with their key and token exist only
-while they start.
+If this program is killed, they end by themselves, because they take part in one experiment only.
+Files with their key and token exist only while they start.
 """
 
 from __future__ import annotations
@@ -28,11 +28,12 @@ from priomon_node.settings.agent import PREFIX
 from priomon_node.settings.values import parse_address
 from priomon_sim.scenario.document import Scenario
 
-START = 60.0  # seconds that agents have to come up; thirty on two busy cores take ten
-GRACE = 5.0  # seconds that agents have to end by themselves
-LAST_LINES = 20  # of a log that are kept
+# Seconds that agents have to come up; thirty on two busy cores take ten.
+START_TIMEOUT_SECONDS = 60.0
+STOP_TIMEOUT_SECONDS = 5.0  # seconds that agents have to end by themselves
+MAX_LOG_LINES = 20  # of a log that are kept
 ANY_PORT = ("--bind", "127.0.0.1:0", "--http", "127.0.0.1:0")
-MOST_AGENTS = 200  # that one machine is asked to carry; 40 MB each
+MAX_AGENTS = 200  # that one machine is asked to carry; 40 MB each
 
 
 class StartError(PriomonError):
@@ -40,23 +41,41 @@ class StartError(PriomonError):
 
 
 class AgentProcess:
-    """An agent at free ports. A thread reads its log, so it never blocks on a full pipe. Raises `StartError`."""
+    """An agent at free ports.
+
+    A thread reads its log, so it never blocks on a full pipe. Raises `StartError`.
+    """
 
     def __init__(self, name: str, arguments: Sequence[str]) -> None:
         self.name = name
         self.log: list[str] = []
-        self._addresses: dict[str, Address] = {}  # where it gossips and serves HTTP, by the message that says so
+        # Where it gossips and serves HTTP, by the message that says so.
+        self._addresses: dict[str, Address] = {}
         try:
             self.popen = subprocess.Popen(
-                [sys.executable, "-m", "priomon_lab", "agent", "--name", name, *ANY_PORT, *arguments],
+                [
+                    sys.executable,
+                    "-m",
+                    "priomon_lab",
+                    "agent",
+                    "--name",
+                    name,
+                    *ANY_PORT,
+                    *arguments,
+                ],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.PIPE,
-                env={name: value for name, value in os.environ.items() if not name.startswith(PREFIX)},
-                start_new_session=True,  # Ctrl-C is for the program that started it, which ends it in order
+                env={
+                    name: value for name, value in os.environ.items() if not name.startswith(PREFIX)
+                },
+                # Ctrl-C is for the program that started it, which ends it in order.
+                start_new_session=True,
             )
         except OSError as error:
-            raise StartError(f"{name} cannot be started ({error.strerror}); set nodes to fewer") from error
+            raise StartError(
+                f"{name} cannot be started ({error.strerror}); set nodes to fewer"
+            ) from error
         self._reader = Thread(target=self._read, daemon=True)
         self._reader.start()
 
@@ -64,24 +83,29 @@ class AgentProcess:
         assert self.popen.stderr is not None
         with self.popen.stderr as lines:
             for line in lines:
-                self.log = [*self.log[1 - LAST_LINES :], line.decode(errors="replace").rstrip()]
-                with suppress(ValueError, TypeError, KeyError):  # a traceback is not JSON, and other lines name no address
+                self.log = [*self.log[1 - MAX_LOG_LINES :], line.decode(errors="replace").rstrip()]
+                # A traceback is not JSON, and other lines name no address.
+                with suppress(ValueError, TypeError, KeyError):
                     entry: Any = json.loads(line)
                     self._addresses[entry["message"]] = parse_address(entry["address"])
 
-    def wait(self, deadline: float) -> tuple[Address, Address]:
-        """Wait until the agent is up; returns where it gossips and serves HTTP. Raises `StartError`."""
+    def wait_until_ready(self, deadline: float) -> tuple[Address, Address]:
+        """Wait until the agent is up; returns where it gossips and serves HTTP. Raises
+        `StartError`.
+        """
         while not {"started", "serving HTTP"} <= self._addresses.keys():
             problem = "was not up in time" if time.monotonic() > deadline else None
             if self.popen.poll() is not None:
-                self.end(GRACE)  # its last words may still be in the pipe
+                self.wait_or_kill(STOP_TIMEOUT_SECONDS)  # its last words may still be in the pipe
                 problem = f"ended with code {self.popen.returncode} before it was up"
             if problem is not None:
-                raise StartError(f"{self.name} {problem}: {self.log[-1] if self.log else 'it said nothing'}")
+                raise StartError(
+                    f"{self.name} {problem}: {self.log[-1] if self.log else 'it said nothing'}"
+                )
             time.sleep(0.02)
         return self._addresses["started"], self._addresses["serving HTTP"]
 
-    def end(self, patience: float) -> None:
+    def wait_or_kill(self, patience: float) -> None:
         """Wait `patience` seconds for its end, then kill it."""
         try:
             self.popen.wait(patience)
@@ -92,7 +116,10 @@ class AgentProcess:
 
 
 class Fleet:
-    """A context with `size` agents. Entering it waits until all answer, and raises `StartError` if one does not."""
+    """A context with `size` agents.
+
+    Entering it waits until all answer, and raises `StartError` if one does not.
+    """
 
     def __init__(self, size: int, sealed: bool) -> None:
         self._size = size
@@ -119,9 +146,9 @@ class Fleet:
             arguments += ["--key-file", str(key)]
         for number in range(self._size):
             self.processes.append(AgentProcess(f"agent{number}", arguments))
-        deadline = time.monotonic() + START
+        deadline = time.monotonic() + START_TIMEOUT_SECONDS
         for process in self.processes:
-            gossip, http = process.wait(deadline)
+            gossip, http = process.wait_until_ready(deadline)
             self.members.append(Member(process.name, gossip, Client(f"http://{http}", secret)))
 
     def __exit__(self, *error: object) -> None:
@@ -130,20 +157,25 @@ class Fleet:
             member.client.close()
         for process in self.processes:
             process.popen.terminate()
-        deadline = time.monotonic() + GRACE
+        deadline = time.monotonic() + STOP_TIMEOUT_SECONDS
         for process in self.processes:
-            process.end(max(0.0, deadline - time.monotonic()))
+            process.wait_or_kill(max(0.0, deadline - time.monotonic()))
 
 
 def check_size(scenario: Scenario) -> None:
     """Raises `SettingError` for more nodes than one machine can run as agents."""
-    if scenario.nodes > MOST_AGENTS:
-        raise SettingError(f"nodes: found {scenario.nodes}, but one machine carries at most {MOST_AGENTS} agents")
+    if scenario.nodes > MAX_AGENTS:
+        raise SettingError(
+            f"nodes: found {scenario.nodes}, but one machine carries at most {MAX_AGENTS} agents"
+        )
 
 
 @contextmanager
 def start_agents(scenario: Scenario) -> Iterator[Sequence[Member]]:
-    """An agent on this machine for each node of a scenario. Raises `SettingError` and `StartError`."""
+    """An agent on this machine for each node of a scenario.
+
+    Raises `SettingError` and `StartError`.
+    """
     check_size(scenario)
     with Fleet(scenario.nodes, scenario.gossip.sealed) as fleet:
         yield fleet.members

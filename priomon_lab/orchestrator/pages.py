@@ -9,21 +9,28 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, JSONResponse, Response
 
-from priomon_node.web.pages import wants_page
-from priomon_results.words import NOTHING, number, seconds
-from priomon_sim.experiment import code_version
+from priomon_node.web.pages import accepts_html
+from priomon_results.formatting import PLACEHOLDER, format_number, format_seconds
+from priomon_sim.runner.experiment import code_version
 
-REASONS = {400: "That cannot be done", 401: "A token is needed", 403: "Refused", 404: "Nothing here", 405: "Not this way", 409: "Not now"}
+ERROR_TITLES = {
+    400: "That cannot be done",
+    401: "A token is needed",
+    403: "Refused",
+    404: "Nothing here",
+    405: "Not this way",
+    409: "Not now",
+}
 
 
-def figure(value: float | None) -> str:
+def format_figure(value: float | None) -> str:
     """A number to three digits; infinity stands for what never happened."""
-    return "never" if value == math.inf else number(value)
+    return "never" if value == math.inf else format_number(value)
 
 
-def percent(value: float | None, sign: str = "") -> str:
+def format_share(value: float | None, sign: str = "") -> str:
     """A share, such as 99.7%; with `sign` "+" a difference."""
-    return NOTHING if value is None else f"{value * 100:{sign}.4g}%"
+    return PLACEHOLDER if value is None else f"{value * 100:{sign}.4g}%"
 
 
 TEMPLATES = Environment(
@@ -34,19 +41,21 @@ TEMPLATES = Environment(
     lstrip_blocks=True,
 )
 TEMPLATES.globals["version"] = code_version()
-TEMPLATES.filters |= {"seconds": seconds, "figure": figure, "percent": percent}
+TEMPLATES.filters |= {"seconds": format_seconds, "figure": format_figure, "percent": format_share}
 
 
-def page(name: str, status: int = 200, **content: Any) -> Response:
+def render_page(name: str, status: int = 200, **content: Any) -> Response:
     """The page that a template makes of `content`."""
     return HTMLResponse(TEMPLATES.get_template(f"{name}.html").render(here=name, **content), status)
 
 
-def explain(request: Request, status: int, reason: str) -> Response:
+def render_error(request: Request, status: int, reason: str) -> Response:
     """An error as a page, or as {"error": reason}."""
     challenge = {"www-authenticate": "Bearer"} if status == 401 else None
-    if not wants_page(request):
+    if not accepts_html(request):
         return JSONResponse({"error": reason}, status, challenge)
     if status == 401:
-        return page("login", 401, problem=None)
-    return page("message", status, title=REASONS.get(status, "That did not work"), reason=reason)
+        return render_page("login", 401, problem=None)
+    return render_page(
+        "message", status, title=ERROR_TITLES.get(status, "That did not work"), reason=reason
+    )

@@ -9,8 +9,9 @@
     GET  /api/events           server-sent events `state` with what changed, at most one a second
     GET  /healthz              the process answers (no token needed)
 
-Browsers get pages, programs JSON; an error is {"error": reason}: 409 while a run goes on, 404 for an unknown scenario, 400 for a
-wrong one, with every mistake and its line. See access.py for who may ask.
+Browsers get pages, programs JSON; an error is {"error": reason}: 409 while a run goes on, 404 for
+an unknown scenario, 400 for a wrong one, with every mistake and its line. See access.py for who may
+ask.
 """
 
 from __future__ import annotations
@@ -27,40 +28,49 @@ from starlette.responses import FileResponse, JSONResponse, RedirectResponse, Re
 from starlette.routing import Route
 
 from priomon_core.errors import SettingError
-from priomon_lab.orchestrator.archive import AbsentError, Archive
-from priomon_lab.orchestrator.pages import explain, page
-from priomon_lab.orchestrator.runs import ConflictError, Runs
-from priomon_lab.orchestrator.scenarios import choices, locate
-from priomon_node.web.access import let_in
-from priomon_node.web.pages import files, wants_page
-from priomon_node.web.server import App, application, read_body
+from priomon_lab.orchestrator.archive import Archive, NotFoundError
+from priomon_lab.orchestrator.pages import render_error, render_page
+from priomon_lab.orchestrator.runs import ConflictError, RunManager
+from priomon_lab.orchestrator.scenarios import find_scenario, list_scenarios
+from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.web.access import set_login_cookie
+from priomon_node.web.pages import accepts_html, static_files
+from priomon_node.web.server import App, build_app, read_body
 from priomon_node.web.streams import EventSource, event_stream
-from priomon_node.web.tokens import Right, Tokens
 from priomon_results.files import OutputError
-from priomon_sim.scenario.problems import ScenarioError
+from priomon_sim.scenario.errors import ScenarioError
 
-EVERY = 1.0  # seconds between two looks at the run for those who listen
-LARGEST_FORM = 64 << 10  # bytes
+PUBLISH_INTERVAL_SECONDS = 1.0  # seconds between two looks at the run for those who listen
+MAX_FORM_BYTES = 64 << 10  # bytes
 MAIN_OVERLAYS = ("coverage", "delivery", "traffic")  # shown first
 STATIC = Path(__file__).parent / "page" / "static"
-RESULT_POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"  # a report is one file
-FILM_POLICY = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:"
-STATUS: dict[type[Exception], int] = {
+# A report is one file.
+RESULT_POLICY = (
+    "default-src 'none'; style-src 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"
+)
+PLAYER_POLICY = (
+    "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; "
+    "script-src 'unsafe-inline'; img-src data:"
+)
+ERROR_STATUS: dict[type[Exception], int] = {
     ConflictError: 409,
-    AbsentError: 404,
+    NotFoundError: 404,
     ScenarioError: 400,
     SettingError: 400,
     OutputError: 503,
 }
 
 
-def read_order(given: Any) -> tuple[str, list[tuple[str, str]]]:
+def parse_start_request(given: Any) -> tuple[str, list[tuple[str, str]]]:
     """The name of a scenario to run, and changed settings as (path, value). Raises `SettingError`.
 
-    `given` is {scenario, seed, set}, of a form or of JSON; `set` is a list of PATH=VALUE, or text with one a line.
+    `given` is {scenario, seed, set}, of a form or of JSON; `set` is a list of PATH=VALUE, or text
+    with one a line.
     """
     if not isinstance(given, dict) or not isinstance(given.get("scenario"), str):
-        raise SettingError("scenario: name the scenario to run, such as live10; GET /start lists them")
+        raise SettingError(
+            "scenario: name the scenario to run, such as live10; GET /start lists them"
+        )
     if unknown := given.keys() - {"scenario", "seed", "set"}:
         raise SettingError(f"{min(unknown)}: there is no such field; expected scenario, seed, set")
     lines = given.get("set", "")
@@ -72,7 +82,9 @@ def read_order(given: Any) -> tuple[str, list[tuple[str, str]]]:
     for line in filter(None, (str(line).strip() for line in lines)):
         path, _, text = line.partition("=")
         if not path or "=" not in line:
-            raise SettingError(f"set: expected PATH=VALUE, such as network.loss=20%, found {line!r}")
+            raise SettingError(
+                f"set: expected PATH=VALUE, such as network.loss=20%, found {line!r}"
+            )
         settings.append((path.strip(), text.strip()))
     seed = str(given.get("seed", "")).strip()
     return given["scenario"], [*settings, ("seed", seed)] if seed else settings
@@ -81,7 +93,9 @@ def read_order(given: Any) -> tuple[str, list[tuple[str, str]]]:
 class Site:
     """The handlers, one per path."""
 
-    def __init__(self, runs: Runs, scenarios: Path, results: Path, events: EventSource, tokens: Tokens) -> None:
+    def __init__(
+        self, runs: RunManager, scenarios: Path, results: Path, events: EventSource, tokens: Tokens
+    ) -> None:
         self._runs = runs
         self._scenarios = scenarios
         self._archive = Archive(results)
@@ -92,7 +106,7 @@ class Site:
         return JSONResponse({"healthy": True})
 
     async def live(self, request: Request) -> Response:
-        return page("live")
+        return render_page("live")
 
     async def state(self, request: Request) -> Response:
         return JSONResponse(self._runs.progress.document())
@@ -101,52 +115,79 @@ class Site:
         return event_stream(self._events)
 
     def start_form(self, request: Request) -> Response:
-        found = choices(self._scenarios)
-        if not wants_page(request):
+        found = list_scenarios(self._scenarios)
+        if not accepts_html(request):
             return JSONResponse({"scenarios": found})
-        return page("start", choices=found, folder=self._scenarios, progress=self._runs.progress)
+        return render_page(
+            "start", choices=found, folder=self._scenarios, progress=self._runs.progress
+        )
 
     async def start(self, request: Request) -> Response:
-        scenario, overrides = read_order(await _fields(request))
-        begun = await run_in_threadpool(lambda: self._runs.start(locate(self._scenarios, scenario), overrides))
-        return RedirectResponse("/", 303) if wants_page(request) else JSONResponse(begun.document(), 202)
+        scenario, overrides = parse_start_request(await _fields(request))
+        begun = await run_in_threadpool(
+            lambda: self._runs.start(find_scenario(self._scenarios, scenario), overrides)
+        )
+        return (
+            RedirectResponse("/", 303)
+            if accepts_html(request)
+            else JSONResponse(begun.document(), 202)
+        )
 
     async def stop(self, request: Request) -> Response:
         self._runs.stop()
-        return RedirectResponse("/", 303) if wants_page(request) else JSONResponse({"stopping": True}, 202)
+        return (
+            RedirectResponse("/", 303)
+            if accepts_html(request)
+            else JSONResponse({"stopping": True}, 202)
+        )
 
     def runs(self, request: Request) -> Response:
         found = self._archive.all()
-        if not wants_page(request):
-            return JSONResponse({"results": [{"name": one.name, "runs": len(one.runs), "problem": one.problem} for one in found]})
-        return page("runs", all=found)
+        if not accepts_html(request):
+            return JSONResponse(
+                {
+                    "results": [
+                        {"name": one.name, "runs": len(one.runs), "problem": one.problem}
+                        for one in found
+                    ]
+                }
+            )
+        return render_page("runs", all=found)
 
     def results(self, request: Request) -> Response:
         found = self._archive.results(request.path_params["name"])
-        pictures = [file for file in found.files if file.startswith("compare/") and file.endswith(".svg")]
+        pictures = [
+            file for file in found.files if file.startswith("compare/") and file.endswith(".svg")
+        ]
         pictures.sort(key=lambda file: (Path(file).stem not in MAIN_OVERLAYS, file))
-        return page("results", results=found, comparison=found.comparison(), pictures=pictures)
+        return render_page(
+            "results", results=found, comparison=found.comparison(), pictures=pictures
+        )
 
     def result(self, request: Request) -> Response:
-        path, media_type = self._archive.file(request.path_params["name"], request.path_params["path"])
-        policy = FILM_POLICY if path.name == "play.html" else RESULT_POLICY
-        return FileResponse(path, media_type=media_type, headers={"content-security-policy": policy})
+        path, media_type = self._archive.file(
+            request.path_params["name"], request.path_params["path"]
+        )
+        policy = PLAYER_POLICY if path.name == "play.html" else RESULT_POLICY
+        return FileResponse(
+            path, media_type=media_type, headers={"content-security-policy": policy}
+        )
 
     async def login_form(self, request: Request) -> Response:
-        return page("login", problem=None)
+        return render_page("login", problem=None)
 
     async def login(self, request: Request) -> Response:
         given = (await _fields(request)).get("token", "").strip()
-        if self._tokens.right(given) is None:
-            return page("login", 401, problem="This is not the token.")
+        if self._tokens.permission_of(given) is None:
+            return render_page("login", 401, problem="This is not the token.")
         answer = RedirectResponse("/", 303)
-        let_in(request, answer, given)
+        set_login_cookie(request, answer, given)
         return answer
 
 
 async def _fields(request: Request) -> dict[str, Any]:
     """The fields of a form, or a JSON object. Raises `SettingError`."""
-    body = await read_body(request, LARGEST_FORM)
+    body = await read_body(request, MAX_FORM_BYTES)
     try:
         if request.headers.get("content-type", "").startswith("application/json"):
             given = json.loads(body)
@@ -160,17 +201,23 @@ async def _fields(request: Request) -> dict[str, Any]:
         raise SettingError("the body is neither a form nor a JSON object") from None
 
 
-async def tell(runs: Runs, events: EventSource, every: float = EVERY) -> None:
-    """Publish changes of the run, at most once a second, so that the thread that runs never waits for a reader."""
+async def publish_progress(
+    runs: RunManager, events: EventSource, every: float = PUBLISH_INTERVAL_SECONDS
+) -> None:
+    """Publish changes of the run, at most once a second, so that the thread that runs never waits
+    for a reader.
+    """
     told = runs.progress
     while True:
         await asyncio.sleep(every)
         if runs.progress is not told:
             told = runs.progress
-            events.publish("state", **told.news())
+            events.publish("state", **told.update_document())
 
 
-def create_app(runs: Runs, scenarios: Path, results: Path, events: EventSource, tokens: Tokens) -> App:
+def create_app(
+    runs: RunManager, scenarios: Path, results: Path, events: EventSource, tokens: Tokens
+) -> App:
     """The application. Without `tokens`, only programs on this machine may use it."""
     site = Site(runs, scenarios, results, events, tokens)
     routes = [
@@ -186,7 +233,7 @@ def create_app(runs: Runs, scenarios: Path, results: Path, events: EventSource, 
         Route("/api/state", site.state),
         Route("/api/events", site.events),
         Route("/healthz", site.healthz),
-        files(STATIC),
+        static_files(STATIC),
     ]
 
-    return application(routes, events, tokens, Right.COMMAND, explain, STATUS)
+    return build_app(routes, events, tokens, Permission.COMMAND, render_error, ERROR_STATUS)

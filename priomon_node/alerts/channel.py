@@ -1,7 +1,7 @@
 """A way to tell people, as the setting `notify` names it.
 
-A message is sent by a process of its own, see send.py. So the agent pays no memory for TLS and mail, and a server that hangs, or a channel
-of your own that fails, does it no harm.
+A message is sent by a process of its own, see send.py. So the agent pays no memory for TLS and
+mail, and a server that hangs, or a channel of your own that fails, does it no harm.
 """
 
 from __future__ import annotations
@@ -18,15 +18,15 @@ from pathlib import Path
 from typing import Literal, NotRequired, TypedDict
 from urllib.parse import parse_qs, urlsplit
 
-from priomon_core.config import OWN, Kind
+from priomon_core.config import CLASS_PATH, PluginKind
 from priomon_core.errors import SettingError
 from priomon_node.alerts import ChannelError
+from priomon_node.concurrency import run_command
 from priomon_node.network.keys import KeyringError, read_secrets
 from priomon_node.redaction import redact
-from priomon_node.settings.values import Written, text
-from priomon_node.waiting import output
+from priomon_node.settings.values import RawValue, parse_text
 
-CHANNELS = Kind(
+CHANNELS = PluginKind(
     "priomon.channels",
     {
         "http": "priomon_node.alerts.send:webhook",
@@ -42,11 +42,12 @@ CHANNELS = Kind(
 
 State = Literal["firing", "resolved"]
 
-SEND = (sys.executable, "-c", "from priomon_node.alerts.send import main; main()")
-TIMEOUT = 45.0  # seconds
-FILE = "file:"
-TOPIC = re.compile(r"[-\w]{1,64}", re.ASCII)  # of ntfy
-PORTS = {"http": 80, "smtp": 587, "smtps": 465}  # where a URL names none; 443 for all others
+SEND_COMMAND = (sys.executable, "-c", "from priomon_node.alerts.send import main; main()")
+SEND_TIMEOUT_SECONDS = 45.0  # seconds
+FILE_PREFIX = "file:"
+NTFY_TOPIC = re.compile(r"[-\w]{1,64}", re.ASCII)  # of ntfy
+# Where a URL names none; 443 for all others.
+DEFAULT_PORTS = {"http": 80, "smtp": 587, "smtps": 465}
 
 
 class Part(TypedDict):
@@ -59,14 +60,16 @@ class Part(TypedDict):
     text: str
     since_unix_seconds: float
     url: NotRequired[str]  # of the machine's page
-    subject: NotRequired[dict[str, str]]  # the kind and name of what the alert is about, such as a file system
+    # The kind and name of what the alert is about, such as a file system.
+    subject: NotRequired[dict[str, str]]
     reason: NotRequired[str]  # why it fires or was resolved
 
 
 class Message(TypedDict):
     """What a channel is given. `severity` and `state` are those of the worst alert.
 
-    `url` leads to the page of its machine, or to that of all if there are several; it is empty if the sender has no page.
+    `url` leads to the page of its machine, or to that of all if there are several; it is empty if
+    the sender has no page.
     """
 
     title: str
@@ -81,7 +84,10 @@ class Message(TypedDict):
 
 @dataclass(frozen=True, slots=True)
 class Channel:
-    """A channel by its name, and where it leads. `target` may hold secrets, so only `str()` is shown."""
+    """A channel by its name, and where it leads.
+
+    `target` may hold secrets, so only `str()` is shown.
+    """
 
     name: str
     target: str = field(repr=False)
@@ -90,10 +96,15 @@ class Channel:
     def parse(cls, line: str) -> Channel:
         """Read a URL, NAME:TARGET or MODULE:FUNCTION:TARGET. Raises `SettingError`."""
         name, _, target = line.partition(":")
-        own = None if name in CHANNELS.built_in or name in CHANNELS.offered() else OWN.match(line)
-        if own and find_spec(own[0].partition(":")[0].partition(".")[0]):  # else it is a misspelt name
+        own = (
+            None
+            if name in CHANNELS.built_in or name in CHANNELS.installed()
+            else CLASS_PATH.match(line)
+        )
+        # Else it is a misspelt name.
+        if own and find_spec(own[0].partition(":")[0].partition(".")[0]):
             name, target = own[0], line[own.end() + 1 :]
-        CHANNELS.place(name)
+        CHANNELS.resolve(name)
         if not target.strip() and name in CHANNELS.built_in:
             raise SettingError(f"expected {name}: and where it leads, found {line!r}")
         channel = cls(name, line if target.startswith("//") else target)
@@ -109,7 +120,7 @@ class Channel:
         host = None if self.name == "apprise" else urlsplit(self.target).hostname
         return f"{self.name} {host}" if host else self.name
 
-    def fault(self) -> str:
+    def config_error(self) -> str:
         """Why this channel can never work; empty if it may."""
         if self.name == "command":
             return _fault_of_command(self.target)
@@ -118,9 +129,11 @@ class Channel:
             _ = url.port
         except ValueError:
             return "its port is not a number from 0 to 65535"
-        if self.name in ("http", "https", "alertmanager") and not (url.scheme in ("http", "https") and url.hostname):
+        if self.name in ("http", "https", "alertmanager") and not (
+            url.scheme in ("http", "https") and url.hostname
+        ):
             return "expected http://SERVER or https://SERVER"
-        if self.name == "ntfy" and not TOPIC.fullmatch(url.path.rpartition("/")[2]):
+        if self.name == "ntfy" and not NTFY_TOPIC.fullmatch(url.path.rpartition("/")[2]):
             return "its topic needs 1 to 64 of A-Z, a-z, 0-9, _ and -"
         if self.name in ("smtp", "smtps") and not url.scheme:
             return f"expected {self.name}://SERVER/?to=ADDRESS"
@@ -129,13 +142,21 @@ class Channel:
         return ""
 
     async def send(self, message: Message, holds: Callable[[], bool] = lambda: True) -> str:
-        """Send a message as long as it `holds`; returns what the other side answered. Raises `ChannelError`."""
-        given = json.dumps({"place": CHANNELS.place(self.name), "target": self.target, "message": message}) + "\n"
+        """Send a message as long as it `holds`; returns what the other side answered.
+
+        Raises `ChannelError`.
+        """
+        given = (
+            json.dumps(
+                {"place": CHANNELS.resolve(self.name), "target": self.target, "message": message}
+            )
+            + "\n"
+        )
         try:
-            async with asyncio.timeout(TIMEOUT):
-                answer = json.loads(await output(SEND, given.encode(), holds))
+            async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
+                answer = json.loads(await run_command(SEND_COMMAND, given.encode(), holds))
         except TimeoutError:
-            raise ChannelError(f"no answer within {TIMEOUT:g} s") from None
+            raise ChannelError(f"no answer within {SEND_TIMEOUT_SECONDS:g} s") from None
         except (OSError, ValueError) as error:
             raise ChannelError(self._redact(str(error))) from None
         if "error" in answer:
@@ -143,17 +164,22 @@ class Channel:
         return self._redact(str(answer["answer"]))
 
     def _redact(self, text: str) -> str:
-        """Remove this channel's secrets from a response or an error. Every such text passes through here before it is shown."""
+        """Remove this channel's secrets from a response or an error.
+
+        Every such text passes through here before it is shown.
+        """
         if self.name == "ntfy" and "://" not in self.target:
             return redact(text, f"https://ntfy.sh/{self.target}")
         return redact(text, self.target)
 
-    async def listens(self) -> bool:
+    async def is_reachable(self) -> bool:
         """Whether the server in the channel's URL accepts connections."""
         url = urlsplit(self.target)
         with suppress(OSError, ValueError):
-            async with asyncio.timeout(TIMEOUT):
-                _, writer = await asyncio.open_connection(url.hostname or "ntfy.sh", url.port or PORTS.get(url.scheme, 443))
+            async with asyncio.timeout(SEND_TIMEOUT_SECONDS):
+                _, writer = await asyncio.open_connection(
+                    url.hostname or "ntfy.sh", url.port or DEFAULT_PORTS.get(url.scheme, 443)
+                )
             writer.close()
             return True
         return False
@@ -171,11 +197,20 @@ def _fault_of_command(line: str) -> str:
 
 
 def _split(line: str) -> Iterator[str]:
-    """The channels between the commas of a line. A comma that no channel follows belongs to the one before it."""
+    """The channels between the commas of a line.
+
+    A comma that no channel follows belongs to the one before it.
+    """
     begun = ""
     for piece in line.split(","):
         name, is_channel, _ = piece.strip().partition(":")
-        if begun and (is_channel or name == "none") and not (begun.startswith("command:") and name not in (*CHANNELS.built_in, FILE[:-1])):
+        if (
+            begun
+            and (is_channel or name == "none")
+            and not (
+                begun.startswith("command:") and name not in (*CHANNELS.built_in, FILE_PREFIX[:-1])
+            )
+        ):
             yield begun.strip()
             begun = piece
         else:
@@ -183,17 +218,22 @@ def _split(line: str) -> Iterator[str]:
     yield begun.strip()
 
 
-def read_channels(written: Written) -> tuple[Channel, ...]:
-    """The setting `notify`: a list, or text with commas. file:PATH stands for the lines of a file that only its owner may read.
+def read_channels(written: RawValue) -> tuple[Channel, ...]:
+    """The setting `notify`: a list, or text with commas. file:PATH stands for the lines of a file
+    that only its owner may read.
 
     Raises `SettingError`.
     """
     entries = written.value if isinstance(written.value, list) else [written]
     found: list[Channel] = []
-    for line in (line for entry in entries for line in _split(text(entry))):
-        if line.startswith(FILE):
+    for line in (line for entry in entries for line in _split(parse_text(entry))):
+        if line.startswith(FILE_PREFIX):
             try:
-                secrets, _ = read_secrets(written.folder / Path(line.removeprefix(FILE)).expanduser(), "channel", "such as ntfy:my-topic")
+                secrets, _ = read_secrets(
+                    written.folder / Path(line.removeprefix(FILE_PREFIX)).expanduser(),
+                    "channel",
+                    "such as ntfy:my-topic",
+                )
             except KeyringError as error:
                 raise SettingError(str(error)) from None
             found += (Channel.parse(secret) for _, secret in secrets)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from priomon_core.cluster.filesystems import FileSystem
-from priomon_core.incidents import FILESYSTEM, Subject
-from priomon_node.web.view import Machine
+from priomon_core.cluster.incidents import FILESYSTEM, Subject
+from priomon_core.shared.filesystems import FileSystem
+from priomon_node.machines import Machine
 
 
 def subject_of(machine: Machine, filesystem: FileSystem) -> Subject:

@@ -1,4 +1,6 @@
-"""Composes notifications: one `Part` for each incident, and one `Message` for the parts that are sent together."""
+"""Composes notifications: one `Part` for each incident, and one `Message` for the parts that are
+sent together.
+"""
 
 from __future__ import annotations
 
@@ -6,22 +8,22 @@ import time
 from collections.abc import Container, Iterable, Mapping, Sequence
 from urllib.parse import urlencode
 
+from priomon_core.cluster.incidents import CUT_OFF, DOWN, AlertDetails, Incident, Subject
 from priomon_core.config import SECOND
-from priomon_core.incidents import CUT_OFF, DOWN, Incident, Said, Subject
-from priomon_core.words import time_in_words
+from priomon_core.formatting import format_duration
 from priomon_node.alerts import wording
-from priomon_node.alerts.alerts import subject_json
 from priomon_node.alerts.channel import Message, Part
+from priomon_node.alerts.evaluator import subject_json
 from priomon_node.alerts.lifecycle import Alert
-from priomon_node.alerts.rules import Rule, severity_rank
 from priomon_node.alerts.wording import Reason, Statement
+from priomon_node.settings.rules import Rule, severity_rank
 
 MAX_LINES = 20
 RECENT_SECONDS = 20 * 3600.0  # an earlier time is shown with its weekday,
 THIS_WEEK_SECONDS = 6 * 24 * 3600.0  # and a still earlier one with its date
 
 # The title of a message about several machines, by the reason that all of them share
-TITLES: Mapping[str, str] = {
+GROUP_TITLES: Mapping[str, str] = {
     Reason.AGENT_DEAD: "{count} machines answer, but PrioMon does not run there",
     Reason.STOPPED: "{count} machines were stopped and have not come back",
     Reason.RECOVERED: "Resolved: {count} machines are back",
@@ -29,11 +31,24 @@ TITLES: Mapping[str, str] = {
 }
 
 
-def compose(parts: Iterable[Part], cluster: str, sender: str, url: str) -> Message:
-    """Return the message for one or more parts. `url` is the sender's page, on which each part links to its machine."""
-    alerts = sorted(parts, key=lambda part: (part["state"] != "firing", -severity_rank(part["severity"]), part["node"], part["text"]))
+def compose_message(parts: Iterable[Part], cluster: str, sender: str, url: str) -> Message:
+    """Return the message for one or more parts.
+
+    `url` is the sender's page, on which each part links to its machine.
+    """
+    alerts = sorted(
+        parts,
+        key=lambda part: (
+            part["state"] != "firing",
+            -severity_rank(part["severity"]),
+            part["node"],
+            part["text"],
+        ),
+    )
     if url:
-        alerts = [{**part, "url": f"{url}/#{urlencode({'machine': part['node']})}"} for part in alerts]
+        alerts = [
+            {**part, "url": f"{url}/#{urlencode({'machine': part['node']})}"} for part in alerts
+        ]
         if len({part["node"] for part in alerts}) == 1:
             url = alerts[0]["url"]
     lines = [part["text"] for part in alerts[:MAX_LINES]]
@@ -58,14 +73,14 @@ def _title(parts: Sequence[Part]) -> str:
         return first_sentence
     if all(part["rule"] == DOWN and part["state"] == worst["state"] for part in parts):
         reasons = {part.get("reason", "") for part in parts}
-        if len(reasons) == 1 and (title := TITLES.get(reasons.pop())):
+        if len(reasons) == 1 and (title := GROUP_TITLES.get(reasons.pop())):
             return title.format(count=count)
         if worst["state"] == "firing":
             return f"{count} machines are down"
     return f"{first_sentence} (and {count - 1} more)"
 
 
-def test(sender: str) -> Part:
+def make_test_part(sender: str) -> Part:
     """Return the part of a test message."""
     return {
         "rule": "test",
@@ -78,20 +93,22 @@ def test(sender: str) -> Part:
     }
 
 
-def part(
+def describe_incident(
     incident: str,
     firing: bool,
     alerts: Mapping[str, Alert],
     now: int,
-    said: Said | None = None,
+    said: AlertDetails | None = None,
     removed: Container[str] = (),
     resolution: tuple[Reason, Statement] | None = None,
     is_reminder: bool = False,
 ) -> Part:
-    """Return what a notification says about an incident at `now` (ns). The incident need not be among `alerts`.
+    """Return what a notification says about an incident at `now` (ns). The incident need not be
+    among `alerts`.
 
-    `said` is the severity and start time of the first notification, which later ones repeat. `resolution` explains why the incident is
-    over; without it, the incident has recovered unless its machine is among the `removed` ones.
+    `said` is the severity and start time of the first notification, which later ones repeat.
+    `resolution` explains why the incident is over; without it, the incident has recovered unless
+    its machine is among the `removed` ones.
     """
     rule, subject = Incident.parse(incident)
     alert, clock = alerts.get(incident), time.time()
@@ -111,18 +128,25 @@ def part(
     else:
         if resolution is None:
             reason = Reason.REMOVED if node in removed else Reason.RECOVERED
-            resolution = reason, wording.resolution(Rule(rule), subject, reason)
+            resolution = reason, wording.describe_resolution(Rule(rule), subject, reason)
         reason, statement = resolution
         if alert is not None:
-            duration = time_in_words(clock - (now - alert.held) / SECOND - began)
-            statement = _with_duration(statement, duration, is_outage=rule in (DOWN, CUT_OFF) and reason == Reason.RECOVERED)
+            duration = format_duration(clock - (now - alert.last_held) / SECOND - began)
+            statement = _with_duration(
+                statement,
+                duration,
+                is_outage=rule in (DOWN, CUT_OFF) and reason == Reason.RECOVERED,
+            )
         elif said is not None:
-            statement = statement._replace(details=f"{statement.details} The alert began at {_moment(began, clock)}.".lstrip())
+            statement = statement._replace(
+                details=f"{statement.details} The alert began at {_moment(began, clock)}.".lstrip()
+            )
         text = f"Resolved: {statement.text(node or 'a machine')}"
     return {
         "rule": rule,
         "node": node,
-        "subject": subject_json(subject._replace(node=node)),  # from the key, so that it is the same whichever agent sends it
+        # From the key, so that it is the same whichever agent sends it.
+        "subject": subject_json(subject._replace(node=node)),
         "severity": severity,
         "state": "firing" if firing else "resolved",
         "reason": reason.value,

@@ -1,10 +1,13 @@
-"""Keeps disk alerts consistent with agents before 0.3, which know one incident per machine and rule instead of one per file system.
+"""Keeps disk alerts consistent with agents before 0.3, which know one incident per machine and rule
+instead of one per file system.
 
-Such an agent sends "disk_full db-1" when the fullest file system of db-1 is full. While one is in the cluster, or while that incident is
-open, current agents file one full file system under the same key, so that it is not reported twice. Further full file systems get their
-own incidents, which older agents never see.
+Such an agent sends "disk_full db-1" when the fullest file system of db-1 is full. While one is in
+the cluster, or while that incident is open, current agents file one full file system under the same
+key, so that it is not reported twice. Further full file systems get their own incidents, which
+older agents never see.
 
-Older agents do not report their file systems either. `fullest` asks them over HTTP, so that the alert can still name the disk.
+Older agents do not report their file systems either. `query_fullest_disk` asks them over HTTP, so
+that the alert can still name the disk.
 """
 
 from __future__ import annotations
@@ -14,26 +17,29 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from priomon_core.cluster.incidents import Incident, Subject
 from priomon_core.errors import PriomonError
-from priomon_core.incidents import Incident, Subject
-from priomon_core.words import in_words
+from priomon_core.formatting import format_quantity
+from priomon_node import machines as view
 from priomon_node.alerts.conditions import Finding
 from priomon_node.alerts.lifecycle import Alert
-from priomon_node.waiting import Worker
-from priomon_node.web import view
-from priomon_node.web.view import Json, Machine
+from priomon_node.concurrency import Worker
+from priomon_node.machines import Json, Machine
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
     from priomon_node.measure.samples import Machine as Measured
-    from priomon_node.network.peers import Neighbours
+    from priomon_node.network.peers import PeerClient
 
-ASK_TIMEOUT = 3.0  # seconds; a notification waits for the answer
+QUERY_TIMEOUT_SECONDS = 3.0  # seconds; a notification waits for the answer
 
 
 def has_older_agents(machines: Iterable[Machine]) -> bool:
     """Return whether any machine that has been heard runs a release before 0.3."""
-    return any(machine.version and (machine.release or "0.1.").startswith(("0.1.", "0.2.")) for machine in machines)
+    return any(
+        machine.version and (machine.release or "0.1.").startswith(("0.1.", "0.2."))
+        for machine in machines
+    )
 
 
 def machine_key(rule: str, node: str) -> str:
@@ -41,10 +47,14 @@ def machine_key(rule: str, node: str) -> str:
     return Incident(rule, Subject(node)).key
 
 
-def file_under_machines(
-    found: Mapping[str, Finding], before: Mapping[str, Alert], reported: Container[str], is_mixed: bool
+def use_machine_keys(
+    found: Mapping[str, Finding],
+    before: Mapping[str, Alert],
+    reported: Container[str],
+    is_mixed: bool,
 ) -> tuple[dict[str, Finding], dict[str, Alert]]:
-    """Return the findings and the previous alerts under the keys that the whole cluster uses for them now.
+    """Return the findings and the previous alerts under the keys that the whole cluster uses for
+    them now.
 
     `reported` has the open incidents, and `is_mixed` says whether there are older agents.
     """
@@ -65,7 +75,9 @@ def file_under_machines(
         if previous_key in unreported:
             chosen = previous_key
         elif previous_key is not None and previous_key not in reported and shared_key in reported:
-            continue  # the incident's own file system is no longer full, and the others need incidents of their own
+            # The incident's own file system is no longer full, and the others need incidents of
+            # their own.
+            continue
         elif unreported:
             chosen = max(unreported, key=lambda key: (unreported[key].value, key))
         else:
@@ -82,27 +94,43 @@ def file_under_machines(
     return findings, alerts
 
 
-async def fullest(agent: Agent, machine: Measured, neighbours: Neighbours, node: str) -> str:
-    """Return a sentence about the fullest file system of a node, or an empty string if the node does not answer."""
+async def query_fullest_disk(
+    agent: Agent, machine: Measured, neighbours: PeerClient, node: str
+) -> str:
+    """Return a sentence about the fullest file system of a node, or an empty string if the node
+    does not answer.
+    """
     if node == agent.identity.name:
-        return in_a_sentence(view.machine(machine)["storage"])
-    identity = agent.replica.holdings.current(node)
+        return describe_fullest_disk(view.describe_capacity(machine)["storage"])
+    identity = agent.replica.latest.current(node)
     url = None if identity is None else neighbours.url_of(identity)
     if url is None:
         return ""
     try:
-        async with asyncio.timeout(ASK_TIMEOUT):
-            status = await Worker().call(partial(neighbours.ask, url, "/v1/status", "machine"))
-        return in_a_sentence(status["machine"]["storage"])
-    except (PriomonError, OSError, LookupError, TypeError, ValueError):  # TimeoutError is an OSError
+        async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
+            status = await Worker().call(partial(neighbours.get, url, "/v1/status", "machine"))
+        return describe_fullest_disk(status["machine"]["storage"])
+    except (PriomonError, OSError, LookupError, TypeError, ValueError):
+        # TimeoutError is an OSError.
         return ""
 
 
-def in_a_sentence(storage: Sequence[Json]) -> str:
-    """Describe the fullest of the file systems that `view.machine` lists. Return an empty string if there is none."""
-    worst = max((disk for disk in storage if disk["size_bytes"]), key=lambda disk: float(disk["percent"]), default=None)
+def describe_fullest_disk(storage: Sequence[Json]) -> str:
+    """Describe the fullest of the file systems that `view.describe_capacity` lists.
+
+    Return an empty string if there is none.
+    """
+    worst = max(
+        (disk for disk in storage if disk["size_bytes"]),
+        key=lambda disk: float(disk["percent"]),
+        default=None,
+    )
     if worst is None:
         return ""
     used, size = worst["used_bytes"], worst["size_bytes"]
-    left = f"{in_words(size - used, 'B')} free" if 100 * used / size > worst["percent"] - 1 else "it is running out of inodes"
+    left = (
+        f"{format_quantity(size - used, 'B')} free"
+        if 100 * used / size > worst["percent"] - 1
+        else "it is running out of inodes"
+    )
     return f"{worst['path']} is {worst['percent']:.0f} % full: {left}."

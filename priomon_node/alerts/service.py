@@ -6,33 +6,39 @@ import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
-from priomon_node.alerts.alerts import Alerts
 from priomon_node.alerts.channel import Channel, Part
-from priomon_node.alerts.forecasts import Read
+from priomon_node.alerts.dispatcher import Backlogs, Dispatcher
+from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.forecasts import SeriesReader
 from priomon_node.alerts.lifecycle import SavedAlerts, dump_alerts, parse_alerts
-from priomon_node.alerts.messenger import Messenger, Owed
-from priomon_node.alerts.rules import Rule
-from priomon_node.alerts.shared import Shared
-from priomon_node.state import Kept, Stored, unchanged
+from priomon_node.alerts.shared_config import SharedConfig
+from priomon_node.settings.rules import Rule
+from priomon_node.state import SavedFile, Stored, unchanged
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
     from priomon_node.logs import Log
     from priomon_node.network.keys import Keyring
 
-PENDING_SAVE_SECONDS = 30  # how often the file is rewritten while an alert is pending, so that a crash looks like a short gap
+# How often the file is rewritten while an alert is pending, so that a crash looks like a short gap.
+PENDING_SAVE_SECONDS = 30
 
 
 class SavedState(NamedTuple):
     """The content of alerts.json."""
 
     alerts: SavedAlerts
-    owed: Owed
+    owed: Backlogs
 
 
 def _parse_state(content: Mapping[str, Any]) -> SavedState:
-    owed = {str(channel): {str(key): _parse_part(part) for key, part in parts.items()} for channel, parts in content["owed"].items()}
-    return SavedState(SavedAlerts(float(content["unix_seconds"]), parse_alerts(content["alerts"])), owed)
+    owed = {
+        str(channel): {str(key): _parse_part(part) for key, part in parts.items()}
+        for channel, parts in content["owed"].items()
+    }
+    return SavedState(
+        SavedAlerts(float(content["unix_seconds"]), parse_alerts(content["alerts"])), owed
+    )
 
 
 def _parse_part(part: Mapping[str, Any]) -> Part:
@@ -44,7 +50,10 @@ ALERTS_FILE = Stored("alerts.json", _parse_state, (unchanged,))
 
 
 class Alerting:
-    """The alerts, the messenger and the shared configuration of `agent`. The arguments are those of `Alerts`, `Messenger` and `Shared`."""
+    """The alerts, the messenger and the shared configuration of `agent`.
+
+    The arguments are those of `AlertEvaluator`, `Dispatcher` and `SharedConfig`.
+    """
 
     def __init__(
         self,
@@ -54,29 +63,33 @@ class Alerting:
         log: Log,
         keyring: Callable[[], Keyring | None],
         url: Callable[[], str],
-        past: Read | None = None,
+        past: SeriesReader | None = None,
         ask: Callable[[str], Awaitable[str]] | None = None,
     ) -> None:
         self._agent = agent
-        self.alerts = Alerts(agent, rules, log.report, past, ask)
-        self.messenger = Messenger(agent, self.alerts, channels, log, url)
-        self.shared = Shared(agent, self.alerts, self.messenger, keyring)
-        self.kept = Kept(ALERTS_FILE, self._content, self._change_mark)
-        self.shared.heed()  # the first evaluation must not mistake a shared rule for a removed one
+        self.evaluator = AlertEvaluator(agent, rules, log.report, past, ask)
+        self.dispatcher = Dispatcher(agent, self.evaluator, channels, log, url)
+        self.shared_config = SharedConfig(agent, self.evaluator, self.dispatcher, keyring)
+        self.state_file = SavedFile(ALERTS_FILE, self._content, self._change_mark)
+        # The first evaluation must not mistake a shared rule for a removed one.
+        self.shared_config.apply()
 
     def restore(self, saved: SavedState | None) -> None:
         """Continue with the alerts and retries from before a restart."""
         if saved is not None:
-            self.alerts.alerts = saved.alerts.at(self._agent.now_ns(), time.time())
-            self.messenger.restore(saved.owed)
+            self.evaluator.alerts = saved.alerts.on_agent_clock(self._agent.now_ns(), time.time())
+            self.dispatcher.restore(saved.owed)
 
     def _content(self) -> dict[str, Any]:
-        alerts = dump_alerts(self.alerts.alerts, self._agent.now_ns())
-        return {"unix_seconds": time.time(), "alerts": alerts, "owed": self.messenger.owed()}
+        alerts = dump_alerts(self.evaluator.alerts, self._agent.now_ns())
+        return {"unix_seconds": time.time(), "alerts": alerts, "owed": self.dispatcher.backlogs()}
 
     def _change_mark(self) -> object:
         """Return a value that changes whenever the file needs to be written."""
-        states = {incident: (alert.state, alert.rule.severity, alert.part) for incident, alert in self.alerts.alerts.items()}
-        has_pending = any(alert.state == "pending" for alert in self.alerts.alerts.values())
+        states = {
+            incident: (alert.state, alert.rule.severity, alert.part)
+            for incident, alert in self.evaluator.alerts.items()
+        }
+        has_pending = any(alert.state == "pending" for alert in self.evaluator.alerts.values())
         period = time.time() // PENDING_SAVE_SECONDS if has_pending else None
-        return states, period, self.messenger.owed()
+        return states, period, self.dispatcher.backlogs()

@@ -1,7 +1,8 @@
 """Builds the JSON body of a webhook for the service that its URL belongs to.
 
-A service is recognized by the shape of its path, because several of them can be self-hosted or put behind a proxy. Any other URL gets the
-message unchanged. Limits are counted in bytes of UTF-8, which also satisfies services that count characters.
+A service is recognized by the shape of its path, because several of them can be self-hosted or put
+behind a proxy. Any other URL gets the message unchanged. Limits are counted in bytes of UTF-8,
+which also satisfies services that count characters.
 """
 
 from __future__ import annotations
@@ -22,8 +23,10 @@ MAX_TEAMS_ALERTS = 20  # Teams limits the whole request to 28 kB
 GOTIFY_PRIORITIES = {"critical": 8, "warning": 5, "resolved": 2}
 
 
-def shortened(message: Message, most: int) -> str:
-    """Return the text of a message in at most `most` bytes of UTF-8: whole lines, then the number of lines left out."""
+def shorten_text(message: Message, most: int) -> str:
+    """Return the text of a message in at most `most` bytes of UTF-8: whole lines, then the number
+    of lines left out.
+    """
     if len(message["text"].encode()) <= most:
         return message["text"]
     lines = [part["text"] for part in message["alerts"]]
@@ -36,12 +39,15 @@ def shortened(message: Message, most: int) -> str:
 
 def _text_with_link(message: Message, most: int) -> str:
     link = f"\n{message['url']}" if message["url"] else ""
-    return shortened(message, most - len(link.encode())) + link
+    return shorten_text(message, most - len(link.encode())) + link
 
 
 def _discord(message: Message) -> Body:
     # Without allowed_mentions, a machine called @everyone would ping the whole server.
-    return {"content": _text_with_link(message, MAX_DISCORD_BYTES), "allowed_mentions": {"parse": []}}
+    return {
+        "content": _text_with_link(message, MAX_DISCORD_BYTES),
+        "allowed_mentions": {"parse": []},
+    }
 
 
 def _google_chat(message: Message) -> Body:
@@ -57,19 +63,31 @@ def _gotify(message: Message) -> Body:
 
 
 def _teams(message: Message) -> Body:
-    """Add an Adaptive Card. The usual keys stay, because other Power Automate flows have URLs of the same shape and may read them."""
-    text = shortened(message, MAX_CHAT_BYTES)
+    """Add an Adaptive Card.
+
+    The usual keys stay, because other Power Automate flows have URLs of the same shape and may read
+    them.
+    """
+    text = shorten_text(message, MAX_CHAT_BYTES)
     blocks = [{"type": "TextBlock", "text": message["title"], "weight": "Bolder", "wrap": True}]
     blocks += [{"type": "TextBlock", "text": line, "wrap": True} for line in text.splitlines()]
     card: Body = {"type": "AdaptiveCard", "version": "1.2", "body": blocks}
     if message["url"]:
-        card["actions"] = [{"type": "Action.OpenUrl", "title": "Open PrioMon", "url": message["url"]}]
+        card["actions"] = [
+            {"type": "Action.OpenUrl", "title": "Open PrioMon", "url": message["url"]}
+        ]
     attachment = {"contentType": "application/vnd.microsoft.card.adaptive", "content": card}
-    return {**message, "text": text, "alerts": message["alerts"][:MAX_TEAMS_ALERTS], "type": "message", "attachments": [attachment]}
+    return {
+        **message,
+        "text": text,
+        "alerts": message["alerts"][:MAX_TEAMS_ALERTS],
+        "type": "message",
+        "attachments": [attachment],
+    }
 
 
 def _short_text(message: Message) -> Body:
-    return {**message, "text": shortened(message, MAX_CHAT_BYTES)}
+    return {**message, "text": shorten_text(message, MAX_CHAT_BYTES)}
 
 
 # Each pattern is matched against the end of the URL's path.

@@ -10,42 +10,45 @@ import click
 
 from priomon_core import __version__
 from priomon_core.errors import PriomonError
-from priomon_node.settings import former
+from priomon_node.settings import deprecated
 
 Section = Mapping[str, str]  # verb -> "module:attribute"
 
 SECTIONS: dict[str, Section] = {
     "Start": {
         "up": "priomon_node.cli.up:up",
-        "invite": "priomon_node.cli.ask:invite",
+        "invite": "priomon_node.cli.common:invite",
         "join": "priomon_node.cli.join:join",
         "reload": "priomon_node.cli.reload:reload",
         "down": "priomon_node.cli.up:down",
-        "forget": "priomon_node.cli.ask:forget",
+        "forget": "priomon_node.cli.common:forget",
     },
     "Look": {
-        "top": "priomon_node.cli.ask:top",
-        **{verb: f"priomon_node.cli.ask:{verb}" for verb in ("nodes", "show", "why", "query", "pick", "watch")},
+        "top": "priomon_node.cli.common:top",
+        **{
+            verb: f"priomon_node.cli.common:{verb}"
+            for verb in ("nodes", "show", "why", "query", "pick", "watch")
+        },
         "history": "priomon_node.cli.history:history",
         "alerts": "priomon_node.cli.alerts:alerts",
     },
     "Repair": {
         "doctor": "priomon_node.cli.doctor:doctor",
-        "status": "priomon_node.cli.ask:status",
+        "status": "priomon_node.cli.common:status",
         "keys": "priomon_node.cli.run:keys",
         "keygen": "priomon_node.cli.run:keygen",
     },
     "For scripts and services": {
         "run": "priomon_node.cli.run:run",
         "config": "priomon_node.cli.run:config",
-        "leave": "priomon_node.cli.ask:leave",
-        "healthcheck": "priomon_node.cli.ask:healthcheck",
+        "leave": "priomon_node.cli.common:leave",
+        "healthcheck": "priomon_node.cli.common:healthcheck",
         "completion": "priomon_node.cli:completion",
     },
 }
 
 
-class Imported(Mapping[str, click.Command]):
+class LazyCommands(Mapping[str, click.Command]):
     """Commands by verb, each imported when it is asked for."""
 
     def __init__(self, places: Section) -> None:
@@ -63,12 +66,20 @@ class Imported(Mapping[str, click.Command]):
         return len(self._places)
 
 
-class Verbs(click.Group):
+class CommandGroup(click.Group):
     """Verbs in sections, as help shows them."""
 
     def __init__(self, sections: Mapping[str, Section], **more: Any) -> None:
-        super().__init__(context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110}, **more)
-        self.commands = cast(Any, Imported({verb: place for section in sections.values() for verb, place in section.items()}))
+        super().__init__(
+            context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
+            **more,
+        )
+        self.commands = cast(
+            Any,
+            LazyCommands(
+                {verb: place for section in sections.values() for verb, place in section.items()}
+            ),
+        )
         self._sections = sections
         click.version_option(__version__, prog_name="priomon")(self)
 
@@ -77,7 +88,7 @@ class Verbs(click.Group):
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
         """A verb by its name, or by one that it had, also where another program has it now."""
-        if (now := former.VERBS.get(name)) is None:
+        if (now := deprecated.SUBCOMMANDS.get(name)) is None:
             return super().get_command(context, name)
         command: Any = import_module("priomon.command").main
         for word in now.split():
@@ -85,23 +96,33 @@ class Verbs(click.Group):
         return cast(click.Command, command)
 
     def invoke(self, context: click.Context) -> Any:
-        """Call a verb. Errors become a message and exit code 1. Some verbs need libraries that an agent does not."""
+        """Call a verb. Errors become a message and exit code 1.
+
+        Some verbs need libraries that an agent does not.
+        """
         try:
             return super().invoke(context)
         except ModuleNotFoundError as error:
             advice = "simulations need it; in a clone of PrioMon: pip install '.[sim]'"
             raise click.ClickException(f"{error.name} is not installed; {advice}") from error
         except PriomonError as error:
-            raise click.ClickException("; ".join(filter(None, [str(error), getattr(error, "advice", "")]))) from error
+            raise click.ClickException(
+                "; ".join(filter(None, [str(error), getattr(error, "advice", "")]))
+            ) from error
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, self.commands))
         for title, section in self._sections.items():
             with formatter.section(title):
-                formatter.write_dl([(verb.ljust(width), self.commands[verb].get_short_help_str(80)) for verb in section])
+                formatter.write_dl(
+                    [
+                        (verb.ljust(width), self.commands[verb].get_short_help_str(80))
+                        for verb in section
+                    ]
+                )
 
 
-main = Verbs(SECTIONS, help="Run PrioMon on this machine.")
+main = CommandGroup(SECTIONS, help="Run PrioMon on this machine.")
 
 
 def examples(*lines: str) -> str:

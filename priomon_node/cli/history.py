@@ -1,4 +1,6 @@
-"""The verb `history`: what happened to all machines; or what one of them did, and what happened to it."""
+"""The verb `history`: what happened to all machines; or what one of them did, and what happened to
+it.
+"""
 
 from __future__ import annotations
 
@@ -16,27 +18,36 @@ from urllib.parse import quote, urlencode
 
 import click
 
-from priomon_core.words import for_spreadsheet, in_words, listed, time_in_words
+from priomon_core.formatting import (
+    escape_spreadsheet,
+    format_duration,
+    format_names,
+    format_quantity,
+)
 from priomon_node.cli import examples
-from priomon_node.cli.ask import Duration, asking, columns, names
-from priomon_node.top.terminal import curve
+from priomon_node.cli.common import Duration, agent_options, complete_machine_name, format_columns
+from priomon_node.display.text import render_chart
 
 if TYPE_CHECKING:
     from priomon_node.client import Client, Json
 
-STEPS = 2000  # at most, in which values are asked for
-WIDTH = 30  # characters of a curve
-PATIENCE = 30.0  # seconds for an answer
+MAX_POINTS = 2000  # at most, in which values are asked for
+CURVE_WIDTH = 30  # characters of a curve
+REQUEST_TIMEOUT_SECONDS = 30.0  # seconds for an answer
 HOUR, DAY = 3600.0, 86_400.0
 
 
-def moment(text: str, now: datetime) -> datetime:
-    """The time in `14:30`, which is the last one before `now`, `yesterday 14:30` or ISO 8601. Raises `ValueError`."""
+def parse_time(text: str, now: datetime) -> datetime:
+    """The time in `14:30`, which is the last one before `now`, `yesterday 14:30` or ISO 8601.
+
+    Raises `ValueError`.
+    """
     if (found := re.fullmatch(r"(yesterday )?(\d\d?):(\d\d)", text)) is None:
         return datetime.fromisoformat(text)
     at = now.replace(hour=int(found[2]), minute=int(found[3]), second=0, microsecond=0)
     yesterday = at - timedelta(days=1)
-    today = () if found[1] else (at.replace(fold=1), at.replace(fold=0))  # where summer time ends, an hour comes twice
+    # Where summer time ends, an hour comes twice.
+    today = () if found[1] else (at.replace(fold=1), at.replace(fold=0))
     return next((each for each in today if each.timestamp() <= now.timestamp()), yesterday)
 
 
@@ -44,9 +55,11 @@ def _end(_: click.Context, __: click.Parameter, text: str | None) -> float | Non
     """The option --at in Unix seconds."""
     now = datetime.now()
     try:
-        end = None if text is None else moment(text, now).timestamp()
+        end = None if text is None else parse_time(text, now).timestamp()
     except ValueError:
-        raise click.BadParameter(f"expected something like 03:00, 'yesterday 14:30' or 2026-12-17T14:30, found {text!r}") from None
+        raise click.BadParameter(
+            f"expected something like 03:00, 'yesterday 14:30' or 2026-12-17T14:30, found {text!r}"
+        ) from None
     if end is not None and end > now.timestamp():
         raise click.BadParameter(f"{text} is in the future")
     return end
@@ -61,35 +74,67 @@ def _end(_: click.Context, __: click.Parameter, text: str | None) -> float | Non
         "priomon history --last 1d --csv > day.csv",
     )
 )
-@click.argument("node", required=False, shell_complete=names)
-@click.option("--at", callback=_end, metavar="TIME", help="Go back to 03:00, 'yesterday 14:30', or a time in ISO 8601.")
-@click.option("--last", type=Duration(), help="How much to show: 30m, 6h, 2d.  [default: 1h, or 1d of all machines]")
+@click.argument("node", required=False, shell_complete=complete_machine_name)
+@click.option(
+    "--at",
+    callback=_end,
+    metavar="TIME",
+    help="Go back to 03:00, 'yesterday 14:30', or a time in ISO 8601.",
+)
+@click.option(
+    "--last",
+    type=Duration(),
+    help="How much to show: 30m, 6h, 2d.  [default: 1h, or 1d of all machines]",
+)
 @click.option("--metric", "only", metavar="NAME", help="Show this metric only.")
 @click.option("--csv", "as_csv", is_flag=True, help="Print CSV, without NODE of all machines.")
-@asking
-def history(agent: Client, node: str | None, at: float | None, last: float | None, only: str | None, as_csv: bool, as_json: bool) -> None:
+@agent_options
+def history(
+    agent: Client,
+    node: str | None,
+    at: float | None,
+    last: float | None,
+    only: str | None,
+    as_csv: bool,
+    as_json: bool,
+) -> None:
     """Show what happened to all machines, or what one of them did.
 
-    Every machine knows the past of all others, also of those that are down. --at alone shows what was before and after that time; with
-    --last it ends there.
+    Every machine knows the past of all others, also of those that are down. --at alone shows what
+    was before and after that time; with --last it ends there.
     """
     usual = DAY if node is None and not as_csv else HOUR
-    overview = agent.ask("GET", "/v1/overview", "metrics")
+    overview = agent.request("GET", "/v1/overview", "metrics")
     now = overview["unix_seconds"]
     until = now if at is None else at if last else min(at + usual / 2, now)
     asks_for_past, last = bool(at or last), last or usual
     if node is None and not (as_csv or only):
         events, known, oldest = _events(agent, until - last, until)
         unknown = known if asks_for_past and known > until - last else None
-        click.echo(json.dumps(events) if as_json else "\n".join([*_happened(events, last, unknown), *_retention(oldest, now)]))
+        click.echo(
+            json.dumps(events)
+            if as_json
+            else "\n".join([*_happened(events, last, unknown), *_retention(oldest, now)])
+        )
         return
     metrics = [metric for metric in overview["metrics"] if only in (None, metric["name"])]
     if not metrics:
-        raise click.UsageError(f"--metric {only}: expected one of {', '.join(metric['name'] for metric in overview['metrics'])}")
+        raise click.UsageError(
+            f"--metric {only}: expected one of "
+            f"{', '.join(metric['name'] for metric in overview['metrics'])}"
+        )
 
     def ask(name: str) -> Json:
-        asked = urlencode({"seconds": last, "until": until, "points": STEPS} | ({"metric": only} if only else {}))
-        return agent.ask("GET", f"/v1/history/{quote(name, safe='')}?{asked}", "times", patience=PATIENCE)
+        asked = urlencode(
+            {"seconds": last, "until": until, "points": MAX_POINTS}
+            | ({"metric": only} if only else {})
+        )
+        return agent.request(
+            "GET",
+            f"/v1/history/{quote(name, safe='')}?{asked}",
+            "times",
+            patience=REQUEST_TIMEOUT_SECONDS,
+        )
 
     if as_csv:
         writer = csv.writer(sys.stdout, lineterminator="\n")
@@ -97,22 +142,38 @@ def history(agent: Client, node: str | None, at: float | None, last: float | Non
         for name in [each["name"] for each in overview["nodes"]] if node is None else [node]:
             writer.writerows(_rows(ask(name), metrics))
     elif node is None:
-        raise click.UsageError(f"--metric is for a machine, such as {overview['nodes'][0]['name']}; name one, or add --csv for all")
+        raise click.UsageError(
+            f"--metric is for a machine, such as {overview['nodes'][0]['name']}; name one, "
+            "or add --csv for all"
+        )
     else:
         past = ask(node)
-        lines = [*_in_words(past, metrics, until - last, until, at or until), *_retention(past.get("oldest_unix_seconds"), now)]
+        lines = [
+            *_in_words(past, metrics, until - last, until, at or until),
+            *_retention(past.get("oldest_unix_seconds"), now),
+        ]
         click.echo(json.dumps(past) if as_json else "\n".join(lines))
 
 
 def _retention(oldest: float | None, now: float) -> list[str]:
-    """Return the closing lines, which say how far back the history reaches. Agents before 0.3.0 do not report that."""
+    """Return the closing lines, which say how far back the history reaches.
+
+    Agents before 0.3.0 do not report that.
+    """
     if oldest is None:
         return []
-    return ["", f"The history reaches back {time_in_words(now - oldest)}, to {datetime.fromtimestamp(oldest):%Y-%m-%d %H:%M}."]
+    return [
+        "",
+        (
+            f"The history reaches back {format_duration(now - oldest)}, "
+            f"to {datetime.fromtimestamp(oldest):%Y-%m-%d %H:%M}."
+        ),
+    ]
 
 
 def _events(agent: Client, since: float, until: float) -> tuple[list[Json], float, float | None]:
-    """Return the events of all machines from `since` to `until`, the time from which they are complete, and the start of the history.
+    """Return the events of all machines from `since` to `until`, the time from which they are
+    complete, and the start of the history.
 
     Times are Unix seconds. One answer holds only the newest events, so this may ask several times.
     """
@@ -120,7 +181,9 @@ def _events(agent: Client, since: float, until: float) -> tuple[list[Json], floa
     oldest = None
     while until > since:
         asked = urlencode({"seconds": until - since, "until": until})
-        answer = agent.ask("GET", f"/v1/happened?{asked}", "events", patience=PATIENCE)
+        answer = agent.request(
+            "GET", f"/v1/happened?{asked}", "events", patience=REQUEST_TIMEOUT_SECONDS
+        )
         events, until = answer["events"] + events, answer.get("since_unix_seconds", since)
         oldest = answer.get("oldest_unix_seconds")
         if not answer["events"]:
@@ -129,33 +192,53 @@ def _events(agent: Client, since: float, until: float) -> tuple[list[Json], floa
 
 
 def _happened(events: Sequence[Json], last: float, unknown: float | None) -> Iterator[str]:
-    """What happened to all machines, a paragraph for each day. Of the time before `unknown` nothing is known."""
+    """What happened to all machines, a paragraph for each day.
+
+    Of the time before `unknown` nothing is known.
+    """
     if unknown is not None:
-        yield f"Nothing is known of the time before {datetime.fromtimestamp(unknown):%-d %B, %H:%M}."
+        yield (
+            f"Nothing is known of the time before {datetime.fromtimestamp(unknown):%-d %B, %H:%M}."
+        )
     elif not events:
-        yield f"Nothing happened within {time_in_words(last)}."
-    rows = [(datetime.fromtimestamp(event["unix_seconds"]), listed(event["nodes"]), event["text"]) for event in events]
-    lines = columns([(f"{at:%H:%M}", *cells) for at, *cells in rows]).splitlines() if rows else []
+        yield f"Nothing happened within {format_duration(last)}."
+    rows = [
+        (datetime.fromtimestamp(event["unix_seconds"]), format_names(event["nodes"]), event["text"])
+        for event in events
+    ]
+    lines = (
+        format_columns([(f"{at:%H:%M}", *cells) for at, *cells in rows]).splitlines()
+        if rows
+        else []
+    )
     for day, group in groupby(zip(rows, lines, strict=True), lambda row: f"{row[0][0]:%A, %-d %B}"):
         yield from (day, *(f"  {line}" for _, line in group))
 
 
 def _steps(past: Json, metric: Json, part: str) -> list[float | None]:
     """The lowest, mean or highest value of each step."""
-    found: list[float | None] = past["metrics"].get(metric["name"], {}).get(part) or [None] * len(past["times"])
+    found: list[float | None] = past["metrics"].get(metric["name"], {}).get(part) or [None] * len(
+        past["times"]
+    )
     return found
 
 
 def _rows(past: Json, metrics: Sequence[Json]) -> Iterator[tuple[Any, ...]]:
-    """Time, node and means, from when on every metric has a value that ever has one: a simulation can replay them then."""
+    """Time, node and means, from when on every metric has a value that ever has one: a simulation
+    can replay them then.
+    """
     means = [_steps(past, metric, "mean") for metric in metrics]
-    begin = max(next((i for i, mean in enumerate(column) if mean is not None), 0) for column in means)
+    begin = max(
+        next((i for i, mean in enumerate(column) if mean is not None), 0) for column in means
+    )
     for time, *values in [*zip(past["times"], *means, strict=True)][begin:]:
         if any(value is not None for value in values):
-            yield time, for_spreadsheet(past["node"]), *values
+            yield time, escape_spreadsheet(past["node"]), *values
 
 
-def _in_words(past: Json, metrics: Sequence[Json], since: float, until: float, chosen: float) -> Iterator[str]:
+def _in_words(
+    past: Json, metrics: Sequence[Json], since: float, until: float, chosen: float
+) -> Iterator[str]:
     """The time, a table of the metrics with their values at the `chosen` time, and the events."""
 
     def at(seconds: float) -> str:
@@ -169,19 +252,42 @@ def _in_words(past: Json, metrics: Sequence[Json], since: float, until: float, c
         low, mean, high = (_steps(past, metric, part) for part in ("low", "mean", "high"))
         if known := [value for value in mean if value is not None]:
             highest = max(value for value in high if value is not None)
-            cells = (mean[now], min(value for value in low if value is not None), sum(known) / len(known), highest)
-            then, *others = ("-" if value is None else in_words(value, metric["unit"]) for value in cells)
-            scale, top = log1p if metric["scale"] == "log" else float, 100 if metric["unit"] == "%" else highest
-            (line,) = curve([None if value is None else scale(value) for value in _means(mean)], scale(top) or 1, rows=1)
+            cells = (
+                mean[now],
+                min(value for value in low if value is not None),
+                sum(known) / len(known),
+                highest,
+            )
+            then, *others = (
+                "-" if value is None else format_quantity(value, metric["unit"]) for value in cells
+            )
+            scale, top = (
+                log1p if metric["scale"] == "log" else float,
+                100 if metric["unit"] == "%" else highest,
+            )
+            (line,) = render_chart(
+                [None if value is None else scale(value) for value in _means(mean)],
+                scale(top) or 1,
+                rows=1,
+            )
             rows.append((metric["name"], then, *others, line))
-    yield columns(rows) if len(rows) > 1 else "Nothing is known of its values in this time."
+    yield format_columns(rows) if len(rows) > 1 else "Nothing is known of its values in this time."
     if past["events"]:
         yield ""
-    yield from (f"{at(event['unix_seconds']).removeprefix(day)}  {event['text']}" for event in past["events"])
+    yield from (
+        f"{at(event['unix_seconds']).removeprefix(day)}  {event['text']}"
+        for event in past["events"]
+    )
 
 
 def _means(values: Sequence[float | None]) -> Iterator[float | None]:
-    """The means of `WIDTH` equal parts."""
-    for i in range(WIDTH):
-        part = [value for value in values[len(values) * i // WIDTH : len(values) * (i + 1) // WIDTH] if value is not None]
+    """The means of `CURVE_WIDTH` equal parts."""
+    for i in range(CURVE_WIDTH):
+        part = [
+            value
+            for value in values[
+                len(values) * i // CURVE_WIDTH : len(values) * (i + 1) // CURVE_WIDTH
+            ]
+            if value is not None
+        ]
         yield sum(part) / len(part) if part else None

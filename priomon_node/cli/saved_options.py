@@ -1,7 +1,9 @@
-"""The options that `priomon up` remembers for its next start: the machine's name, its tags and its data budget.
+"""The options that `priomon up` remembers for its next start: the machine's name, its tags and its
+data budget.
 
-They are stored in options.json in the configuration folder and act as defaults, so flags, variables and the settings file override them.
-An agent that is given `--state-dir` may be a second one on the same machine, so it neither reads nor changes them.
+They are stored in options.json in the configuration folder and act as defaults, so flags, variables
+and the settings file override them. An agent that is given `--state-dir` may be a second one on the
+same machine, so it neither reads nor changes them.
 """
 
 from __future__ import annotations
@@ -12,9 +14,9 @@ from pathlib import Path
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_node.home import Home
+from priomon_node.default_paths import AgentPaths
 from priomon_node.settings.agent import READERS
-from priomon_node.settings.values import SettingWarning, Written
+from priomon_node.settings.values import RawValue, SettingWarning
 from priomon_node.state import Stored, replace_file, unchanged
 
 SAVED_SETTINGS = ("name", "tags", "data")
@@ -23,14 +25,14 @@ SAVED_SETTINGS = ("name", "tags", "data")
 def _parse(content: Any) -> dict[str, str]:
     options = {name: str(content[name]) for name in SAVED_SETTINGS if name in content}
     for name, value in options.items():
-        READERS[name](Written(value, name))  # raises an error for an invalid value
+        READERS[name](RawValue(value, name))  # raises an error for an invalid value
     return options
 
 
 OPTIONS = Stored("options.json", _parse, (unchanged,))
 
 
-def options_file(home: Home) -> Path:
+def options_file(home: AgentPaths) -> Path:
     """Return the path of the saved options."""
     return home.config / OPTIONS.name
 
@@ -49,7 +51,7 @@ def options_to_save(flags: Mapping[str, object]) -> dict[str, str]:
     return options
 
 
-def load_options(home: Home) -> dict[str, str]:
+def load_options(home: AgentPaths) -> dict[str, str]:
     """Return the saved options. A file that cannot be read causes a `SettingWarning`."""
     file = options_file(home)
     try:
@@ -62,11 +64,13 @@ def load_options(home: Home) -> dict[str, str]:
         return {}
 
 
-def save_options(home: Home, options: Mapping[str, str]) -> None:
+def save_options(home: AgentPaths, options: Mapping[str, str]) -> None:
     """Add `options` to the saved ones. Raises `OSError`."""
-    with warnings.catch_warnings(action="ignore"):  # a damaged file was reported when the settings were read
+    # A damaged file was reported when the settings were read.
+    with warnings.catch_warnings(action="ignore"):
         before = load_options(home)
     after = {**before, **options}
     if after != before:
         home.config.mkdir(mode=0o755, parents=True, exist_ok=True)
-        replace_file(options_file(home), OPTIONS.write(after), durable=True, mode=0o644)  # the service runs as another user
+        # The service runs as another user.
+        replace_file(options_file(home), OPTIONS.write(after), durable=True, mode=0o644)

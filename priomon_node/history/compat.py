@@ -1,10 +1,16 @@
-"""Reads events that releases 0.1.0 and 0.2.0 stored. The phrases here are a stored format, and do not follow today's wording."""
+"""Reads events that releases 0.1.0 and 0.2.0 stored.
 
-from priomon_node.history.blocks import Happening
+The phrases here are a stored format, and do not follow today's wording.
+"""
+
+from priomon_node.history.blocks import HistoryEvent
 
 
-def text_without_node_name(event: Happening) -> str:
-    """Return an event's text so that it can follow the machine's name. Earlier releases stored the name in every alert."""
+def text_without_node_name(event: HistoryEvent) -> str:
+    """Return an event's text so that it can follow the machine's name.
+
+    Earlier releases stored the name in every alert.
+    """
     name, text = event.node, event.text
     if text.removeprefix("over: ").startswith(f"{name} "):
         return text.replace(f"{name} ", "", 1)

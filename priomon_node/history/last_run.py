@@ -1,6 +1,7 @@
 """Remembers how the agent's previous run ended, in history.json beside the history.
 
-While the agent runs, it updates the file's modification time twice a minute. After a crash or a power cut, that time shows when it stopped.
+While the agent runs, it updates the file's modification time twice a minute. After a crash or a
+power cut, that time shows when it stopped.
 """
 
 from __future__ import annotations
@@ -14,7 +15,10 @@ from priomon_node.state import replace_file
 
 
 class LastRun(NamedTuple):
-    """Times are Unix seconds. `missing_since` is the start of a gap in the history that no peer has filled yet."""
+    """Times are Unix seconds.
+
+    `missing_since` is the start of a gap in the history that no peer has filled yet.
+    """
 
     seen_at: float
     has_shut_down: bool
@@ -35,13 +39,20 @@ class LastRunFile:
             missing_since = content["missing_since"]
             if missing_since is not None:
                 missing_since = float(missing_since)
-            return LastRun(self._path.stat().st_mtime, bool(content["has_shut_down"]), missing_since)
+            return LastRun(
+                self._path.stat().st_mtime, bool(content["has_shut_down"]), missing_since
+            )
         except (OSError, ValueError, TypeError, LookupError):
             return None
 
     def write(self, run: LastRun) -> None:
-        """Record the current run. To spare flash storage, the content is written only if it has changed. Raises `OSError`."""
-        text = json.dumps({"version": 1, "has_shut_down": run.has_shut_down, "missing_since": run.missing_since})
+        """Record the current run.
+
+        To spare flash storage, the content is written only if it has changed. Raises `OSError`.
+        """
+        text = json.dumps(
+            {"version": 1, "has_shut_down": run.has_shut_down, "missing_since": run.missing_since}
+        )
         if text != self._written or not self._path.exists():
             replace_file(self._path, text + "\n")
             self._written = text

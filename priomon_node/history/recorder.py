@@ -1,9 +1,11 @@
 """Records the values that nodes publish, as they arrive.
 
-Each node has an open track, which becomes a finished block every five minutes. A value holds until the next one, or until the node dies,
-leaves or falls silent. A track has a fixed set of metrics, so a node that declares a new metric gets a new track at once.
+Each node has an open track, which becomes a finished block every five minutes. A value holds until
+the next one, or until the node dies, leaves or falls silent. A track has a fixed set of metrics, so
+a node that declares a new metric gets a new track at once.
 
-Small machines can start with a clock that is wrong by hours. When the clock is set, the open tracks move to the correct time.
+Small machines can start with a clock that is wrong by hours. When the clock is set, the open tracks
+move to the correct time.
 """
 
 from __future__ import annotations
@@ -16,50 +18,61 @@ from priomon_core.filter import Change
 from priomon_core.identity import Identity
 from priomon_core.metrics import ABSENT, Metric
 from priomon_node.agent import Agent
-from priomon_node.history.blocks import EXACT, TICK, Block, NodeTrack, declare, read_track
+from priomon_node.history.blocks import EXACT, TICK_NS, Block, NodeTrack, encode_metrics, read_track
 
-MAX_TRACK_BYTES = 16_384  # if a node publishes more than this in five minutes, the rest is not recorded
-MAX_TRACKS_PER_NODE = 8  # in five minutes; metrics that are declared after that are recorded from the next block on
+# If a node publishes more than this in five minutes, the rest is not recorded.
+MAX_TRACK_BYTES = 16_384
+# In five minutes; metrics that are declared after that are recorded from the next block on.
+MAX_TRACKS_PER_NODE = 8
 MAX_DELAY_ROUNDS = 10  # that an update may take to arrive
-MAX_CLOCK_SKEW_SECONDS = 30.0  # between machines; a larger jump of this machine's clock means that it was set
+# Between machines; a larger jump of this machine's clock means that it was set.
+MAX_CLOCK_SKEW_SECONDS = 30.0
 SPAN_NS = EXACT.span * SECOND
 
 
 class Recorder:
-    """Records the updates of all nodes that `agent` knows, including its own. `clock` returns Unix time in ns."""
+    """Records the updates of all nodes that `agent` knows, including its own.
+
+    `clock` returns Unix time in ns.
+    """
 
     def __init__(self, agent: Agent, clock: Callable[[], int] = time.time_ns) -> None:
         self._agent = agent
         self._clock = clock
-        self._tracks: dict[str, list[NodeTrack]] = {}  # of the current span, by node; only the last one is still written
+        # Of the current span, by node; only the last one is still written.
+        self._tracks: dict[str, list[NodeTrack]] = {}
         self._start = clock() // SPAN_NS * SPAN_NS
         self._clock_offset = clock() - agent.now_ns()
-        self.times_set = 0
+        self.clock_jumps = 0
         """How often the clock has been set."""
         self.finished: list[Block] = []
         """Blocks that will not change any more. The caller removes them after saving them."""
-        holdings = agent.replica.holdings
+        holdings = agent.replica.latest
         for slot, version in enumerate(agent.replica.versions):
             times = holdings.sampled(slot, version)
             for metric, level in holdings.changes(slot, 0, version):
                 self._record(slot, [(metric, level)], times[metric])
         holdings.recorder = self._record
 
-    def open(self, node: str) -> list[Block]:
+    def open_blocks(self, node: str) -> list[Block]:
         """Return a node's blocks of the current span."""
         return [self._block(node, track, track.data) for track in self._tracks.get(node, ())]
 
-    def unwritten(self) -> list[Block]:
+    def unsaved_blocks(self) -> list[Block]:
         """Return all blocks that are not on disk. The open ones end at the current time."""
         now = self._now()
-        return self.finished + [self._block(node, track, track.until(now)) for node, tracks in self._tracks.items() for track in tracks]
+        return self.finished + [
+            self._block(node, track, track.snapshot(now))
+            for node, tracks in self._tracks.items()
+            for track in tracks
+        ]
 
     def end(self, node: str) -> None:
         """Mark a node's values as unknown from now on."""
         if node in self._tracks:
             self._tracks[node][-1].end(self._now())
 
-    def turn(self) -> None:
+    def rotate(self) -> None:
         """Finish the blocks if their span is over, and carry the current values into new ones."""
         now = self._clock()
         previous_offset, self._clock_offset = self._clock_offset, now - self._agent.now_ns()
@@ -86,15 +99,17 @@ class Recorder:
 
     def _shift_tracks(self, jump: int) -> None:
         """Move the open tracks by a jump of the clock (ns). Each may then lie in two spans."""
-        self.times_set += 1
+        self.clock_jumps += 1
         span, offset = divmod(self._start + jump, SPAN_NS)
         self._start, self.finished = span * SPAN_NS, []
         is_over = self._clock() >= self._start + SPAN_NS
         for node, tracks in self._tracks.items():
             for index, track in enumerate(tracks):
                 first, second = NodeTrack(track.metrics), NodeTrack(track.metrics)
-                for at, channel, level in read_track(bytes(track.data), len(track.levels), EXACT.ticks):
-                    if (moved := at + offset // TICK) < EXACT.ticks:
+                for at, channel, level in read_track(
+                    bytes(track.data), len(track.levels), EXACT.ticks
+                ):
+                    if (moved := at + offset // TICK_NS) < EXACT.ticks:
                         first.put(moved, channel, level)
                     second.put(moved - EXACT.ticks, channel, level)
                 if is_over and first.data:
@@ -104,15 +119,16 @@ class Recorder:
             self._start += SPAN_NS
 
     def _record(self, slot: int, changes: Sequence[Change], sampled_at: int) -> None:
-        self.turn()
-        identity = self._agent.replica.holdings.identity(slot)
+        self.rotate()
+        identity = self._agent.replica.latest.identity(slot)
         metrics = identity.metrics
         tracks = self._tracks.get(identity.name)
         if tracks is None:
             tracks = self._tracks[identity.name] = [NodeTrack(metrics)]
         track = tracks[-1]
-        at = self._now() - (self._agent.now_ns() - sampled_at) // TICK
-        if metrics is not track.metrics:  # the node has declared its metrics again since the track began
+        at = self._now() - (self._agent.now_ns() - sampled_at) // TICK_NS
+        # The node has declared its metrics again since the track began.
+        if metrics is not track.metrics:
             channels = track.channels(metrics)
             if None in channels and len(tracks) < MAX_TRACKS_PER_NODE:
                 previous, track = track, _continue_track(track, metrics, at)
@@ -121,31 +137,38 @@ class Recorder:
             else:
                 for removed in {*range(len(track.levels))} - {*channels}:
                     track.put(at, removed, None)
-                changes = [(channel, level) for metric, level in changes if (channel := channels[metric]) is not None]
+                changes = [
+                    (channel, level)
+                    for metric, level in changes
+                    if (channel := channels[metric]) is not None
+                ]
         if len(track.data) < MAX_TRACK_BYTES:
             for channel, level in changes:
                 track.put(at, channel, None if level >= ABSENT else level)
 
     def _now(self) -> int:
         """Return the ticks since the span began."""
-        return min((self._clock() - self._start) // TICK, EXACT.ticks)
+        return min((self._clock() - self._start) // TICK_NS, EXACT.ticks)
 
     def _finish(self) -> None:
         for node in self._tracks:
-            self.finished += [block for block in self.open(node) if block.track]
+            self.finished += [block for block in self.open_blocks(node) if block.track]
         self._tracks = {}
 
     def _block(self, node: str, track: NodeTrack, data: bytes | bytearray) -> Block:
-        return Block(EXACT, self._start // SECOND, node, declare(track.metrics), bytes(data))
+        return Block(EXACT, self._start // SECOND, node, encode_metrics(track.metrics), bytes(data))
 
     def _recently_heard(self, node: str) -> Identity | None:
         """Return the identity of a node if it has published recently, as every live node does."""
-        holdings = self._agent.replica.holdings
+        holdings = self._agent.replica.latest
         identity = holdings.current(node)
         slot = None if identity is None else holdings.find(identity.key)
         if identity is None or slot is None:
             return None
-        max_silence = 2 * min(metric.longest_silence for metric in identity.metrics) * SECOND + MAX_DELAY_ROUNDS * self._agent.period
+        max_silence = (
+            2 * min(metric.longest_silence for metric in identity.metrics) * SECOND
+            + MAX_DELAY_ROUNDS * self._agent.period
+        )
         if self._agent.now_ns() - holdings.published[slot] >= max_silence:
             return None
         return identity

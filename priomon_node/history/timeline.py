@@ -1,10 +1,12 @@
-"""Turns stored events into the timeline that people read: duplicates are removed, and related events become one entry.
+"""Turns stored events into the timeline that people read: duplicates are removed, and related
+events become one entry.
 
     left or interrupted, then started    "restarted"
     an outage, then the starts after it  "were all off for about 50 s"
     the same event on several machines   one entry with all their names
 
-Only the kinds, times and machines of events decide this. Texts are compared for equality, and never parsed.
+Only the kinds, times and machines of events decide this. Texts are compared for equality, and never
+parsed.
 """
 
 from __future__ import annotations
@@ -14,20 +16,26 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from priomon_node.history.blocks import Happening
+from priomon_node.history.blocks import HistoryEvent
 from priomon_node.history.compat import text_without_node_name
 from priomon_node.logs import EVENTS, UP
 
-DUPLICATE_SECONDS = 30.0  # two agents record the same event within this time, which is as much as their clocks may differ
+# Two agents record the same event within this time, which is as much as their clocks may differ.
+DUPLICATE_SECONDS = 30.0
 GROUP_SECONDS = 60.0  # the same event on several machines within this time is one entry
 RESTART_SECONDS = 300.0  # a machine that is back within this time has restarted
-MAX_TEXT_LENGTH = 200  # characters; releases before 0.3.0 refuse a peer's history if one event is longer
+# Characters; releases before 0.3.0 refuse a peer's history if one event is longer.
+MAX_TEXT_LENGTH = 200
 
-START_KINDS = ("started", "joined", "restarted", "returned")  # the first is recorded by the machine itself, the others by its peers
+# The first is recorded by the machine itself, the others by its peers.
+START_KINDS = ("started", "joined", "restarted", "returned")
 INTERRUPTED = "interrupted"  # the agent ended without shutting down, as in a crash or a power cut
 OUTAGE = "outage"  # no machine was running; recorded at the time when the first one started again
-RESTART_TEXTS = {"left": "restarted", INTERRUPTED: "restarted after a crash or power cut"}  # by the kind of the stop
-PLURAL_TEXTS = {kind.past: kind.several for kind in EVENTS.values() if kind.several and kind.past} | {"started": UP.several}
+# By the kind of the stop.
+RESTART_TEXTS = {"left": "restarted", INTERRUPTED: "restarted after a crash or power cut"}
+PLURAL_TEXTS = {
+    kind.history_kind: kind.plural for kind in EVENTS.values() if kind.plural and kind.history_kind
+} | {"started": UP.plural}
 
 
 def shorten(text: str) -> str:
@@ -37,8 +45,11 @@ def shorten(text: str) -> str:
     return "".join(character if character.isprintable() else " " for character in text)
 
 
-def remove_duplicates(events: Iterable[Happening]) -> Iterator[Happening]:
-    """Yield one machine's events in order of time. An event that both this agent and a peer recorded is yielded once."""
+def remove_duplicates(events: Iterable[HistoryEvent]) -> Iterator[HistoryEvent]:
+    """Yield one machine's events in order of time.
+
+    An event that both this agent and a peer recorded is yielded once.
+    """
     previous_key, previous_time = "", 0.0
     for event in sorted(events, key=lambda event: event.at):
         if event.kind in START_KINDS:
@@ -52,10 +63,13 @@ def remove_duplicates(events: Iterable[Happening]) -> Iterator[Happening]:
         previous_key, previous_time = key, event.at
 
 
-def build_timeline(events: Iterable[Happening]) -> list[dict[str, Any]]:
-    """Return entries {unix_seconds, kind, nodes, text} in order of time. `text` continues the sentence that the names begin."""
+def build_timeline(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
+    """Return entries {unix_seconds, kind, nodes, text} in order of time.
+
+    `text` continues the sentence that the names begin.
+    """
     outages: list[dict[str, Any]] = []
-    by_node: dict[str, list[Happening]] = defaultdict(list)
+    by_node: dict[str, list[HistoryEvent]] = defaultdict(list)
     for event in sorted(events):
         if event.kind != OUTAGE:
             by_node[event.node].append(event)
@@ -63,7 +77,7 @@ def build_timeline(events: Iterable[Happening]) -> list[dict[str, Any]]:
             outages.append(_entry(event, event.text))
         elif event.node not in outages[-1]["nodes"]:
             outages[-1]["nodes"].append(event.node)
-    remaining: list[Happening] = []
+    remaining: list[HistoryEvent] = []
     for node_events in by_node.values():
         merged = _merge_restarts(remove_duplicates(node_events))
         remaining += _move_starts_into_outages(merged, outages)
@@ -72,29 +86,43 @@ def build_timeline(events: Iterable[Happening]) -> list[dict[str, Any]]:
     return sorted([*outages, *_group(remaining)], key=lambda entry: float(entry["unix_seconds"]))
 
 
-def _entry(event: Happening, text: str) -> dict[str, Any]:
+def _entry(event: HistoryEvent, text: str) -> dict[str, Any]:
     return {"unix_seconds": event.at, "kind": event.kind, "nodes": [event.node], "text": text}
 
 
-def _merge_restarts(events: Iterable[Happening]) -> list[Happening]:
-    """Replace each stop of a machine that a start soon follows by one event, at the time of the start."""
-    merged: list[Happening] = []
+def _merge_restarts(events: Iterable[HistoryEvent]) -> list[HistoryEvent]:
+    """Replace each stop of a machine that a start soon follows by one event, at the time of the
+    start.
+    """
+    merged: list[HistoryEvent] = []
     for event in events:
         stop = merged[-1] if merged else None
-        if stop is not None and stop.kind in RESTART_TEXTS and event.kind in START_KINDS and event.at - stop.at <= RESTART_SECONDS:
-            merged[-1] = Happening(event.at, event.node, "restarted", RESTART_TEXTS[stop.kind])
+        if (
+            stop is not None
+            and stop.kind in RESTART_TEXTS
+            and event.kind in START_KINDS
+            and event.at - stop.at <= RESTART_SECONDS
+        ):
+            merged[-1] = HistoryEvent(event.at, event.node, "restarted", RESTART_TEXTS[stop.kind])
         else:
             merged.append(event)
     return merged
 
 
-def _move_starts_into_outages(events: Iterable[Happening], outages: list[dict[str, Any]]) -> Iterator[Happening]:
+def _move_starts_into_outages(
+    events: Iterable[HistoryEvent], outages: list[dict[str, Any]]
+) -> Iterator[HistoryEvent]:
     """Add a machine to each outage that its start ended, and yield its other events."""
     times = [outage["unix_seconds"] for outage in outages]
     ended: set[int] = set()
     for event in events:
         index = bisect_right(times, event.at + DUPLICATE_SECONDS) - 1
-        if event.kind in START_KINDS and index >= 0 and index not in ended and event.at - times[index] <= RESTART_SECONDS:
+        if (
+            event.kind in START_KINDS
+            and index >= 0
+            and index not in ended
+            and event.at - times[index] <= RESTART_SECONDS
+        ):
             ended.add(index)
             if event.node not in outages[index]["nodes"]:
                 outages[index]["nodes"].append(event.node)
@@ -102,8 +130,10 @@ def _move_starts_into_outages(events: Iterable[Happening], outages: list[dict[st
             yield event
 
 
-def _group(events: Iterable[Happening]) -> list[dict[str, Any]]:
-    """Combine the same event on several machines, unless that would list it before an earlier event of one of them."""
+def _group(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
+    """Combine the same event on several machines, unless that would list it before an earlier event
+    of one of them.
+    """
     entries: list[dict[str, Any]] = []
     newest_by_text: dict[str, dict[str, Any]] = {}
     listed_at: dict[str, float] = {}  # the time of each machine's newest entry

@@ -7,45 +7,67 @@ from contextlib import suppress
 from typing import Any
 
 from priomon_core.identity import Address, Identity
-from priomon_node.history.blocks import Block, Happening, Span, Tier, TrackError
+from priomon_node.history.blocks import Block, HistoryEvent, Span, Tier, TrackError
 from priomon_node.history.recorder import MAX_CLOCK_SKEW_SECONDS
 from priomon_node.history.timeline import shorten
 
-INVALID = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError)  # what unexpected JSON can raise
+# What unexpected JSON can raise.
+MALFORMED_JSON_ERRORS = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
 
 
 def encode_span(span: Span | None, now: float) -> dict[str, Any]:
     """Return a span as JSON. `start` is null if there is no span."""
     start, blocks, events = span or (None, [], [])
     metrics = [*dict.fromkeys(block.metrics for block in blocks)]
-    rows = [[block.node, metrics.index(block.metrics), b64encode(block.track).decode()] for block in blocks]
-    events = [event._replace(text=shorten(event.text)) for event in events]  # earlier releases stored longer ones
-    return {"unix_seconds": now, "start": start, "metrics": metrics, "blocks": rows, "events": events}
+    rows = [
+        [block.node, metrics.index(block.metrics), b64encode(block.track).decode()]
+        for block in blocks
+    ]
+    # Earlier releases stored longer ones.
+    events = [event._replace(text=shorten(event.text)) for event in events]
+    return {
+        "unix_seconds": now,
+        "start": start,
+        "metrics": metrics,
+        "blocks": rows,
+        "events": events,
+    }
 
 
 def decode_span(answer: dict[str, Any], tier: Tier, before: float, now: float) -> Span | None:
-    """Return the span that a peer sent, without its invalid blocks and events. Raises `TrackError` if the whole answer is unusable."""
+    """Return the span that a peer sent, without its invalid blocks and events.
+
+    Raises `TrackError` if the whole answer is unusable.
+    """
     try:
         if not abs(answer["unix_seconds"] - now) <= MAX_CLOCK_SKEW_SECONDS:
             raise TrackError(f"its clock differs by more than {MAX_CLOCK_SKEW_SECONDS:g} s")
         start = answer["start"]
         if start is None:
             return None
-        if not (isinstance(start, int) and 0 <= start < before and start == tier.begin(start)):
+        if not (isinstance(start, int) and 0 <= start < before and start == tier.span_start(start)):
             raise TrackError(f"no span begins at {start}")
         span = Span(start, [], [])
         for row in answer["blocks"]:
-            with suppress(*INVALID):
+            with suppress(*MALFORMED_JSON_ERRORS):
                 node, metrics_index, track = row
-                block = Block(tier, start, _checked_name(node), answer["metrics"][metrics_index], b64decode(track))
+                block = Block(
+                    tier,
+                    start,
+                    _checked_name(node),
+                    answer["metrics"][metrics_index],
+                    b64decode(track),
+                )
                 block.changes()  # raises an error for a damaged track
                 span.blocks.append(block)
         for row in answer["events"]:
-            with suppress(*INVALID):
+            with suppress(*MALFORMED_JSON_ERRORS):
                 at, node, kind, text = row
                 if start <= at < start + tier.span and kind.isprintable() and isinstance(text, str):
-                    span.events.append(Happening(float(at), _checked_name(node), shorten(kind), shorten(text)))
-    except INVALID as error:
+                    span.events.append(
+                        HistoryEvent(float(at), _checked_name(node), shorten(kind), shorten(text))
+                    )
+    except MALFORMED_JSON_ERRORS as error:
         raise TrackError(f"the answer cannot be used: {error}") from None
     return span
 

@@ -1,10 +1,13 @@
-"""What an agent measures: one file for each kind of source, and a frame that survives their failures.
+"""What an agent measures: one file for each kind of source, and a frame that survives their
+failures.
 
-A collector is a class with a `read` method. samples.py reads all of them, checks what they say, and knows which this machine has.
-To add one, write its file here and its test: nothing else has to know of it.
+A collector is a class with a `read` method. samples.py reads all of them, checks what they say, and
+knows which this machine has. To add one, write its file here and its test: nothing else has to know
+of it.
 
-One odd line, device or value costs exactly that value. So a collector leaves out what it cannot read, and may say why; the frame catches
-what it raises. A device that vanishes or sleeps is looked for again at the next reading.
+One odd line, device or value costs exactly that value. So a collector leaves out what it cannot
+read, and may say why; the frame catches what it raises. A device that vanishes or sleeps is looked
+for again at the next reading.
 """
 
 from __future__ import annotations
@@ -19,22 +22,23 @@ from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
-from priomon_node.waiting import now_ns
+from priomon_node.concurrency import now_ns
 
 if TYPE_CHECKING:
     from priomon_node.measure.system import Container
 
 
 ROOT = Path("/")
-LARGEST_READ = 1 << 16  # bytes at a time
+READ_CHUNK_BYTES = 1 << 16  # bytes at a time
 
-ENTRY = re.compile(r"^(\w+):?[ \t]+(\d+)", re.MULTILINE | re.ASCII)
+KEY_VALUE_LINE = re.compile(r"^(\w+):?[ \t]+(\d+)", re.MULTILINE | re.ASCII)
 
 Entry = TypeVar("Entry")
-Value = float | str  # NaN if it is not measured now, such as that of a GPU which sleeps; or why it cannot be measured
+# NaN if it is not measured now, such as that of a GPU which sleeps; or why it cannot be measured.
+Value = float | str
 
 
-class Closed(str):
+class AccessDenied(str):
     """Why something is not measured though it works: this user may not see it."""
 
     __slots__ = ()
@@ -43,18 +47,24 @@ class Closed(str):
 class Collector:
     """One source of values.
 
-    `root` is that of the machine's file systems, so that tests can bring a machine of their own. `limits` are those of the container in
-    which the agent runs, if it has any, and `interfaces` the network interfaces that people chose.
+    `root` is that of the machine's file systems, so that tests can bring a machine of their own.
+    `limits` are those of the container in which the agent runs, if it has any, and `interfaces` the
+    network interfaces that people chose.
     """
 
     measures: ClassVar[Sequence[Metric]] = ()
     """What such sources measure, as every release knows it."""
     is_quick: ClassVar[bool] = False
-    """Whether it is read with every sample, because it never waits. Others are read every `EVERY`, in a thread."""
+    """Whether it is read with every sample, because it never waits.
+
+    Others are read every `SLOW_INTERVAL_NS`, in a thread.
+    """
     in_containers: ClassVar[bool] = False
     """Whether a container with limits has it of its own. The rest is its host's."""
 
-    def __init__(self, root: Path = ROOT, limits: Container | None = None, interfaces: Sequence[str] = ()) -> None:
+    def __init__(
+        self, root: Path = ROOT, limits: Container | None = None, interfaces: Sequence[str] = ()
+    ) -> None:
         self._root = root
         self._limits = limits
         self._interfaces = interfaces
@@ -75,20 +85,32 @@ class Collector:
         return True
 
     def metrics(self) -> Sequence[Metric]:
-        """What this machine has of it, with the alarms that its devices declare. What is there and fails is among them."""
+        """What this machine has of it, with the alarms that its devices declare.
+
+        What is there and fails is among them.
+        """
         found = self.read(now_ns())
-        return [metric for metric in self.measures if isinstance(value := found.get(metric.name, math.nan), str) or math.isfinite(value)]
+        return [
+            metric
+            for metric in self.measures
+            if isinstance(value := found.get(metric.name, math.nan), str) or math.isfinite(value)
+        ]
 
     def read(self, now: int) -> Mapping[str, Value]:
-        """The values by name at `now` (ns of a monotonic clock), also of parts that people may want to tell apart, such as a disk."""
+        """The values by name at `now` (ns of a monotonic clock), also of parts that people may want
+        to tell apart, such as a disk.
+        """
         raise NotImplementedError
 
 
-EVERY = 10 * SECOND
+SLOW_INTERVAL_NS = 10 * SECOND
 
 
-class Source:
-    """A file of the kernel that is read again and again. It stays open: on a machine at rest, opening it takes as long as reading it."""
+class KernelFile:
+    """A file of the kernel that is read again and again.
+
+    It stays open: on a machine at rest, opening it takes as long as reading it.
+    """
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -106,12 +128,13 @@ class Source:
 
     @staticmethod
     def _read(descriptor: int) -> bytes:
-        found = os.pread(descriptor, LARGEST_READ, 0)
-        while more := os.pread(descriptor, LARGEST_READ, len(found)):
+        found = os.pread(descriptor, READ_CHUNK_BYTES, 0)
+        while more := os.pread(descriptor, READ_CHUNK_BYTES, len(found)):
             found += more
         return found
 
-    def close(self, close: Callable[[int], None] = os.close) -> None:  # when a program ends, `os` may be gone before the source
+    # When a program ends, `os` may be gone before the source.
+    def close(self, close: Callable[[int], None] = os.close) -> None:
         if self._descriptor is not None:
             close(self._descriptor)
             self._descriptor = None
@@ -119,40 +142,41 @@ class Source:
     __del__ = close
 
 
-def content(path: Path, encoding: str = "ascii", errors: str = "replace") -> str:
+def read_text(path: Path, encoding: str = "ascii", errors: str = "replace") -> str:
     """What a file of the kernel says. Raises `OSError`."""
-    return Source(path).read(encoding, errors)
+    return KernelFile(path).read(encoding, errors)
 
 
-def word(path: Path, encoding: str = "ascii") -> str:
+def read_or_empty(path: Path, encoding: str = "ascii") -> str:
     """The content of a file, empty if it cannot be read."""
     try:
-        return content(path, encoding).strip()
+        return read_text(path, encoding).strip()
     except OSError:  # ENODEV and the like come from devices that are gone or asleep
         return ""
 
 
-def number(path: Path) -> float:
+def read_number(path: Path) -> float:
     """The number in a file, NaN if it cannot be read."""
     try:
-        return float(word(path))
+        return float(read_or_empty(path))
     except ValueError:
         return math.nan
 
 
-def entries(text: str) -> Mapping[str, int]:
+def parse_key_values(text: str) -> Mapping[str, int]:
     """The numbers in lines such as "MemTotal: 1024 kB". Lines of another kind are left out."""
-    return {name: int(number) for name, number in ENTRY.findall(text)}
+    return {name: int(number) for name, number in KEY_VALUE_LINE.findall(text)}
 
 
-def cores(root: Path) -> int:
+def count_cores(root: Path) -> int:
     """How many processors a machine has."""
-    lines = word(root / "proc/stat").splitlines()
+    lines = read_or_empty(root / "proc/stat").splitlines()
     return sum(line[:3] == "cpu" and line[3:4].isdigit() for line in lines) or os.cpu_count() or 1
 
 
-class Counters:
-    """Counters that rise, such as the bytes of network interfaces, and how much they have risen since the last reading.
+class RateCounter:
+    """Counters that rise, such as the bytes of network interfaces, and how much they have risen
+    since the last reading.
 
     No real one moves more than `fastest` a second: a driver has made that up.
     """
@@ -164,14 +188,18 @@ class Counters:
     def rate(self, counts: Mapping[str, int], now: int) -> float:
         """The sum of what all moved since then, a second; NaN at first, and if no time has passed.
 
-        What is seen for the first time counts from its next reading on: what it moved before is not of this interval.
+        What is seen for the first time counts from its next reading on: what it moved before is not
+        of this interval.
         """
         last, self._last = self._last, (now, counts)
         if last is None or (seconds := (now - last[0]) / SECOND) <= 0:
             return math.nan
         before, total = last[1], 0
         for name, count in counts.items():
-            if name in before and (moved := self._moved(before[name], count)) <= self._fastest * seconds:
+            if (
+                name in before
+                and (moved := self._moved(before[name], count)) <= self._fastest * seconds
+            ):
                 total += moved
         return total / seconds
 
@@ -184,7 +212,7 @@ class Counters:
         return count  # it began again, at 0 or after 2^32
 
 
-def parsed(lines: Iterable[str], parse: Callable[[str], Entry]) -> Iterator[Entry]:
+def parse_lines(lines: Iterable[str], parse: Callable[[str], Entry]) -> Iterator[Entry]:
     """What `parse` makes of each line. One that it cannot read is left out."""
     for line in lines:
         try:

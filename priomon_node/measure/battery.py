@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from priomon_core.metrics import BATTERY
-from priomon_node.measure import Collector, Value, number, word
+from priomon_node.measure import Collector, Value, read_number, read_or_empty
 
-MOST = 110.0  # %: some count on while they are full
+MAX_PLAUSIBLE_PERCENT = 110.0  # %: some count on while they are full
 
 
 class Battery(Collector):
@@ -26,6 +26,16 @@ class Battery(Collector):
 
     def _charges(self) -> list[float]:
         supplies = self._root.glob("sys/class/power_supply/*")
-        ours = (each for each in supplies if word(each / "type") in ("Battery", "UPS") and word(each / "scope") != "Device")
-        charges = (number(each / "capacity") for each in ours if word(each / "present") != "0")  # else its bay is empty
-        return [min(charge, 100.0) for charge in charges if 0 <= charge <= MOST]
+        ours = (
+            each
+            for each in supplies
+            if read_or_empty(each / "type") in ("Battery", "UPS")
+            and read_or_empty(each / "scope") != "Device"
+        )
+        # Else its bay is empty.
+        charges = (
+            read_number(each / "capacity")
+            for each in ours
+            if read_or_empty(each / "present") != "0"
+        )
+        return [min(charge, 100.0) for charge in charges if 0 <= charge <= MAX_PLAUSIBLE_PERCENT]

@@ -1,4 +1,6 @@
-"""How an agent meets the network: its socket and keys, its own address and those of others, NAT and relays, invitations."""
+"""How an agent meets the network: its socket and keys, its own address and those of others, NAT and
+relays, invitations.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +10,7 @@ Key = TypeVar("Key")
 Value = TypeVar("Value")
 
 
-class Latest(dict[Key, Value]):
+class BoundedDict(dict[Key, Value]):
     """The entries that were set last, `most` at most: forged addresses cannot exhaust the memory."""
 
     def __init__(self, most: int) -> None:

@@ -1,22 +1,25 @@
-"""Chooses the address at which each peer is contacted, using path validation as in QUIC (RFC 9000, section 8.2).
+"""Chooses the address at which each peer is contacted, using path validation as in QUIC (RFC 9000,
+section 8.2).
 
-A peer announces one address, but a machine can have several, and not every peer can reach every one of them. The source addresses of a
-peer's datagrams are therefore candidates for reaching it. They cannot be trusted as they are: authentication does not cover the source
-address, so anybody can record a datagram and replay it from somewhere else. A candidate is used only after it has answered a challenge with
-a random number, and only while the announced address does not answer.
+A peer announces one address, but a machine can have several, and not every peer can reach every one
+of them. The source addresses of a peer's datagrams are therefore candidates for reaching it. They
+cannot be trusted as they are: authentication does not cover the source address, so anybody can
+record a datagram and replay it from somewhere else. A candidate is used only after it has answered
+a challenge with a random number, and only while the announced address does not answer.
 
     challenge   1 B 0xE3, 8 B random number, 4 B zeros
     response    the challenge, then the 4 B key of the node that responds
 
-A challenge has the layout of a NAT question (see nat.py) from a node with the key 0. Releases 0.1.0 and 0.2.0 answer it as such, which
-proves that the path works, but not which node is at its end.
+A challenge has the layout of a NAT question (see nat.py) from a node with the key 0. Releases 0.1.0
+and 0.2.0 answer it as such, which proves that the path works, but not which node is at its end.
 
-A peer that is only heard from its announced address has no state here and is never challenged. Other peers are challenged when they are
-first heard from another address, when a probe in either direction goes unanswered, and otherwise every ten minutes.
+A peer that is only heard from its announced address has no state here and is never challenged.
+Other peers are challenged when they are first heard from another address, when a probe in either
+direction goes unanswered, and otherwise every ten minutes.
 
-A peer behind NAT announces no usable address, and its router picks a new port whenever a mapping has expired. Challenging each new port
-would add two datagrams to most exchanges. So a new port on the peer's known router is accepted at once, unless the previous one is still
-in use.
+A peer behind NAT announces no usable address, and its router picks a new port whenever a mapping
+has expired. Challenging each new port would add two datagrams to most exchanges. So a new port on
+the peer's known router is accepted at once, unless the previous one is still in use.
 """
 
 from __future__ import annotations
@@ -27,9 +30,15 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from priomon_core.config import SECOND
-from priomon_core.identity import KEY_BYTES, Address, home_of, machine_of, router_of
-from priomon_core.relays import HOLE
-from priomon_node.network import Latest
+from priomon_core.identity import (
+    KEY_BYTES,
+    Address,
+    describe_router,
+    local_address_of,
+    nat_group_of,
+)
+from priomon_core.relays import NAT_TIMEOUT_NS
+from priomon_node.network import BoundedDict
 
 FORMAT = b"\xe3"
 NONCE_BYTES = 8
@@ -49,7 +58,10 @@ MAX_INTERVAL_NS = 600 * SECOND
 
 @dataclass(slots=True)
 class Path:
-    """One address of a peer. `unanswered_since` is the time of the first challenge after its last response."""
+    """One address of a peer.
+
+    `unanswered_since` is the time of the first challenge after its last response.
+    """
 
     validated: bool = False
     unanswered_since: int | None = None
@@ -66,11 +78,13 @@ class Path:
 
 
 class PeerPaths:
-    """The known addresses of one peer, and the `current` one, which is None until a peer behind NAT has one."""
+    """The known addresses of one peer, and the `current` one, which is None until a peer behind NAT
+    has one.
+    """
 
     def __init__(self, announced: Address, key: int | None) -> None:
         self.key = key
-        self.direct = announced if home_of(announced.host) is None else None
+        self.direct = announced if nat_group_of(announced.host) is None else None
         """The announced address, unless the peer is behind NAT."""
         self.current = self.direct
         self.paths: dict[Address, Path] = {}
@@ -86,23 +100,37 @@ class PeerPaths:
     def add(self, source: Address) -> None:
         """Remember a candidate, and drop the least recently heard one if there are too many."""
         self.paths[source] = self.paths.pop(source, Path())
-        candidates = [address for address in self.paths if address not in (self.direct, self.current)]
+        candidates = [
+            address for address in self.paths if address not in (self.direct, self.current)
+        ]
         if len(candidates) > MAX_CANDIDATES:
             del self.paths[candidates[0]]
 
     def best(self, now: int) -> Address | None:
-        """Return the announced address if it works, else the current one, else any other that works."""
+        """Return the announced address if it works, else the current one, else any other that
+        works.
+        """
         for address in (self.direct, self.current, *self.paths):
             if address is not None and self.paths[address].works(now):
                 return address
         # Nothing answers. That may be packet loss, so wait before giving up the current address.
-        if self.direct is not None and self.current is not None and self.paths[self.current].silence(now) > CHALLENGE_LIFETIME_NS:
+        if (
+            self.direct is not None
+            and self.current is not None
+            and self.paths[self.current].silence(now) > CHALLENGE_LIFETIME_NS
+        ):
             return self.direct
         return self.current
 
     def is_direct_confirmed(self, now: int) -> bool:
-        """Return whether the announced address has answered a challenge and has not gone silent since."""
-        return self.direct is not None and self.direct_has_answered and self.paths[self.direct].works(now)
+        """Return whether the announced address has answered a challenge and has not gone silent
+        since.
+        """
+        return (
+            self.direct is not None
+            and self.direct_has_answered
+            and self.paths[self.direct].works(now)
+        )
 
 
 class Challenge(NamedTuple):
@@ -116,7 +144,8 @@ class Challenge(NamedTuple):
 class PathSelector:
     """Tracks the paths to all peers, which are identified by their announced addresses.
 
-    `own_key` returns this node's key and `key_at` that of a peer. `send` sends a payload to exactly the given address. `clock` returns ns.
+    `own_key` returns this node's key and `key_at` that of a peer. `send` sends a payload to exactly
+    the given address. `clock` returns ns.
     """
 
     def __init__(
@@ -132,11 +161,13 @@ class PathSelector:
         self._send = send
         self._clock = clock
         self._report = report
-        self._peers = Latest[Address, PeerPaths](MAX_PEERS)
-        self._challenges = Latest[bytes, Challenge](MAX_OPEN_CHALLENGES)
+        self._peers = BoundedDict[Address, PeerPaths](MAX_PEERS)
+        self._challenges = BoundedDict[bytes, Challenge](MAX_OPEN_CHALLENGES)
 
-    def heard(self, announced: Address, source: Address) -> None:
-        """Record that an authenticated datagram of a peer came from `source`, and validate that address if necessary."""
+    def record_source(self, announced: Address, source: Address) -> None:
+        """Record that an authenticated datagram of a peer came from `source`, and validate that
+        address if necessary.
+        """
         peer = self._find(announced)
         if peer is None:
             if source == announced:
@@ -160,10 +191,12 @@ class PathSelector:
         peer.add(source)
         self._validate(announced, peer, interval, now)
 
-    def pinged(self, announced: Address, has_claims: bool) -> None:
-        """Record a ping to or from a peer, and validate its addresses again if that indicates lost datagrams.
+    def record_ping(self, announced: Address, has_claims: bool) -> None:
+        """Record a ping to or from a peer, and validate its addresses again if that indicates lost
+        datagrams.
 
-        A single ping is routine. A repeated one means that an answer is overdue, and one with claims that a node is accused.
+        A single ping is routine. A repeated one means that an answer is overdue, and one with
+        claims that a node is accused.
         """
         peer = self._find(announced)
         if peer is None or peer.direct is None:
@@ -175,24 +208,31 @@ class PathSelector:
             self._validate(announced, peer, MIN_INTERVAL_NS, now)
 
     def destinations(self, announced: Address) -> list[Address]:
-        """Return the addresses for a datagram to a peer: the current one, then others to try if the kernel has no route there."""
+        """Return the addresses for a datagram to a peer: the current one, then others to try if the
+        kernel has no route there.
+        """
         peer = self._find(announced)
         if peer is None:
-            return [announced] if home_of(announced.host) is None else []
+            return [announced] if nat_group_of(announced.host) is None else []
         now = self._clock()
         current = self._update(announced, peer, now)
         if current is None:
             return []
         if peer.direct not in (None, current):
-            self._validate(announced, peer, MAX_INTERVAL_NS, now)  # the announced address may work again
-        others = [address for address, path in peer.paths.items() if address != current and path.works(now)]
+            # The announced address may work again.
+            self._validate(announced, peer, MAX_INTERVAL_NS, now)
+        others = [
+            address
+            for address, path in peer.paths.items()
+            if address != current and path.works(now)
+        ]
         return [current, *others]
 
     def current(self, announced: Address) -> Address | None:
         """Return the address in use for a peer, or None if it is behind NAT and has no path."""
         peer = self._find(announced)
         if peer is None:
-            return announced if home_of(announced.host) is None else None
+            return announced if nat_group_of(announced.host) is None else None
         return self._update(announced, peer, self._clock())
 
     def alternatives(self) -> dict[Address, Address]:
@@ -200,7 +240,11 @@ class PathSelector:
         found = {}
         for announced in list(self._peers):
             current = self.current(announced)
-            if current is not None and current != announced and home_of(announced.host) is None:
+            if (
+                current is not None
+                and current != announced
+                and nat_group_of(announced.host) is None
+            ):
                 found[announced] = current
         return found
 
@@ -210,11 +254,16 @@ class PathSelector:
         return peer is not None and peer.is_direct_confirmed(self._clock())
 
     def peer_at(self, address: Address) -> Address | None:
-        """Return the peer that an ICMP error from `address` is about, or None if that peer may be reachable elsewhere."""
+        """Return the peer that an ICMP error from `address` is about, or None if that peer may be
+        reachable elsewhere.
+        """
         now = self._clock()
         peer = self._find(address)
         if peer is not None:
-            is_validating = peer.last_validation is not None and now - peer.last_validation < RESPONSE_TIMEOUT_NS
+            is_validating = (
+                peer.last_validation is not None
+                and now - peer.last_validation < RESPONSE_TIMEOUT_NS
+            )
             if is_validating or self._update(address, peer, now) != address:
                 return None
         elif self._key_at(address) is None:
@@ -231,14 +280,19 @@ class PathSelector:
         challenge = self._challenges.get(nonce)
         if challenge is None:
             return None
-        is_from_peer = len(rest) == KEY_BYTES and int.from_bytes(rest) == self._key_at(challenge.announced)
+        is_from_peer = len(rest) == KEY_BYTES and int.from_bytes(rest) == self._key_at(
+            challenge.announced
+        )
         if is_from_peer or len(rest) in LEGACY_RESPONSE_BYTES:
             del self._challenges[nonce]
             self._accept(challenge)
         return None
 
     def _find(self, announced: Address) -> PeerPaths | None:
-        """Return the paths of a peer. Forget them if another node or generation announces that address now."""
+        """Return the paths of a peer.
+
+        Forget them if another node or generation announces that address now.
+        """
         peer = self._peers.get(announced)
         if peer is not None and peer.direct is not None and peer.key != self._key_at(announced):
             del self._peers[announced]
@@ -248,7 +302,11 @@ class PathSelector:
     def _accept(self, challenge: Challenge) -> None:
         now = self._clock()
         peer = self._find(challenge.announced)
-        if peer is None or challenge.address not in peer.paths or now - challenge.sent_at > CHALLENGE_LIFETIME_NS:
+        if (
+            peer is None
+            or challenge.address not in peer.paths
+            or now - challenge.sent_at > CHALLENGE_LIFETIME_NS
+        ):
             return
         peer.paths[challenge.address] = Path(validated=True)
         if challenge.address == peer.direct:
@@ -279,10 +337,12 @@ class PathSelector:
 
     @staticmethod
     def _is_new_nat_mapping(announced: Address, peer: PeerPaths, source: Address, now: int) -> bool:
-        """Return whether `source` is on a host where the peer is expected, and no earlier mapping is still in use."""
-        expected_hosts = [router_of(announced), machine_of(announced).host]
+        """Return whether `source` is on a host where the peer is expected, and no earlier mapping
+        is still in use.
+        """
+        expected_hosts = [describe_router(announced), local_address_of(announced).host]
         if peer.current is not None:
-            if now - peer.last_heard < HOLE:
+            if now - peer.last_heard < NAT_TIMEOUT_NS:
                 return False
             expected_hosts.append(peer.current.host)
         return source.host in expected_hosts
@@ -290,4 +350,6 @@ class PathSelector:
 
 def is_path_validation(datagram: bytes) -> bool:
     """Return whether a payload is a challenge or the response to one."""
-    return datagram[:1] == FORMAT and datagram[CHALLENGE_BYTES - KEY_BYTES : CHALLENGE_BYTES] == NO_KEY
+    return (
+        datagram[:1] == FORMAT and datagram[CHALLENGE_BYTES - KEY_BYTES : CHALLENGE_BYTES] == NO_KEY
+    )

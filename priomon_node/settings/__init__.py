@@ -1,1 +1,3 @@
-"""The settings of an agent: what there is, how people write it, and the names that it had in earlier releases."""
+"""The settings of an agent: what there is, how people write it, and the names that it had in
+earlier releases.
+"""

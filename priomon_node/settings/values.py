@@ -1,7 +1,8 @@
 """What people write as the settings of an agent, and what that means.
 
-Each reader takes a value as written and returns it, or raises a `SettingError` that says what was expected. YAML is read as text with its
-place in the file: no scalar is guessed to be a number or a boolean.
+Each reader takes a value as written and returns it, or raises a `SettingError` that says what was
+expected. YAML is read as text with its place in the file: no scalar is guessed to be a number or a
+boolean.
 """
 
 from __future__ import annotations
@@ -17,53 +18,73 @@ from ipaddress import IPv6Address, ip_address
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
-from priomon_core.config import STRATEGIES, Kind
+from priomon_core.config import STRATEGIES, PluginKind
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.identity import Address, Identity, checked_tag, shortened
+from priomon_core.identity import Address, Identity, shorten_name, validate_tag
 
-LARGEST_FILE = 1_000_000  # bytes; settings are text that a person wrote
-FEW = 20  # mistakes or warnings that are told at a time
-TYPO = 0.82  # how like a known name a mistyped one is, by `difflib`; known names are less alike, which a test sees to
+MAX_FILE_BYTES = 1_000_000  # bytes; settings are text that a person wrote
+MAX_REPORTED_PROBLEMS = 20  # mistakes or warnings that are told at a time
+# How like a known name a mistyped one is, by `difflib`; known names are less alike, which a test
+# sees to.
+TYPO_SIMILARITY = 0.82
 
 Result = TypeVar("Result")
 
 
 class SettingsError(PriomonError, ValueError):
-    """Settings are wrong; `problems` has a line for every mistake, with its place and what was expected. The message has the first few."""
+    """Settings are wrong; `problems` has a line for every mistake, with its place and what was
+    expected.
+
+    The message has the first few.
+    """
 
     def __init__(self, problems: Iterable[str]) -> None:
         self.problems = tuple(problems)
-        super().__init__("\n".join(few(self.problems)))
+        super().__init__("\n".join(truncate_problems(self.problems)))
 
 
 class SettingWarning(UserWarning):
-    """Something in the settings is ignored, or should be changed; the message says what, and where it stands."""
+    """Something in the settings is ignored, or should be changed; the message says what, and where
+    it stands.
+    """
 
 
-def few(lines: Sequence[str]) -> list[str]:
+def truncate_problems(lines: Sequence[str]) -> list[str]:
     """The first lines, and how many more there are: a wrong file may have thousands of mistakes."""
-    return [*lines[:FEW], *([f"and {len(lines) - FEW:,} more"] if len(lines) > FEW else [])]
+    return [
+        *lines[:MAX_REPORTED_PROBLEMS],
+        *(
+            [f"and {len(lines) - MAX_REPORTED_PROBLEMS:,} more"]
+            if len(lines) > MAX_REPORTED_PROBLEMS
+            else []
+        ),
+    ]
 
 
 @dataclass(frozen=True, slots=True)
-class Written:
-    """A value as written, its place ("agent.yaml:3", "flag --bind"), and the folder that paths in it are relative to."""
+class RawValue:
+    """A value as written, its place ("agent.yaml:3", "flag --bind"), and the folder that paths in
+    it are relative to.
+    """
 
-    value: str | list[Written] | dict[str, Written]
-    place: str
+    value: str | list[RawValue] | dict[str, RawValue]
+    location: str
     folder: Path = Path()
 
 
-def text(written: Written) -> str:
+def parse_text(written: RawValue) -> str:
     """One value. Raises `SettingError` for a list, a mapping or nothing."""
     if not isinstance(written.value, str) or not (found := written.value.strip()):
-        raise SettingError(f"expected one value, found {'nothing' if isinstance(written.value, str) else 'a list or a mapping'}")
+        raise SettingError(
+            "expected one value, found "
+            f"{'nothing' if isinstance(written.value, str) else 'a list or a mapping'}"
+        )
     return found
 
 
-def number(written: Written) -> float:
+def parse_number(written: RawValue) -> float:
     """A finite number. Raises `SettingError`."""
-    found = text(written)
+    found = parse_text(written)
     try:
         value = float(found)
     except ValueError:
@@ -73,11 +94,11 @@ def number(written: Written) -> float:
     return value
 
 
-def between(lowest: float, highest: float, unit: str) -> Callable[[Written], float]:
+def number_between(lowest: float, highest: float, unit: str) -> Callable[[RawValue], float]:
     """Reads a number from `lowest` to `highest`, in `unit`."""
 
-    def read(written: Written) -> float:
-        value = number(written)
+    def read(written: RawValue) -> float:
+        value = parse_number(written)
         if not lowest <= value <= highest:
             raise SettingError(f"expected {lowest:g} to {highest:g} {unit}, found {value:g}")
         return value
@@ -85,87 +106,101 @@ def between(lowest: float, highest: float, unit: str) -> Callable[[Written], flo
     return read
 
 
-def duration(written: Written) -> float:
+def parse_duration(written: RawValue) -> float:
     """Seconds, from a time such as 90, 90s, 10m, 2h or 1d. Raises `SettingError`."""
-    found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([smhd]?)", text(written).lower())
+    found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([smhd]?)", parse_text(written).lower())
     if found is None:
-        raise SettingError(f"expected a time such as 90s, 10m, 2h or 1d, found {text(written)!r}")
+        raise SettingError(
+            f"expected a time such as 90s, 10m, 2h or 1d, found {parse_text(written)!r}"
+        )
     return float(found[1]) * {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}[found[2]]
 
 
-def in_megabytes(size: float) -> str:
+def format_megabytes(size: float) -> str:
     """A size such as 10MB or 2.5MB, rounded up."""
     return f"{-(-size // 100_000) / 10:g}MB"
 
 
-def one_of(*words: str) -> Callable[[Written], str]:
+def one_of(*words: str) -> Callable[[RawValue], str]:
     """Reads one of some words, in any case."""
 
-    def read(written: Written) -> str:
-        if (found := text(written).lower()) not in words:
+    def read(written: RawValue) -> str:
+        if (found := parse_text(written).lower()) not in words:
             raise SettingError(f"expected {', '.join(words[:-1])} or {words[-1]}, found {found!r}")
         return found
 
     return read
 
 
-def name_of(kind: Kind) -> Callable[[Written], str]:
+def plugin_name(kind: PluginKind) -> Callable[[RawValue], str]:
     """Reads the name of a class of this kind; a built-in one in any case."""
 
-    def read(written: Written) -> str:
-        found = text(written)
+    def read(written: RawValue) -> str:
+        found = parse_text(written)
         name = found.lower() if found.lower() in kind.built_in else found
-        kind.place(name)
+        kind.resolve(name)
         return name
 
     return read
 
 
-def truth(written: Written) -> bool:
+def parse_bool(written: RawValue) -> bool:
     """A boolean, also as people write it in environment variables."""
     return one_of("true", "false", "yes", "no", "1", "0")(written) in ("true", "yes", "1")
 
 
-def path(written: Written) -> Path:
+def parse_path(written: RawValue) -> Path:
     """A path, relative to the settings file."""
-    return written.folder / Path(text(written)).expanduser()
+    return written.folder / Path(parse_text(written)).expanduser()
 
 
-def mistyped(name: str, known: Iterable[str]) -> str:
-    """Which of the `known` names somebody meant to type; empty if `name` is another one."""
+def suggest_name(name: str, known: Iterable[str]) -> str:
+    """Which of the `known` names somebody meant to type; empty if `parse_node_name` is another one."""
     from difflib import get_close_matches  # costs an agent without mistakes no memory
 
-    close = get_close_matches(name, known := [*known], n=1, cutoff=TYPO)
+    close = get_close_matches(name, known := [*known], n=1, cutoff=TYPO_SIMILARITY)
     return next(iter(close or (each for each in known if _is_one_slip(name, each))), "")
 
 
 def _is_one_slip(name: str, known: str) -> bool:
-    """Whether they differ by one letter, or by two neighbours that changed places. In short names `difflib` misses that."""
-    same = next((i for i, (a, b) in enumerate(zip(name, known, strict=False)) if a != b), min(len(name), len(known)))
+    """Whether they differ by one letter, or by two neighbours that changed places.
+
+    In short names `difflib` misses that.
+    """
+    same = next(
+        (i for i, (a, b) in enumerate(zip(name, known, strict=False)) if a != b),
+        min(len(name), len(known)),
+    )
     rest, meant = name[same:], known[same:]
     return rest[1:] in (meant, meant[1:]) or rest in (meant[1:], meant[1::-1] + meant[2:])
 
 
-def ignore(name: str, known: Iterable[str], place: str, what: str) -> None:
-    """Warn that a `name` in the settings is ignored, since only another release knows it. Raises `SettingError` if it is mistyped.
+def warn_unknown_name(name: str, known: Iterable[str], place: str, what: str) -> None:
+    """Warn that a `parse_node_name` in the settings is ignored, since only another release knows
+    it. Raises `SettingError` if it is mistyped.
 
     `what` says what there is none of, such as "setting bindd".
     """
-    if meant := mistyped(name, known):
+    if meant := suggest_name(name, known):
         raise SettingError(f"there is no {what}; did you mean {meant}?")
     warnings.warn(f"{place}: this release has no {what}", SettingWarning, stacklevel=2)
 
 
-def read_keys(keys: Mapping[str, Written], readers: Mapping[str, Callable[[Written], Any]], name: str) -> dict[str, Any]:
-    """The values of the keys of an entry called `name`. Raises `SettingsError` with every mistake."""
+def read_keys(
+    keys: Mapping[str, RawValue], readers: Mapping[str, Callable[[RawValue], Any]], name: str
+) -> dict[str, Any]:
+    """The values of the keys of an entry called `parse_node_name`.
+
+    Raises `SettingsError` with every mistake.
+    """
     found, problems = {}, []
     for key, written in keys.items():
-        place = f"{written.place}: {name}.{key}"
+        place = f"{written.location}: {name}.{key}"
         try:
             if key in readers:
                 found[key] = readers[key](written)
             else:
-                ignore(key, readers, place, "such key")
+                warn_unknown_name(key, readers, place, "such key")
         except SettingError as error:
             problems.append(f"{place}: {error}")
     if problems:
@@ -173,17 +208,17 @@ def read_keys(keys: Mapping[str, Written], readers: Mapping[str, Callable[[Writt
     return found
 
 
-def heed(read: Callable[[], Result], tell: Callable[[str], object]) -> Result:
+def collect_warnings(read: Callable[[], Result], tell: Callable[[str], object]) -> Result:
     """What `read` returns. `tell` gets the warnings."""
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", SettingWarning)
         found = read()
-    for line in few([str(each.message) for each in caught]):
+    for line in truncate_problems([str(each.message) for each in caught]):
         tell(line)
     return found
 
 
-def read_file(file: Path) -> dict[str, Written]:
+def read_file(file: Path) -> dict[str, RawValue]:
     """The top-level keys of a YAML file with their values. Raises `SettingsError`."""
     import yaml  # no agent without a file needs it
 
@@ -200,29 +235,36 @@ def read_file(file: Path) -> dict[str, Written]:
     def place(node: yaml.Node) -> str:
         return f"{file}:{node.start_mark.line + 1}"
 
-    def build(node: yaml.Node) -> Written:
-        value: str | list[Written] | dict[str, Written]
+    def build(node: yaml.Node) -> RawValue:
+        value: str | list[RawValue] | dict[str, RawValue]
         if isinstance(node, yaml.MappingNode):
             value = {}
             for key, item in node.value:
                 if not isinstance(key, yaml.ScalarNode):
-                    problems.append(f"{place(key)}: expected text as a key, found a list or a mapping")
+                    problems.append(
+                        f"{place(key)}: expected text as a key, found a list or a mapping"
+                    )
                 elif key.value in value:
-                    problems.append(f"{place(key)}: found the key {key.value} twice, first at {value[key.value].place}")
+                    problems.append(
+                        f"{place(key)}: found the key {key.value} twice, "
+                        f"first at {value[key.value].location}"
+                    )
                 else:
                     built = build(item)
-                    value[key.value] = Written(built.value, place(key), file.parent)
+                    value[key.value] = RawValue(built.value, place(key), file.parent)
         elif isinstance(node, yaml.SequenceNode):
             value = [build(item) for item in node.value]
         else:
             value = node.value
-        return Written(value, place(node), file.parent)
+        return RawValue(value, place(node), file.parent)
 
     try:
         with file.open("rb") as opened:
-            raw = opened.read(LARGEST_FILE + 1)
-        if len(raw) > LARGEST_FILE:
-            raise SettingsError([f"{file}: found more than {LARGEST_FILE} bytes, expected settings in YAML"])
+            raw = opened.read(MAX_FILE_BYTES + 1)
+        if len(raw) > MAX_FILE_BYTES:
+            raise SettingsError(
+                [f"{file}: found more than {MAX_FILE_BYTES} bytes, expected settings in YAML"]
+            )
         node = yaml.compose(raw.decode(), Loader=Loader)
     except OSError as error:
         raise SettingsError([f"{file}: cannot be read: {error.strerror or error}"]) from None
@@ -237,7 +279,9 @@ def read_file(file: Path) -> dict[str, Written]:
     if node is None:
         return {}
     if not isinstance(node, yaml.MappingNode):
-        raise SettingsError([f"{place(node)}: expected keys such as 'bind: 127.0.0.1:7946' at the top"])
+        raise SettingsError(
+            [f"{place(node)}: expected keys such as 'bind: 127.0.0.1:7946' at the top"]
+        )
     built = build(node).value
     if problems:
         raise SettingsError(problems)
@@ -247,33 +291,46 @@ def read_file(file: Path) -> dict[str, Written]:
 
 GOSSIP_PORT = 7946
 HTTP_PORT = 7947
-LONGEST_CLUSTER = 63  # bytes
+MAX_CLUSTER_NAME_BYTES = 63  # bytes
 
 
-def name(written: Written) -> str:
-    return Identity(shortened(text(written)), 1, Address("127.0.0.1", 1)).name
+def parse_node_name(written: RawValue) -> str:
+    return Identity(shorten_name(parse_text(written)), 1, Address("127.0.0.1", 1)).name
 
 
-def cluster(written: Written) -> str:
-    name = text(written)
-    if not name.isprintable() or len(name.encode()) > LONGEST_CLUSTER:
-        raise SettingError(f"expected at most {LONGEST_CLUSTER} bytes of printable characters, found {name!r}")
+def parse_cluster_name(written: RawValue) -> str:
+    name = parse_text(written)
+    if not name.isprintable() or len(name.encode()) > MAX_CLUSTER_NAME_BYTES:
+        raise SettingError(
+            f"expected at most {MAX_CLUSTER_NAME_BYTES} bytes of printable characters, "
+            f"found {name!r}"
+        )
     return name
 
 
 def parse_address(written: str, default_port: int | None = None, lowest_port: int = 1) -> Address:
-    """The address in `host:port` or `[IPv6]:port`; without a port the default one, if there is one. Raises `SettingError`."""
-    if default_port is not None and not written.endswith(f":{default_port}"):  # else somebody forgot the brackets
+    """The address in `host:port` or `[IPv6]:port`; without a port the default one, if there is one.
+
+    Raises `SettingError`.
+    """
+    # Else somebody forgot the brackets.
+    if default_port is not None and not written.endswith(f":{default_port}"):
         with suppress(ValueError):
             return Address(str(IPv6Address(written)), default_port)
     found = re.fullmatch(r"(?:\[([^\[\]]+)\]|([^\[\]:\s/]+))(?::(\d{1,5}))?", written)
-    if found is None or (found[2] or "").isdecimal():  # a port alone would be taken for an address such as 0.0.31.14
-        raise SettingError(f"expected host:port, such as 10.0.0.1:{GOSSIP_PORT} or [fd00::1]:{GOSSIP_PORT}, found {written!r}")
+    # A port alone would be taken for an address such as 0.0.31.14.
+    if found is None or (found[2] or "").isdecimal():
+        raise SettingError(
+            f"expected host:port, such as 10.0.0.1:{GOSSIP_PORT} or [fd00::1]:{GOSSIP_PORT}, "
+            f"found {written!r}"
+        )
     port = int(found[3]) if found[3] else default_port
     if port is None:
         raise SettingError(f"expected host:port, found {written!r} without a port")
     if not lowest_port <= port < 65536:
-        raise SettingError(f"expected a port from {lowest_port} to 65535, found {port} in {written!r}")
+        raise SettingError(
+            f"expected a port from {lowest_port} to 65535, found {port} in {written!r}"
+        )
     if found[1]:
         try:
             ip_address(found[1])
@@ -282,19 +339,19 @@ def parse_address(written: str, default_port: int | None = None, lowest_port: in
     return Address(found[1] or found[2], port)
 
 
-def bound(default_port: int) -> Callable[[Written], Address]:
-    return lambda written: parse_address(text(written), default_port, lowest_port=0)
+def listen_address(default_port: int) -> Callable[[RawValue], Address]:
+    return lambda written: parse_address(parse_text(written), default_port, lowest_port=0)
 
 
-def unless(word: str, read: Callable[[Written], Any]) -> Callable[[Written], Any]:
+def optional(word: str, read: Callable[[RawValue], Any]) -> Callable[[RawValue], Any]:
     """As `read`, and None for `word` or nothing."""
     return lambda written: None if written.value in ("", word) else read(written)
 
 
-def each(read: Callable[[str], Any]) -> Callable[[Written], tuple[Any, ...]]:
+def list_of(read: Callable[[str], Any]) -> Callable[[RawValue], tuple[Any, ...]]:
     """A tuple from a list, or from text with commas; `none` is an empty one."""
 
-    def split(written: Written) -> Iterable[str]:
+    def split(written: RawValue) -> Iterable[str]:
         if isinstance(written.value, list):
             return (piece for item in written.value for piece in split(item))
         words = written.value.split(",") if isinstance(written.value, str) else ()
@@ -303,51 +360,61 @@ def each(read: Callable[[str], Any]) -> Callable[[Written], tuple[Any, ...]]:
     return lambda written: tuple(dict.fromkeys(read(piece) for piece in split(written)))
 
 
-def tag(written: str) -> str:
+def parse_tag(written: str) -> str:
     name, is_pair, value = written.partition("=")
     if not is_pair:
         raise SettingError(f"tag {written!r}: expected a name and a value, such as role=db")
-    return f"{name.strip()}={checked_tag(name.strip(), value.strip())}"
+    return f"{name.strip()}={validate_tag(name.strip(), value.strip())}"
 
 
-def tags(written: Written) -> tuple[str, ...]:
+def parse_tags(written: RawValue) -> tuple[str, ...]:
     """From words such as role=db, or in a file also from a mapping."""
     if isinstance(written.value, dict):
-        return tuple(tag(f"{name}={text(value)}") for name, value in written.value.items())
-    return cast(tuple[str, ...], each(tag)(written))
+        return tuple(
+            parse_tag(f"{name}={parse_text(value)}") for name, value in written.value.items()
+        )
+    return cast(tuple[str, ...], list_of(parse_tag)(written))
 
 
-def count(what: str, least: int = 1) -> Callable[[Written], int]:
-    def read(written: Written) -> int:
-        if not re.fullmatch(r"[1-9]\d?", found := text(written)) or int(found) < least:
+def small_count(what: str, least: int = 1) -> Callable[[RawValue], int]:
+    def read(written: RawValue) -> int:
+        if not re.fullmatch(r"[1-9]\d?", found := parse_text(written)) or int(found) < least:
             raise SettingError(f"expected {least} to 99 {what}, found {found!r}")
         return int(found)
 
     return read
 
 
-def megabytes(written: Written) -> float:
-    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?([MG])B", text(written), re.IGNORECASE)
+def parse_megabytes(written: RawValue) -> float:
+    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?([MG])B", parse_text(written), re.IGNORECASE)
     if found is None or not (megabytes := float(found[1]) * (1000 if found[2] in "gG" else 1)):
-        raise SettingError(f"expected a size such as 100 MB or 1 GB, found {text(written)!r}")
+        raise SettingError(f"expected a size such as 100 MB or 1 GB, found {parse_text(written)!r}")
     return megabytes
 
 
-def data(written: Written) -> int:
+def parse_data_budget(written: RawValue) -> int:
     """Bytes a month."""
-    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?([kMG])B/month", text(written), re.IGNORECASE)
-    budget = round(float(found[1]) * {"k": 1e3, "m": 1e6, "g": 1e9}[found[2].lower()]) if found else 0
+    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?([kMG])B/month", parse_text(written), re.IGNORECASE)
+    budget = (
+        round(float(found[1]) * {"k": 1e3, "m": 1e6, "g": 1e9}[found[2].lower()]) if found else 0
+    )
     if not budget:
-        raise SettingError(f"expected an amount such as 10MB/month or 1GB/month, found {text(written)!r}")
+        raise SettingError(
+            f"expected an amount such as 10MB/month or 1GB/month, found {parse_text(written)!r}"
+        )
     return budget
 
 
-def strategy(written: Written) -> str:
-    from priomon_core.strategy import needs_streams  # only a strategy that is named has to be looked at
+def parse_strategy(written: RawValue) -> str:
+    from priomon_core.strategy import (
+        needs_streams,  # only a strategy that is named has to be looked at
+    )
 
-    name = name_of(STRATEGIES)(written)
+    name = plugin_name(STRATEGIES)(written)
     if needs_streams(name):
-        raise SettingError(f"found {name}, which agents do not speak; expected another, such as tree")
+        raise SettingError(
+            f"found {name}, which agents do not speak; expected another, such as tree"
+        )
     return name
 
 
@@ -360,4 +427,4 @@ def is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
-FILE = unless("none", path)
+OPTIONAL_PATH = optional("none", parse_path)

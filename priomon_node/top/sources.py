@@ -1,4 +1,5 @@
-"""Who is asked for what the screen shows: an agent, or for the command `priomon` alone this process while no agent answers.
+"""Who is asked for what the screen shows: an agent, or for the command `priomon` alone this process
+while no agent answers.
 
 A thread asks, because an agent that hangs must not stop the keys.
 """
@@ -12,17 +13,18 @@ from threading import Event, Thread
 from typing import Protocol
 from urllib.parse import quote
 
-from priomon_node.client import Client, ClientError, Json, SilentError
+from priomon_node.client import Client, ClientError, Json, UnreachableError
 
-EVERY = 1.0  # seconds between two questions
+POLL_SECONDS = 1.0  # seconds between two questions
 
-HOUR = 3600
-FRESH = 10.0  # seconds for which the past of a machine need not be asked again
+HISTORY_SECONDS = 3600
+HISTORY_CACHE_SECONDS = 10.0  # seconds for which the past of a machine need not be asked again
 
 
 @dataclass(frozen=True, slots=True)
-class Past:
-    """The values of a machine in the last `seconds` by metric, at equal distances and None where nothing is known; and its events.
+class RecentHistory:
+    """The values of a machine in the last `seconds` by metric, at equal distances and None where
+    nothing is known; and its events.
 
     A value may be the mean of some time. `highest` is what each metric reached in all that time.
     """
@@ -37,58 +39,67 @@ class Past:
 class Details:
     """What is known of the machine `name` beside the overview; each part may be missing.
 
-    `readings` are by metric as in `priomon_node.web.view.nodes`, `told` says why the machine counts as alive or dead, and `disks` are as in
-    `priomon_node.web.view.machine`.
+    `readings` are by metric as in `priomon_node.machines.describe_nodes`, `told` says why the
+    machine counts as alive or dead, and `disks` are as in
+    `priomon_node.machines.describe_capacity`.
     """
 
     name: str = ""
     readings: Mapping[str, Json] = field(default_factory=dict)
-    told: Sequence[str] = ()
-    past: Past = field(default_factory=Past)
+    explanation: Sequence[str] = ()
+    history: RecentHistory = field(default_factory=RecentHistory)
     disks: Sequence[Json] = ()
 
 
 @dataclass(frozen=True, slots=True)
-class News:
-    """What was heard last. While nothing newer comes, `problem` says why, and `silent` for how many seconds."""
+class Snapshot:
+    """What was heard last.
+
+    While nothing newer comes, `problem` says why, and `silent` for how many seconds.
+    """
 
     overview: Json
     details: Details = field(default_factory=Details)
     problem: str = ""
-    silent: float = 0.0
+    stale_seconds: float = 0.0
 
 
 class Source(Protocol):
     """Knows all machines. Its methods raise `ClientError`."""
 
     def overview(self) -> Json:
-        """All machines, see `priomon_node.web.view.overview`."""
+        """All machines, see `priomon_node.machines.build_overview`."""
 
     def details(self, name: str, points: int) -> Details:
         """One machine, with so many points of its past."""
 
 
-class Asking:
-    """Asks `source` every second and calls `tell` after each answer. `first` is what is known already."""
+class Poller:
+    """Asks `source` every second and calls `tell` after each answer.
+
+    `first` is what is known already.
+    """
 
     def __init__(self, source: Source, first: Json, tell: Callable[[], None]) -> None:
         self._source = source
         self._tell = tell
-        self._newest = News(first)
+        self._newest = Snapshot(first)
         self._failure: BaseException | None = None
         self._opened: tuple[str, int] | None = None
         self._hurry = Event()
         Thread(target=self._run, name="asking", daemon=True).start()
 
     @property
-    def newest(self) -> News:
+    def latest(self) -> Snapshot:
         """What was heard last. Raises what ended the thread."""
         if self._failure is not None:
             raise self._failure
         return self._newest
 
-    def open(self, opened: tuple[str, int] | None) -> None:
-        """From now on, ask for the details of a machine too: its name, and how many points of its past."""
+    def follow(self, opened: tuple[str, int] | None) -> None:
+        """From now on, ask for the details of a machine too: its name, and how many points of its
+        past.
+        """
         if opened != self._opened:
             self._opened = opened
             self._hurry.set()
@@ -100,43 +111,64 @@ class Asking:
                 began, opened = time.monotonic(), self._opened
                 try:
                     overview = self._source.overview()
-                    self._newest = News(overview, self._source.details(*opened) if opened else Details())
+                    self._newest = Snapshot(
+                        overview, self._source.details(*opened) if opened else Details()
+                    )
                     heard = time.monotonic()
                 except ClientError as error:
-                    self._newest = replace(self._newest, problem=str(error), silent=time.monotonic() - heard)
+                    self._newest = replace(
+                        self._newest, problem=str(error), stale_seconds=time.monotonic() - heard
+                    )
                 self._tell()
-                self._hurry.wait(max(began + EVERY - time.monotonic(), 0))
+                self._hurry.wait(max(began + POLL_SECONDS - time.monotonic(), 0))
                 self._hurry.clear()
         except BaseException as error:
             self._failure = error
             self._tell()
 
 
-class Agent:
+class AgentSource:
     """An agent, asked over HTTP."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        self._past: tuple[tuple[str, int], float, Past] | None = None  # of which machine, from when, and what it was
+        # Of which machine, from when, and what it was.
+        self._past: tuple[tuple[str, int], float, RecentHistory] | None = None
 
     def overview(self) -> Json:
-        return self._client.ask("GET", "/v1/overview", "headline")
+        return self._client.request("GET", "/v1/overview", "headline")
 
     def details(self, name: str, points: int) -> Details:
-        """One machine. The agent may not know all of it: it may have no failure detection, or keep no history."""
+        """One machine. The agent may not know all of it: it may have no failure detection, or keep
+        no history.
+        """
         node = quote(name, safe="")
-        nodes = self._ask(f"/v1/nodes/{node}", "nodes").get("nodes") or [{"metrics": {}, "self": False}]
-        if self._past is None or self._past[0] != (name, points) or time.monotonic() - self._past[1] > FRESH:
-            found = self._ask(f"/v1/history/{node}?seconds={HOUR}&points={points}", "times")
+        nodes = self._ask(f"/v1/nodes/{node}", "nodes").get("nodes") or [
+            {"metrics": {}, "self": False}
+        ]
+        if (
+            self._past is None
+            or self._past[0] != (name, points)
+            or time.monotonic() - self._past[1] > HISTORY_CACHE_SECONDS
+        ):
+            found = self._ask(
+                f"/v1/history/{node}?seconds={HISTORY_SECONDS}&points={points}", "times"
+            )
             metrics = found.get("metrics", {})
             means = {metric: values["mean"] for metric, values in metrics.items()}
-            highs = {metric: max((high for high in values["high"] if high is not None), default=0.0) for metric, values in metrics.items()}
-            past = Past(HOUR if found.get("times") else 0, means, found.get("events", ()), highs)
+            highs = {
+                metric: max((high for high in values["high"] if high is not None), default=0.0)
+                for metric, values in metrics.items()
+            }
+            past = RecentHistory(
+                HISTORY_SECONDS if found.get("times") else 0, means, found.get("events", ()), highs
+            )
             self._past = (name, points), time.monotonic(), past
         return Details(
             name,
             nodes[0]["metrics"],
-            self._ask(f"/v1/why/{node}", "told").get("told", ())[:-1],  # the last is for those who know the protocol
+            # The last is for those who know the protocol.
+            self._ask(f"/v1/why/{node}", "told").get("told", ())[:-1],
             self._past[2],
             self._ask("/v1/status", "machine")["machine"]["storage"] if nodes[0]["self"] else (),
         )
@@ -144,17 +176,19 @@ class Agent:
     def _ask(self, path: str, field: str) -> Json:
         """An answer, empty if the agent refuses."""
         try:
-            return self._client.ask("GET", path, field)
-        except SilentError:
+            return self._client.request("GET", path, field)
+        except UnreachableError:
             raise
         except ClientError:
             return {}
 
 
-class Nearest:
-    """The agent, or this machine measured by this process until the agent answers for the first time."""
+class AgentOrThisMachine:
+    """The agent, or this machine measured by this process until the agent answers for the first
+    time.
+    """
 
-    def __init__(self, agent: Agent) -> None:
+    def __init__(self, agent: AgentSource) -> None:
         self._agent = agent
         self._answered = False
         self._here: Source | None = None
@@ -165,9 +199,9 @@ class Nearest:
             return self._agent.overview()
         try:
             overview = self._agent.overview()
-        except SilentError:
+        except UnreachableError:
             if self._here is None:
-                from priomon_node.top.here import ThisMachine
+                from priomon_node.top.this_machine import ThisMachine
 
                 self._here = ThisMachine()
             return self._here.overview()

@@ -1,10 +1,11 @@
-"""Server-sent events over HTTP, to clients that may stall or go without a word. Browsers get them compressed.
+"""Server-sent events over HTTP, to clients that may stall or go without a word. Browsers get them
+compressed.
 
-Nobody waits for a reader. Each has a queue with a limit and is dropped when that is full: holding events back would harm the other
-readers, and leaving some out would give a false picture.
+Nobody waits for a reader. Each has a queue with a limit and is dropped when that is full: holding
+events back would harm the other readers, and leaving some out would give a false picture.
 
-When there are as many streams as there may be, a new one takes the place of the oldest. Its page opens another one, so that everybody sees
-something, if not all the time.
+When there are as many streams as there may be, a new one takes the place of the oldest. Its page
+opens another one, so that everybody sees something, if not all the time.
 """
 
 from __future__ import annotations
@@ -20,21 +21,24 @@ from starlette.datastructures import Headers
 from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
-from priomon_node.web.server import GRACE, most_connections, wait_for_turn
+from priomon_node.web.server import SHUTDOWN_GRACE_SECONDS, connection_limit, wait_for_turn
 
 Event = tuple[int, str, str]  # number since the start, kind, fields as JSON
 
-HEARTBEAT = 15.0  # seconds without an event until a stream sends a comment
-PACE = 1.0  # seconds between two pieces of news
-GZIP = (1, zlib.DEFLATED, 16 + 12, 5)  # quick, and 32 kB of memory for each client
+HEARTBEAT_SECONDS = 15.0  # seconds without an event until a stream sends a comment
+UPDATE_INTERVAL_SECONDS = 1.0  # seconds between two pieces of news
+GZIP_OPTIONS = (1, zlib.DEFLATED, 16 + 12, 5)  # quick, and 32 kB of memory for each client
 
 
-STREAMS: list[Stream] = []
+OPEN_STREAMS: list[Stream] = []
 """Those that are open in this process, the oldest first."""
 
 
 class Subscription(asyncio.Queue[Event]):
-    """The events for one reader. `ended` is set when no more will come: the source was closed, or the reader was dropped."""
+    """The events for one reader.
+
+    `ended` is set when no more will come: the source was closed, or the reader was dropped.
+    """
 
     def __init__(self, limit: int, ended: asyncio.Event | None) -> None:
         super().__init__(limit)
@@ -51,7 +55,10 @@ class EventSource:
         self._dropped = 0
 
     def publish(self, kind: str, /, **fields: Any) -> None:
-        """Send an event to all readers; returns at once. Fields that JSON cannot hold become text."""
+        """Send an event to all readers; returns at once.
+
+        Fields that JSON cannot hold become text.
+        """
         self._published += 1
         if not self._listeners:
             return
@@ -80,16 +87,22 @@ class EventSource:
 
     def counters(self) -> dict[str, int]:
         """For the agent's counters: events that wait now, and readers dropped since the start."""
-        return {"events_waiting": sum(listener.qsize() for listener in self._listeners), "event_readers_dropped": self._dropped}
+        return {
+            "events_waiting": sum(listener.qsize() for listener in self._listeners),
+            "event_readers_dropped": self._dropped,
+        }
 
 
 class Stream(Response):
-    """Events as `texts`, until the client disconnects, `ended` is set, or the client's credentials expire or are revoked."""
+    """Events as `texts`, until the client disconnects, `ended` is set, or the client's credentials
+    expire or are revoked.
+    """
 
     media_type = "text/event-stream"
 
     def __init__(self, texts: AsyncGenerator[str, None], ended: asyncio.Event) -> None:
-        super().__init__(headers={"cache-control": "no-store", "x-accel-buffering": "no"})  # or nginx would collect what it passes on
+        # Or nginx would collect what it passes on.
+        super().__init__(headers={"cache-control": "no-store", "x-accel-buffering": "no"})
         del self.headers["content-length"]
         self._texts = texts
         self._ended = ended
@@ -108,38 +121,57 @@ class Stream(Response):
                 async for text in self._texts:
                     if is_revoked():
                         return
-                    await send({"type": "http.response.body", "body": self._pack(text, zlib.Z_SYNC_FLUSH), "more_body": True})
+                    await send(
+                        {
+                            "type": "http.response.body",
+                            "body": self._pack(text, zlib.Z_SYNC_FLUSH),
+                            "more_body": True,
+                        }
+                    )
 
         if "gzip" in Headers(scope=scope).get("accept-encoding", ""):
             self.headers["content-encoding"] = "gzip"
-            self._gzip = zlib.compressobj(*GZIP)
+            self._gzip = zlib.compressobj(*GZIP_OPTIONS)
         await send({"type": "http.response.start", "status": 200, "headers": self.raw_headers})
         if scope.get("method") == "HEAD":
             await send({"type": "http.response.body"})
             return
-        if len(STREAMS) >= most_connections() // 2:
-            STREAMS.pop(0)._replaced.set()
-        STREAMS.append(self)
-        # A client that does not read blocks the sending for ever, so the stream must be able to end without it.
-        tasks = {asyncio.ensure_future(each) for each in (tell(), gone(), self._ended.wait(), self._replaced.wait())}
+        if len(OPEN_STREAMS) >= connection_limit() // 2:
+            OPEN_STREAMS.pop(0)._replaced.set()
+        OPEN_STREAMS.append(self)
+        # A client that does not read blocks the sending for ever, so the stream must be able to end
+        # without it.
+        tasks = {
+            asyncio.ensure_future(each)
+            for each in (tell(), gone(), self._ended.wait(), self._replaced.wait())
+        }
         try:
-            await asyncio.wait(tasks, timeout=scope.get("most_seconds"), return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(
+                tasks, timeout=scope.get("most_seconds"), return_when=asyncio.FIRST_COMPLETED
+            )
         finally:
-            if self in STREAMS:
-                STREAMS.remove(self)
+            if self in OPEN_STREAMS:
+                OPEN_STREAMS.remove(self)
             for task in tasks:
                 task.cancel()
             await asyncio.wait(tasks)
         with suppress(TimeoutError):
-            async with asyncio.timeout(GRACE):
+            async with asyncio.timeout(SHUTDOWN_GRACE_SECONDS):
                 await send({"type": "http.response.body", "body": self._pack("", zlib.Z_FINISH)})
 
     def _pack(self, text: str, flush: int) -> bytes:
-        return text.encode() if self._gzip is None else self._gzip.compress(text.encode()) + self._gzip.flush(flush)
+        return (
+            text.encode()
+            if self._gzip is None
+            else self._gzip.compress(text.encode()) + self._gzip.flush(flush)
+        )
 
 
 def event_stream(events: EventSource) -> Stream:
-    """What `events` publishes from now on, and comments that break long silences. A reader that is too slow is dropped."""
+    """What `events` publishes from now on, and comments that break long silences.
+
+    A reader that is too slow is dropped.
+    """
     ended = asyncio.Event()
 
     async def texts() -> AsyncGenerator[str, None]:
@@ -148,7 +180,9 @@ def event_stream(events: EventSource) -> Stream:
             yield ": connected\n\n"
             while True:
                 try:
-                    number, kind, fields = await asyncio.wait_for(subscription.get(), HEARTBEAT)
+                    number, kind, fields = await asyncio.wait_for(
+                        subscription.get(), HEARTBEAT_SECONDS
+                    )
                     yield f"id: {number}\nevent: {kind}\ndata: {fields}\n\n"
                 except TimeoutError:
                     yield ": alive\n\n"
@@ -158,8 +192,11 @@ def event_stream(events: EventSource) -> Stream:
     return Stream(texts(), ended)
 
 
-async def news(look: Callable[[int], tuple[int, dict[str, Any]]]) -> AsyncGenerator[str, None]:
-    """An event `news` with what `look` finds, at once and then every second. A slow reader gets it less often.
+async def live_updates(
+    look: Callable[[int], tuple[int, dict[str, Any]]],
+) -> AsyncGenerator[str, None]:
+    """An event `live_updates` with what `look` finds, at once and then every second. A slow reader
+    gets it less often.
 
     `look` is given what it returned before, 0 at first, and returns that and the news.
     """
@@ -168,4 +205,4 @@ async def news(look: Callable[[int], tuple[int, dict[str, Any]]]) -> AsyncGenera
         await wait_for_turn()
         turn, found = look(turn)
         yield f"event: news\ndata: {json.dumps(found, separators=(',', ':'))}\n\n"
-        await asyncio.sleep(PACE)
+        await asyncio.sleep(UPDATE_INTERVAL_SECONDS)

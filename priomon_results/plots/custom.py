@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from priomon_results.plots.chart import Axis, Chart, Panel
-from priomon_results.plots.groups import Curve, Groups, bands, chart_of
+from priomon_results.plots.groups import Curve, Groups, draw_bands, make_chart
 from priomon_results.schema import RunRows
 
 MAX_PANELS = 6
@@ -18,25 +18,43 @@ def has_custom_measures(runs: Sequence[RunRows]) -> bool:
     return any(run.run.summary.get("custom_measures") for run in runs)
 
 
-def custom_measures(groups: Groups, only: str | None = None) -> Chart:
-    """Draw each custom measure, or `only` one, over time: the running total of a counter, or the mean of a value between two probes."""
+def plot_custom_measures(groups: Groups, only: str | None = None) -> Chart:
+    """Draw each custom measure, or `only` one, over time: the running total of a counter, or the
+    mean of a value between two probes.
+    """
     runs = [run for members in groups.values() for run in members]
-    described = {name: about for run in runs for name, about in run.run.summary.get("custom_measures", {}).items() if only in (None, name)}
+    described = {
+        name: about
+        for run in runs
+        for name, about in run.run.summary.get("custom_measures", {}).items()
+        if only in (None, name)
+    }
     panels = []
     for name, about in [*described.items()][:MAX_PANELS]:
         is_counter = about["kind"] == "counter"
         label = "total so far" if is_counter else "mean"
         if about["unit"]:
             label += f" ({about['unit']})"
-        panel = Panel(Axis("time (s)"), Axis(label, low=min(0.0, about.get("min", about["total"]))), name)
-        curves = {group: [_curve(run, name, is_counter) for run in members] for group, members in groups.items()}
-        curves = {group: [curve for curve in found if len(curve[0])] for group, found in curves.items()}
-        bands(panel, {group: found for group, found in curves.items() if found})
+        panel = Panel(
+            Axis("time (s)"), Axis(label, low=min(0.0, about.get("min", about["total"]))), name
+        )
+        curves = {
+            group: [_curve(run, name, is_counter) for run in members]
+            for group, members in groups.items()
+        }
+        curves = {
+            group: [curve for curve in found if len(curve[0])] for group, found in curves.items()
+        }
+        draw_bands(panel, {group: found for group, found in curves.items() if found})
         panels.append(panel)
-    note = f"the first {MAX_PANELS} of {len(described)} measures" if len(described) > MAX_PANELS else ""
+    note = (
+        f"the first {MAX_PANELS} of {len(described)} measures"
+        if len(described) > MAX_PANELS
+        else ""
+    )
     if not panels:
-        return chart_of("Custom measures", groups, reason="No custom measure was stored.")
-    return chart_of("Custom measures", groups, panels, note)
+        return make_chart("Custom measures", groups, reason="No custom measure was stored.")
+    return make_chart("Custom measures", groups, panels, note)
 
 
 def _curve(run: RunRows, name: str, is_counter: bool) -> Curve:
@@ -44,7 +62,8 @@ def _curve(run: RunRows, name: str, is_counter: bool) -> Curve:
     chosen = rows["measure"] == name
     times, totals = rows["t"][chosen], rows["total"][chosen]
     if not is_counter:
-        return np.repeat(times, 2), np.repeat(totals / rows["count"][chosen], 2)  # doubled, so that a single point shows as a dot
+        # Doubled, so that a single point shows as a dot.
+        return np.repeat(times, 2), np.repeat(totals / rows["count"][chosen], 2)
     probes = np.concatenate([[0.0], run.rows("sample")["t"]])
     running_total = np.concatenate([[0.0], totals.cumsum()])
     return probes, running_total[np.searchsorted(times, probes, side="right")]

@@ -1,4 +1,6 @@
-"""Plots of delivery: the share of updates that have reached a node over the time since their publication, overall and by priority."""
+"""Plots of delivery: the share of updates that have reached a node over the time since their
+publication, overall and by priority.
+"""
 
 from __future__ import annotations
 
@@ -8,38 +10,46 @@ from collections.abc import Iterable, Mapping, Sequence
 import numpy as np
 
 from priomon_core.metrics import Priority
-from priomon_results.latency import delivered_by, series_name
-from priomon_results.plots.chart import TEXT, Axis, Chart, Panel, in_percent
-from priomon_results.plots.groups import Curve, Groups, bands, chart_of
-from priomon_results.quantiles import median
+from priomon_results.formatting import format_percent, format_seconds
+from priomon_results.measure.latency import delivery_curve, series_name
+from priomon_results.plots.chart import TEXT, Axis, Chart, Panel, format_percent_tick
+from priomon_results.plots.groups import Curve, Groups, draw_bands, make_chart
 from priomon_results.schema import RunRows
-from priomon_results.words import percent, seconds
+from priomon_results.stats.quantiles import median
 
 SHOWN_SHARE = 0.999  # the time axis ends where every curve has reached this share
 LOG_AXIS_FACTOR = 4  # a time axis that is longer than this many deadlines is logarithmic
 NO_DATA = "No delivery of an update was stored."
 
 
-def delivery(groups: Groups) -> Chart:
+def plot_delivery(groups: Groups) -> Chart:
     """Plot the delivery rate for every deadline, with one curve per group of runs."""
     title = "Delivery rate: the share of updates that have reached a node"
     curves = {}
     for label, runs in groups.items():
         if found := _curves(runs, Priority):
             rate = median([run.run.summary.get("delivery", {}).get("rate") for run in runs])
-            curves[f"{label}: {percent(rate)} in time" if math.isfinite(rate) else label] = found
+            curves[f"{label}: {format_percent(rate)} in time" if math.isfinite(rate) else label] = (
+                found
+            )
     if not curves:
-        return chart_of(title, groups, reason=NO_DATA)
-    return chart_of(title, groups, [_panel(curves, [run for runs in groups.values() for run in runs])])
+        return make_chart(title, groups, reason=NO_DATA)
+    return make_chart(
+        title, groups, [_panel(curves, [run for runs in groups.values() for run in runs])]
+    )
 
 
-def priorities(runs: Sequence[RunRows]) -> Chart:
+def plot_priorities(runs: Sequence[RunRows]) -> Chart:
     """Plot one delivery curve per priority, for runs that differ only in their seed."""
     title = "Latency by priority: the share of updates that have reached a node"
-    curves = {priority.name.lower(): found for priority in Priority if (found := _curves(runs, [priority]))}
+    curves = {
+        priority.name.lower(): found
+        for priority in Priority
+        if (found := _curves(runs, [priority]))
+    }
     if not curves:
-        return chart_of(title, {"": runs}, reason=NO_DATA)
-    return chart_of(title, {"": runs}, [_panel(curves, runs)])
+        return make_chart(title, {"": runs}, reason=NO_DATA)
+    return make_chart(title, {"": runs}, [_panel(curves, runs)])
 
 
 def has_deliveries(runs: Iterable[RunRows]) -> bool:
@@ -55,13 +65,19 @@ def has_several_priorities(run: RunRows) -> bool:
 
 def _curves(runs: Iterable[RunRows], wanted: Iterable[Priority]) -> list[Curve]:
     """Return the delivery curve of each run that has updates of the `wanted` priorities."""
-    complete, pending = ([series_name(priority, done) for priority in wanted] for done in (True, False))
+    complete, pending = (
+        [series_name(priority, done) for priority in wanted] for done in (True, False)
+    )
     curves = []
     for run in runs:
         rows = run.rows("distribution")
         selected = (rows["measure"] == "spread") & np.isin(rows["metric"], complete + pending)
         if selected.any():
-            times, shares = delivered_by(rows["high"][selected], rows["count"][selected], np.isin(rows["metric"][selected], complete))
+            times, shares = delivery_curve(
+                rows["high"][selected],
+                rows["count"][selected],
+                np.isin(rows["metric"][selected], complete),
+            )
             curves.append((np.append([0.0, times[0]], times), np.append([0.0, 0.0], shares)))
     return curves
 
@@ -75,11 +91,14 @@ def _panel(curves: Mapping[str, Sequence[Curve]], runs: Sequence[RunRows]) -> Pa
     time_axis = Axis("time since the update was published (s)", high=end)
     if end > LOG_AXIS_FACTOR * deadline > 0:
         time_axis.log, time_axis.low = True, deadline / 100
-    panel = Panel(time_axis, Axis("updates delivered", high=1.02, form=in_percent))
+    panel = Panel(time_axis, Axis("updates delivered", high=1.02, formatter=format_percent_tick))
     # A curve that has reached 100% stays there; any other ends where its observations end.
-    bands(panel, {label: [_extended(curve, end) for curve in found] for label, found in curves.items()})
+    draw_bands(
+        panel,
+        {label: [_extended(curve, end) for curve in found] for label, found in curves.items()},
+    )
     panel.line([deadline, deadline], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
-    panel.notes.append((deadline, 0.05, f"deadline: {seconds(deadline)}"))
+    panel.notes.append((deadline, 0.05, f"deadline: {format_seconds(deadline)}"))
     return panel
 
 

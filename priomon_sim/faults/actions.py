@@ -1,15 +1,17 @@
-"""What can happen to nodes and links in a run: the steps that faults are made of, in a simulation and to real agents."""
+"""What can happen to nodes and links in a run: the steps that faults are made of, in a simulation
+and to real agents.
+"""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from typing import ClassVar, Literal
 
-from priomon_sim.links import LinkModel, Links
+from priomon_sim.network.links import LinkModel, Links
 
 
 @dataclass(frozen=True, slots=True)
-class Stops:
+class StopNode:
     """The node stops and loses what it knows, without a word or `announced` by a goodbye."""
 
     json_type: ClassVar[str] = "Stops"
@@ -18,7 +20,7 @@ class Stops:
 
 
 @dataclass(frozen=True, slots=True)
-class Starts:
+class StartNode:
     """The node starts again, as this generation."""
 
     json_type: ClassVar[str] = "Starts"
@@ -27,7 +29,7 @@ class Starts:
 
 
 @dataclass(frozen=True, slots=True)
-class Freezes:
+class PauseNode:
     """The node stands still, by a fault of this kind."""
 
     json_type: ClassVar[str] = "Freezes"
@@ -36,7 +38,7 @@ class Freezes:
 
 
 @dataclass(frozen=True, slots=True)
-class Thaws:
+class ResumeNode:
     """The node goes on."""
 
     json_type: ClassVar[str] = "Thaws"
@@ -44,7 +46,7 @@ class Thaws:
 
 
 @dataclass(frozen=True, slots=True)
-class Cuts:
+class CutLinks:
     """No datagram passes from `sources` to `targets` any more."""
 
     json_type: ClassVar[str] = "Cuts"
@@ -54,7 +56,7 @@ class Cuts:
 
 
 @dataclass(frozen=True, slots=True)
-class Mends:
+class HealLinks:
     """The cut of this number is over."""
 
     json_type: ClassVar[str] = "Mends"
@@ -62,7 +64,7 @@ class Mends:
 
 
 @dataclass(frozen=True, slots=True)
-class Alters:
+class DegradeLinks:
     """Links that begin or end at `nodes` get this model."""
 
     json_type: ClassVar[str] = "Alters"
@@ -72,7 +74,7 @@ class Alters:
 
 
 @dataclass(frozen=True, slots=True)
-class Restores:
+class RestoreLinks:
     """The change of this number is over."""
 
     json_type: ClassVar[str] = "Restores"
@@ -80,7 +82,7 @@ class Restores:
 
 
 @dataclass(frozen=True, slots=True)
-class Skews:
+class SkewClock:
     """The node's clock runs at this rate from now on."""
 
     json_type: ClassVar[str] = "Skews"
@@ -88,18 +90,28 @@ class Skews:
     rate: float
 
 
-Action = Stops | Starts | Freezes | Thaws | Cuts | Mends | Alters | Restores | Skews
-Planned = tuple[int, Action]  # when (ns), what
+Action = (
+    StopNode
+    | StartNode
+    | PauseNode
+    | ResumeNode
+    | CutLinks
+    | HealLinks
+    | DegradeLinks
+    | RestoreLinks
+    | SkewClock
+)
+TimedAction = tuple[int, Action]  # when (ns), what
 
 
 def change_links(links: Links, action: Action) -> None:
     """Let an action change the links; one that strikes a node leaves them as they are."""
     match action:
-        case Cuts(cut, sources, targets):
+        case CutLinks(cut, sources, targets):
             links.cut(cut, sources, targets)
-        case Mends(cut):
-            links.mend(cut)
-        case Alters(change, nodes, model):
-            links.alter(change, nodes, model)
-        case Restores(change):
+        case HealLinks(cut):
+            links.heal(cut)
+        case DegradeLinks(change, nodes, model):
+            links.degrade(change, nodes, model)
+        case RestoreLinks(change):
             links.restore(change)

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 
-class Skew:
-    """A clock that shows `local` when the simulation's shows `now` (ns), and runs on from there, `rate` times as fast.
+class SkewedClock:
+    """A clock that shows `local` when the simulation's shows `now` (ns), and runs on from there,
+    `rate` times as fast.
 
-    Only a node's timers notice: the protocol compares no times of different nodes, and ages travel as durations.
+    Only a node's timers notice: the protocol compares no times of different nodes, and ages travel
+    as durations.
     """
 
     def __init__(self, rate: float, now: int, local: int) -> None:
@@ -14,42 +16,44 @@ class Skew:
         self._since = now
         self._local_since = local
 
-    def local(self, now: int) -> int:
+    def to_local(self, now: int) -> int:
         """What the node's clock shows when the simulation's shows `now`."""
         return self._local_since + int((now - self._since) * self.rate)
 
-    def shared(self, local: int) -> int:
+    def to_global(self, local: int) -> int:
         """When the node's clock shows `local` or more, first."""
         now = self._since + int((local - self._local_since) / self.rate)
-        return now if self.local(now) >= local else now + 1
+        return now if self.to_local(now) >= local else now + 1
 
 
-class Clocks:
-    """The clocks of all nodes: a `Skew` each, or None for one that shows the time of the simulation."""
+class NodeClocks:
+    """The clocks of all nodes: a `SkewedClock` each, or None for one that shows the time of the
+    simulation.
+    """
 
     def __init__(self, count: int) -> None:
-        self.skews: list[Skew | None] = [None] * count
+        self.skews: list[SkewedClock | None] = [None] * count
 
-    def of(self, node: int, now: int) -> int:
+    def to_local(self, node: int, now: int) -> int:
         """What the clock of a node shows when the simulation's shows `now`."""
         skew = self.skews[node]
-        return now if skew is None else skew.local(now)
+        return now if skew is None else skew.to_local(now)
 
-    def shared(self, node: int, local: int) -> int:
+    def to_global(self, node: int, local: int) -> int:
         """The time of the simulation (ns) at which the clock of a node shows `local`."""
         skew = self.skews[node]
-        return local if skew is None else skew.shared(local)
+        return local if skew is None else skew.to_global(local)
 
     def rate(self, node: int) -> float:
         """How fast the clock of a node runs."""
         skew = self.skews[node]
         return 1.0 if skew is None else skew.rate
 
-    def change(self, node: int, rate: float, now: int) -> None:
+    def set_rate(self, node: int, rate: float, now: int) -> None:
         """Let the clock of a node run at another rate from now on."""
-        self.skews[node] = Skew(rate, now, self.of(node, now))
+        self.skews[node] = SkewedClock(rate, now, self.to_local(node, now))
 
-    def correct(self, node: int, now: int) -> None:
+    def resync(self, node: int, now: int) -> None:
         """Set the clock of a node by the simulation's. Its rate stays as it is."""
         skew = self.skews[node]
-        self.skews[node] = None if skew is None else Skew(skew.rate, now, now)
+        self.skews[node] = None if skew is None else SkewedClock(skew.rate, now, now)

@@ -1,8 +1,9 @@
-"""Quantities as people write them in a scenario: `250 ms`, `20 %`, `10 Mbit/s`, `64 kB`. Read, between two others, and drawn at random.
+"""Quantities as people write them in a scenario: `250 ms`, `20 %`, `10 Mbit/s`, `64 kB`. Read,
+between two others, and drawn at random.
 
-Inside, a duration is an integer of nanoseconds, a share a float from 0 to 1, a rate a float of bytes per second and a size an
-integer of bytes. The arithmetic is decimal, so that `0.1 s` is 100,000,000 ns exactly and what is formatted parses back to the
-same number.
+Inside, a duration is an integer of nanoseconds, a share a float from 0 to 1, a rate a float of
+bytes per second and a size an integer of bytes. The arithmetic is decimal, so that `0.1 s` is
+100,000,000 ns exactly and what is formatted parses back to the same number.
 """
 
 from __future__ import annotations
@@ -21,49 +22,60 @@ from pydantic_core import CoreSchema, core_schema
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from priomon_sim.scenario.problems import listed, show
+from priomon_sim.scenario.errors import describe_value, join_words
 
 NUMBER = r"[-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?"
 QUANTITY = re.compile(rf"\s*({NUMBER})\s*([^\s\d]*)\s*")
-DECIMAL_COMMA = re.compile(r"^(\s*[-+]?\d+),(\d{1,2}|\d{4,})(?!\d)")  # with three digits behind it, it could part thousands
+# With three digits behind it, it could part thousands.
+DECIMAL_COMMA = re.compile(r"^(\s*[-+]?\d+),(\d{1,2}|\d{4,})(?!\d)")
 
 
 @dataclass(frozen=True, eq=False)
 class Quantity:
-    """A kind of number with units; as metadata of an `Annotated` type it teaches pydantic to read, write and describe it.
+    """A kind of number with units; as metadata of an `Annotated` type it teaches pydantic to read,
+    write and describe it.
 
-    `units` says how many base units each one is worth, the most usual first; `bare` the same for a number without a unit (None:
-    the unit must be given). Values outside `least` to `most` (in base units) are refused; `whole` rounds to an integer.
+    `units` says how many base units each one is worth, the most usual first; `bare` the same for a
+    number without a unit (None: the unit must be given). Values outside `least` to `most` (in base
+    units) are refused; `whole` rounds to an integer.
     """
 
     name: str
     units: Mapping[str, Decimal]
-    bare: Decimal | None
-    least: Decimal
-    most: Decimal
-    whole: bool
+    default_factor: Decimal | None
+    minimum: Decimal
+    maximum: Decimal
+    is_integer: bool
 
     def parse(self, value: object) -> float:
-        """`value` in base units (an `int` if `whole`). Raises `SettingError` that says what would be right."""
+        """`value` in base units (an `int` if `whole`).
+
+        Raises `SettingError` that says what would be right.
+        """
         if isinstance(value, bool) or not isinstance(value, (int, float, str)):
-            raise SettingError(f"found {show(value)}, expected {self._example()}")
+            raise SettingError(f"found {describe_value(value)}, expected {self._example()}")
         match = QUANTITY.fullmatch(DECIMAL_COMMA.sub(r"\1.\2", str(value)))
         if not match:
-            raise SettingError(f"found {show(value)}, expected {self._example()}")
+            raise SettingError(f"found {describe_value(value)}, expected {self._example()}")
         number, unit = match.groups()
         if "b" not in unit.lower():  # bits or bytes?
             unit = next((known for known in self.units if known.lower() == unit.lower()), unit)
-        worth = self.units.get(unit) if unit else self.bare
+        worth = self.units.get(unit) if unit else self.default_factor
         if worth is None:
-            raise SettingError(f"found {str(value).strip()}, expected {self.name} in {listed(list(self.units))}")
+            raise SettingError(
+                f"found {str(value).strip()}, expected {self.name} in "
+                f"{join_words(list(self.units))}"
+            )
         exact = Decimal(number) * worth
-        if not self.least <= exact <= self.most:
-            limits = f"from {self._text(self.least)} to {self._text(self.most)}"
+        if not self.minimum <= exact <= self.maximum:
+            limits = f"from {self._text(self.minimum)} to {self._text(self.maximum)}"
             raise SettingError(f"found {str(value).strip()}, expected {self.name} {limits}")
-        return int(exact.to_integral_value()) if self.whole else float(exact)
+        return int(exact.to_integral_value()) if self.is_integer else float(exact)
 
     def format(self, value: float) -> str:
-        """The shortest exact text, with a whole number if some unit allows one: 90 s rather than 1.5 min."""
+        """The shortest exact text, with a whole number if some unit allows one: 90 s rather than
+        1.5 min.
+        """
         return self._text(Decimal(repr(value)))
 
     def _text(self, exact: Decimal) -> str:
@@ -76,15 +88,25 @@ class Quantity:
         return min(texts, key=lambda candidate: candidate[:3])[3]
 
     def _example(self) -> str:
-        return f"{self.name} such as {self._text(max(self.least, 20 * next(iter(self.units.values()))))}"
+        return (
+            f"{self.name} such as "
+            f"{self._text(max(self.minimum, 20 * next(iter(self.units.values()))))}"
+        )
 
-    def __get_pydantic_core_schema__(self, source: Any, handler: GetCoreSchemaHandler) -> CoreSchema:
+    def __get_pydantic_core_schema__(
+        self, source: Any, handler: GetCoreSchemaHandler
+    ) -> CoreSchema:
         write = core_schema.plain_serializer_function_ser_schema(self.format, when_used="json")
         return core_schema.no_info_plain_validator_function(self.parse, serialization=write)
 
-    def __get_pydantic_json_schema__(self, schema: CoreSchema, handler: GetJsonSchemaHandler) -> dict[str, Any]:
-        unit = f"({'|'.join(self.units)})" + ("" if self.bare is None else "?")
-        return {"type": ["string"] if self.bare is None else ["string", "number"], "pattern": rf"^\s*{NUMBER}\s*{unit}\s*$"}
+    def __get_pydantic_json_schema__(
+        self, schema: CoreSchema, handler: GetJsonSchemaHandler
+    ) -> dict[str, Any]:
+        unit = f"({'|'.join(self.units)})" + ("" if self.default_factor is None else "?")
+        return {
+            "type": ["string"] if self.default_factor is None else ["string", "number"],
+            "pattern": rf"^\s*{NUMBER}\s*{unit}\s*$",
+        }
 
 
 def _worth(**units: int | str) -> dict[str, Decimal]:
@@ -94,38 +116,55 @@ def _worth(**units: int | str) -> dict[str, Decimal]:
 DURATION = Quantity(
     name="a duration",
     units=_worth(s=SECOND, ms=10**6, us=1000, ns=1, min=60 * SECOND, h=3600 * SECOND),
-    bare=Decimal(SECOND),
-    least=Decimal(0),
-    most=Decimal(87_600 * 3600 * SECOND),  # ten years: far inside 64 bits, so that sums of durations are too
-    whole=True,
+    default_factor=Decimal(SECOND),
+    minimum=Decimal(0),
+    # Ten years: far inside 64 bits, so that sums of durations are too.
+    maximum=Decimal(87_600 * 3600 * SECOND),
+    is_integer=True,
 )
-POSITIVE_DURATION = replace(DURATION, least=Decimal(1))
-SHARE = Quantity(name="a share", units={"%": Decimal("0.01")}, bare=Decimal(1), least=Decimal(0), most=Decimal(1), whole=False)
+POSITIVE_DURATION = replace(DURATION, minimum=Decimal(1))
+SHARE = Quantity(
+    name="a share",
+    units={"%": Decimal("0.01")},
+    default_factor=Decimal(1),
+    minimum=Decimal(0),
+    maximum=Decimal(1),
+    is_integer=False,
+)
 RATE = Quantity(
     name="a rate",
-    units={f"{prefix}bit/s": Decimal(worth) / 8 for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9), ("", 1))}
-    | {f"{prefix}B/s": Decimal(worth) for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9), ("", 1))},
-    bare=None,  # bits or bytes? A factor of eight must not hang on a guess
-    least=Decimal("0.125"),
-    most=Decimal(125 * 10**12),
-    whole=False,
+    units={
+        f"{prefix}bit/s": Decimal(worth) / 8
+        for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9), ("", 1))
+    }
+    | {
+        f"{prefix}B/s": Decimal(worth)
+        for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9), ("", 1))
+    },
+    default_factor=None,  # bits or bytes? A factor of eight must not hang on a guess
+    minimum=Decimal("0.125"),
+    maximum=Decimal(125 * 10**12),
+    is_integer=False,
 )
 SIZE = Quantity(
     name="a size",
     units=_worth(kB=10**3, B=1, KiB=2**10, MB=10**6, MiB=2**20, GB=10**9, GiB=2**30),
-    bare=Decimal(1),
-    least=Decimal(1),
-    most=Decimal(10**12),
-    whole=True,
+    default_factor=Decimal(1),
+    minimum=Decimal(1),
+    maximum=Decimal(10**12),
+    is_integer=True,
 )
 
 BUDGET = Quantity(
     name="a data budget",
-    units={f"{prefix}B/month": Decimal(worth) for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9))},
-    bare=None,
-    least=Decimal(10**4),
-    most=Decimal(10**15),
-    whole=True,
+    units={
+        f"{prefix}B/month": Decimal(worth)
+        for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9))
+    },
+    default_factor=None,
+    minimum=Decimal(10**4),
+    maximum=Decimal(10**15),
+    is_integer=True,
 )
 
 Duration = Annotated[int, DURATION]
@@ -136,16 +175,19 @@ Size = Annotated[int, SIZE]
 Budget = Annotated[int, BUDGET]
 
 
-PLAIN = {DURATION: (1 / SECOND, "s"), SHARE: (1.0, ""), RATE: (1.0, "B/s"), SIZE: (1.0, "B")}  # a base unit in the unit of tables
-DIGITS = 4  # of a value between the ends of a range
+# A base unit in the unit of tables.
+TABLE_UNITS = {DURATION: (1 / SECOND, "s"), SHARE: (1.0, ""), RATE: (1.0, "B/s"), SIZE: (1.0, "B")}
+RANGE_DIGITS = 4  # of a value between the ends of a range
 
-Plain = float | int | bool | str
+PlainValue = float | int | bool | str
 Values = dict[str, Any]
 """Values of settings, as a scenario has them, by the settings' paths."""
 
 
-def plain(value: Any) -> tuple[Plain, str]:
-    """A number and its unit (s, B/s, B or none) if `value` is one or a quantity such as `250 ms`, else its text."""
+def to_plain_value(value: Any) -> tuple[PlainValue, str]:
+    """A number and its unit (s, B/s, B or none) if `value` is one or a quantity such as `250 ms`,
+    else its text.
+    """
     if isinstance(value, (bool, int, float)):
         return value, ""
     if not isinstance(value, str):
@@ -153,19 +195,20 @@ def plain(value: Any) -> tuple[Plain, str]:
     kind = _kind(value)
     if kind is None:
         return value, ""
-    factor, unit = PLAIN[kind]
+    factor, unit = TABLE_UNITS[kind]
     try:
         return kind.parse(value) * factor, unit
     except SettingError:  # outside the range of every setting; the setting itself will say so
         return value, ""
 
 
-def between(start: Any, stop: Any, share: float, scale: str) -> Any:
+def interpolate(start: Any, stop: Any, share: float, scale: str) -> Any:
     """The value at a share (0 to 1) of the way from `start` to `stop`, written as those are.
 
-    Raises `SettingError` unless they are two different numbers or quantities of one kind, and positive on a log scale.
+    Raises `SettingError` unless they are two different numbers or quantities of one kind, and
+    positive on a log scale.
     """
-    found = f"found a range from {show(start)} to {show(stop)}, expected"
+    found = f"found a range from {describe_value(start)} to {describe_value(stop)}, expected"
     kinds = [_kind(end) for end in (start, stop)]
     if not all(kind or _is_finite(end) for end, kind in zip((start, stop), kinds, strict=True)):
         raise SettingError(f"{found} numbers or quantities such as 100 ms")
@@ -180,7 +223,7 @@ def between(start: Any, stop: Any, share: float, scale: str) -> Any:
     if share in (0, 1):
         return stop if share else start
     exact = a * (b / a) ** share if scale == "log" else a + (b - a) * share
-    rounded = float(f"{exact:.{DIGITS}g}")
+    rounded = float(f"{exact:.{RANGE_DIGITS}g}")
     whole = isinstance(a, int) and isinstance(b, int)
     if kind:
         return kind.format(round(rounded) if whole else rounded)
@@ -194,13 +237,16 @@ def _is_finite(value: object) -> bool:
 def _kind(value: Any) -> Quantity | None:
     """The kind of quantity that a text with a unit is."""
     match = QUANTITY.fullmatch(value) if isinstance(value, str) else None
-    return next((kind for kind in PLAIN if match and match[2] in kind.units), None)
+    return next((kind for kind in TABLE_UNITS if match and match[2] in kind.units), None)
 
 
-def shares(names: Iterable[str], count: int, seed: int, *, latin: bool) -> list[dict[str, float]]:
+def sample_unit_cube(
+    names: Iterable[str], count: int, seed: int, *, latin: bool
+) -> list[dict[str, float]]:
     """`count` points of a cube with sides from 0 to 1, drawn evenly.
 
-    Each is drawn on its own, or all as a Latin hypercube: every side is cut into `count` pieces, and each piece has one point.
+    Each is drawn on its own, or all as a Latin hypercube: every side is cut into `count` pieces,
+    and each piece has one point.
     """
     random = Random(seed)
     columns = {}

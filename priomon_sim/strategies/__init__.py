@@ -1,1 +1,4 @@
-"""Strategies, detectors and filters that exist to compare with. Agents can run them too, but for `demon`."""
+"""Strategies, detectors and filters that exist to compare with.
+
+Agents can run them too, but for `demon`.
+"""

@@ -1,7 +1,8 @@
-"""Considers a node dead after some exchanges with it have failed in a row, as the prototype meant to.
+"""Considers a node dead after some exchanges with it have failed in a row, as the prototype meant
+to.
 
-There is no suspicion and nobody else is asked. With N nodes a node meets the same partner once in N rounds, so three failures take three
-passes; the first of all nodes to get there tells the others.
+There is no suspicion and nobody else is asked. With N nodes a node meets the same partner once in N
+rounds, so three failures take three passes; the first of all nodes to get there tells the others.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.swim import Means
 
-MOST_REMEMBERED = 4096  # nodes whose failures are counted
+MAX_TRACKED_NODES = 4096  # nodes whose failures are counted
 
 
 class Count:
@@ -47,7 +48,7 @@ class Count:
                 self._means.condemn(key, now, f"{failures} exchanges with it failed in a row")
                 continue
             self._failed[key] = failures
-            if len(self._failed) > MOST_REMEMBERED:
+            if len(self._failed) > MAX_TRACKED_NODES:
                 del self._failed[next(iter(self._failed))]
         self.deadline = min(self._open.values(), default=NEVER)
 

@@ -1,11 +1,15 @@
-"""Suspects a node when its silence has become too unlikely (phi accrual: Hayashibara, Defago, Yared, Katayama 2004).
+"""Suspects a node when its silence has become too unlikely (phi accrual: Hayashibara, Defago,
+Yared, Katayama 2004).
 
-A version that grows is a sign of life, whoever passes it on; so all nodes hear of all others without any probes. The silences between are
-assumed to be normally distributed. phi is -log10 of the chance of a silence as long as the present one, and the threshold says when to
-suspect. Mean and deviation are moving averages that start from the heartbeat, so the first few arrivals prove nothing.
+A version that grows is a sign of life, whoever passes it on; so all nodes hear of all others
+without any probes. The silences between are assumed to be normally distributed. phi is -log10 of
+the chance of a silence as long as the present one, and the threshold says when to suspect. Mean and
+deviation are moving averages that start from the heartbeat, so the first few arrivals prove
+nothing.
 
-A quiet node publishes seldom, so each publishes at least once per `heartbeat`: a version without changes where nothing changed, 7 B of news
-per observer. Heartbeats beside the versions would need a second row of numbers in every digest.
+A quiet node publishes seldom, so each publishes at least once per `heartbeat`: a version without
+changes where nothing changed, 7 B of news per observer. Heartbeats beside the versions would need a
+second row of numbers in every digest.
 """
 
 from __future__ import annotations
@@ -16,13 +20,23 @@ from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.swim import Means
 from priomon_core.table import LongRow, Row, long_row_of
 
-SIGMA = 1.2533  # of a normal distribution, in mean deviations
+SIGMA_PER_MEAN_DEVIATION = 1.2533  # of a normal distribution, in mean deviations
 
 
 class Phi:
     """See the top of this file. The rows stand in the order of the replica's."""
 
-    __slots__ = ("_factor", "_heartbeat", "_keys", "_layout", "_means", "_period", "_replica", "_rows", "_rule")
+    __slots__ = (
+        "_factor",
+        "_heartbeat",
+        "_keys",
+        "_layout",
+        "_means",
+        "_period",
+        "_replica",
+        "_rows",
+        "_rule",
+    )
     probes = False
     deadline = NEVER  # `wake` is called once a round anyway
 
@@ -31,11 +45,12 @@ class Phi:
         self._replica = means.replica
         self._period = period
         self._heartbeat = settings.heartbeat
-        self._factor = round(1000 * SIGMA * deviations(settings.phi_threshold))
+        self._factor = round(1000 * SIGMA_PER_MEAN_DEVIATION * z_score(settings.phi_threshold))
         self._rule = f"phi is above {settings.phi_threshold:g}"
         self._keys: list[int] = []
         self._layout = -1
-        self._rows = [LongRow(0) for _ in range(4)]  # version heard, when, mean silence, its mean deviation
+        # Version heard, when, mean silence, its mean deviation.
+        self._rows = [LongRow(0) for _ in range(4)]
 
     def contacted(self, key: int, now: int) -> None:
         """See `Detector.contacted`: contacts say nothing here."""
@@ -50,12 +65,18 @@ class Phi:
             self._align()
         silent = Row(count)
         heard, last, mean, deviation = self._rows
-        found = listen(replica.versions, heard, last, mean, deviation, now, self._factor, self._period, silent)
+        found = find_silent(
+            replica.versions, heard, last, mean, deviation, now, self._factor, self._period, silent
+        )
         own = replica.own
         for slot in silent.part(0, found):
             if slot != own:
                 silence, usual = (now - last[slot]) / 1e9, mean[slot] / 1e9
-                self._means.accuse(replica.values.keys[slot], now, f"silent for {silence:.1f} s, else for {usual:.1f} s: {self._rule}")
+                self._means.accuse(
+                    replica.values.keys[slot],
+                    now,
+                    f"silent for {silence:.1f} s, else for {usual:.1f} s: {self._rule}",
+                )
         if replica.versions[own] and now - last[own] >= self._heartbeat - self._period // 2:
             heard[own], last[own] = replica.publish((), now), now
 
@@ -77,8 +98,10 @@ class Phi:
         ]
 
 
-def deviations(phi: float) -> float:
-    """How many standard deviations above the mean a normally distributed value lies with a chance of 10^-phi."""
+def z_score(phi: float) -> float:
+    """How many standard deviations above the mean a normally distributed value lies with a chance
+    of 10^-phi.
+    """
     low, high = 0.0, 40.0
     for _ in range(60):
         middle = (low + high) / 2
@@ -86,14 +109,25 @@ def deviations(phi: float) -> float:
     return high
 
 
-def listen(
-    versions: Row, heard: LongRow, last: LongRow, mean: LongRow, deviation: LongRow, now: int, factor: int, grace: int, out: Row
+def find_silent(
+    versions: Row,
+    heard: LongRow,
+    last: LongRow,
+    mean: LongRow,
+    deviation: LongRow,
+    now: int,
+    factor: int,
+    grace: int,
+    out: Row,
 ) -> int:
-    """Note which versions have grown, and write the slots of origins that have been silent for too long to `out`; returns their number.
+    """Note which versions have grown, and write the slots of origins that have been silent for too
+    long to `out`; returns their number.
 
-    Per origin, `heard` is the version seen last and `last` the time when it grew. `mean` and `deviation` (ns) are moving averages of the
-    silences between versions, and of their distance from the mean; as in TCP's time-outs, a new value counts for one part in eight and in
-    four. A silence is too long if it exceeds the mean by `factor` thousandths of the deviation, to which `grace` (ns) is added first.
+    Per origin, `heard` is the version seen last and `last` the time when it grew. `mean` and
+    `deviation` (ns) are moving averages of the silences between versions, and of their distance
+    from the mean; as in TCP's time-outs, a new value counts for one part in eight and in four. A
+    silence is too long if it exceeds the mean by `factor` thousandths of the deviation, to which
+    `grace` (ns) is added first.
     """
     silent = 0
     for i in range(versions.length):

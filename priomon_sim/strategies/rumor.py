@@ -1,13 +1,15 @@
-"""Rumour mongering, after Demers et al., Epidemic Algorithms for Replicated Database Maintenance (PODC 1987), with repair.
+"""Rumour mongering, after Demers et al., Epidemic Algorithms for Replicated Database Maintenance
+(PODC 1987), with repair.
 
-An update that a node has just learnt is *hot*: the node pushes it to random peers, `flushes` times a round, until `hot` pushes in a row
-were useless. The peer answers which entries of a push were no news to it; this is the paper's rule "feedback, counter". What pushes do not
-reach (the *residue*, 4 % of the nodes with a counter of 2) is repaired by comparing hashes with the round's peer (repair.py): every round
-while nothing changes, else every `repair` rounds.
+An update that a node has just learnt is *hot*: the node pushes it to random peers, `flushes` times
+a round, until `hot` pushes in a row were useless. The peer answers which entries of a push were no
+news to it; this is the paper's rule "feedback, counter". What pushes do not reach (the *residue*, 4
+% of the nodes with a counter of 2) is repaired by comparing hashes with the round's peer
+(repair.py): every round while nothing changes, else every `repair` rounds.
 
-A hot origin has a *base*: the version that the node held when it became hot. A push carries what changed after it; a peer that holds less
-asks for the rest. Low-priority updates are pushed only in rounds. A critical one leaves at once, from its own node and from every node that
-hears of it.
+A hot origin has a *base*: the version that the node held when it became hot. A push carries what
+changed after it; a peer that holds less asks for the rest. Low-priority updates are pushed only in
+rounds. A critical one leaves at once, from its own node and from every node that hears of it.
 """
 
 from __future__ import annotations
@@ -19,13 +21,13 @@ from priomon_core.config import GossipSettings
 from priomon_core.links import Flow
 from priomon_core.messages import Feedback, Message, Push, Summary
 from priomon_core.metrics import Priority
-from priomon_core.news import Entries, entries
 from priomon_core.repair import Repair
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.table import Row
+from priomon_core.update_log import Entries, new_entries
 
-MOST_UNANSWERED = 16  # pushes whose feedback is awaited
+MAX_PENDING_PUSHES = 16  # pushes whose feedback is awaited
 NO_LINK = -1
 
 
@@ -36,10 +38,12 @@ class Rumor(Strategy):
         super().__init__(replica, settings)
         self._repair = Repair(replica, settings)
         self._flow = Flow(replica, settings)
-        self._peers = self._flow.begin_children()
-        self._counters = replica.companion()  # how often each hot update was pushed in vain, in a row
+        self._peers = self._flow.start_child_log()
+        # How often each hot update was pushed in vain, in a row.
+        self._counters = replica.companion()
         self._layout = replica.values.layout
-        self._awaiting: OrderedDict[int, tuple[Push, Row]] = OrderedDict()  # pushes by number, with the counters before them
+        # Pushes by number, with the counters before them.
+        self._awaiting: OrderedDict[int, tuple[Push, Row]] = OrderedDict()
         self._interval = settings.period // settings.flushes
         self.outbox = self._repair.outbox
         self.deadline = 0
@@ -73,7 +77,7 @@ class Rumor(Strategy):
 
     def assume_told(self) -> None:
         """See `Strategy.assume_told`."""
-        self._flow.mark_all_told()
+        self._flow.mark_all_sent()
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a message that arrived from `source`."""
@@ -91,24 +95,28 @@ class Rumor(Strategy):
     def _push(self, worst: Priority, peers: Sequence[Peer], now: int) -> None:
         """Push what is hot, of class `worst` or better, to each peer."""
         flow, since = self._flow, self._flow.number
-        for push in flow.pushes(flow.pending(self._peers, worst, now, not self._repair.is_stable()), NO_LINK, since):
+        for push in flow.build_pushes(
+            flow.pending(self._peers, worst, now, not self._repair.is_stable()), NO_LINK, since
+        ):
             push.size += 1  # for `got`, which is always 0 here
-            before = Row(push.told.count)
-            start_count(push.told, self._counters, before)
+            before = Row(push.entries.count)
+            reset_counters(push.entries, self._counters, before)
             self._awaiting[push.number] = push, before
-            if len(self._awaiting) > MOST_UNANSWERED:
+            if len(self._awaiting) > MAX_PENDING_PUSHES:
                 self._awaiting.popitem(last=False)
             self.outbox += [(peer, push) for peer in peers]
 
     def _take(self, push: Push, peer: Peer, now: int) -> None:
-        """Take what is news, ask for what would leave a gap, and tell the sender which entries were no news."""
+        """Take what is news, ask for what would leave a gap, and tell the sender which entries were
+        no news.
+        """
         replica = self.replica
         if push.positional and push.checksum != replica.roster_checksum:
             self._repair.send_digest((peer,))
             return
-        count = push.told.count
+        count = push.entries.count
         marks = Row(count)
-        in_vain = mark_known(self._state(), push.told, marks)
+        in_vain = mark_known(self._state(), push.entries, marks)
         gaps = replica.take(push, 0, now)
         if in_vain:
             self.outbox.append((peer, Feedback(replica.key, push.number, marks, count)))
@@ -127,9 +135,18 @@ class Rumor(Strategy):
             self._layout = self.replica.values.layout
             self._awaiting.clear()
         push, before = self._awaiting.pop(feedback.number, (None, None))
-        if push is None or before is None or feedback.count != push.told.count:
+        if push is None or before is None or feedback.count != push.entries.count:
             return
-        self._peers.has(judge(self.replica.versions, push.told, before, feedback.marks, self.settings.hot, self._counters))
+        self._peers.mark_known(
+            apply_feedback(
+                self.replica.versions,
+                push.entries,
+                before,
+                feedback.marks,
+                self.settings.hot,
+                self._counters,
+            )
+        )
 
 
 def mark_known(own: Row, told: Entries, out: Row) -> int:
@@ -142,20 +159,25 @@ def mark_known(own: Row, told: Entries, out: Row) -> int:
     return n
 
 
-def start_count(told: Entries, counters: Row, out: Row) -> None:
-    """Move the counters of the entries of a push to `out`, and begin again at 0: it was useful until feedback says otherwise."""
+def reset_counters(told: Entries, counters: Row, out: Row) -> None:
+    """Move the counters of the entries of a push to `out`, and begin again at 0: it was useful
+    until feedback says otherwise.
+    """
     for j in range(told.count):
         i = told.slots[j]
         out.cells[j] = counters.cells[i]
         counters.cells[i] = 0
 
 
-def judge(own: Row, told: Entries, before: Row, marks: Row, hot: int, counters: Row) -> Entries:
-    """Take feedback on a push. An entry that was no news counts one more than `before`. Returns those that have reached `hot`.
+def apply_feedback(
+    own: Row, told: Entries, before: Row, marks: Row, hot: int, counters: Row
+) -> Entries:
+    """Take feedback on a push. An entry that was no news counts one more than `before`. Returns
+    those that have reached `hot`.
 
     Entries of which the node has published or learnt a newer version since stay as they are.
     """
-    cold = entries(told.count)
+    cold = new_entries(told.count)
     for j in range(told.count):
         i = told.slots[j]
         if marks.cells[j] and own.cells[i] == told.versions[j]:

@@ -1,7 +1,8 @@
 """The filter `schedule`, the prototype's rule, to compare with.
 
-It publishes by priority every 1st, 1st, 5th or 10th sample, and in between when the sample differs by a bound from the *previous sample*. A
-slow drift never does, so between two scheduled samples its error has no limit.
+It publishes by priority every 1st, 1st, 5th or 10th sample, and in between when the sample differs
+by a bound from the *previous sample*. A slow drift never does, so between two scheduled samples its
+error has no limit.
 """
 
 from __future__ import annotations
@@ -11,7 +12,8 @@ from math import inf
 from priomon_core.filter import Filter
 from priomon_core.metrics import Metric, Priority
 
-SCHEDULE = {Priority.CRITICAL: 1, Priority.HIGH: 1, Priority.MEDIUM: 5, Priority.LOW: 10}  # at the latest every n-th sample
+# At the latest every n-th sample.
+SCHEDULE = {Priority.CRITICAL: 1, Priority.HIGH: 1, Priority.MEDIUM: 5, Priority.LOW: 10}
 
 
 class Schedule(Filter):

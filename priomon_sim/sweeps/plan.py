@@ -1,4 +1,7 @@
-"""From the `sweep` of a scenario to the runs that it asks for. Everything that is wrong with it is told before the first of them starts."""
+"""From the `sweep` of a scenario to the runs that it asks for.
+
+Everything that is wrong with it is told before the first of them starts.
+"""
 
 from __future__ import annotations
 
@@ -15,29 +18,32 @@ from random import Random
 from typing import Any, TypeVar
 
 from priomon_core.errors import SettingError
-from priomon_results.measures import Goal
-from priomon_results.saving import DIGESTS, FANOUT, PROTOTYPE
-from priomon_sim.experiment import COMPARABLE, code_version
-from priomon_sim.goals import measures, parse_goals
-from priomon_sim.scenario.document import Scenario, checked, opened
-from priomon_sim.scenario.problems import Problem, ScenarioError, unknown
+from priomon_results.measure.catalog import Goal
+from priomon_results.measure.saving import DIGEST_STRATEGY, PROTOTYPE_FANOUT, PROTOTYPE_STRATEGY
+from priomon_sim.runner.experiment import BASELINE_SETTINGS, code_version
+from priomon_sim.scenario.document import Scenario, read_source, validate_source
+from priomon_sim.scenario.errors import Problem, ScenarioError, unknown_name_message
 from priomon_sim.scenario.sweep import Sweep
-from priomon_sim.scenario.units import Plain, Values, plain
-from priomon_sim.scenario.yaml_source import Place, Source
+from priomon_sim.scenario.units import PlainValue, Values, to_plain_value
+from priomon_sim.scenario.yaml_source import Location, Source
+from priomon_sim.sweeps.goals import available_measures, parse_goals
 
 T = TypeVar("T")
 
-MOST_RUNS = 1_000_000  # without --limit
+MAX_RUNS = 1_000_000  # without --limit
 
-# The condition of `skip_where`: comparisons, arithmetic, `and`, `or`, `not` over the settings that vary, and nothing else.
-WORDS = ("and", "or", "not", "in", "True", "False")
+# The condition of `skip_where`: comparisons, arithmetic, `and`, `or`, `not` over the settings that
+# vary, and nothing else.
+KEYWORDS = ("and", "or", "not", "in", "True", "False")
 TOKEN = re.compile(r"""'[^']*'|"[^"]*"|(?<![\w.])[A-Za-z_][\w.]*""")  # texts and names
-OTHERS = re.compile(r"(?:\*(?!\*)|[\s\d.eE<>=!+/%(),\[\]-])*")  # numbers and what stands between them
+# Numbers and what stands between them.
+NUMBERS_AND_OPERATORS = re.compile(r"(?:\*(?!\*)|[\s\d.eE<>=!+/%(),\[\]-])*")
 
 
 @dataclass(frozen=True, slots=True)
-class Base:
-    """The scenario that all points are variants of, as it was written, and where the files that it names are sought from.
+class BaseScenario:
+    """The scenario that all points are variants of, as it was written, and where the files that it
+    names are sought from.
 
     `time_limit` is the wall time of a run (ns), if it has one.
     """
@@ -48,17 +54,20 @@ class Base:
     code_version: str = field(default_factory=code_version)
 
     def variant(self, values: Mapping[str, Any], seed: int) -> Scenario:
-        """The scenario with other values. Raises `ScenarioError`, at the places where the sweep gives them."""
+        """The scenario with other values.
+
+        Raises `ScenarioError`, at the places where the sweep gives them.
+        """
         data = {key: deepcopy(value) for key, value in self.source.data.items() if key != "sweep"}
         source = Source(data, dict(self.source.keys), dict(self.source.values))
         for path, value in values.items():
             source.put(tuple(path.split(".")), deepcopy(value), *self._places(path, value))
         data["seed"] = seed
-        return checked(source, self.folder)
+        return validate_source(source, self.folder)
 
-    def _places(self, path: str, value: Any) -> tuple[Place, Place]:
+    def _places(self, path: str, value: Any) -> tuple[Location, Location]:
         """Where the sweep names a setting, and where it gives it this value."""
-        found = Place("sweep"), Place("sweep")
+        found = Location("sweep"), Location("sweep")
         for at, key in self.source.keys.items():
             if at[0] == "sweep" and at[-1] == path:
                 found = key, self.source.values[at]
@@ -70,7 +79,8 @@ class Base:
 
 @dataclass(frozen=True, slots=True)
 class Point:
-    """One combination of values. Points count from 1, baselines after them; `baseline` is the number of the one to compare with.
+    """One combination of values. Points count from 1, baselines after them; `baseline` is the
+    number of the one to compare with.
 
     It is run with the first `seeds` of the plan's seeds, or with all of them.
     """
@@ -87,9 +97,11 @@ class Point:
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """All points of a sweep, the baselines last, the settings (`paths`) that vary, and what has to hold."""
+    """All points of a sweep, the baselines last, the settings (`paths`) that vary, and what has to
+    hold.
+    """
 
-    base: Base
+    base: BaseScenario
     scenario: Scenario
     paths: Sequence[str]
     points: Sequence[Point]
@@ -99,34 +111,55 @@ class Plan:
     def runs(self) -> Iterator[tuple[Point, int]]:
         """Every point with every seed of it: all with the first one, then all with the second."""
         for index, seed in enumerate(self.seeds):
-            yield from ((point, seed) for point in self.points if point.seeds is None or index < point.seeds)
+            yield from (
+                (point, seed) for point in self.points if point.seeds is None or index < point.seeds
+            )
 
     def units(self) -> dict[str, str]:
         """The unit of every setting that varies, as in tables: s, B/s, B or none."""
 
         def unit(path: str) -> str:
-            return next(filter(None, (plain(point.values[path])[1] for point in self.points if path in point.values)), "")
+            return next(
+                filter(
+                    None,
+                    (
+                        to_plain_value(point.values[path])[1]
+                        for point in self.points
+                        if path in point.values
+                    ),
+                ),
+                "",
+            )
 
         return {path: unit(path) for path in self.paths}
 
 
-def some(items: Sequence[T], most: int) -> list[T]:
+def sample_in_order(items: Sequence[T], most: int) -> list[T]:
     """At most so many items, drawn evenly, in their order."""
-    return [items[index] for index in sorted(Random(1).sample(range(len(items)), min(most, len(items))))]
+    return [
+        items[index] for index in sorted(Random(1).sample(range(len(items)), min(most, len(items))))
+    ]
 
 
-def plan(path: Path, overrides: Sequence[tuple[str, str]] = (), limit: int | None = None) -> Plan:
-    """The plan of the scenario file at `path`, after `--set` pairs; of its points at most `limit`, drawn evenly.
+def load_plan(
+    path: Path, overrides: Sequence[tuple[str, str]] = (), limit: int | None = None
+) -> Plan:
+    """The plan of the scenario file at `path`, after `--set` pairs; of its points at most `limit`,
+    drawn evenly.
 
     Raises `ScenarioError` with everything that is wrong.
     """
-    source, problems = opened(path, overrides)
-    return plan_of(source, path.parent, limit, problems)
+    source, problems = read_source(path, overrides)
+    return make_plan(source, path.parent, limit, problems)
 
 
-def plan_of(source: Source, folder: Path, limit: int | None = None, problems: Iterable[Problem] = ()) -> Plan:
-    """The plan of the scenario in `source`, see `plan`; files that it names are sought from `folder`, and `problems` are known already."""
-    scenario = checked(source, folder, problems)
+def make_plan(
+    source: Source, folder: Path, limit: int | None = None, problems: Iterable[Problem] = ()
+) -> Plan:
+    """The plan of the scenario in `source`, see `load_plan`; files that it names are sought from
+    `folder`, and `problems` are known already.
+    """
+    scenario = validate_source(source, folder, problems)
     sweep = scenario.sweep or Sweep()
     size, paths = sweep.size(), tuple(dict.fromkeys(sweep.paths()))
 
@@ -136,35 +169,53 @@ def plan_of(source: Source, folder: Path, limit: int | None = None, problems: It
         try:
             yield
         except SettingError as error:
-            raise ScenarioError([source.place(("sweep", *keys)).problem(("sweep", *keys), str(error))]) from None
+            raise ScenarioError(
+                [source.location_of(("sweep", *keys)).problem(("sweep", *keys), str(error))]
+            ) from None
 
     with at():
         if not paths:
-            raise SettingError("found nothing to vary, expected a sweep such as 'sweep: {grid: {gossip.fanout: [1, 2]}}'")
+            raise SettingError(
+                "found nothing to vary, expected a sweep such as 'sweep: {grid: {gossip.fanout: "
+                "[1, 2]}}'"
+            )
         points = sweep.points()
-        if size * sweep.seeds > MOST_RUNS:
+        if size * sweep.seeds > MAX_RUNS:
             if limit is None:
                 found = f"found {size:,} points with {sweep.seeds:,} seeds each"
-                raise SettingError(f"{found}, expected at most {MOST_RUNS:,} runs, or --limit")
-            points = sweep.some(limit, Random(1))
+                raise SettingError(f"{found}, expected at most {MAX_RUNS:,} runs, or --limit")
+            points = sweep.sample(limit, Random(1))
     with at("skip_where"):
-        skipped = condition(sweep.skip_where or "False", paths)
-        kept = [point for point in points if not skipped({path: plain(value)[0] for path, value in point.items()})]
+        skipped = compile_condition(sweep.skip_where or "False", paths)
+        kept = [
+            point
+            for point in points
+            if not skipped({path: to_plain_value(value)[0] for path, value in point.items()})
+        ]
         if not kept:
             raise SettingError("all points are skipped, expected some to be left")
     with at("goal"):
-        goals = parse_goals([sweep.goal] if sweep.goal else [], measures(scenario))
+        goals = parse_goals([sweep.goal] if sweep.goal else [], available_measures(scenario))
     settings = scenario.dump()
-    complete = [completed(point, paths, settings) for point in (some(kept, limit) if limit else kept)]
+    complete = [
+        fill_missing_values(point, paths, settings)
+        for point in (sample_in_order(kept, limit) if limit else kept)
+    ]
     numbered = _numbered({_key(values): values for values in complete}, sweep.baseline)
     seeds = range(scenario.seed, scenario.seed + sweep.seeds)
-    made = Plan(Base(source, folder, sweep.time_limit), scenario, paths, numbered, seeds, goals)
+    made = Plan(
+        BaseScenario(source, folder, sweep.time_limit), scenario, paths, numbered, seeds, goals
+    )
     _check(made)
     return made
 
 
-def completed(values: Values, paths: Sequence[str], settings: Mapping[str, Any]) -> Values:
-    """With the scenario's own values (`settings`) where only other points change one, so that tables have no holes."""
+def fill_missing_values(
+    values: Values, paths: Sequence[str], settings: Mapping[str, Any]
+) -> Values:
+    """With the scenario's own values (`settings`) where only other points change one, so that
+    tables have no holes.
+    """
 
     def own(path: str) -> Any:
         found: Any = settings
@@ -177,14 +228,20 @@ def completed(values: Values, paths: Sequence[str], settings: Mapping[str, Any])
 
 
 def _numbered(chosen: Mapping[str, Values], baseline: Values | None) -> list[Point]:
-    """The points, then their baselines if there are any: one for each combination of nodes, network and workload."""
+    """The points, then their baselines if there are any: one for each combination of nodes, network
+    and workload.
+    """
     numbers = {key: number for number, key in enumerate(chosen, 1)}
     points: list[Point] = []
     baselines: list[Point] = []
     for number, values in enumerate(chosen.values(), 1):
         compared = None
         if baseline is not None:
-            load = {path: value for path, value in values.items() if path.partition(".")[0] in COMPARABLE} | baseline
+            load = {
+                path: value
+                for path, value in values.items()
+                if path.partition(".")[0] in BASELINE_SETTINGS
+            } | baseline
             compared = numbers.setdefault(_key(load), len(numbers) + 1)
             if compared > len(chosen) + len(baselines):
                 baselines.append(Point(compared, load, is_baseline=True))
@@ -198,7 +255,9 @@ def _key(values: Values) -> str:
 
 
 def _check(made: Plan) -> None:
-    """Raises `ScenarioError` for points that cannot be run, looking at as few as meet every value once."""
+    """Raises `ScenarioError` for points that cannot be run, looking at as few as meet every value
+    once.
+    """
     problems: dict[tuple[int, int, str], Problem] = {}
     seen: set[tuple[str, str]] = set()
     for point in made.points:
@@ -215,27 +274,38 @@ def _check(made: Plan) -> None:
         raise ScenarioError(problems.values())
 
 
-def condition(text: str, paths: Sequence[str]) -> Callable[[Mapping[str, Plain]], bool]:
+def compile_condition(
+    text: str, paths: Sequence[str]
+) -> Callable[[Mapping[str, PlainValue]], bool]:
     """The condition `text` as a function of the values at `paths`.
 
-    A name is a path or the last parts of one, if they belong to no other. Raises `SettingError` here for what is no condition, and
-    from the function for values that cannot be compared.
+    A name is a path or the last parts of one, if they belong to no other. Raises `SettingError`
+    here for what is no condition, and from the function for values that cannot be compared.
     """
 
     def replace(token: re.Match[str]) -> str:
         """A number for a quantity such as '20 %', and the value for a name."""
         word = token[0]
-        return word if word in WORDS else repr(plain(word[1:-1])[0]) if word[0] in "'\"" else f"values[{_path(word, paths)!r}]"
+        return (
+            word
+            if word in KEYWORDS
+            else repr(to_plain_value(word[1:-1])[0])
+            if word[0] in "'\""
+            else f"values[{_path(word, paths)!r}]"
+        )
 
-    wrong = "not a condition; expected comparisons, arithmetic (+ - * / %), and, or, not, such as fanout > 2 and loss < '20 %'"
-    if not OTHERS.fullmatch(TOKEN.sub(" ", text)):
+    wrong = (
+        "not a condition; expected comparisons, arithmetic (+ - * / %), and, or, not, "
+        "such as fanout > 2 and loss < '20 %'"
+    )
+    if not NUMBERS_AND_OPERATORS.fullmatch(TOKEN.sub(" ", text)):
         raise SettingError(wrong)
     try:
         code = compile(TOKEN.sub(replace, text).strip(), "skip_where", "eval")
     except (SyntaxError, RecursionError, MemoryError):
         raise SettingError(wrong) from None
 
-    def holds(values: Mapping[str, Plain]) -> bool:
+    def holds(values: Mapping[str, PlainValue]) -> bool:
         try:
             return bool(eval(code, {"__builtins__": {}, "values": values}))
         except (TypeError, ZeroDivisionError, MemoryError) as error:
@@ -249,28 +319,44 @@ def _path(name: str, paths: Sequence[str]) -> str:
     """The only one of `paths` that is `name` or ends with it."""
     found = [name] if name in paths else [path for path in paths if path.endswith(f".{name}")]
     if len(found) > 1:
-        raise SettingError(f"found {name!r}, which may be {' or '.join(found)}; expected one of them in full")
+        raise SettingError(
+            f"found {name!r}, which may be {' or '.join(found)}; expected one of them in full"
+        )
     if not found:
         known = paths if "." in name else sorted({path.rpartition(".")[2] for path in paths})
-        raise SettingError(unknown("setting", name, known))
+        raise SettingError(unknown_name_message("setting", name, known))
     return found[0]
 
 
-def protocols(own: Scenario) -> tuple[str, str]:
-    """The sweep that says which part of a scenario's saving comes from what, as a `--set` pair: the scenario beside other protocols.
+def saving_sweep(own: Scenario) -> tuple[str, str]:
+    """The sweep that says which part of a scenario's saving comes from what, as a `--set` pair: the
+    scenario beside other protocols.
 
     Raises `SettingError` where the scenario is the prototype itself.
     """
     strategy = own.gossip.strategy
-    if strategy == PROTOTYPE:
-        raise SettingError(f"{own.name}: gossip.strategy is {PROTOTYPE}, which is what savings are measured against; choose another")
-    everything = {"filter": "none"} | {f"metrics.{name}.filter": "none" for name, one in own.metrics.items() if one.filter != own.filter}
-    alone = {"detection.detector": "none"} if own.detection.detector != "none" else {}  # the prototype had neither this nor reads
+    if strategy == PROTOTYPE_STRATEGY:
+        raise SettingError(
+            f"{own.name}: gossip.strategy is {PROTOTYPE_STRATEGY}, "
+            "which is what savings are measured against; choose another"
+        )
+    everything = {"filter": "none"} | {
+        f"metrics.{name}.filter": "none"
+        for name, one in own.metrics.items()
+        if one.filter != own.filter
+    }
+    # The prototype had neither this nor reads.
+    alone = {"detection.detector": "none"} if own.detection.detector != "none" else {}
     alone |= {"queries": "none"} if own.queries else {}
     points = [
-        {"gossip.strategy": PROTOTYPE, "gossip.fanout": FANOUT, **everything, **alone},
-        {"gossip.strategy": DIGESTS, **everything},
-        {"gossip.strategy": DIGESTS},
+        {
+            "gossip.strategy": PROTOTYPE_STRATEGY,
+            "gossip.fanout": PROTOTYPE_FANOUT,
+            **everything,
+            **alone,
+        },
+        {"gossip.strategy": DIGEST_STRATEGY, **everything},
+        {"gossip.strategy": DIGEST_STRATEGY},
         {"gossip.strategy": strategy, **everything},
         {"gossip.strategy": strategy},
     ]

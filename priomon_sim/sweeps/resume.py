@@ -8,10 +8,10 @@ from typing import Any
 
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points
-from priomon_sim.scenario.document import UNHASHED
-from priomon_sim.scenario.settings import digest
+from priomon_sim.scenario.document import UNHASHED_KEYS
+from priomon_sim.scenario.fields import hash_file
 from priomon_sim.sweeps.plan import Plan
-from priomon_sim.sweeps.task import FILES
+from priomon_sim.sweeps.worker import FILE_HASHES_KEY
 
 MAX_LISTED_SETTINGS = 5
 
@@ -26,13 +26,20 @@ def explain_restart(plan: Plan, store: Store) -> str | None:
     for sweep in sweeps:
         if not any(_differences(plan, sweep)):
             files = _changed_files(plan, store, sweep["id"])
-            return f"repeating the runs that use {', '.join(files)}: the content has changed" if files else None
+            return (
+                f"repeating the runs that use {', '.join(files)}: the content has changed"
+                if files
+                else None
+            )
     same_name = [sweep for sweep in sweeps if sweep["scenario"] == plan.scenario.name]
     if not same_name:
         return None
     latest = same_name[-1]
     reasons = "; ".join(_differences(plan, latest))
-    return f"starting over instead of resuming: {reasons}. The earlier results stay in {store.path} as sweep {latest['id']}."
+    return (
+        f"starting over instead of resuming: {reasons}. The earlier results stay in {store.path} "
+        f"as sweep {latest['id']}."
+    )
 
 
 def _differences(plan: Plan, sweep: Mapping[str, Any]) -> Iterator[str]:
@@ -44,7 +51,7 @@ def _differences(plan: Plan, sweep: Mapping[str, Any]) -> Iterator[str]:
         yield f"the sweep now varies {', '.join(plan.paths)} instead of {', '.join(paths)}"
     if sweep["scenario_hash"] != plan.scenario.hash:
         changed = _changed_settings(json.loads(sweep["parameters"]), plan.scenario.dump())
-        changed = [path for path in changed if path not in UNHASHED]
+        changed = [path for path in changed if path not in UNHASHED_KEYS]
         if len(changed) > MAX_LISTED_SETTINGS:
             changed[MAX_LISTED_SETTINGS:] = [f"and {len(changed) - MAX_LISTED_SETTINGS} more"]
         if changed:
@@ -68,9 +75,9 @@ def _changed_files(plan: Plan, store: Store, sweep: int) -> list[str]:
     changed = set()
     stored = set()
     for point in planned_points(store, sweep, ["complete"]):
-        stored.update(point.parameters.get(FILES, {}).items())
+        stored.update(point.parameters.get(FILE_HASHES_KEY, {}).items())
     for name, stored_hash in stored:
         path = plan.base.folder / name
-        if path.is_file() and digest(path) != stored_hash:
+        if path.is_file() and hash_file(path) != stored_hash:
             changed.add(name)
     return sorted(changed)

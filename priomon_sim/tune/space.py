@@ -1,8 +1,9 @@
 """What tuning may change, and which settings a choice stands for.
 
-An axis is searched only where it can do what the goals ask without breaking what nobody asked to change. A bound is a promise to those who
-read the values, and so is the longest silence, which says how old an unchanged value may look. So bounds are searched only if a goal limits
-an error, which then counts in the bounds that the scenario asks for, and silences only if a goal limits the age.
+An axis is searched only where it can do what the goals ask without breaking what nobody asked to
+change. A bound is a promise to those who read the values, and so is the longest silence, which says
+how old an unchanged value may look. So bounds are searched only if a goal limits an error, which
+then counts in the bounds that the scenario asks for, and silences only if a goal limits the age.
 """
 
 from __future__ import annotations
@@ -13,23 +14,26 @@ from typing import Any
 
 from priomon_core.config import SECOND, STRATEGIES
 from priomon_core.errors import SettingError
-from priomon_results.measures import SETTLED_ERROR, Goal
+from priomon_results.measure.catalog import SETTLED_ERROR, Goal
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.problems import ScenarioError, unknown
+from priomon_sim.scenario.errors import ScenarioError, unknown_name_message
 from priomon_sim.scenario.units import DURATION, Values
-from priomon_sim.sweeps.plan import Base
+from priomon_sim.sweeps.plan import BaseScenario
 
 FACTORS = (0.25, 0.35, 0.5, 0.7, 1.0, 1.4, 2.0, 2.8, 4.0)  # of what the scenario says
-GOSSIP: Mapping[str, tuple[tuple[Any, ...], tuple[str, ...]]] = {  # choices, and the strategies that an axis matters to (none: all)
+# Choices, and the strategies that an axis matters to (none: all).
+GOSSIP_AXES: Mapping[str, tuple[tuple[Any, ...], tuple[str, ...]]] = {
     "fanout": ((1, 2, 3, 4), ()),
     "flushes": ((1, 2, 3, 4, 6, 8), ("rumor",)),
     "degree": ((3, 4, 6, 8, 12, 16), ("tree",)),
 }
 
 Candidate = tuple[tuple[str, Any], ...]
-"""The names of axes with a choice for each, for all axes that matter to the candidate's strategy."""
+"""The names of axes with a choice for each, for all axes that matter to the candidate's strategy.
+"""
 Scores = Mapping[Candidate, tuple[float, float]]
-"""By how much each candidate that was tried missed the goals, and its cost; the smaller the better."""
+"""By how much each candidate that was tried missed the goals, and its cost; the smaller the better.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,13 +45,16 @@ class Axis:
 
     name: str
     choices: Mapping[Any, Values]
-    own: Any
+    original: Any
     strategies: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class SearchSpace:
-    """All combinations of the choices of all axes. `strategy` is the scenario's, for a space in which that is no axis."""
+    """All combinations of the choices of all axes.
+
+    `strategy` is the scenario's, for a space in which that is no axis.
+    """
 
     axes: tuple[Axis, ...]
     strategy: str
@@ -55,16 +62,29 @@ class SearchSpace:
     @property
     def paths(self) -> tuple[str, ...]:
         """The settings that any choice decides."""
-        return tuple(dict.fromkeys(path for axis in self.axes for settings in axis.choices.values() for path in settings))
+        return tuple(
+            dict.fromkeys(
+                path
+                for axis in self.axes
+                for settings in axis.choices.values()
+                for path in settings
+            )
+        )
 
     def candidate(self, **choices: Any) -> Candidate:
         """The candidate with these choices, and the scenario's own on all other axes."""
-        whole = {axis.name: choices.get(axis.name, axis.own) for axis in self.axes}
+        whole = {axis.name: choices.get(axis.name, axis.original) for axis in self.axes}
         strategy = whole.get("strategy", self.strategy)
-        return tuple((axis.name, whole[axis.name]) for axis in self.axes if not axis.strategies or strategy in axis.strategies)
+        return tuple(
+            (axis.name, whole[axis.name])
+            for axis in self.axes
+            if not axis.strategies or strategy in axis.strategies
+        )
 
-    def beside(self, candidate: Candidate) -> list[Candidate]:
-        """The candidates one step away: the next choice of an axis either way, or any other strategy."""
+    def neighbours(self, candidate: Candidate) -> list[Candidate]:
+        """The candidates one step away: the next choice of an axis either way, or any other
+        strategy.
+        """
         chosen, found = dict(candidate), dict[Candidate, None]()
         for axis in self.axes:
             if axis.name in chosen:
@@ -78,11 +98,18 @@ class SearchSpace:
     def values(self, candidate: Candidate) -> Values:
         """The settings of a candidate."""
         axes = {axis.name: axis for axis in self.axes}
-        return {path: value for name, choice in candidate for path, value in axes[name].choices[choice].items()}
+        return {
+            path: value
+            for name, choice in candidate
+            for path, value in axes[name].choices[choice].items()
+        }
 
 
-def search_space(base: Base, scenario: Scenario, goals: Sequence[Goal], kept: Collection[str]) -> SearchSpace:
-    """The axes that the goals leave open, without those that are `kept`, and without choices that the scenario cannot take.
+def make_search_space(
+    base: BaseScenario, scenario: Scenario, goals: Sequence[Goal], kept: Collection[str]
+) -> SearchSpace:
+    """The axes that the goals leave open, without those that are `kept`, and without choices that
+    the scenario cannot take.
 
     Raises `SettingError` if there is no axis of a name in `kept`, or none is left.
     """
@@ -97,12 +124,18 @@ def search_space(base: Base, scenario: Scenario, goals: Sequence[Goal], kept: Co
     axes = [*_axes(scenario, goals)]
     for name in kept:
         if name not in [axis.name for axis in axes]:
-            raise SettingError(f"--keep {name}: {unknown('axis', name, [axis.name for axis in axes])}")
+            raise SettingError(
+                f"--keep {name}: {unknown_name_message('axis', name, [axis.name for axis in axes])}"
+            )
     several = []
     for axis in axes:
-        choices = {choice: values for choice, values in axis.choices.items() if choice == axis.own or is_possible(values)}
+        choices = {
+            choice: values
+            for choice, values in axis.choices.items()
+            if choice == axis.original or is_possible(values)
+        }
         if axis.name not in kept and len(choices) > 1:
-            several.append(Axis(axis.name, choices, axis.own, axis.strategies))
+            several.append(Axis(axis.name, choices, axis.original, axis.strategies))
     if not several:
         raise SettingError(f"--keep {', '.join(kept)}: nothing is left to tune; expected fewer")
     return SearchSpace(tuple(several), scenario.gossip.strategy)
@@ -112,12 +145,18 @@ def _axes(scenario: Scenario, goals: Sequence[Goal]) -> Iterator[Axis]:
     gossip = scenario.gossip
 
     def axis(name: str, choices: Iterable[Any], own: Any, strategies: tuple[str, ...] = ()) -> Axis:
-        return Axis(name, {choice: {f"gossip.{name}": choice} for choice in choices}, own, strategies)
+        return Axis(
+            name, {choice: {f"gossip.{name}": choice} for choice in choices}, own, strategies
+        )
 
     yield axis("strategy", (gossip.strategy, *STRATEGIES.built_in), gossip.strategy)
     period = DURATION.format(gossip.period)
-    yield axis("period", (period if factor == 1 else _rounded(gossip.period * factor) for factor in FACTORS), period)
-    for name, (choices, strategies) in GOSSIP.items():
+    yield axis(
+        "period",
+        (period if factor == 1 else _rounded(gossip.period * factor) for factor in FACTORS),
+        period,
+    )
+    for name, (choices, strategies) in GOSSIP_AXES.items():
         own = getattr(gossip, name)
         yield axis(name, sorted({*choices, own}), own, strategies)
     names = {goal.measure.name for goal in goals}
@@ -133,7 +172,8 @@ def _rounded(nanoseconds: float) -> str:
 
 
 def _widths(goals: Sequence[Goal]) -> list[float]:
-    """How many times as wide as asked for bounds may be. A bounded filter uses its bound up, so the largest error limits them.
+    """How many times as wide as asked for bounds may be. A bounded filter uses its bound up, so the
+    largest error limits them.
 
     Narrower ones cost bytes. They can only help where the error of updates under way counts too.
     """
@@ -147,13 +187,18 @@ def _widths(goals: Sequence[Goal]) -> list[float]:
 def _bounds(factor: float, scenario: Scenario) -> Values:
     """The bounds of all metrics, `factor` times as wide on the scale of each."""
     metrics = scenario.enabled_metrics()
-    bounds = {metric.name: metric.bound**factor if metric.scale == "log" else metric.bound * factor for metric in metrics}
+    bounds = {
+        metric.name: metric.bound**factor if metric.scale == "log" else metric.bound * factor
+        for metric in metrics
+    }
     return {f"metrics.{name}.bound": float(f"{bound:.6g}") for name, bound in bounds.items()}
 
 
 def _silences(factor: float, scenario: Scenario) -> Values:
     """The longest silences of all metrics, `factor` times as long."""
     return {
-        f"metrics.{metric.name}.silence": DURATION.format(round(metric.longest_silence * factor * SECOND))
+        f"metrics.{metric.name}.silence": DURATION.format(
+            round(metric.longest_silence * factor * SECOND)
+        )
         for metric in scenario.enabled_metrics()
     }

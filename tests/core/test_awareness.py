@@ -2,7 +2,7 @@
 
 import pytest
 
-from priomon_core.swim import WORST, Awareness
+from priomon_core.swim import MAX_AWARENESS_SCORE, Awareness
 
 
 @pytest.mark.parametrize(
@@ -13,8 +13,8 @@ from priomon_core.swim import WORST, Awareness
         ([1], 1),
         ([3, -1], 2),
         ([1, -1, -1, 1], 1),
-        ([5, 5], WORST),
-        ([5, 5, -1], WORST - 1),
+        ([5, 5], MAX_AWARENESS_SCORE),
+        ([5, 5, -1], MAX_AWARENESS_SCORE - 1),
     ],
 )
 def test_the_score_follows_what_happens(happened: list[int], score: int) -> None:

@@ -1,10 +1,12 @@
-"""What a node passes on: often enough, the fresh first, within the room there is, and never more than it may keep."""
+"""What a node passes on: often enough, the fresh first, within the room there is, and never more
+than it may keep.
+"""
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.beliefs import MOST_CLAIMS, Claims
+from priomon_core.liveness import MAX_CLAIMS, ClaimQueue
 from priomon_core.messages import Claim, State, claim_size, claims_size
 
 ROOM = 1000
@@ -14,9 +16,11 @@ def alive(key: int, incarnation: int = 1) -> Claim:
     return Claim(key, State.ALIVE, incarnation)
 
 
-@pytest.mark.parametrize(("nodes", "times"), [(1, 2), (2, 2), (9, 2), (10, 4), (99, 4), (100, 6), (1000, 8)])
+@pytest.mark.parametrize(
+    ("nodes", "times"), [(1, 2), (2, 2), (9, 2), (10, 4), (99, 4), (100, 6), (1000, 8)]
+)
 def test_a_claim_is_told_a_logarithmic_number_of_times(nodes: int, times: int) -> None:
-    claims = Claims(2)
+    claims = ClaimQueue(2)
     claims.add(alive(1))
     told = [claims.take(ROOM, nodes) for _ in range(times + 3)]
     assert told == [[alive(1)]] * times + [[]] * 3
@@ -24,7 +28,7 @@ def test_a_claim_is_told_a_logarithmic_number_of_times(nodes: int, times: int) -
 
 
 def test_those_told_least_often_go_first() -> None:
-    claims = Claims(4)
+    claims = ClaimQueue(4)
     room = 2 + 2 * claim_size(alive(1))
     for key in (1, 2):
         claims.add(alive(key))
@@ -35,7 +39,7 @@ def test_those_told_least_often_go_first() -> None:
 
 
 def test_a_stronger_claim_replaces_weaker_ones() -> None:
-    claims = Claims(4)
+    claims = ClaimQueue(4)
     accusations = [Claim(1, State.SUSPECT, 0, accuser) for accuser in (7, 8)]
     for claim in accusations:
         claims.add(claim)
@@ -45,7 +49,7 @@ def test_a_stronger_claim_replaces_weaker_ones() -> None:
 
 
 def test_adding_what_is_being_told_does_not_begin_again() -> None:
-    claims = Claims(1)
+    claims = ClaimQueue(1)
     for _ in range(3):
         claims.add(alive(1))
     assert claims.take(ROOM, 9) == [alive(1)]
@@ -53,7 +57,7 @@ def test_adding_what_is_being_told_does_not_begin_again() -> None:
 
 
 def test_a_node_can_be_dropped() -> None:
-    claims = Claims(4)
+    claims = ClaimQueue(4)
     for claim in (Claim(1, State.SUSPECT, 0, 7), Claim(1, State.SUSPECT, 0, 8), alive(2)):
         claims.add(claim)
     claims.drop(1)
@@ -62,21 +66,30 @@ def test_a_node_can_be_dropped() -> None:
 
 
 def test_no_more_are_kept_than_allowed_and_the_stale_go_first() -> None:
-    claims = Claims(4)
+    claims = ClaimQueue(4)
     claims.add(alive(0))
     claims.take(ROOM, 100)
-    for key in range(1, MOST_CLAIMS + 1):
+    for key in range(1, MAX_CLAIMS + 1):
         claims.add(alive(key))
-    assert claims.count == MOST_CLAIMS
+    assert claims.count == MAX_CLAIMS
     assert alive(0) not in claims.take(1 << 20, 100)
 
 
 @given(
-    st.lists(st.builds(Claim, st.integers(0, 2**32 - 1), st.sampled_from(State), st.integers(0, 10**6), st.integers(1, 9)), max_size=60),
+    st.lists(
+        st.builds(
+            Claim,
+            st.integers(0, 2**32 - 1),
+            st.sampled_from(State),
+            st.integers(0, 10**6),
+            st.integers(1, 9),
+        ),
+        max_size=60,
+    ),
     st.integers(-5, 400),
 )
 def test_what_is_taken_fits(claims: list[Claim], room: int) -> None:
-    queue = Claims(4)
+    queue = ClaimQueue(4)
     for claim in claims:
         queue.add(claim)
     taken = queue.take(room, 1000)

@@ -22,7 +22,11 @@ def test_moved_module_has_the_names_of_its_replacement(old_path):
     overridden = {*aliases.MOVED_NAMES, *aliases.MOVED_MODULES}
     if old is not new:  # a new module may have taken the old path
         overridden |= {f"{old_path}.{name}" for name in vars(old)}
-    for name in [name for name in vars(new) if not name.startswith("_") and f"{old_path}.{name}" not in overridden]:
+    for name in [
+        name
+        for name in vars(new)
+        if not name.startswith("_") and f"{old_path}.{name}" not in overridden
+    ]:
         assert getattr(old, name) is getattr(new, name), name
 
 
@@ -46,23 +50,39 @@ def run_python(code):
     return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
 
 
-@pytest.mark.parametrize("statement", ["import priomon_core.codec", "from priomon_core import MODULES", "from priomon_core import codec"])
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "import priomon_core.codec",
+        "from priomon_core import MODULES",
+        "from priomon_core import codec",
+    ],
+)
 def test_warning_points_at_the_importing_line(statement):
-    assert run_python(f"pass\n{statement}").stderr.startswith("<string>:2: DeprecationWarning: priomon_core.")
+    assert run_python(f"pass\n{statement}").stderr.startswith(
+        "<string>:2: DeprecationWarning: priomon_core."
+    )
 
 
 def test_submodule_of_a_moved_package_can_be_imported_by_name():
-    done = run_python("from priomon_core.strategies import scuttlebutt; print(scuttlebutt.__name__)")
+    done = run_python(
+        "from priomon_core.strategies import scuttlebutt; print(scuttlebutt.__name__)"
+    )
     assert done.stdout == "priomon_core.repair\n"
 
 
 def test_old_submodule_does_not_replace_a_current_name():
-    done = run_python("import priomon_node.cli.main; from priomon_node.cli import main; print(callable(main))")
+    done = run_python(
+        "import priomon_node.cli.main; from priomon_node.cli import main; print(callable(main))"
+    )
     assert done.stdout == "True\n"
 
 
 def test_table_is_not_loaded_by_imports_that_succeed():
-    done = run_python("import sys, priomon_node.run; from priomon_core import wire; print('priomon_core.compat.aliases' in sys.modules)")
+    done = run_python(
+        "import sys, priomon_node.run; from priomon_core import wire; "
+        "print('priomon_core.compat.aliases' in sys.modules)"
+    )
     assert done.stdout == "False\n"
 
 

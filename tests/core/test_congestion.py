@@ -3,9 +3,23 @@
 from __future__ import annotations
 
 from priomon_core.config import SECOND
-from priomon_core.congestion import DATAGRAM_OVERHEAD, DRAIN_NS, MAX_CHECK_NS, MIN_HOLD_NS, Congestion, State
+from priomon_core.congestion import (
+    DATAGRAM_OVERHEAD,
+    DRAIN_NS,
+    MAX_CHECK_NS,
+    MIN_HOLD_NS,
+    Congestion,
+    State,
+)
 from priomon_core.identity import Address, Identity
-from priomon_core.lines import FORWARDS, HEARSAY, REPORT_TTL_NS, LineReport, LineReports, LineStatus
+from priomon_core.line_reports import (
+    FORWARDS,
+    HEARSAY,
+    REPORT_TTL_NS,
+    LineReport,
+    LineReports,
+    LineStatus,
+)
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 
@@ -16,7 +30,9 @@ class Line:
     """A node's congestion control, with 1,000 bytes arriving per second."""
 
     def __init__(self):
-        self.congestion = Congestion(AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN))
+        self.congestion = Congestion(
+            AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
+        )
         self.congestion.is_enabled = True
         self.now = SECOND
         self.congestion.note_trouble(self.now)
@@ -115,7 +131,9 @@ def test_delay_that_does_not_follow_the_rate_is_distance():
 def test_limit_ends_when_it_is_not_needed():
     line = limited()
     line.congestion.note_backlog(7, 3 * SECOND, line.now)
-    assert line.congestion.status(line.now) == LineStatus(line.congestion.rate, True, False, 3 * SECOND)
+    assert line.congestion.status(line.now) == LineStatus(
+        line.congestion.rate, True, False, 3 * SECOND
+    )
     line.wait(MIN_HOLD_NS + SECOND)
     assert line.congestion.status(line.now) == LineStatus()
 

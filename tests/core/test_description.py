@@ -11,47 +11,80 @@ from hypothesis import strategies as st
 
 from priomon_core import __version__, identity
 from priomon_core.errors import SettingError
-from priomon_core.identity import LONGEST, OLDER, THIS, Release, describe, read
-from priomon_core.metrics import BUILT_IN, CPU, LOAD, NETWORK, STORAGE, SWAP, TEMPERATURE, USUAL, Metric, Priority
-from tests.core.layout import PAGE
+from priomon_core.identity import (
+    MAX_DESCRIPTION_BYTES,
+    THIS_RELEASE,
+    UNKNOWN_RELEASE,
+    Release,
+    format_description,
+    parse_description,
+)
+from priomon_core.metrics import (
+    BUILT_IN,
+    CPU,
+    LOAD,
+    NETWORK,
+    STANDARD_METRICS,
+    STORAGE,
+    SWAP,
+    TEMPERATURE,
+    Metric,
+    Priority,
+)
+from tests.support.wire_layout import PAGE
 
 NUMBERS = st.floats(0.001, 1e6)
 LINEAR = st.builds(
-    lambda bound, priority, signed, silence, alarm: Metric("x", "km/h", bound, priority, "linear", 1.0, signed, silence, alarm),
+    lambda bound, priority, signed, silence, alarm: Metric(
+        "x", "km/h", bound, priority, "linear", 1.0, signed, silence, alarm
+    ),
     NUMBERS,
     st.sampled_from(Priority),
     st.booleans(),
     st.none() | NUMBERS,
     st.none() | NUMBERS,
 )
-LOG = st.builds(lambda floor, priority: Metric("y", "B", 1.5, priority, "log", floor), NUMBERS, st.sampled_from(Priority))
+LOG = st.builds(
+    lambda floor, priority: Metric("y", "B", 1.5, priority, "log", floor),
+    NUMBERS,
+    st.sampled_from(Priority),
+)
 
 
 def test_a_usual_node_says_only_its_release() -> None:
-    assert describe(BUILT_IN) == f"v\t{__version__}\t{THIS.highest}"
-    assert read(describe(BUILT_IN)) == (BUILT_IN, {}, THIS, 0)
+    assert format_description(BUILT_IN) == f"v\t{__version__}\t{THIS_RELEASE.highest}"
+    assert parse_description(format_description(BUILT_IN)) == (BUILT_IN, {}, THIS_RELEASE, 0)
 
 
 def test_a_data_budget_travels_with_the_rest() -> None:
-    about = describe(BUILT_IN, {"role": "db"}, budget=10_000_000)
+    about = format_description(BUILT_IN, {"role": "db"}, budget=10_000_000)
     assert about.endswith("\nd\t10000000")
-    assert (read(about).budget, read(about).tags) == (10_000_000, {"role": "db"})
+    assert (parse_description(about).budget, parse_description(about).tags) == (
+        10_000_000,
+        {"role": "db"},
+    )
     with pytest.raises(SettingError, match="describes nothing"):
-        read("d\tmuch")
+        parse_description("d\tmuch")
 
 
 def test_whoever_says_nothing_is_older_than_the_numbers_of_formats() -> None:
-    assert read("") == (BUILT_IN, {}, OLDER, 0)
-    assert describe(BUILT_IN, release=OLDER) == ""
+    assert parse_description("") == (BUILT_IN, {}, UNKNOWN_RELEASE, 0)
+    assert format_description(BUILT_IN, release=UNKNOWN_RELEASE) == ""
 
 
 def test_a_later_release_may_say_more_of_itself() -> None:
-    assert read("v\t3.0\t7\t2\tnew").release == Release("3.0", 2, 7)
-    assert read(describe(BUILT_IN, release=Release("3.0", 2, 7))).release == Release("3.0", 2, 7)
+    assert parse_description("v\t3.0\t7\t2\tnew").release == Release("3.0", 2, 7)
+    assert parse_description(
+        format_description(BUILT_IN, release=Release("3.0", 2, 7))
+    ).release == Release("3.0", 2, 7)
 
 
-@pytest.mark.parametrize(("others", "shared"), [((1, 1), 1), ((1, 9), 3), ((2, 2), 2), ((3, 4), 3), ((4, 5), 0)])
-def test_two_nodes_use_the_highest_format_that_both_speak(others: tuple[int, int], shared: int) -> None:
+@pytest.mark.parametrize(
+    ("others", "shared"), [((1, 1), 1), ((1, 9), 3), ((2, 2), 2), ((3, 4), 3), ((4, 5), 0)]
+)
+def test_two_nodes_use_the_highest_format_that_both_speak(
+    others: tuple[int, int], shared: int
+) -> None:
     here, there = Release("1.0", 1, 3), Release("2.0", *others)
     assert here.shares(there) == there.shares(here) == shared
 
@@ -59,56 +92,84 @@ def test_two_nodes_use_the_highest_format_that_both_speak(others: tuple[int, int
 @given(LINEAR, LOG, st.booleans())
 def test_metrics_arrive_as_they_are(linear: Metric, log: Metric, usual: bool) -> None:
     metrics = (*BUILT_IN, linear, log) if usual else (linear, NETWORK, log)
-    assert read(describe(metrics)).metrics == metrics
+    assert parse_description(format_description(metrics)).metrics == metrics
 
 
 def test_a_filter_is_told_only_by_what_it_promises() -> None:
     metrics = [Metric("a", "", 1.0, filter="none"), Metric("b", "", 1.0, filter="schedule")]
-    assert [metric.keeps_bound for metric in read(describe(metrics)).metrics] == [True, False]
+    assert [
+        metric.keeps_bound for metric in parse_description(format_description(metrics)).metrics
+    ] == [True, False]
 
 
 def test_tags_arrive_in_order_of_their_names() -> None:
-    found = read(describe(BUILT_IN, {"role": "db primary", "rack": "3"}))
+    found = parse_description(format_description(BUILT_IN, {"role": "db primary", "rack": "3"}))
     assert [*found.tags.items()] == [("rack", "3"), ("role", "db primary")]
     assert found.metrics == BUILT_IN
 
 
 def test_what_a_later_release_adds_is_ignored() -> None:
-    found = read("b\tmore\nm\tqueue\tjobs\t5\t1\ta90\tznew\nnew\tline\nt\trole\tdb\tmore")
-    assert found[:2] == ((*BUILT_IN, Metric("queue", "jobs", 5.0, Priority.HIGH, alarm=90.0)), {"role": "db"})
+    found = parse_description(
+        "b\tmore\nm\tqueue\tjobs\t5\t1\ta90\tznew\nnew\tline\nt\trole\tdb\tmore"
+    )
+    assert found[:2] == (
+        (*BUILT_IN, Metric("queue", "jobs", 5.0, Priority.HIGH, alarm=90.0)),
+        {"role": "db"},
+    )
 
 
 def test_usual_metrics_need_no_more_than_their_names() -> None:
-    queue, home, hot = Metric("queue", "jobs", 5.0), replace(STORAGE, name="storage_home"), replace(TEMPERATURE, alarm=98.0)
-    text = describe(metrics := (*BUILT_IN, queue, home, LOAD, SWAP, hot), release=OLDER)
+    queue, home, hot = (
+        Metric("queue", "jobs", 5.0),
+        replace(STORAGE, name="storage_home"),
+        replace(TEMPERATURE, alarm=98.0),
+    )
+    text = format_description(
+        metrics := (*BUILT_IN, queue, home, LOAD, SWAP, hot), release=UNKNOWN_RELEASE
+    )
     assert text == "b\nm\tqueue\tjobs\t5\t2\nu\tstorage_home\tload\tswap\ttemperature=98"
-    assert read(text).metrics == metrics
+    assert parse_description(text).metrics == metrics
 
 
-@given(st.permutations([*USUAL, CPU]), st.sampled_from([replace(LOAD, bound=3.0), replace(SWAP, alarm=None), replace(SWAP, alarm=50.0)]))
+@given(
+    st.permutations([*STANDARD_METRICS, CPU]),
+    st.sampled_from(
+        [replace(LOAD, bound=3.0), replace(SWAP, alarm=None), replace(SWAP, alarm=50.0)]
+    ),
+)
 def test_they_may_be_changed_and_in_any_order(usual: list[Metric], changed: Metric) -> None:
     metrics = tuple(changed if metric.name == changed.name else metric for metric in usual)
-    assert read(describe(metrics)).metrics == metrics
+    assert parse_description(format_description(metrics)).metrics == metrics
 
 
 def test_names_stand_for_the_same_in_all_releases() -> None:
-    """Nodes of several releases would read each other's values wrongly otherwise. So change none of the lines on the page."""
-    names = "b\nu\tload\tswap\ttemperature\tbattery\tdisk\tgpu\tgpu_memory\tgpu_temperature\tstorage_home"
-    (written_out,) = re.findall(r"^```text\n(m\t.*?)\n```", PAGE.read_text("utf-8"), re.MULTILINE | re.DOTALL)
-    assert read(names).metrics == read(written_out).metrics
+    """Nodes of several releases would read each other's values wrongly otherwise.
+
+    So change none of the lines on the page.
+    """
+    names = (
+        "b\n"
+        "u\tload\tswap\ttemperature\tbattery\tdisk\tgpu\tgpu_memory\tgpu_temperature\tstorage_home"
+    )
+    (written_out,) = re.findall(
+        r"^```text\n(m\t.*?)\n```", PAGE.read_text("utf-8"), re.MULTILINE | re.DOTALL
+    )
+    assert parse_description(names).metrics == parse_description(written_out).metrics
 
 
 def test_a_usual_metric_of_a_later_release_is_written_out(monkeypatch: pytest.MonkeyPatch) -> None:
     """So releases that have never heard of it show it like one that people declared."""
-    monkeypatch.setattr(identity, "WRITTEN_OUT", {"swap"})
-    text = describe(metrics := (*BUILT_IN, LOAD, SWAP, TEMPERATURE), release=OLDER)
+    monkeypatch.setattr(identity, "DESCRIBED_IN_FULL", {"swap"})
+    text = format_description(
+        metrics := (*BUILT_IN, LOAD, SWAP, TEMPERATURE), release=UNKNOWN_RELEASE
+    )
     assert text == "b\nu\tload\nm\tswap\t%\t5\t3\ta90\nu\ttemperature"
-    assert read(text).metrics == metrics
+    assert parse_description(text).metrics == metrics
 
 
 def test_nothing_is_read_behind_an_unknown_name() -> None:
     """Its place among the levels is taken, so those behind it would be read as others."""
-    assert read("b\nu\tload\tdark_matter\tswap").metrics == (*BUILT_IN, LOAD)
+    assert parse_description("b\nu\tload\tdark_matter\tswap").metrics == (*BUILT_IN, LOAD)
 
 
 @pytest.mark.parametrize(
@@ -119,20 +180,29 @@ def test_nothing_is_read_behind_an_unknown_name() -> None:
         ("m\tqueue\tjobs\tnan\t1", "the bound must be above 0, got nan"),
         ("m\tqueue\tjobs\t1\t9", "describes nothing: 9 is not a valid Priority"),
         ("t\trole", "describes nothing"),
-        ("v\t2.0\t2\t3", "describes nothing: expected a release, its highest format and its lowest"),
+        (
+            "v\t2.0\t2\t3",
+            "describes nothing: expected a release, its highest format and its lowest",
+        ),
         ("v\t2.0", "describes nothing"),
         ("t\t1\tdb", "tag '1': expected letters"),
         ("t\trole\t\x07", "tag role: expected some printable text"),
         ("b\nm\tcpu\t%\t5\t1", "with names of their own, found cpu, memory, network, storage, cpu"),
-        ("x" * (LONGEST + 1), f"expected at most {LONGEST} B to describe them, found {LONGEST + 1}"),
+        (
+            "x" * (MAX_DESCRIPTION_BYTES + 1),
+            (
+                f"expected at most {MAX_DESCRIPTION_BYTES} B to describe them, "
+                f"found {MAX_DESCRIPTION_BYTES + 1}"
+            ),
+        ),
     ],
 )
 def test_what_cannot_be_is_refused(text: str, said: str) -> None:
     with pytest.raises(SettingError, match=said):
-        read(text)
+        parse_description(text)
 
 
 @pytest.mark.parametrize("tags", [{"role": "a\tb"}, {"role": "a\nb"}, {"ro le": "a"}, {"role": ""}])
 def test_tags_that_would_say_something_else_cannot_be_written(tags: dict[str, str]) -> None:
     with pytest.raises(SettingError, match="tag"):
-        describe((CPU,), tags)
+        format_description((CPU,), tags)

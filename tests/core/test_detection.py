@@ -4,19 +4,29 @@ from itertools import pairwise
 
 import pytest
 
-from priomon_core.beliefs import Died, Flapping, Forgotten, Joined, Left, Refuted, Restarted, Stalled, Suspected
 from priomon_core.config import SECOND, STRATEGIES, GossipSettings
 from priomon_core.identity import Address
+from priomon_core.liveness import (
+    Died,
+    Flapping,
+    Forgotten,
+    Joined,
+    Left,
+    Refuted,
+    Restarted,
+    Stalled,
+    Suspected,
+)
 from priomon_core.messages import Ask, Call, Claim, Digest, State
-from priomon_core.strategy import create
-from tests.core.cluster import Cluster
+from priomon_core.strategy import create_strategy
+from tests.support.core_cluster import CoreCluster
 
 DETECTORS = ("swim", "phi", "count")
 
 
-def settled(count: int = 10, seed: int = 1, seconds: float = 20, **settings: object) -> Cluster:
+def settled(count: int = 10, seed: int = 1, seconds: float = 20, **settings: object) -> CoreCluster:
     """A cluster in which everybody knows everybody."""
-    cluster = Cluster(count, seed, **settings)  # type: ignore[arg-type]
+    cluster = CoreCluster(count, seed, **settings)  # type: ignore[arg-type]
     cluster.until(cluster.well, 30)
     cluster.run(seconds)
     return cluster
@@ -25,13 +35,17 @@ def settled(count: int = 10, seed: int = 1, seconds: float = 20, **settings: obj
 @pytest.mark.parametrize(("detector", "bound"), [("swim", 9), ("phi", 30), ("count", 40)])
 @pytest.mark.parametrize("seed", range(5))
 def test_a_crash_is_known_to_all_in_time(detector: str, bound: float, seed: int) -> None:
-    """swim: a pass at most, two periods of probing, the shortest suspicion of 3 s, and some rounds to tell."""
+    """swim: a pass at most, two periods of probing, the shortest suspicion of 3 s, and some rounds
+    to tell.
+    """
     cluster = settled(10, seed, detector=detector, heartbeat=2 * SECOND)
     cluster.crash("n4", "n7")
     cluster.until(lambda: cluster.all_hold(State.DEAD, "n4", "n7"), bound)
     assert {event.name for _, event in cluster.events(Died)} == {"n4", "n7"}
     cluster.run(30)
-    assert cluster.all_hold(State.DEAD, "n4", "n7") and {event.name for _, event in cluster.events(Died)} == {"n4", "n7"}
+    assert cluster.all_hold(State.DEAD, "n4", "n7") and {
+        event.name for _, event in cluster.events(Died)
+    } == {"n4", "n7"}
 
 
 @pytest.mark.parametrize("seed", range(4))
@@ -57,7 +71,9 @@ def test_calm_costs_an_ack_per_exchange_and_no_claim(detector: str) -> None:
     for member in cluster.everybody:
         member.sent.clear()
     cluster.run(100)
-    assert cluster.well() and not cluster.events(Suspected) + cluster.events(Died) + cluster.events(Refuted)
+    assert cluster.well() and not cluster.events(Suspected) + cluster.events(Died) + cluster.events(
+        Refuted
+    )
     sizes = [size for member in cluster.everybody for _, size, call in member.sent if call]
     assert set(sizes) <= {7}
     exchanges = 100 * 8
@@ -95,7 +111,9 @@ def test_who_hears_nothing_kills_nobody_but_is_held_dead() -> None:
 def test_an_accusation_is_refuted_before_it_kills() -> None:
     cluster = settled(10)
     for accuser in ("n1", "n2", "n5", "n6"):
-        cluster.members[accuser].watch.accuse(cluster.members["n3"].identity.key, cluster.now, "a grudge")
+        cluster.members[accuser].watch.accuse(
+            cluster.members["n3"].identity.key, cluster.now, "a grudge"
+        )
     assert cluster.state("n1", "n3") == State.SUSPECT
     cluster.run(20)
     assert cluster.well() and cluster.events(Died) == []
@@ -106,9 +124,17 @@ def test_an_accusation_is_refuted_before_it_kills() -> None:
 def test_forged_verdicts_are_refuted_and_stale_ones_ignored() -> None:
     cluster = settled(6)
     keys = {name: member.identity.key for name, member in cluster.members.items()}
-    forged = (Claim(keys["n3"], State.DEAD, 5, keys["n2"]), Claim(keys["n4"], State.LEFT, 1), Claim(77, State.DEAD, 0, keys["n2"]))
+    forged = (
+        Claim(keys["n3"], State.DEAD, 5, keys["n2"]),
+        Claim(keys["n4"], State.LEFT, 1),
+        Claim(77, State.DEAD, 0, keys["n2"]),
+    )
     member = cluster.members["n0"]
-    member.node.receive(Call(keys["n2"], Ask.PING, claims=forged), cluster.members["n2"].identity.address, cluster.now)
+    member.node.receive(
+        Call(keys["n2"], Ask.PING, claims=forged),
+        cluster.members["n2"].identity.address,
+        cluster.now,
+    )
     assert cluster.state("n0", "n3") == State.DEAD and cluster.state("n0", "n4") == State.LEFT
     cluster.run(20)
     assert cluster.well()
@@ -123,7 +149,11 @@ def test_who_stalled_accuses_nobody(detector: str) -> None:
     for seconds in (2.5, 4, 60):
         cluster.pause("n2", seconds)
         cluster.run(seconds + 5)
-        mine = [event for observer, event in cluster.events(Suspected) + cluster.events(Died) if observer == "n2"]
+        mine = [
+            event
+            for observer, event in cluster.events(Suspected) + cluster.events(Died)
+            if observer == "n2"
+        ]
         assert mine == []
     assert [observer for observer, _ in cluster.events(Stalled)] == ["n2"] * 3
     cluster.until(cluster.well, 30)
@@ -150,7 +180,12 @@ def test_a_partition_of_any_length_heals(seconds: float, share: int) -> None:
     cluster.run(seconds)
     if seconds > 30:
         assert all(cluster.state(a, b) == State.DEAD for a in names[:share] for b in names[share:])
-        assert all(cluster.state(a, b) == State.ALIVE for a in names[share:] for b in names[share:] if a != b)
+        assert all(
+            cluster.state(a, b) == State.ALIVE
+            for a in names[share:]
+            for b in names[share:]
+            if a != b
+        )
     cluster.heal()
     cluster.until(cluster.well, 30)
 
@@ -174,7 +209,9 @@ def test_a_restarted_node_is_taken_at_once(rest: float) -> None:
     cluster.run(rest)
     cluster.start("n5", 2, host="10.0.7.7")
     cluster.until(cluster.well, 10)
-    assert all(cluster.members[name].watch.membership.belief(before) is None for name in cluster.live())
+    assert all(
+        cluster.members[name].watch.membership.peer_state(before) is None for name in cluster.live()
+    )
     restarts = {observer for observer, event in cluster.events(Restarted, "n5")}
     assert restarts == (set(cluster.live()) - {"n5"} if rest < 60 else set())
     cluster.run(100)
@@ -187,7 +224,9 @@ def test_a_goodbye_is_no_death() -> None:
     cluster.until(lambda: cluster.all_hold(State.LEFT, "n4"), 6)
     cluster.run(60)
     assert cluster.all_hold(State.LEFT, "n4")
-    assert len(cluster.events(Left, "n4")) == 9 and not cluster.events(Died) + cluster.events(Suspected)
+    assert len(cluster.events(Left, "n4")) == 9 and not cluster.events(Died) + cluster.events(
+        Suspected
+    )
 
 
 def test_goodbyes_arrive_when_most_nodes_leave_together() -> None:
@@ -204,12 +243,21 @@ def test_flapping_is_noticed_and_damped() -> None:
     suspected = []
     for _ in range(4):
         cluster.cut = lambda source, target: "n6" in (source, target)
-        cluster.until(lambda: any(cluster.state(other, "n6") == State.SUSPECT for other in cluster.live() if other != "n6"), 30)
+        cluster.until(
+            lambda: any(
+                cluster.state(other, "n6") == State.SUSPECT
+                for other in cluster.live()
+                if other != "n6"
+            ),
+            30,
+        )
         suspected.append(cluster.until(lambda: cluster.all_hold(State.DEAD, "n6"), 120))
         cluster.heal()
         cluster.until(cluster.well, 60)
     assert max(event.times for _, event in cluster.events(Flapping, "n6")) == 4  # type: ignore[attr-defined]
-    assert suspected[3] >= 4 * 3, "after three returns the shortest suspicion of 3 s lasts four times as long"
+    assert suspected[3] >= 4 * 3, (
+        "after three returns the shortest suspicion of 3 s lasts four times as long"
+    )
 
 
 def test_what_departed_is_forgotten_by_all_and_does_not_come_back() -> None:
@@ -228,7 +276,9 @@ def test_what_departed_is_forgotten_by_all_and_does_not_come_back() -> None:
 
 
 def test_old_news_raise_nobody_from_the_dead() -> None:
-    """n0 was cut off while n5 published and crashed; it knows versions of n5 that nobody else has, and holds it dead as all do."""
+    """n0 was cut off while n5 published and crashed; it knows versions of n5 that nobody else has,
+    and holds it dead as all do.
+    """
     cluster = settled(8)
     rest = [name for name in cluster.live() if name not in ("n0", "n5")]
     cluster.split(("n0", "n5"), rest)
@@ -242,27 +292,33 @@ def test_old_news_raise_nobody_from_the_dead() -> None:
     cluster.heal()
     cluster.until(lambda: all(cluster.state("n0", name) == State.ALIVE for name in rest), 30)
     died = cluster.now
-    cluster.until(lambda: last_words(cluster, "n5") == last, 120)  # what it published last gets to all
+    # What it published last gets to all.
+    cluster.until(lambda: last_words(cluster, "n5") == last, 120)
     cluster.run(30)
     assert cluster.all_hold(State.DEAD, "n5")
     assert not [event for _, event in cluster.events(Refuted, "n5") if event.at > died]
 
 
-def last_words(cluster: Cluster, name: str) -> set[int]:
+def last_words(cluster: CoreCluster, name: str) -> set[int]:
     """The versions that the nodes that run hold of one that does not."""
     replicas = [cluster.members[each].replica for each in cluster.live()]
-    return {replica.versions[replica.known(cluster.members[name].identity.key) or 0] for replica in replicas}
+    return {
+        replica.versions[replica.known(cluster.members[name].identity.key) or 0]
+        for replica in replicas
+    }
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
 def test_deaths_and_later_joins_leave_the_cost_of_calm_as_it_was(strategy: str) -> None:
-    cluster = settled(12, gossip=GossipSettings(strategy=strategy), strategy=create)
+    cluster = settled(12, gossip=GossipSettings(strategy=strategy), strategy=create_strategy)
 
     def bytes_per_node() -> float:
         for member in cluster.everybody:
             member.sent.clear()
         cluster.run(40)
-        return sum(size + 28 for member in cluster.everybody for _, size, _ in member.sent) / len(cluster.live())
+        return sum(size + 28 for member in cluster.everybody for _, size, _ in member.sent) / len(
+            cluster.live()
+        )
 
     before = bytes_per_node()
     cluster.crash("n3")
@@ -279,7 +335,7 @@ def test_deaths_and_later_joins_leave_the_cost_of_calm_as_it_was(strategy: str) 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
 @pytest.mark.parametrize("away", [["n4"], ["n6", "n7", "n8"]])
 def test_who_comes_back_from_a_partition_kills_nobody(strategy: str, away: list[str]) -> None:
-    cluster = Cluster(5 if len(away) == 1 else 9, strategy=STRATEGIES.load(strategy))
+    cluster = CoreCluster(5 if len(away) == 1 else 9, strategy=STRATEGIES.load(strategy))
     cluster.until(cluster.well, 60)
     for _ in range(3):
         cluster.split(away, cluster.members.keys() - away)
@@ -293,7 +349,7 @@ def test_who_comes_back_from_a_partition_kills_nobody(strategy: str, away: list[
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
 def test_who_was_cut_off_alone_soon_takes_all_for_alive_again(strategy: str) -> None:
-    cluster = settled(20, gossip=GossipSettings(strategy=strategy), strategy=create)
+    cluster = settled(20, gossip=GossipSettings(strategy=strategy), strategy=create_strategy)
     cluster.split(["n7"], [name for name in cluster.live() if name != "n7"])
     cluster.run(60)
     cluster.heal()
@@ -309,12 +365,14 @@ def test_a_newcomer_does_not_take_the_departed_for_alive() -> None:
     cluster.run(60)
     assert cluster.well() and cluster.state("n9", "n3") is cluster.state("n9", "n4") is None
     assert not [event for observer, event in cluster.events(Suspected) if observer == "n9"]
-    assert {event.name for observer, event in cluster.events(Joined) if observer == "n9"} == {f"n{i}" for i in (0, 1, 2, 5, 6, 7)}
+    assert {event.name for observer, event in cluster.events(Joined) if observer == "n9"} == {
+        f"n{i}" for i in (0, 1, 2, 5, 6, 7)
+    }
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
 def test_a_call_from_a_stranger_begins_an_exchange_and_no_round(strategy: str) -> None:
-    cluster = settled(8, gossip=GossipSettings(strategy=strategy), strategy=create)
+    cluster = settled(8, gossip=GossipSettings(strategy=strategy), strategy=create_strategy)
     node = cluster.members["n0"].node
     for key in range(5):
         node.receive(Call(key, Ask.PING), Address("10.9.9.9", 1), cluster.now)
@@ -328,7 +386,10 @@ def test_who_was_not_introduced_because_it_seemed_dead_is_met_when_it_returns() 
     cluster.split(names[:4], [*names[4:], "n9"])
     cluster.run(60)
     cluster.members["n9"] = cluster.start("n9", host="10.0.0.99")
-    cluster.cut, cut = (lambda source, target: "n9" not in (source, target) and cut(source, target)), cluster.cut
+    cluster.cut, cut = (
+        (lambda source, target: "n9" not in (source, target) and cut(source, target)),
+        cluster.cut,
+    )
     cluster.run(2)
     cluster.split([*names[:4], "n9"], names[4:])
     cluster.run(30)
@@ -343,9 +404,9 @@ def test_who_missed_a_refutation_learns_of_it_from_the_next_partner() -> None:
     for name in cluster.live():
         membership = cluster.members[name].watch.membership
         if name == "n0":
-            membership.condemn(key, cluster.now, "a mistake")
+            membership.declare_dead(key, cluster.now, "a mistake")
         elif name != "n5":
-            membership.hear(Claim(key, State.ALIVE, 1), cluster.now)
+            membership.apply_claim(Claim(key, State.ALIVE, 1), cluster.now)
         membership.claims.drop(key)
     assert cluster.until(lambda: cluster.state("n0", "n5") == State.ALIVE, 2) > 0
 
@@ -369,7 +430,10 @@ def test_churn_leaves_memory_flat() -> None:
         cluster.start(f"n{100 + i}")
         cluster.run(4)
         cluster.crash(f"n{100 + i}")
-        sizes.append(len(cluster.members["n0"].replica.versions) + len(cluster.members["n0"].watch.membership.beliefs))
+        sizes.append(
+            len(cluster.members["n0"].replica.versions)
+            + len(cluster.members["n0"].watch.membership.peer_states)
+        )
     assert max(sizes[30:]) <= max(sizes[:30]) + 2
     cluster.run(120)
     assert len(cluster.members["n0"].replica.versions) == 6

@@ -13,7 +13,7 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica, Replica
 from priomon_core.swim import Awareness, Detector, Swim
 from priomon_sim.strategies.count import Count
-from priomon_sim.strategies.phi import Phi, deviations
+from priomon_sim.strategies.phi import Phi, z_score
 
 TARGET = 99
 HALF = SECOND // 2
@@ -65,7 +65,12 @@ def test_swim_pings_again_and_asks_others_three_times_before_it_accuses() -> Non
     pass_time(detector, HALF - 1)
     assert means.done == [("ping", TARGET)]
     pass_time(detector, HALF)
-    assert means.done[1:] == [("ping", TARGET), ("ask", 4, TARGET), ("ask", 1, TARGET), ("ask", 2, TARGET)]
+    assert means.done[1:] == [
+        ("ping", TARGET),
+        ("ask", 4, TARGET),
+        ("ask", 1, TARGET),
+        ("ask", 2, TARGET),
+    ]
     pass_time(detector, SECOND - 1)
     assert len(means.done) == 13 and means.accused == []
     pass_time(detector, SECOND)
@@ -84,14 +89,18 @@ def test_swim_takes_any_sign_of_life(heard_at: int) -> None:
 
 
 @pytest.mark.parametrize(("spoke", "score"), [((), 1), ((1, 4), 1), ((1, 2, 4), 0)])
-def test_swim_blames_itself_when_most_helpers_are_silent(spoke: tuple[int, ...], score: int) -> None:
+def test_swim_blames_itself_when_most_helpers_are_silent(
+    spoke: tuple[int, ...], score: int
+) -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     pass_time(detector, HALF)
     for helper in spoke:
         detector.heard(helper, HALF + 1)
     pass_time(detector, SECOND)
-    assert means.awareness.score == score and {helper for what, helper, *_ in means.done if what == "ask"} == {1, 2, 3, 4}
+    assert means.awareness.score == score and {
+        helper for what, helper, *_ in means.done if what == "ask"
+    } == {1, 2, 3, 4}
 
 
 def test_swim_in_bad_health_waits_longer() -> None:
@@ -151,13 +160,15 @@ def test_count_condemns_after_failures_in_a_row() -> None:
 
 @given(st.floats(0.5, 300))
 def test_deviations_are_those_of_the_normal_distribution(phi: float) -> None:
-    z = deviations(phi)
+    z = z_score(phi)
     assert -log10(erfc(z / sqrt(2)) / 2) == pytest.approx(phi, rel=1e-6)
 
 
 def phi(**settings: object) -> tuple[Phi, Record, Replica]:
     """A phi detector that looks once a second at two others, slots 0 and 2, from slot 1."""
-    others = sorted((Identity(f"n{i}", 1, Address("10.0.0.1", 7946)) for i in range(3)), key=lambda one: one.key)
+    others = sorted(
+        (Identity(f"n{i}", 1, Address("10.0.0.1", 7946)) for i in range(3)), key=lambda one: one.key
+    )
     replica = AgentReplica(others[1], BUILT_IN)
     for other in (others[0], others[2]):
         replica.introduce(other)
@@ -167,7 +178,9 @@ def phi(**settings: object) -> tuple[Phi, Record, Replica]:
 
 
 def test_phi_expects_what_it_has_heard() -> None:
-    """After a while of a version a second, a silence is suspicious much sooner than at the beginning."""
+    """After a while of a version a second, a silence is suspicious much sooner than at the
+    beginning.
+    """
     silences = []
     for versions in (1, 100):
         detector, means, replica = phi(heartbeat=5 * SECOND)
@@ -245,7 +258,10 @@ def test_phi_follows_its_nodes_when_slots_move() -> None:
 @pytest.mark.parametrize(
     ("settings", "said"),
     [
-        ({"detector": "guess"}, "detector: expected swim, phi, count, none or MODULE:CLASS, found 'guess'"),
+        (
+            {"detector": "guess"},
+            "detector: expected swim, phi, count, none or MODULE:CLASS, found 'guess'",
+        ),
         ({"probe_timeout": 0}, "probe_timeout: expected at least 1 ns, found 0"),
         ({"indirect_probes": -1}, "indirect_probes: expected at least 0 nodes, found -1"),
         ({"failures": 0}, "failures: expected at least 1 exchanges, found 0"),

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from priomon_core.config import SECOND
 from priomon_core.errors import SampleError
 from priomon_core.filter import Publisher
-from priomon_core.metrics import ABSENT, BUILT_IN, LARGEST_LEVEL, STEPS_PER_BOUND, Metric, Priority
+from priomon_core.metrics import ABSENT, BUILT_IN, MAX_LEVEL, STEPS_PER_BOUND, Metric, Priority
 from priomon_sim.strategies.schedule import SCHEDULE
 
 LINEAR = Metric("temperature", "K", 3.0, Priority.LOW, signed=True)
@@ -19,23 +19,36 @@ LOG = Metric("traffic", "B/s", 2.0, Priority.MEDIUM, scale="log", floor=100.0)
 CPU = Metric("cpu", "%", 5.0, Priority.MEDIUM)
 
 JUMPS = st.lists(st.floats(-1e6, 1e6), min_size=1, max_size=60)
-WALKS = st.lists(st.floats(-4, 4), min_size=1, max_size=60).map(lambda steps: [sum(steps[: i + 1]) for i in range(len(steps))])
+WALKS = st.lists(st.floats(-4, 4), min_size=1, max_size=60).map(
+    lambda steps: [sum(steps[: i + 1]) for i in range(len(steps))]
+)
 DRIFTS = st.builds(
-    lambda start, slope, n: [start + slope * i for i in range(n)], st.floats(-50, 50), st.floats(-0.5, 0.5), st.integers(1, 60)
+    lambda start, slope, n: [start + slope * i for i in range(n)],
+    st.floats(-50, 50),
+    st.floats(-0.5, 0.5),
+    st.integers(1, 60),
 )
 
 
 @st.composite
 def alarmed(draw: st.DrawFn) -> tuple[Metric, list[float]]:
-    """A metric with any alarm, and samples: some anywhere, most of them within a few levels of the alarm, and some right at it."""
+    """A metric with any alarm, and samples: some anywhere, most of them within a few levels of the
+    alarm, and some right at it.
+    """
     scale = draw(st.sampled_from(("linear", "log")))
     signed = scale == "linear" and draw(st.booleans())
     bound = draw(st.floats(1e-3, 1e6) if scale == "linear" else st.floats(1.001, 1e3))
     floor = draw(st.floats(1e-3, 1e6)) if scale == "log" else 1.0
     alarm = draw(st.floats(-1e9 if signed else 0, 1e9))
-    near = st.floats(-0.3, 0.3).map(lambda d: alarm + d * bound if scale == "linear" else alarm * bound**d)
-    beside = st.sampled_from((math.nextafter(alarm, -math.inf), alarm, math.nextafter(alarm, math.inf)))
-    sample = (st.floats(-1e9, 1e9) | near | near | beside).map(lambda value: value if signed else abs(value))
+    near = st.floats(-0.3, 0.3).map(
+        lambda d: alarm + d * bound if scale == "linear" else alarm * bound**d
+    )
+    beside = st.sampled_from(
+        (math.nextafter(alarm, -math.inf), alarm, math.nextafter(alarm, math.inf))
+    )
+    sample = (st.floats(-1e9, 1e9) | near | near | beside).map(
+        lambda value: value if signed else abs(value)
+    )
     metric = Metric("m", "u", bound, scale=scale, floor=floor, signed=signed, alarm=alarm)
     return metric, draw(st.lists(sample, min_size=1, max_size=30))
 
@@ -60,18 +73,26 @@ def test_bounded_keeps_a_linear_error_below_one_bound(samples: list[float]) -> N
     assert max(errors(LINEAR, samples)) < 1
 
 
-@given((JUMPS | WALKS | DRIFTS).map(lambda samples: [math.exp(min(abs(value), 300)) for value in samples]))
+@given(
+    (JUMPS | WALKS | DRIFTS).map(
+        lambda samples: [math.exp(min(abs(value), 300)) for value in samples]
+    )
+)
 def test_bounded_keeps_a_log_error_below_one_bound(samples: list[float]) -> None:
     assert max(errors(LOG, samples)) < 1
 
 
 @given(st.floats(0.05, 0.95), st.sampled_from([Priority.MEDIUM, Priority.LOW]))
-def test_schedule_lets_a_drift_pass_where_bounded_holds_it(slope: float, priority: Priority) -> None:
+def test_schedule_lets_a_drift_pass_where_bounded_holds_it(
+    slope: float, priority: Priority
+) -> None:
     bound = 2.0
     drift = [bound * slope * i for i in range(40)]
     schedule = Metric("m", "u", bound, priority, filter="schedule")
     # The drift runs unseen until the n-th sample, n - 1 steps after the last publication.
-    assert max(errors(schedule, drift)) == pytest.approx(slope * (SCHEDULE[priority] - 1), abs=0.051)
+    assert max(errors(schedule, drift)) == pytest.approx(
+        slope * (SCHEDULE[priority] - 1), abs=0.051
+    )
     assert max(errors(replace(schedule, filter="bounded"), drift)) < 1
 
 
@@ -82,9 +103,13 @@ def test_a_drift_passes_three_bounds_under_schedule() -> None:
 
 
 @given(st.floats(0, 100), st.integers(1, 20), st.integers(1, 30))
-def test_a_constant_is_published_once_per_longest_silence(value: float, silence: int, count: int) -> None:
+def test_a_constant_is_published_once_per_longest_silence(
+    value: float, silence: int, count: int
+) -> None:
     found = levels(replace(CPU, silence=float(silence)), [value] * count)
-    assert [i for i, level in enumerate(found) if level is not None] == list(range(0, count, silence))
+    assert [i for i, level in enumerate(found) if level is not None] == list(
+        range(0, count, silence)
+    )
 
 
 def test_silence_counts_from_the_last_publication() -> None:
@@ -94,12 +119,17 @@ def test_silence_counts_from_the_last_publication() -> None:
 
 def test_the_last_quarter_of_a_silence_may_be_left_out() -> None:
     publisher = Publisher((replace(CPU, silence=8.0),))
-    assert [bool(publisher.select((50,), now * SECOND, early=now != 0)) for now in range(13)] == [now % 6 == 0 for now in range(13)]
+    assert [bool(publisher.select((50,), now * SECOND, early=now != 0)) for now in range(13)] == [
+        now % 6 == 0 for now in range(13)
+    ]
 
 
 @pytest.mark.parametrize(("first", "second"), [(79, 80), (80, 79), (79, 81), (81, 79)])
 def test_crossing_the_alarm_is_published_at_once(first: float, second: float) -> None:
-    assert levels(replace(CPU, alarm=80.0), [first, second]) == [CPU.level(first), CPU.level(second)]
+    assert levels(replace(CPU, alarm=80.0), [first, second]) == [
+        CPU.level(first),
+        CPU.level(second),
+    ]
 
 
 @pytest.mark.parametrize(("first", "second"), [(81, 83), (80, 82), (76, 78)])
@@ -108,27 +138,36 @@ def test_staying_on_one_side_of_the_alarm_is_not(first: float, second: float) ->
 
 
 @given(alarmed())
-def test_what_is_shown_is_on_the_samples_side_of_the_alarm(case: tuple[Metric, list[float]]) -> None:
+def test_what_is_shown_is_on_the_samples_side_of_the_alarm(
+    case: tuple[Metric, list[float]],
+) -> None:
     metric, samples = case
     assert metric.alarm is not None
     held = 0
     for value, level in zip(samples, levels(metric, samples), strict=True):
         if level is not None:
             held = level
-            assert metric.error(level, value) <= 1 / STEPS_PER_BOUND + 1e-6  # where the alarm does not interfere, half of that
+            # Where the alarm does not interfere, half of that.
+            assert metric.error(level, value) <= 1 / STEPS_PER_BOUND + 1e-6
         assert (metric.value(held) >= metric.alarm) == (value >= metric.alarm)
         assert metric.error(held, value) < 1
 
 
 @given(alarmed())
-def test_a_constant_beside_its_alarm_is_published_once_per_longest_silence(case: tuple[Metric, list[float]]) -> None:
+def test_a_constant_beside_its_alarm_is_published_once_per_longest_silence(
+    case: tuple[Metric, list[float]],
+) -> None:
     metric, samples = case
     found = levels(replace(metric, silence=5.0), samples[:1] * 12)
     assert [i for i, level in enumerate(found) if level is not None] == [0, 5, 10]
 
 
-@pytest.mark.parametrize(("alarm", "value", "shown"), [(90.0, 89.9, 89.5), (90.1, 90.2, 90.5), (90.0, 90.0, 90.0)])
-def test_the_nearest_level_may_be_on_the_other_side_of_the_alarm(alarm: float, value: float, shown: float) -> None:
+@pytest.mark.parametrize(
+    ("alarm", "value", "shown"), [(90.0, 89.9, 89.5), (90.1, 90.2, 90.5), (90.0, 90.0, 90.0)]
+)
+def test_the_nearest_level_may_be_on_the_other_side_of_the_alarm(
+    alarm: float, value: float, shown: float
+) -> None:
     metric = replace(CPU, alarm=alarm)
     (level, *later) = levels(metric, [value] * 10)
     assert level is not None and metric.value(level) == shown
@@ -158,7 +197,12 @@ def test_none_publishes_every_sample() -> None:
 
 @given(
     st.lists(
-        st.tuples(st.floats(0, 100) | st.just(math.nan), st.floats(0, 100), st.floats(0, 1e9) | st.just(math.inf), st.floats(0, 100)),
+        st.tuples(
+            st.floats(0, 100) | st.just(math.nan),
+            st.floats(0, 100),
+            st.floats(0, 1e9) | st.just(math.inf),
+            st.floats(0, 100),
+        ),
         max_size=40,
     ),
     st.sampled_from(["none", "schedule", "bounded"]),
@@ -166,12 +210,20 @@ def test_none_publishes_every_sample() -> None:
 def test_every_sample_is_counted_once(samples: list[tuple[float, ...]], name: str) -> None:
     metrics = [replace(metric, filter=name) for metric in BUILT_IN]
     publisher = Publisher(metrics)
-    changes = [change for i, values in enumerate(samples) for change in publisher.select(values, i * SECOND)]
+    changes = [
+        change
+        for i, values in enumerate(samples)
+        for change in publisher.select(values, i * SECOND)
+    ]
     for index in range(len(metrics)):
         column = [values[index] for values in samples]
-        assert publisher.published[index] == sum(metric == index and level < ABSENT for metric, level in changes)
+        assert publisher.published[index] == sum(
+            metric == index and level < ABSENT for metric, level in changes
+        )
         assert publisher.missing[index] == sum(not math.isfinite(value) for value in column)
-        assert publisher.published[index] + publisher.filtered[index] + publisher.missing[index] == len(samples)
+        assert publisher.published[index] + publisher.filtered[index] + publisher.missing[
+            index
+        ] == len(samples)
 
 
 def test_a_hiccup_leaves_what_was_published() -> None:
@@ -191,7 +243,7 @@ def test_a_new_identity_tells_again_what_is_not_measured() -> None:
     publisher = Publisher((CPU,))
     for second, value in enumerate([50.0, *[math.nan] * 9]):
         publisher.select((value,), second * SECOND)
-    publisher.forget()
+    publisher.reset()
     assert publisher.select((math.nan,), 10 * SECOND) == [(0, ABSENT + 9)]
 
 
@@ -225,7 +277,7 @@ def test_a_refused_sample_changes_nothing(values: tuple[float, ...], said: str) 
 
 @given(st.floats(allow_nan=False, allow_infinity=False))
 @example(1.7e308)
-@example(LARGEST_LEVEL * 0.3)
+@example(MAX_LEVEL * 0.3)
 def test_what_is_published_has_a_value(value: float) -> None:
     for metric in (LINEAR, LOG, replace(LOG, floor=1e-6), replace(LINEAR, bound=1e-12)):
         try:
@@ -233,5 +285,6 @@ def test_what_is_published_has_a_value(value: float) -> None:
         except SampleError:
             continue
         assert abs(level) <= metric.largest_level
-        assert metric.error(level, value) <= 0.0501 or abs(metric.position(value)) > 1e12  # past 1e12 bounds a double is coarser
+        # Past 1e12 bounds a double is coarser.
+        assert metric.error(level, value) <= 0.0501 or abs(metric.position(value)) > 1e12
         assert math.isfinite(metric.value(level))

@@ -5,7 +5,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.errors import SettingError
-from priomon_core.identity import KEY_BYTES, LARGEST_GENERATION, LONGEST_NAME, Address, Identity, origin_key, shortened
+from priomon_core.identity import (
+    KEY_BYTES,
+    MAX_GENERATION,
+    MAX_NAME_BYTES,
+    Address,
+    Identity,
+    origin_key,
+    shorten_name,
+)
 
 HOME = Address("10.0.0.1", 7946)
 
@@ -16,7 +24,8 @@ def test_key_is_the_same_on_every_machine() -> None:
 
 
 @given(
-    st.text(st.characters(codec="utf-8", categories=["L", "N", "P", "S"]), min_size=1, max_size=15), st.integers(1, LARGEST_GENERATION - 1)
+    st.text(st.characters(codec="utf-8", categories=["L", "N", "P", "S"]), min_size=1, max_size=15),
+    st.integers(1, MAX_GENERATION - 1),
 )
 def test_every_generation_is_another_origin(name: str, generation: int) -> None:
     first, second = Identity(name, generation, HOME), Identity(name, generation + 1, HOME)
@@ -28,9 +37,9 @@ def test_an_origin_may_move() -> None:
     assert Identity("a", 3, HOME).key == Identity("a", 3, Address("2001:db8::1", 1)).key
 
 
-@pytest.mark.parametrize("name", ["a", "é" * 31, "x" * LONGEST_NAME])
+@pytest.mark.parametrize("name", ["a", "é" * 31, "x" * MAX_NAME_BYTES])
 def test_longest_names(name: str) -> None:
-    assert Identity(name, LARGEST_GENERATION, HOME).name == name
+    assert Identity(name, MAX_GENERATION, HOME).name == name
 
 
 @pytest.mark.parametrize(
@@ -41,19 +50,21 @@ def test_longest_names(name: str) -> None:
         ("a\nb", 1, 1, "expected printable characters"),
         ("\ud800", 1, 1, "expected printable characters"),
         ("a", 0, 1, "expected a generation from 1 to 281474976710655, found 0"),
-        ("a", LARGEST_GENERATION + 1, 1, "expected a generation"),
+        ("a", MAX_GENERATION + 1, 1, "expected a generation"),
         ("a", 1, 0, "expected a port from 1 to 65535, found 0"),
         ("a", 1, 65536, "expected a port"),
     ],
 )
-def test_what_the_wire_cannot_carry_is_refused(name: str, generation: int, port: int, said: str) -> None:
+def test_what_the_wire_cannot_carry_is_refused(
+    name: str, generation: int, port: int, said: str
+) -> None:
     with pytest.raises(SettingError, match=said):
         Identity(name, generation, Address("10.0.0.1", port))
 
 
 def test_a_name_that_is_too_long_is_shortened_and_stays_another_one() -> None:
-    assert shortened("x" * 63) == "x" * 63
-    assert shortened("web-1." + "x" * 60) == "web-1"
-    first, second = shortened("x" * 64), shortened("x" * 65)
+    assert shorten_name("x" * 63) == "x" * 63
+    assert shorten_name("web-1." + "x" * 60) == "web-1"
+    first, second = shorten_name("x" * 64), shorten_name("x" * 65)
     assert len(first) == 63 and first != second and first.startswith("x" * 54 + "-")
-    assert len(shortened("é" * 40).encode()) <= 63
+    assert len(shorten_name("é" * 40).encode()) <= 63

@@ -8,7 +8,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.errors import SettingError
-from priomon_core.metrics import BUILT_IN, CPU, LARGEST_LEVEL, LONGEST_SILENCE, NETWORK, SMALLEST_BOUND, STEPS_PER_BOUND, Metric, Priority
+from priomon_core.metrics import (
+    BUILT_IN,
+    CPU,
+    DEFAULT_SILENCE_SECONDS,
+    MAX_LEVEL,
+    MIN_BOUND,
+    NETWORK,
+    STEPS_PER_BOUND,
+    Metric,
+    Priority,
+)
 
 BOUNDS = st.floats(1e-3, 1e6)
 FACTORS = st.floats(1.001, 1e3)
@@ -26,7 +36,9 @@ def test_linear_level_is_within_half_a_step(bound: float, value: float) -> None:
 
 
 @given(FACTORS, st.floats(1e-3, 1e6), st.floats(0, 1e15))
-def test_log_level_is_within_half_a_step_of_the_factor(bound: float, floor: float, value: float) -> None:
+def test_log_level_is_within_half_a_step_of_the_factor(
+    bound: float, floor: float, value: float
+) -> None:
     metric = Metric("m", "u", bound, scale="log", floor=floor)
     level = metric.level(value)
     assert level >= 0
@@ -48,7 +60,7 @@ def test_one_factor_is_one_unit_of_length(bound: float, value: float) -> None:
     assert metric.position(value * bound) - metric.position(value) == pytest.approx(1, abs=1e-5)
 
 
-@given(st.floats(SMALLEST_BOUND, 1e300), st.booleans(), st.floats(allow_nan=False, allow_infinity=False))
+@given(st.floats(MIN_BOUND, 1e300), st.booleans(), st.floats(allow_nan=False, allow_infinity=False))
 def test_every_value_has_a_level(bound: float, signed: bool, value: float) -> None:
     metric = Metric("m", "u", bound, signed=signed)
     assert metric.level(value) <= metric.largest_level
@@ -64,7 +76,9 @@ def test_built_in() -> None:
 
 
 def test_longest_silence() -> None:
-    assert [Metric("m", "u", 1, priority).longest_silence for priority in Priority] == list(LONGEST_SILENCE.values())
+    assert [Metric("m", "u", 1, priority).longest_silence for priority in Priority] == list(
+        DEFAULT_SILENCE_SECONDS.values()
+    )
     assert Metric("m", "u", 1, silence=2.5).longest_silence == 2.5
 
 
@@ -72,7 +86,7 @@ def test_longest_silence() -> None:
 def test_the_largest_level_has_a_value(bound: float, floor: float) -> None:
     metric = Metric("m", "u", bound, scale="log", floor=floor)
     assert 0 <= metric.value(metric.largest_level) < math.inf
-    assert metric.largest_level <= LARGEST_LEVEL
+    assert metric.largest_level <= MAX_LEVEL
 
 
 def test_the_largest_level_reaches_far() -> None:
@@ -80,7 +94,7 @@ def test_the_largest_level_reaches_far() -> None:
 
 
 def test_the_largest_linear_level_is_an_exact_double() -> None:
-    assert linear(1).largest_level == LARGEST_LEVEL == int(float(LARGEST_LEVEL))
+    assert linear(1).largest_level == MAX_LEVEL == int(float(MAX_LEVEL))
 
 
 @pytest.mark.parametrize(
@@ -105,7 +119,10 @@ def test_the_largest_linear_level_is_an_exact_double() -> None:
         ({"alarm": math.nan}, "the alarm must be a number, got nan"),
         ({"alarm": math.inf}, "the alarm must be a number, got inf"),
         ({"alarm": -1e16}, "the alarm -1e[+]16 is too many bounds from 0; widen the bound"),
-        ({"alarm": 1.7e308, "bound": 2, "scale": "log"}, "the alarm 1.7e[+]308 is too many bounds from 0"),
+        (
+            {"alarm": 1.7e308, "bound": 2, "scale": "log"},
+            "the alarm 1.7e[+]308 is too many bounds from 0",
+        ),
     ],
 )
 def test_bad_declarations(fields: dict[str, Any], said: str) -> None:

@@ -11,6 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.config import NEVER, SECOND, DetectionSettings, GossipSettings
+from priomon_core.detection import FailureDetection
 from priomon_core.errors import SampleError, SettingError
 from priomon_core.identity import Address, Identity
 from priomon_core.messages import Ask, Call, Claim, Digest, State, Summary, Update
@@ -20,7 +21,6 @@ from priomon_core.repair import Scuttlebutt
 from priomon_core.replica import AgentReplica, Replica
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.table import row_of
-from priomon_core.watch import Watch
 
 PERIOD = 2 * SECOND
 FIRST = SECOND // 2
@@ -42,10 +42,23 @@ class Diary(Strategy):
         self.received.append((message, source, now))
 
 
-def node(peers: Sequence[Peer] = ("a", "b", "c"), fanout: int = 1, seed: int = 1) -> tuple[GossipNode, Diary]:
+def node(
+    peers: Sequence[Peer] = ("a", "b", "c"), fanout: int = 1, seed: int = 1
+) -> tuple[GossipNode, Diary]:
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
     gossip = GossipSettings(period=PERIOD, fanout=fanout)
-    made = GossipNode(replica, replica, BUILT_IN, peers, gossip, NO_DETECTION, 0, lambda purpose: Random(seed), Diary, FIRST)
+    made = GossipNode(
+        replica,
+        replica,
+        BUILT_IN,
+        peers,
+        gossip,
+        NO_DETECTION,
+        0,
+        lambda purpose: Random(seed),
+        Diary,
+        FIRST,
+    )
     assert isinstance(made.strategy, Diary)
     return made, made.strategy
 
@@ -61,7 +74,11 @@ def test_nodes_that_reload_together_do_not_republish_together() -> None:
     def first_repeat(seed: int) -> int:
         gossip, _ = node(seed=seed)
         gossip.set_metrics(BUILT_IN)
-        return [second for second in range(600) if gossip.publisher.select([1.0] * len(BUILT_IN), second * SECOND)][1]
+        return [
+            second
+            for second in range(600)
+            if gossip.publisher.select([1.0] * len(BUILT_IN), second * SECOND)
+        ][1]
 
     assert len({first_repeat(seed) for seed in range(5)}) > 1
 
@@ -114,7 +131,10 @@ def test_every_peer_has_the_same_chance(fanout: int) -> None:
         gossip.wake(gossip.deadline)
     chosen = [peer for _, peers in diary.rounds for peer in peers]
     share = fanout / 4
-    assert all(abs(chosen.count(peer) - 4000 * share) < 4 * math.sqrt(4000 * share * (1 - share)) for peer in range(4))
+    assert all(
+        abs(chosen.count(peer) - 4000 * share) < 4 * math.sqrt(4000 * share * (1 - share))
+        for peer in range(4)
+    )
 
 
 def test_the_same_seed_chooses_the_same_peers() -> None:
@@ -156,11 +176,19 @@ def test_a_refused_sample_is_no_publication() -> None:
 
 @pytest.mark.parametrize(
     ("field", "smallest", "unit"),
-    [("period", 1, "ns"), ("fanout", 1, "peers"), ("datagram_limit", 256, "B"), ("burst", 1, "datagrams"), ("settling", 0, "rounds")],
+    [
+        ("period", 1, "ns"),
+        ("fanout", 1, "peers"),
+        ("datagram_limit", 256, "B"),
+        ("burst", 1, "datagrams"),
+        ("settling", 0, "rounds"),
+    ],
 )
 def test_settings_out_of_range_are_refused(field: str, smallest: int, unit: str) -> None:
     assert getattr(GossipSettings(**{field: smallest}), field) == smallest
-    with pytest.raises(SettingError, match=f"{field}: expected at least {smallest} {unit}, found {smallest - 1}"):
+    with pytest.raises(
+        SettingError, match=f"{field}: expected at least {smallest} {unit}, found {smallest - 1}"
+    ):
         GossipSettings(**{field: smallest - 1})
 
 
@@ -177,7 +205,16 @@ def watched() -> tuple[GossipNode, AgentReplica]:
     gossip = GossipSettings(period=PERIOD)
     peers = [other.address for other in OTHERS]
     return GossipNode(
-        replica, replica, BUILT_IN, peers, gossip, DetectionSettings(), 0, lambda purpose: Random(1), Scuttlebutt, FIRST
+        replica,
+        replica,
+        BUILT_IN,
+        peers,
+        gossip,
+        DetectionSettings(),
+        0,
+        lambda purpose: Random(1),
+        Scuttlebutt,
+        FIRST,
     ), replica
 
 
@@ -198,7 +235,9 @@ def test_watched_partners_take_turns_and_are_asked_for_an_answer() -> None:
         gossip.wake(gossip.round_due)
         ((peer, digest),) = said(gossip)
         assert digest.probe and digest.claims == ()
-        gossip.receive(Call(KEYS[gossip.peers.index(peer)], Ask.ACK), peer, gossip.round_due - PERIOD + 1)
+        gossip.receive(
+            Call(KEYS[gossip.peers.index(peer)], Ask.ACK), peer, gossip.round_due - PERIOD + 1
+        )
         partners.append(peer)
     assert sorted(partners[:3]) == sorted(partners[3:]) == sorted(gossip.peers)
 
@@ -224,7 +263,9 @@ def test_an_unanswered_probe_is_made_again_and_then_through_others() -> None:
     (again, ping), *requests = said(gossip)
     assert again == peer and ping == Call(gossip.replica.key, Ask.PING)
     assert {helper for helper, _ in requests} == set(gossip.peers) - {peer}
-    assert {request for _, request in requests} == {Call(gossip.replica.key, Ask.PING_REQUEST, gossip.replica.key, target)}
+    assert {request for _, request in requests} == {
+        Call(gossip.replica.key, Ask.PING_REQUEST, gossip.replica.key, target)
+    }
 
 
 @pytest.mark.parametrize(
@@ -233,11 +274,20 @@ def test_an_unanswered_probe_is_made_again_and_then_through_others() -> None:
         (Call(KEYS[0], Ask.PING), [(0, Ask.ACK, 0, 0)]),
         (Call(KEYS[0], Ask.ACK), []),
         # asked about another: the asker hears at once that it was heard, and the other is asked
-        (Call(KEYS[0], Ask.PING_REQUEST, KEYS[0], KEYS[1]), [(0, Ask.ACK, 0, 0), (1, Ask.PING_REQUEST, KEYS[0], KEYS[1])]),
+        (
+            Call(KEYS[0], Ask.PING_REQUEST, KEYS[0], KEYS[1]),
+            [(0, Ask.ACK, 0, 0), (1, Ask.PING_REQUEST, KEYS[0], KEYS[1])],
+        ),
         # asked on behalf of another: the helper gets the answer, and the asker a direct one
-        (Call(KEYS[1], Ask.PING_REQUEST, KEYS[0], -1), [(1, Ask.INDIRECT_ACK, KEYS[0], -1), (0, Ask.ACK, 0, 0)]),
+        (
+            Call(KEYS[1], Ask.PING_REQUEST, KEYS[0], -1),
+            [(1, Ask.INDIRECT_ACK, KEYS[0], -1), (0, Ask.ACK, 0, 0)],
+        ),
         # an answer for another is carried on
-        (Call(KEYS[1], Ask.INDIRECT_ACK, KEYS[0], KEYS[1]), [(0, Ask.INDIRECT_ACK, KEYS[0], KEYS[1])]),
+        (
+            Call(KEYS[1], Ask.INDIRECT_ACK, KEYS[0], KEYS[1]),
+            [(0, Ask.INDIRECT_ACK, KEYS[0], KEYS[1])],
+        ),
         # but nothing travels more than one hop
         (Call(KEYS[2], Ask.PING_REQUEST, KEYS[0], KEYS[1]), []),
         (Call(KEYS[2], Ask.INDIRECT_ACK, KEYS[0], KEYS[1]), []),
@@ -245,11 +295,21 @@ def test_an_unanswered_probe_is_made_again_and_then_through_others() -> None:
         (Call(KEYS[0], Ask.PING_REQUEST, KEYS[0], 12345), [(0, Ask.ACK, 0, 0)]),
     ],
 )
-def test_calls_are_answered_and_carried_one_hop(call: Call, answers: list[tuple[int, Ask, int, int]]) -> None:
+def test_calls_are_answered_and_carried_one_hop(
+    call: Call, answers: list[tuple[int, Ask, int, int]]
+) -> None:
     gossip, replica = watched()
-    asked = Call(call.sender, Ask(call.kind), call.requester, replica.key if call.target == -1 else call.target)
+    asked = Call(
+        call.sender,
+        Ask(call.kind),
+        call.requester,
+        replica.key if call.target == -1 else call.target,
+    )
     gossip.receive(asked, gossip.peers[KEYS.index(call.sender)], 1)
-    expected = [(gossip.peers[i], Call(replica.key, kind, of, replica.key if about == -1 else about)) for i, kind, of, about in answers]
+    expected = [
+        (gossip.peers[i], Call(replica.key, kind, of, replica.key if about == -1 else about))
+        for i, kind, of, about in answers
+    ]
     assert said(gossip) == expected
 
 
@@ -265,10 +325,20 @@ def test_a_probe_with_nothing_to_answer_is_acknowledged() -> None:
 
 def test_the_accused_hears_of_it_whatever_is_sent_to_it() -> None:
     gossip, replica = watched()
-    gossip.receive(Call(KEYS[1], Ask.ACK, claims=(Claim(KEYS[0], State.SUSPECT, 0, KEYS[1]),)), gossip.peers[1], 1)
-    assert said(gossip) == [(gossip.peers[0], Call(replica.key, Ask.PING, claims=(Claim(KEYS[0], State.SUSPECT, 0, KEYS[1]),)))]
+    gossip.receive(
+        Call(KEYS[1], Ask.ACK, claims=(Claim(KEYS[0], State.SUSPECT, 0, KEYS[1]),)),
+        gossip.peers[1],
+        1,
+    )
+    assert said(gossip) == [
+        (
+            gossip.peers[0],
+            Call(replica.key, Ask.PING, claims=(Claim(KEYS[0], State.SUSPECT, 0, KEYS[1]),)),
+        )
+    ]
     heard = {}
-    for peer in (0, 2):  # another one hears of it a few times, and what the accused was told before does not count
+    # Another one hears of it a few times, and what the accused was told before does not count.
+    for peer in (0, 2):
         heard[peer] = 0
         for _ in range(20):
             gossip.receive(Call(KEYS[peer], Ask.PING), gossip.peers[peer], 2)
@@ -280,15 +350,21 @@ def test_the_accused_hears_of_it_whatever_is_sent_to_it() -> None:
 
 def test_an_accusation_of_this_node_is_answered_at_once() -> None:
     gossip, replica = watched()
-    gossip.receive(Call(KEYS[1], Ask.ACK, claims=(Claim(replica.key, State.SUSPECT, 0, KEYS[2]),)), gossip.peers[1], 1)
-    assert said(gossip) == [(gossip.peers[1], Call(replica.key, Ask.ACK, claims=(Claim(replica.key, State.ALIVE, 1),)))]
+    gossip.receive(
+        Call(KEYS[1], Ask.ACK, claims=(Claim(replica.key, State.SUSPECT, 0, KEYS[2]),)),
+        gossip.peers[1],
+        1,
+    )
+    assert said(gossip) == [
+        (gossip.peers[1], Call(replica.key, Ask.ACK, claims=(Claim(replica.key, State.ALIVE, 1),)))
+    ]
 
 
 def test_a_dead_node_that_others_hold_alive_is_asked_in_the_next_round_and_only_once() -> None:
     """Were it asked for each message, restarts of many nodes at once would make calls breed calls."""
     gossip, replica = watched()
-    assert gossip.watch is not None
-    gossip.watch.condemn(KEYS[0], 1, "a mistake")
+    assert gossip.detection is not None
+    gossip.detection.condemn(KEYS[0], 1, "a mistake")
     dead, other = gossip.peers[0], gossip.peers[1]
     for _ in range(20):
         gossip.receive(Digest(KEYS[1], 0, 4, row_of(replica.versions), None, 20), other, 2)
@@ -308,7 +384,9 @@ def test_a_goodbye_is_the_last_word() -> None:
     gossip.leave()
     goodbyes = said(gossip)
     assert {peer for peer, _ in goodbyes} == set(gossip.peers)
-    assert {call for _, call in goodbyes} == {Call(replica.key, Ask.ACK, claims=(Claim(replica.key, State.LEFT, 1),))}
+    assert {call for _, call in goodbyes} == {
+        Call(replica.key, Ask.ACK, claims=(Claim(replica.key, State.LEFT, 1),))
+    }
     gossip.wake(100 * PERIOD)
     gossip.receive(Call(KEYS[0], Ask.PING), gossip.peers[0], 1)
     assert said(gossip) == [] and gossip.deadline == NEVER
@@ -323,16 +401,36 @@ def test_without_a_watch_there_is_no_goodbye() -> None:
 
 def test_no_detector_needs_no_watch() -> None:
     gossip, diary = node()
-    assert gossip.watch is None
+    assert gossip.detection is None
     with pytest.raises(SettingError, match="detector: none needs no watch"):
-        Watch(gossip.replica, diary, AgentReplica(OTHERS[0], BUILT_IN), GossipSettings(), NO_DETECTION, Random(1))
+        FailureDetection(
+            gossip.replica,
+            diary,
+            AgentReplica(OTHERS[0], BUILT_IN),
+            GossipSettings(),
+            NO_DETECTION,
+            Random(1),
+        )
 
 
-def sampled(period: int, every: int, seed: int = 1, seconds: int = 60) -> tuple[list[int], list[int]]:
+def sampled(
+    period: int, every: int, seed: int = 1, seconds: int = 60
+) -> tuple[list[int], list[int]]:
     """When a node samples, and when its rounds begin, if its driver is exact."""
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
     gossip, chance = GossipSettings(period=period), Random(seed)
-    it = GossipNode(replica, replica, BUILT_IN, "abc", gossip, NO_DETECTION, 0, lambda purpose: chance, Diary, sample_every=every)
+    it = GossipNode(
+        replica,
+        replica,
+        BUILT_IN,
+        "abc",
+        gossip,
+        NO_DETECTION,
+        0,
+        lambda purpose: chance,
+        Diary,
+        sample_every=every,
+    )
     samples, rounds, now = [], [], 0
     while now < seconds * SECOND:
         if now >= it.sample_due:
@@ -345,7 +443,9 @@ def sampled(period: int, every: int, seed: int = 1, seconds: int = 60) -> tuple[
     return samples, rounds
 
 
-@pytest.mark.parametrize("every", [SECOND - 1_000_000, SECOND, SECOND + 1_000_000, 5 * SECOND, 3 * SECOND // 2])
+@pytest.mark.parametrize(
+    "every", [SECOND - 1_000_000, SECOND, SECOND + 1_000_000, 5 * SECOND, 3 * SECOND // 2]
+)
 def test_a_node_measures_when_a_round_begins_whatever_the_interval(every: int) -> None:
     samples, rounds = sampled(SECOND, every)
     assert {*samples} <= {*rounds}

@@ -1,10 +1,12 @@
-"""Classes are found by the name of a built-in one, by the name that a package offers, and as MODULE:CLASS."""
+"""Classes are found by the name of a built-in one, by the name that a package offers, and as
+MODULE:CLASS.
+"""
 
 from pathlib import Path
 
 import pytest
 
-from priomon_core.config import DETECTORS, FILTERS, STRATEGIES, GossipSettings, Kind
+from priomon_core.config import DETECTORS, FILTERS, STRATEGIES, GossipSettings, PluginKind
 from priomon_core.errors import SettingError
 from priomon_core.tree import Tree
 
@@ -21,7 +23,7 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("kind", [STRATEGIES, DETECTORS, FILTERS], ids=lambda kind: kind.group)
-def test_every_built_in_name_stands_for_a_class(kind: Kind) -> None:
+def test_every_built_in_name_stands_for_a_class(kind: PluginKind) -> None:
     assert all(isinstance(kind.load(name), type) for name, place in kind.built_in.items() if place)
 
 
@@ -31,17 +33,32 @@ def test_a_class_of_ones_own_is_named_by_its_module_or_as_its_package_offers_it(
     assert GossipSettings(strategy="mine").strategy == "mine"
 
 
-@pytest.mark.parametrize("name", ["min", "my_package", "my_package:", ":Mine", "..my_package:Mine", "my package:Mine", ""])
+@pytest.mark.parametrize(
+    "name",
+    ["min", "my_package", "my_package:", ":Mine", "..my_package:Mine", "my package:Mine", ""],
+)
 def test_an_unknown_name_is_refused_with_those_there_are(name: str) -> None:
     with pytest.raises(SettingError) as error:
-        STRATEGIES.place(name)
-    assert str(error.value) == f"expected scuttlebutt, rumor, tree, mine or MODULE:CLASS, found {name!r}"
+        STRATEGIES.resolve(name)
+    assert (
+        str(error.value)
+        == f"expected scuttlebutt, rumor, tree, mine or MODULE:CLASS, found {name!r}"
+    )
 
 
 @pytest.mark.parametrize(
-    ("name", "said"), [("my_pakcage:Mine", "No module named 'my_pakcage'"), ("my_package:Yours", "has no attribute 'Yours'")]
+    ("name", "said"),
+    [
+        ("my_pakcage:Mine", "No module named 'my_pakcage'"),
+        ("my_package:Yours", "has no attribute 'Yours'"),
+    ],
 )
 def test_a_class_that_is_not_there_is_only_missed_when_it_is_needed(name: str, said: str) -> None:
-    assert STRATEGIES.place(name) == name
-    with pytest.raises(SettingError, match=f"{name} cannot be loaded: .*{said}.*; my_pa.*age must be on Python's path and define "):
+    assert STRATEGIES.resolve(name) == name
+    with pytest.raises(
+        SettingError,
+        match=(
+            f"{name} cannot be loaded: .*{said}.*; my_pa.*age must be on Python's path and define "
+        ),
+    ):
         STRATEGIES.load(name)

@@ -18,10 +18,25 @@ def test_a_level_is_read_as_it_is_written(level: Level) -> None:
 
 
 @pytest.mark.parametrize(
-    "text", ["", "most", "from", "from(0)", "agree(000)", "from(-1)", "local(2)", "from(3", "from(x)", "all()", "from(9999999)"]
+    "text",
+    [
+        "",
+        "most",
+        "from",
+        "from(0)",
+        "agree(000)",
+        "from(-1)",
+        "local(2)",
+        "from(3",
+        "from(x)",
+        "all()",
+        "from(9999999)",
+    ],
 )
 def test_anything_else_is_refused_with_what_there_is(text: str) -> None:
-    with pytest.raises(SettingError, match=r"expected local, from\(n\), majority, all or agree\(n\)"):
+    with pytest.raises(
+        SettingError, match=r"expected local, from\(n\), majority, all or agree\(n\)"
+    ):
         parse_level(text)
 
 

@@ -11,9 +11,16 @@ from hypothesis import strategies as st
 from priomon_core.config import NEVER, SECOND
 from priomon_core.errors import QueryError
 from priomon_core.identity import Address, Identity
-from priomon_core.messages import Answer, Query, State, Update, age_of
+from priomon_core.messages import Answer, Query, State, Update, decode_age
 from priomon_core.metrics import BUILT_IN
-from priomon_core.reads import FIRST, MOST_AT_ONCE, MOST_READS, Outcome, Reads, parse_level
+from priomon_core.reads import (
+    INITIAL_RETRY_NS,
+    MAX_PARALLEL_QUERIES,
+    MAX_READS,
+    Outcome,
+    Reads,
+    parse_level,
+)
 from priomon_core.replica import AgentReplica
 from priomon_core.strategy import Outbox
 from priomon_core.wire import Codec
@@ -24,12 +31,17 @@ TARGET = Identity("target", 1, Address("10.0.0.99", 7946))
 
 
 class Reader:
-    """A node that knows `others` and, at version 5, the target; tests play everybody else. `states` are what it holds others for."""
+    """A node that knows `others` and, at version 5, the target; tests play everybody else.
+
+    `states` are what it holds others for.
+    """
 
     def __init__(self, others: int, seed: int = 1) -> None:
         self.replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
         self.replica.publish([(0, 1)], 0)
-        self.others = [Identity(f"n{i}", 1, Address("10.0.1.1", 1000 + i)) for i in range(others - 1)]
+        self.others = [
+            Identity(f"n{i}", 1, Address("10.0.1.1", 1000 + i)) for i in range(others - 1)
+        ]
         for identity in self.others:
             learn(self.replica, identity, 1, ())
         learn(self.replica, TARGET, 5, OWN_LEVELS)
@@ -39,7 +51,13 @@ class Reader:
         self.keys = {identity.address: identity.key for identity in (*self.others, TARGET)}
 
     def begin(self, level: str, within: int = 10 * SECOND, now: int = 0) -> int:
-        return self.reads.begin(TARGET.key, parse_level(level), within, now, lambda key: self.states.get(key, State.ALIVE))
+        return self.reads.start(
+            TARGET.key,
+            parse_level(level),
+            within,
+            now,
+            lambda key: self.states.get(key, State.ALIVE),
+        )
 
     def asked(self) -> list[tuple[int, Query]]:
         """Whom it has asked since this was called last: (key, question)."""
@@ -50,7 +68,15 @@ class Reader:
             assert len(CODEC.encode(message, self.replica, 0)) == message.size
         return sent  # type: ignore[return-value]
 
-    def answer(self, key: int, query: Query, version: int, now: int, levels: tuple[tuple[int, int], ...] = (), age: int = 0) -> None:
+    def answer(
+        self,
+        key: int,
+        query: Query,
+        version: int,
+        now: int,
+        levels: tuple[tuple[int, int], ...] = (),
+        age: int = 0,
+    ) -> None:
         self.reads.receive(Answer(key, query.number, version, age, levels, 0), None, now)
 
     def outcome(self) -> Outcome:
@@ -60,7 +86,9 @@ class Reader:
         return outcome
 
 
-def learn(replica: AgentReplica, identity: Identity, version: int, levels: tuple[tuple[int, int], ...]) -> None:
+def learn(
+    replica: AgentReplica, identity: Identity, version: int, levels: tuple[tuple[int, int], ...]
+) -> None:
     slot = replica.introduce(identity)
     assert slot is not None
     replica.values.store(slot, Update(version, 0, levels), 0)
@@ -73,10 +101,16 @@ def test_local_asks_nobody() -> None:
     reader.begin("local", now=3 * SECOND)
     outcome = reader.outcome()
     assert reader.asked() == [] and outcome.met and outcome.messages == 0 and outcome.answers == ()
-    assert (outcome.result.key, outcome.result.version, outcome.result.levels) == (reader.replica.key, 5, OWN_LEVELS)
+    assert (outcome.result.key, outcome.result.version, outcome.result.levels) == (
+        reader.replica.key,
+        5,
+        OWN_LEVELS,
+    )
 
 
-@pytest.mark.parametrize(("level", "asked"), [("from(3)", 3), ("agree(2)", 2), ("majority", 5), ("all", 9)])
+@pytest.mark.parametrize(
+    ("level", "asked"), [("from(3)", 3), ("agree(2)", 2), ("majority", 5), ("all", 9)]
+)
 def test_as_many_are_asked_in_parallel_as_the_level_needs(level: str, asked: int) -> None:
     reader = Reader(9)
     reader.begin(level)
@@ -92,9 +126,16 @@ def test_the_freshest_answer_wins_with_what_it_changes() -> None:
         reader.answer(key, query, version, SECOND // 10, ((1, 77),) if version > 5 else ())
     outcome = reader.outcome()
     assert outcome.met and outcome.messages == 6 and outcome.ended == SECOND // 10
-    assert (outcome.result.key, outcome.result.version, outcome.result.levels) == (questions[1][0], 8, ((0, 10), (1, 77)))
-    assert [outcome.result.times[metric] + age_of(0) for metric in (0, 1)] == [0, SECOND // 10]  # the reader knew the first already
-    assert [(held.key, held.version) for held in outcome.answers] == [(questions[i][0], version) for i, version in enumerate((5, 8, 4))]
+    assert (outcome.result.key, outcome.result.version, outcome.result.levels) == (
+        questions[1][0],
+        8,
+        ((0, 10), (1, 77)),
+    )
+    # The reader knew the first already.
+    assert [outcome.result.times[metric] + decode_age(0) for metric in (0, 1)] == [0, SECOND // 10]
+    assert [(held.key, held.version) for held in outcome.answers] == [
+        (questions[i][0], version) for i, version in enumerate((5, 8, 4))
+    ]
 
 
 def test_who_knows_nothing_is_replaced_at_once() -> None:
@@ -111,7 +152,9 @@ def test_agreement_needs_equal_versions_and_equal_values() -> None:
     reader.begin("agree(2)")
     questions = reader.asked()
     assert {query.since for _, query in questions} == {0}
-    for i, (version, levels) in enumerate([(6, ((0, 1),)), (6, ((0, 2),)), (7, ((0, 2),)), (6, ((0, 2),))]):
+    for i, (version, levels) in enumerate(
+        [(6, ((0, 1),)), (6, ((0, 2),)), (7, ((0, 2),)), (6, ((0, 2),))]
+    ):
         assert reader.reads.outcomes == []
         key, query = questions[i]
         reader.answer(key, query, version, 1000, levels)
@@ -133,13 +176,19 @@ def test_late_answers_make_it_ask_others_and_ever_more() -> None:
 
 def test_once_all_were_asked_it_asks_again_and_less_often() -> None:
     reader = Reader(3)
-    reader.begin("all", within=20 * FIRST)
+    reader.begin("all", within=20 * INITIAL_RETRY_NS)
     times = []
     while not reader.reads.outcomes:
         assert len(reader.asked()) == 3
         times.append(now := reader.reads.deadline)
         reader.reads.wake(now)
-    assert times == [FIRST, 3 * FIRST, 7 * FIRST, 15 * FIRST, 20 * FIRST]
+    assert times == [
+        INITIAL_RETRY_NS,
+        3 * INITIAL_RETRY_NS,
+        7 * INITIAL_RETRY_NS,
+        15 * INITIAL_RETRY_NS,
+        20 * INITIAL_RETRY_NS,
+    ]
     assert not reader.outcome().met
 
 
@@ -149,7 +198,9 @@ def test_the_dead_are_not_asked_and_suspects_come_last() -> None:
     reader.states = dict.fromkeys(dead, State.DEAD) | dict.fromkeys(suspects, State.SUSPECT)
     reader.begin("from(4)")
     asked = [key for key, _ in reader.asked()]
-    assert not set(asked) & set(dead) and set(asked[:3]).isdisjoint(suspects) and asked[3] in suspects
+    assert (
+        not set(asked) & set(dead) and set(asked[:3]).isdisjoint(suspects) and asked[3] in suspects
+    )
 
 
 def test_what_cannot_be_met_does_not_wait_for_the_deadline() -> None:
@@ -159,7 +210,12 @@ def test_what_cannot_be_met_does_not_wait_for_the_deadline() -> None:
     for key, query in reader.asked():
         reader.answer(key, query, 6, 2000)
     outcome = reader.outcome()
-    assert not outcome.met and outcome.ended == 2000 and outcome.result.version == 6 and len(outcome.answers) == 3
+    assert (
+        not outcome.met
+        and outcome.ended == 2000
+        and outcome.result.version == 6
+        and len(outcome.answers) == 3
+    )
 
 
 def test_who_dies_while_it_is_asked_is_not_waited_for() -> None:
@@ -211,25 +267,25 @@ def test_a_read_of_everybody_is_a_window_that_slides() -> None:
     reader = Reader(200)
     reader.begin("all")
     questions = reader.asked()
-    assert len(questions) == MOST_AT_ONCE
+    assert len(questions) == MAX_PARALLEL_QUERIES
     answered = 0
     while questions:
         key, query = questions.pop()
         reader.answer(key, query, 5, 1000)
         answered += 1
         questions += reader.asked()
-        assert len(questions) <= MOST_AT_ONCE
+        assert len(questions) <= MAX_PARALLEL_QUERIES
     assert answered == 200 and reader.outcome().met
 
 
 def test_what_cannot_be_read_is_refused_and_nothing_is_sent() -> None:
     reader = Reader(3)
     with pytest.raises(QueryError, match="is not known here"):
-        reader.reads.begin(12345, parse_level("local"), SECOND, 0, lambda key: State.ALIVE)
+        reader.reads.start(12345, parse_level("local"), SECOND, 0, lambda key: State.ALIVE)
     with pytest.raises(QueryError, match=r"from\(4\): expected at most 3"):
         reader.begin("from(4)")
     assert reader.asked() == [] and reader.reads.outcomes == []
-    for _ in range(MOST_READS):
+    for _ in range(MAX_READS):
         reader.begin("all")
     with pytest.raises(QueryError, match="reads are under way"):
         reader.begin("all")
@@ -250,7 +306,9 @@ def test_who_knows_nothing_says_so() -> None:
     reader = Reader(3)
     reader.reads.receive(Query(7, 3, 12345, 0), "asker", SECOND)
     ((_, answer),) = reader.outbox
-    assert answer == Answer(reader.replica.key, 3, 0, 0, (), len(CODEC.encode(answer, reader.replica, 0)))  # type: ignore[arg-type]
+    assert answer == Answer(
+        reader.replica.key, 3, 0, 0, (), len(CODEC.encode(answer, reader.replica, 0))
+    )  # type: ignore[arg-type]
 
 
 Act = tuple[str, int]
@@ -258,7 +316,12 @@ KINDS = ("answer", "nothing", "again", "stranger", "late", "die", "wait")
 ACTS = st.lists(st.tuples(st.sampled_from(KINDS), st.integers(0, 10**6)), max_size=80)
 
 
-@given(st.sampled_from(("from(3)", "majority", "all", "agree(3)")), st.integers(4, 20), st.integers(0, 10**6), ACTS)
+@given(
+    st.sampled_from(("from(3)", "majority", "all", "agree(3)")),
+    st.integers(4, 20),
+    st.integers(0, 10**6),
+    ACTS,
+)
 def test_whatever_happens(level: str, others: int, seed: int, acts: list[Act]) -> None:
     """No responder counts twice, and a read is met exactly if as many answered as its level needs.
 
@@ -301,8 +364,12 @@ def test_whatever_happens(level: str, others: int, seed: int, acts: list[Act]) -
     outcome = reader.outcome()
     assert outcome.ended <= within
     if not outcome.met and outcome.ended < within:
-        assert all(key in said or reader.states.get(key) == State.DEAD for key in reader.keys.values())
-    assert {held.key: held.version for held in outcome.answers} == {key: version for key, version in said.items() if version}
+        assert all(
+            key in said or reader.states.get(key) == State.DEAD for key in reader.keys.values()
+        )
+    assert {held.key: held.version for held in outcome.answers} == {
+        key: version for key, version in said.items() if version
+    }
     assert len({held.key for held in outcome.answers}) == len(outcome.answers)
     versions = [held.version for held in outcome.answers]
     most = max(map(versions.count, versions), default=0) if level == "agree(3)" else len(versions)

@@ -1,15 +1,19 @@
-"""A replica with fixed slots, as in a simulation: generations beside each other, and what is forgotten."""
+"""A replica with fixed slots, as in a simulation: generations beside each other, and what is
+forgotten.
+"""
 
 from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.identity import Address, Identity
 from priomon_core.messages import Delta
-from priomon_core.replica import Holdings, Replica
+from priomon_core.replica import LatestValues, Replica
 from priomon_core.table import Row, row_of
 
 ME = Identity("me", 1, Address("10.0.0.1", 7946))
-LIVES = [Identity("other", generation, Address(f"10.0.0.{generation}", 7946)) for generation in (1, 2, 3)]
+LIVES = [
+    Identity("other", generation, Address(f"10.0.0.{generation}", 7946)) for generation in (1, 2, 3)
+]
 ORIGINS = sorted([ME, *LIVES], key=lambda origin: origin.key)
 SLOT = {origin: slot for slot, origin in enumerate(ORIGINS)}
 FIRST, SECOND, THIRD = (SLOT[life] for life in LIVES)
@@ -17,9 +21,9 @@ FIRST, SECOND, THIRD = (SLOT[life] for life in LIVES)
 
 def replica() -> Replica:
     """Of `me`, who knows only itself, with a slot for each of three lives of another node."""
-    values = Holdings()
+    values = LatestValues()
     for origin in ORIGINS:
-        values.name(values.insert(origin.key), origin)
+        values.set_identity(values.insert(origin.key), origin)
     values.younger = row_of([-1] * len(ORIGINS))
     values.younger[FIRST], values.younger[SECOND] = SECOND, THIRD
     made = Replica(values, Row(len(ORIGINS)), SLOT[ME])
@@ -36,7 +40,11 @@ def held(one: Replica) -> list[int]:
     return [one.versions[slot] for slot in (FIRST, SECOND, THIRD)]
 
 
-@given(st.lists(st.dictionaries(st.sampled_from((FIRST, SECOND, THIRD)), st.integers(1, 9)), max_size=8))
+@given(
+    st.lists(
+        st.dictionaries(st.sampled_from((FIRST, SECOND, THIRD)), st.integers(1, 9)), max_size=8
+    )
+)
 def test_one_generation_is_known_and_it_only_grows(deltas: list[dict[int, int]]) -> None:
     one, youngest = replica(), -1
     for news in deltas:
@@ -113,7 +121,9 @@ def test_who_has_departed_stays_known_and_counts_no_more() -> None:
     one.withhold(LIVES[1].key, True)
     assert one.roster == alone and sum(one.present()) == one.versions[SLOT[ME]]
     learn(one, {SECOND: 301})
-    assert one.versions[SECOND] == 301 and one.roster == alone, "it has departed, whatever comes late"
+    assert one.versions[SECOND] == 301 and one.roster == alone, (
+        "it has departed, whatever comes late"
+    )
     assert [list(one.present_in(slot, 1)) for slot in (SECOND, SLOT[ME])] == [[0], [1]]
     one.withhold(LIVES[1].key, False)
     assert one.roster == together and list(one.present()) == list(one.versions)

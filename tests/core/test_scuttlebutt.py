@@ -1,4 +1,6 @@
-"""Anti-entropy between agents in memory: datagrams as bytes, in virtual time, lost, doubled and overtaken by a seeded generator."""
+"""Anti-entropy between agents in memory: datagrams as bytes, in virtual time, lost, doubled and
+overtaken by a seeded generator.
+"""
 
 from dataclasses import replace
 
@@ -12,7 +14,7 @@ from priomon_core.messages import Delta, Digest, Update
 from priomon_core.repair import Scuttlebutt
 from priomon_core.replica import AgentReplica
 from priomon_core.table import Row
-from tests.core.flock import CODEC, METRICS, Flock
+from tests.support.lossy_network import CODEC, METRICS, LossyNetwork
 
 SETTINGS = st.builds(
     GossipSettings,
@@ -28,7 +30,7 @@ TIGHT = GossipSettings(datagram_limit=256, burst=1)
 @given(st.integers(2, 7), SETTINGS, st.integers(0, 2**32), st.sampled_from([0.0, 0.2, 0.5]))
 @example(7, TIGHT, 1, 0.5)
 def test_a_cluster_converges(count: int, gossip: GossipSettings, seed: int, loss: float) -> None:
-    flock = Flock(count, Scuttlebutt, gossip, seed, loss, rough=loss > 0)
+    flock = LossyNetwork(count, Scuttlebutt, gossip, seed, loss, rough=loss > 0)
     for _ in range(5):
         flock.publish_some()
         flock.run(1)
@@ -36,9 +38,17 @@ def test_a_cluster_converges(count: int, gossip: GossipSettings, seed: int, loss
 
 
 @settings(max_examples=30)
-@given(st.integers(3, 6), SETTINGS, st.integers(0, 2**32), st.sampled_from([0.0, 0.3]), st.integers(0, 8))
-def test_a_restarted_node_is_a_new_origin(count: int, gossip: GossipSettings, seed: int, loss: float, before: int) -> None:
-    flock = Flock(count, Scuttlebutt, gossip, seed, loss, rough=loss > 0)
+@given(
+    st.integers(3, 6),
+    SETTINGS,
+    st.integers(0, 2**32),
+    st.sampled_from([0.0, 0.3]),
+    st.integers(0, 8),
+)
+def test_a_restarted_node_is_a_new_origin(
+    count: int, gossip: GossipSettings, seed: int, loss: float, before: int
+) -> None:
+    flock = LossyNetwork(count, Scuttlebutt, gossip, seed, loss, rough=loss > 0)
     for _ in range(before):
         flock.publish_some()
         flock.run(1)
@@ -50,12 +60,12 @@ def test_a_restarted_node_is_a_new_origin(count: int, gossip: GossipSettings, se
     for _ in range(5):  # what is still on its way changes nothing
         flock.run(1)
         assert flock.converged()
-    assert {bird.replica.holdings.current("n0") for bird in flock.living()} == {restarted}
+    assert {bird.replica.latest.current("n0") for bird in flock.living()} == {restarted}
 
 
 @pytest.mark.parametrize("gossip", [TIGHT, replace(TIGHT, burst=3), GossipSettings()])
 def test_a_larger_cluster_converges_through_small_datagrams(gossip: GossipSettings) -> None:
-    flock = Flock(60, Scuttlebutt, gossip, seed=3)
+    flock = LossyNetwork(60, Scuttlebutt, gossip, seed=3)
     for _ in range(3):
         flock.publish_some()
         flock.run(1)
@@ -63,7 +73,7 @@ def test_a_larger_cluster_converges_through_small_datagrams(gossip: GossipSettin
 
 
 def test_a_settled_cluster_sends_digests_without_keys() -> None:
-    flock = Flock(6, Scuttlebutt, GossipSettings(settling=2), seed=5)
+    flock = LossyNetwork(6, Scuttlebutt, GossipSettings(settling=2), seed=5)
     flock.seconds_to_converge(30)
     flock.run(4)
     strategy = flock.living()[0].node.strategy
@@ -74,11 +84,13 @@ def test_a_settled_cluster_sends_digests_without_keys() -> None:
 
 
 def test_a_delta_for_an_older_generation_is_dropped() -> None:
-    flock = Flock(2, Scuttlebutt, GossipSettings())
+    flock = LossyNetwork(2, Scuttlebutt, GossipSettings())
     asking, telling = flock.living()
     asking.node.strategy.round([telling.identity.address], 0)
     question = CODEC.encode(asking.node.strategy.outbox[0][1], asking.replica, 0)
-    telling.node.strategy.receive(CODEC.decode(question, telling.replica), asking.identity.address, 0)
+    telling.node.strategy.receive(
+        CODEC.decode(question, telling.replica), asking.identity.address, 0
+    )
     ((_, delta),) = telling.node.strategy.outbox
     answer = CODEC.encode(delta, telling.replica, 0)
     restarted = flock.start("n0", 2)
@@ -91,10 +103,15 @@ def test_a_delta_for_an_older_generation_is_dropped() -> None:
 
 
 def stocked(count: int, gossip: GossipSettings, published: int) -> tuple[Scuttlebutt, list[int]]:
-    """A node that has news of `count` origins, all heard at `published`, metric i % 5 of the i-th; and their keys."""
+    """A node that has news of `count` origins, all heard at `published`, metric i % 5 of the i-th;
+    and their keys.
+    """
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), METRICS)
     about = replica.identity.about
-    others = sorted((Identity(f"node{i:02}", 1, Address("10.0.0.2", 7946), about) for i in range(count)), key=lambda other: other.key)
+    others = sorted(
+        (Identity(f"node{i:02}", 1, Address("10.0.0.2", 7946), about) for i in range(count)),
+        key=lambda other: other.key,
+    )
     for i, other in enumerate(others):
         slot = replica.introduce(other)
         assert slot is not None
@@ -107,13 +124,25 @@ def stocked(count: int, gossip: GossipSettings, published: int) -> tuple[Scuttle
 def told(strategy: Scuttlebutt, now: int) -> set[int]:
     """The keys of what the node tells one who knows nothing, within its burst."""
     assert isinstance(strategy.replica, AgentReplica)
-    strategy.receive(Digest(1, 0, len(strategy.replica.versions), Row(len(strategy.replica.versions)), None, 0), "peer", now)
+    strategy.receive(
+        Digest(1, 0, len(strategy.replica.versions), Row(len(strategy.replica.versions)), None, 0),
+        "peer",
+        now,
+    )
     keys: set[int] = set()
     assert 0 < len(strategy.outbox) <= strategy.settings.burst
     for _, delta in strategy.outbox:
         assert isinstance(delta, Delta)
-        assert len(CODEC.encode(delta, strategy.replica, now)) == delta.size <= strategy.settings.datagram_limit
-        keys |= {strategy.replica.values.keys[slot] for slot, version in enumerate(delta.row, delta.start) if version}
+        assert (
+            len(CODEC.encode(delta, strategy.replica, now))
+            == delta.size
+            <= strategy.settings.datagram_limit
+        )
+        keys |= {
+            strategy.replica.values.keys[slot]
+            for slot, version in enumerate(delta.row, delta.start)
+            if version
+        }
     strategy.outbox.clear()
     return keys
 
@@ -139,7 +168,7 @@ def test_where_all_is_equally_urgent_each_has_its_turn(burst: int) -> None:
 
 
 def test_an_exchange_is_three_messages() -> None:
-    flock = Flock(2, Scuttlebutt, GossipSettings())
+    flock = LossyNetwork(2, Scuttlebutt, GossipSettings())
     a, b = flock.living()
     sent = []
     a.node.strategy.round([b.identity.address], 0)

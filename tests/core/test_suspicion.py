@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.beliefs import CONFIRMATIONS, Suspicion
+from priomon_core.liveness import MAX_CONFIRMATIONS, Suspicion
 
 LEAST, MOST = 10_000, 60_000
 
@@ -42,7 +42,7 @@ def test_a_confirmation_counts_once_and_never_lengthens(accusers: list[int], pos
         assert not (counted and known)
         assert (suspicion.deadline < before) == counted
     assert LEAST <= suspicion.deadline <= MOST
-    assert suspicion.confirmations <= min(CONFIRMATIONS, possible)
+    assert suspicion.confirmations <= min(MAX_CONFIRMATIONS, possible)
 
 
 def test_it_can_be_postponed() -> None:

@@ -1,4 +1,6 @@
-"""The alerts for Prometheus fire when they should and only then: `promtool test rules`, fed with what agents export in virtual time."""
+"""The alerts for Prometheus fire when they should and only then: `promtool test rules`, fed with
+what agents export in virtual time.
+"""
 
 from __future__ import annotations
 
@@ -20,20 +22,26 @@ from priomon_core.identity import Address
 from priomon_core.wire import cluster_tag
 from priomon_node.measure.samples import this_machine
 from priomon_node.web import prometheus
-from tests.node.virtual_cluster import Cluster, VirtualLoop
+from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
 ROOT = Path(__file__).parents[2]
 RULES = ROOT / "deploy/prometheus/priomon.rules.yml"
 INTERVAL = 15  # seconds between two scrapes, as in prometheus.yml
 MINUTE = 60 // INTERVAL  # scrapes
 
-pytestmark = pytest.mark.skipif(not shutil.which("promtool"), reason="promtool is not installed; Debian has it in its package prometheus")
+pytestmark = pytest.mark.skipif(
+    not shutil.which("promtool"),
+    reason="promtool is not installed; Debian has it in its package prometheus",
+)
 
 
 class Scrapes:
-    """What a Prometheus stores that scrapes some nodes of a cluster. `mute` are nodes whose agents gossip but answer no scrape."""
+    """What a Prometheus stores that scrapes some nodes of a cluster.
 
-    def __init__(self, cluster: Cluster, *targets: str) -> None:
+    `mute` are nodes whose agents gossip but answer no scrape.
+    """
+
+    def __init__(self, cluster: VirtualCluster, *targets: str) -> None:
         self.cluster = cluster
         self.targets = targets
         self.mute: set[str] = set()
@@ -52,21 +60,29 @@ class Scrapes:
                     self._scrape(target)
             self.count += 1
             for values in self._series.values():
-                values += ["stale"] * (self.count - len(values))  # what a scrape no longer has, Prometheus marks so
+                # What a scrape no longer has, Prometheus marks so.
+                values += ["stale"] * (self.count - len(values))
 
     def _scrape(self, target: str) -> None:
         agent = self.cluster.agents[target]
-        page = prometheus.exposition(agent, agent.counters, this_machine())
+        page = prometheus.render_metrics(agent, agent.counters, this_machine())
         for family in text_string_to_metric_families(page):
             for sample in family.samples:
                 self._store(sample.name, target, sample.labels, sample.value)
 
     def _store(self, name: str, target: str, labels: dict[str, str], value: float) -> None:
-        written = ",".join(f"{label}={json.dumps(text)}" for label, text in {"job": "priomon", "instance": target, **labels}.items())
-        self._series.setdefault(f"{name}{{{written}}}", ["_"] * self.count).append(repr(float(value)))
+        written = ",".join(
+            f"{label}={json.dumps(text)}"
+            for label, text in {"job": "priomon", "instance": target, **labels}.items()
+        )
+        self._series.setdefault(f"{name}{{{written}}}", ["_"] * self.count).append(
+            repr(float(value))
+        )
 
     def expect(self, *alerts: str, minutes: int) -> None:
-        """Expect that these alerts, such as `PrioMonNodeDown{node="n2"}`, and no others fired at some time in the last minutes."""
+        """Expect that these alerts, such as `PrioMonNodeDown{node="n2"}`, and no others fired at
+        some time in the last minutes.
+        """
         fired = f'last_over_time(ALERTS{{alertstate="firing"}}[{minutes}m])'
         named = (alert.partition("{") for alert in alerts)
         labels = {f"{{alertname={json.dumps(name)},{rest}": 1.0 for name, _, rest in named}
@@ -75,33 +91,52 @@ class Scrapes:
     def ask(self, expression: str, samples: dict[str, float]) -> None:
         """Expect that an expression has these values now, by labels."""
         expected = [{"labels": labels, "value": value} for labels, value in samples.items()]
-        self._questions.append({"expr": expression, "eval_time": f"{self.count * INTERVAL}s", "exp_samples": expected})
+        self._questions.append(
+            {"expr": expression, "eval_time": f"{self.count * INTERVAL}s", "exp_samples": expected}
+        )
 
     def check(self, folder: Path, *rules: Path) -> None:
         """Let promtool answer what is expected of `rules`, today's if there are none."""
         every = f"{INTERVAL}s"
-        series = [{"series": name, "values": " ".join(values)} for name, values in self._series.items()]
+        series = [
+            {"series": name, "values": " ".join(values)} for name, values in self._series.items()
+        ]
         test = {"interval": every, "input_series": series, "promql_expr_test": self._questions}
         file = folder / "tests.yml"
-        file.write_text(json.dumps({"rule_files": [*map(str, rules or [RULES])], "evaluation_interval": every, "tests": [test]}))
+        file.write_text(
+            json.dumps(
+                {
+                    "rule_files": [*map(str, rules or [RULES])],
+                    "evaluation_interval": every,
+                    "tests": [test],
+                }
+            )
+        )
         done = subprocess.run(["promtool", "test", "rules", file], capture_output=True, text=True)
         assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.fixture
-def cluster() -> Iterator[Cluster]:
+def cluster() -> Iterator[VirtualCluster]:
     """Agents with default settings, but for rounds of 2 s, which take half the time to compute."""
     loop = VirtualLoop()
-    yield Cluster(loop, DetectionSettings(), GossipSettings(period=2 * SECOND))
+    yield VirtualCluster(loop, DetectionSettings(), GossipSettings(period=2 * SECOND))
     loop.close()
 
 
-def test_an_hour_of_quiet_with_an_upgrade_fires_nothing(cluster: Cluster, tmp_path: Path) -> None:
+def test_an_hour_of_quiet_with_an_upgrade_fires_nothing(
+    cluster: VirtualCluster, tmp_path: Path
+) -> None:
     cluster.start("n0", "n1", "n2", "n3")
     scrapes, random = Scrapes(cluster, "n0", "n1"), Random(1)
     for minute in range(60):
         for name in cluster.agents:
-            cluster.values[name] = (random.uniform(0, 100), random.uniform(10, 90), random.uniform(0, 1e9), 88.0)
+            cluster.values[name] = (
+                random.uniform(0, 100),
+                random.uniform(10, 90),
+                random.uniform(0, 1e9),
+                88.0,
+            )
         if minute in (20, 40):
             name = "n1" if minute == 20 else "n2"
             cluster.run(cluster.leave(name))
@@ -114,7 +149,9 @@ def test_an_hour_of_quiet_with_an_upgrade_fires_nothing(cluster: Cluster, tmp_pa
     scrapes.check(tmp_path)
 
 
-def test_each_node_is_recorded_once_as_the_agent_knows_it_that_heard_of_it_last(cluster: Cluster, tmp_path: Path) -> None:
+def test_each_node_is_recorded_once_as_the_agent_knows_it_that_heard_of_it_last(
+    cluster: VirtualCluster, tmp_path: Path
+) -> None:
     cluster.detection = DetectionSettings(detector="none")
     cluster.start("n0", "n1", "n2")
     scrapes = Scrapes(cluster, "n0", "n1")
@@ -123,13 +160,25 @@ def test_each_node_is_recorded_once_as_the_agent_knows_it_that_heard_of_it_last(
     cluster.cut = lambda source, target: late in (source, target)
     cluster.values["n2"] = (52.0, 40.0, 2e5, 70.0)
     scrapes.take(1)
-    scrapes.ask('priomon_node_cpu_ratio{node="n2"} < 0.5', {'priomon_node_cpu_ratio{node="n2",instance="n1",job="priomon"}': 0.12})
+    scrapes.ask(
+        'priomon_node_cpu_ratio{node="n2"} < 0.5',
+        {'priomon_node_cpu_ratio{node="n2",instance="n1",job="priomon"}': 0.12},
+    )
     newest = "node:priomon_node_cpu_ratio:newest"
-    scrapes.ask(newest, {f'{newest}{{node="n0"}}': 0.12, f'{newest}{{node="n1"}}': 0.12, f'{newest}{{node="n2"}}': 0.52})
+    scrapes.ask(
+        newest,
+        {
+            f'{newest}{{node="n0"}}': 0.12,
+            f'{newest}{{node="n1"}}': 0.12,
+            f'{newest}{{node="n2"}}': 0.52,
+        },
+    )
     scrapes.check(tmp_path)
 
 
-def test_without_a_detector_silence_tells_of_a_crash(cluster: Cluster, tmp_path: Path) -> None:
+def test_without_a_detector_silence_tells_of_a_crash(
+    cluster: VirtualCluster, tmp_path: Path
+) -> None:
     cluster.detection = DetectionSettings(detector="none")
     cluster.start("n0", "n1", "n2")
     scrapes = Scrapes(cluster, "n0")
@@ -140,7 +189,7 @@ def test_without_a_detector_silence_tells_of_a_crash(cluster: Cluster, tmp_path:
     scrapes.check(tmp_path)
 
 
-def test_each_alert_fires_and_ends(cluster: Cluster, tmp_path: Path) -> None:
+def test_each_alert_fires_and_ends(cluster: VirtualCluster, tmp_path: Path) -> None:
     cluster.start(*(f"n{i}" for i in range(7)))
     scrapes = Scrapes(cluster, "n0", "n1", "n5", "n6")
     scrapes.take(3)
@@ -184,7 +233,9 @@ def test_each_alert_fires_and_ends(cluster: Cluster, tmp_path: Path) -> None:
     scrapes.check(tmp_path)
 
 
-def test_rules_that_were_written_for_the_first_release_fire(cluster: Cluster, tmp_path: Path) -> None:
+def test_rules_that_were_written_for_the_first_release_fire(
+    cluster: VirtualCluster, tmp_path: Path
+) -> None:
     """Those of its documentation and of its `deploy` folder."""
     first = ROOT / "tests/released/d38a946"
     cluster.start("n0", "n1", "n2")
@@ -205,11 +256,18 @@ def test_rules_that_were_written_for_the_first_release_fire(cluster: Cluster, tm
     scrapes.check(tmp_path, first / "documented.rules.yml", first / "priomon.rules.yml")
 
 
-@pytest.mark.parametrize("config", re.findall(r"```yaml\n(scrape_configs:.*?)```", (ROOT / "docs/agents.md").read_text("utf-8"), re.DOTALL))
+@pytest.mark.parametrize(
+    "config",
+    re.findall(
+        r"```yaml\n(scrape_configs:.*?)```", (ROOT / "docs/agents.md").read_text("utf-8"), re.DOTALL
+    ),
+)
 def test_prometheus_takes_the_configurations_in_the_docs(config: str, tmp_path: Path) -> None:
     (tmp_path / "http.token").touch()
     (tmp_path / "prometheus.yml").write_text(config)
-    done = subprocess.run(["promtool", "check", "config", tmp_path / "prometheus.yml"], capture_output=True, text=True)
+    done = subprocess.run(
+        ["promtool", "check", "config", tmp_path / "prometheus.yml"], capture_output=True, text=True
+    )
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -219,7 +277,7 @@ def test_every_alert_has_a_test() -> None:
     assert set(alerts) <= set(re.findall(r"PrioMon\w+", Path(__file__).read_text("utf-8")))
 
 
-def test_two_machines_of_one_name_are_told(cluster: Cluster, tmp_path: Path) -> None:
+def test_two_machines_of_one_name_are_told(cluster: VirtualCluster, tmp_path: Path) -> None:
     cluster.start("n0", "n1", "n2")
     scrapes = Scrapes(cluster, "n0")
     scrapes.take(2)
@@ -229,9 +287,9 @@ def test_two_machines_of_one_name_are_told(cluster: Cluster, tmp_path: Path) -> 
     scrapes.check(tmp_path)
 
 
-async def garbage(cluster: Cluster, target: Address) -> None:
+async def garbage(cluster: VirtualCluster, target: Address) -> None:
     """Datagrams of a kind that this release does not know."""
     later = b"\x11" + cluster_tag("test").to_bytes(2) + bytes(4)
     while True:
-        cluster.carry(later, Address("10.0.0.99", 1), target)
+        cluster.deliver(later, Address("10.0.0.99", 1), target)
         await asyncio.sleep(1)

@@ -1,4 +1,6 @@
-"""docker-compose.yml as people use it: up, a run, more nodes, one of them killed, the orchestrator killed, and what is left."""
+"""docker-compose.yml as people use it: up, a run, more nodes, one of them killed, the orchestrator
+killed, and what is left.
+"""
 
 from __future__ import annotations
 
@@ -46,15 +48,28 @@ class Project:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        sent = [line[1:] for line in (ROOT / ".dockerignore").read_text().splitlines() if line.startswith("!")]
-        for path in [path for name in [*sent, ".dockerignore", "Dockerfile", "docker-compose.yml"] for path in ROOT.glob(name)]:
+        sent = [
+            line[1:]
+            for line in (ROOT / ".dockerignore").read_text().splitlines()
+            if line.startswith("!")
+        ]
+        for path in [
+            path
+            for name in [*sent, ".dockerignore", "Dockerfile", "docker-compose.yml"]
+            for path in ROOT.glob(name)
+        ]:
             if path.is_dir():
-                shutil.copytree(path, folder / path.name, ignore=shutil.ignore_patterns("__pycache__"))
+                shutil.copytree(
+                    path, folder / path.name, ignore=shutil.ignore_patterns("__pycache__")
+                )
             else:
                 shutil.copy(path, folder)
         scenario = folder / "scenarios/live10.yaml"
         text, changes = re.subn(
-            r"^(nodes: 10|duration: 60 s)$", lambda it: {"n": "nodes: 4", "d": "duration: 6 s"}[it[0][0]], scenario.read_text(), flags=re.M
+            r"^(nodes: 10|duration: 60 s)$",
+            lambda it: {"n": "nodes: 4", "d": "duration: 6 s"}[it[0][0]],
+            scenario.read_text(),
+            flags=re.M,
         )
         assert changes == 2
         scenario.write_text(text)
@@ -68,16 +83,23 @@ class Project:
 
     def containers(self, service: str) -> list[dict[str, Any]]:
         """What the engine says of each container of a service."""
-        found: list[dict[str, Any]] = json.loads(run("docker", "inspect", *self.compose("ps", "--quiet", service).split()))
+        found: list[dict[str, Any]] = json.loads(
+            run("docker", "inspect", *self.compose("ps", "--quiet", service).split())
+        )
         return found
 
     def healthy(self, service: str) -> bool:
-        return {container["State"]["Health"]["Status"] for container in self.containers(service)} == {"healthy"}
+        return {
+            container["State"]["Health"]["Status"] for container in self.containers(service)
+        } == {"healthy"}
 
 
 @pytest.fixture
 def project(tmp_path: Path) -> Iterator[Project]:
-    if shutil.which("docker") is None or subprocess.run(["docker", "info"], capture_output=True).returncode:
+    if (
+        shutil.which("docker") is None
+        or subprocess.run(["docker", "info"], capture_output=True).returncode
+    ):
         pytest.fail("these tests need a Docker engine that runs, and docker-compose or the plugin")
     made = Project(tmp_path)
     try:
@@ -101,7 +123,11 @@ def ended() -> dict[str, Any] | None:
 def start(seed: int, *settings: str) -> int:
     order = {"scenario": "live10", "seed": seed, "set": settings}
     try:
-        with urlopen(Request(f"{PAGES}/start", json.dumps(order).encode(), {"Content-Type": "application/json"})) as answer:
+        with urlopen(
+            Request(
+                f"{PAGES}/start", json.dumps(order).encode(), {"Content-Type": "application/json"}
+            )
+        ) as answer:
             return int(answer.status)
     except HTTPError as error:
         with error:
@@ -113,13 +139,20 @@ def test_compose_from_up_to_down(project: Project) -> None:
     project.compose("up", "--detach", "--build", "--scale", "node=4")
     until(lambda: project.healthy("orchestrator") and project.healthy("node"))
     first = until(ended)
-    assert (first["phase"], first["node_count"], first["coverage"]) == ("complete", 4, 1.0), first["log"]
+    assert (first["phase"], first["node_count"], first["coverage"]) == ("complete", 4, 1.0), first[
+        "log"
+    ]
     with Store(results / "live10.db", readonly=True) as store:
-        assert [(run.mode, run.nodes, run.status) for run in store.runs()] == [("live", 4, "complete"), ("sim", 4, "complete")]
+        assert [(run.mode, run.nodes, run.status) for run in store.runs()] == [
+            ("live", 4, "complete"),
+            ("sim", 4, "complete"),
+        ]
         assert [run.summary["coverage_final"] for run in store.runs()] == [1, 1]
     assert {"report.html", "scenario.yaml"} <= {path.name for path in results.iterdir()}
     assert len(list(results.glob("**/*.svg"))) > 5
-    assert {path.stat().st_uid for path in results.rglob("*")} == {project.folder.joinpath("results").stat().st_uid}
+    assert {path.stat().st_uid for path in results.rglob("*")} == {
+        project.folder.joinpath("results").stat().st_uid
+    }
 
     project.compose("up", "--detach", "--scale", "node=6")
     assert start(2, "nodes=6", "duration=25 s", "detection.detector=swim") == 202
@@ -138,18 +171,29 @@ def test_compose_from_up_to_down(project: Project) -> None:
     second = until(ended)
     assert second["phase"] == "complete"
     assert [node["name"] for node in second["nodes"] if not node["live"]] == [victim]
-    assert any(entry["line"].startswith(f"{victim} at ") and "has not answered" in entry["line"] for entry in second["log"])
+    assert any(
+        entry["line"].startswith(f"{victim} at ") and "has not answered" in entry["line"]
+        for entry in second["log"]
+    )
     with Store(results / "live10.db", readonly=True) as store:
         live = store.runs()[2]
         sample, belief = store.rows(live.id, "sample"), store.rows(live.id, "belief")
     assert (live.mode, live.nodes, live.status, live.seed) == ("live", 6, "complete", 2)
     assert (sample["live"].max(), sample["live"][-1], sample["coverage"][-1]) == (6, 5, 1)
-    assert (belief["high"].max(), belief["low"][-1], belief["high"][-1]) == (6, 5, 5)  # every node that is left holds it dead
+    # Every node that is left holds it dead.
+    assert (belief["high"].max(), belief["low"][-1], belief["high"][-1]) == (6, 5, 5)
 
-    survivors = {container["Config"]["Hostname"] for container in project.containers("node") if container["State"]["Running"]}
+    survivors = {
+        container["Config"]["Hostname"]
+        for container in project.containers("node")
+        if container["State"]["Running"]
+    }
     known = ("docker", "exec", taking_part[0], "priomon", "nodes", "--json")
     until(
-        lambda: {node["name"] for node in json.loads(run(*known))["nodes"] if node["state"] == "alive"} == survivors
+        lambda: (
+            {node["name"] for node in json.loads(run(*known))["nodes"] if node["state"] == "alive"}
+            == survivors
+        )
     )  # on their own again
 
     assert start(4, "nodes=5", "duration=10 min") == 202

@@ -1,16 +1,21 @@
-"""The files to deploy fit the product: they parse, and name only settings, verbs, options, ports and series that there are.
+"""The files to deploy fit the product: they parse, and name only settings, verbs, options, ports
+and series that there are.
 
 What was run by hand:
 
-- docker-compose.yml, docker-compose.loss.yml, Dockerfile: up to 30 agents with docker-compose 1.29.2 and Docker 20.10 on Linux, with
-  Debian's Python 3.11 instead of the official base image
-- deploy/systemd/priomon.service: systemd 252, with PrioMon installed by `uv tool` for root and for another user
-- deploy/debian/: installed, upgraded and purged under systemd 252 on Debian 12, and without systemd on Debian 13
+- docker-compose.yml, docker-compose.loss.yml, Dockerfile: up to 30 agents with docker-compose
+  1.29.2 and Docker 20.10 on Linux, with Debian's Python 3.11 instead of the official base image
+- deploy/systemd/priomon.service: systemd 252, with PrioMon installed by `uv tool` for root and for
+  another user
+- deploy/debian/: installed, upgraded and purged under systemd 252 on Debian 12, and without systemd
+  on Debian 13
 - deploy/kubernetes/: `kubectl kustomize`
 - deploy/swarm/stack.yml: a swarm of one machine
 - deploy/prometheus/: Prometheus 2.42 beside three agents
-- deploy/grafana/priomon.json: Prometheus 2.42 answered the query of every panel; it fits the types of @grafana/schema 13.2.3
-- the blocks for proxies in docs/deploy.md: nginx 1.22, Caddy 2.6 and Traefik 3.7 (tests/node/test_proxies.py)
+- deploy/grafana/priomon.json: Prometheus 2.42 answered the query of every panel; it fits the types
+  of @grafana/schema 13.2.3
+- the blocks for proxies in docs/deploy.md: nginx 1.22, Caddy 2.6 and Traefik 3.7
+  (tests/node/web/test_proxies.py)
 """
 
 import json
@@ -32,18 +37,26 @@ from priomon.command import main as priomon_cli
 from priomon_core.identity import Address
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
-from priomon_node.home import URL, url
+from priomon_node.default_paths import DEFAULT_URL, local_agent_url
 from priomon_node.measure.samples import this_machine
 from priomon_node.settings.agent import OTHER_VARIABLES, PREFIX, READERS, load
 from priomon_node.settings.values import GOSSIP_PORT, HTTP_PORT
 from priomon_node.web import prometheus
-from tests.node.virtual_cluster import Cluster, VirtualLoop
+from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
 ROOT = Path(__file__).parents[2]
 DEPLOY = ROOT / "deploy"
-FILES = sorted(path for path in [*ROOT.glob("docker-compose*.yml"), ROOT / "Dockerfile", *DEPLOY.rglob("*")] if path.is_file())
+FILES = sorted(
+    path
+    for path in [*ROOT.glob("docker-compose*.yml"), ROOT / "Dockerfile", *DEPLOY.rglob("*")]
+    if path.is_file()
+)
 COMPOSE = ["docker-compose.yml", "docker-compose.loss.yml", "deploy/swarm/stack.yml"]
-CLIS: dict[str, click.Group] = {"priomon": priomon_cli, "priomon_node": node_cli, "priomon_lab": lab_cli}
+CLIS: dict[str, click.Group] = {
+    "priomon": priomon_cli,
+    "priomon_node": node_cli,
+    "priomon_lab": lab_cli,
+}
 
 
 def read_yaml(name: str) -> Any:
@@ -63,19 +76,29 @@ def unit() -> list[tuple[str, str]]:
 
 
 def daemon_set() -> dict[str, Any]:
-    found: dict[str, Any] = read_yaml("deploy/kubernetes/daemonset.yaml")["spec"]["template"]["spec"]
+    found: dict[str, Any] = read_yaml("deploy/kubernetes/daemonset.yaml")["spec"]["template"][
+        "spec"
+    ]
     return found
 
 
 def environments() -> dict[str, dict[str, str]]:
     """The environment of each way to run an agent."""
-    from_unit = dict(word.split("=", 1) for key, value in unit() if key == "Environment" for word in shlex.split(value))
+    from_unit = dict(
+        word.split("=", 1)
+        for key, value in unit()
+        if key == "Environment"
+        for word in shlex.split(value)
+    )
     (container,) = daemon_set()["containers"]
     return {
         "compose": services("docker-compose.yml")["node"]["environment"],
         "swarm": services("deploy/swarm/stack.yml")["node"]["environment"],
         "systemd": from_unit,
-        "kubernetes": {each["name"]: each.get("value", "placeholder").replace("$(HOST_ADDRESS)", "10.0.0.1") for each in container["env"]},
+        "kubernetes": {
+            each["name"]: each.get("value", "placeholder").replace("$(HOST_ADDRESS)", "10.0.0.1")
+            for each in container["env"]
+        },
     }
 
 
@@ -85,18 +108,27 @@ def command_lines() -> list[tuple[str, str, list[str]]]:
     for name in COMPOSE:
         for title, service in services(name).items():
             if "command" in service and title != "key":
-                (program,) = re.findall(r"-m (\w+)", " ".join(service.get("entrypoint", ["-m priomon"])))
+                (program,) = re.findall(
+                    r"-m (\w+)", " ".join(service.get("entrypoint", ["-m priomon"]))
+                )
                 found.append((f"{name}: {title}", program, service["command"]))
             if "test" in service.get("healthcheck", {}):
                 found.append((f"{name}: {title}", *split(service["healthcheck"]["test"])))
     found.append(("systemd", *split(shlex.split(dict(unit())["ExecStart"]))))
     dockerfile = (ROOT / "Dockerfile").read_text("utf-8")
     (health,), (program,), (verb,) = (
-        re.findall(rf"^{word} (\[.*\])$", dockerfile, re.MULTILINE) for word in ("HEALTHCHECK .* CMD", "ENTRYPOINT", "CMD")
+        re.findall(rf"^{word} (\[.*\])$", dockerfile, re.MULTILINE)
+        for word in ("HEALTHCHECK .* CMD", "ENTRYPOINT", "CMD")
     )
-    found += [("Dockerfile: health", *split(json.loads(health))), ("Dockerfile", *json.loads(program), json.loads(verb))]
+    found += [
+        ("Dockerfile: health", *split(json.loads(health))),
+        ("Dockerfile", *json.loads(program), json.loads(verb)),
+    ]
     script = services("docker-compose.yml")["key"]["command"][0]
-    found += [("docker-compose.yml: key", *split(words.split())) for words in re.findall(r"priomon [\w. -]+", script)]
+    found += [
+        ("docker-compose.yml: key", *split(words.split()))
+        for words in re.findall(r"priomon [\w. -]+", script)
+    ]
     return found
 
 
@@ -107,16 +139,31 @@ def split(words: list[str]) -> tuple[str, list[str]]:
 
 
 def test_health_checks_in_the_image_compile_nothing(tmp_path: Path) -> None:
-    command = re.search(r"^RUN (export PYTHONDONTWRITEBYTECODE= (?:.*\\\n)*.*)", (ROOT / "Dockerfile").read_text("utf-8"), re.MULTILINE)
+    command = re.search(
+        r"^RUN (export PYTHONDONTWRITEBYTECODE= (?:.*\\\n)*.*)",
+        (ROOT / "Dockerfile").read_text("utf-8"),
+        re.MULTILINE,
+    )
     assert command
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))  # and nobody answers there
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
         path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-        environment = os.environ | {"PATH": path, "PYTHONPYCACHEPREFIX": str(tmp_path), "PYTHONDONTWRITEBYTECODE": "1", "PRIOMON_URL": url}
-        subprocess.run(command[1], shell=True, check=True, cwd=ROOT, env=environment, capture_output=True)
+        environment = os.environ | {
+            "PATH": path,
+            "PYTHONPYCACHEPREFIX": str(tmp_path),
+            "PYTHONDONTWRITEBYTECODE": "1",
+            "PRIOMON_URL": url,
+        }
+        subprocess.run(
+            command[1], shell=True, check=True, cwd=ROOT, env=environment, capture_output=True
+        )
         kept = {*tmp_path.rglob("*.pyc")}
-        assert subprocess.run(["priomon", "healthcheck"], env=environment | {"PYTHONDONTWRITEBYTECODE": ""}, capture_output=True).returncode
+        assert subprocess.run(
+            ["priomon", "healthcheck"],
+            env=environment | {"PYTHONDONTWRITEBYTECODE": ""},
+            capture_output=True,
+        ).returncode
     assert {*tmp_path.rglob("*.pyc")} == kept != set()
 
 
@@ -128,7 +175,11 @@ def test_files_parse_and_name_only_variables_that_there_are(path: Path) -> None:
     if path.suffix == ".json":
         assert json.loads(text)
     variables = set(re.findall(rf"\b{PREFIX}[A-Z_]+", text))
-    assert {name for name in variables - set(OTHER_VARIABLES) if name.removeprefix(PREFIX).lower() not in READERS} == set()
+    assert {
+        name
+        for name in variables - set(OTHER_VARIABLES)
+        if name.removeprefix(PREFIX).lower() not in READERS
+    } == set()
 
 
 @pytest.mark.parametrize("way", environments())
@@ -136,21 +187,37 @@ def test_the_settings_of_agents_are_accepted(way: str) -> None:
     environment = environments()[way]
     settings, origins = load({}, environment)
     assert {place for place in origins.values() if place != "default"} == {
-        f"environment {name}" for name in environment if name.startswith(PREFIX) and name not in OTHER_VARIABLES
+        f"environment {name}"
+        for name in environment
+        if name.startswith(PREFIX) and name not in OTHER_VARIABLES
     }
     if way != "systemd":
-        host = "10.0.0.1" if way == "kubernetes" else "0.0.0.0"  # a pod has the machine's interfaces
-        assert (settings.bind, settings.http) == (Address(host, GOSSIP_PORT), Address(host, HTTP_PORT))
-        assert url(environment) == (f"http://{settings.http}" if way == "kubernetes" else URL)
-    if way in ("systemd", "kubernetes", "swarm"):  # these limit the agent's memory, which would be measured instead
+        # A pod has the machine's interfaces.
+        host = "10.0.0.1" if way == "kubernetes" else "0.0.0.0"
+        assert (settings.bind, settings.http) == (
+            Address(host, GOSSIP_PORT),
+            Address(host, HTTP_PORT),
+        )
+        assert local_agent_url(environment) == (
+            f"http://{settings.http}" if way == "kubernetes" else DEFAULT_URL
+        )
+    # These limit the agent's memory, which would be measured instead.
+    if way in ("systemd", "kubernetes", "swarm"):
         assert settings.scope == "machine"
 
 
 def test_nodes_of_kubernetes_may_have_ipv6_and_long_names() -> None:
     name = "ip-10-0-0-1.compute.a-region-with-a-long-name.department.example.org"
-    given = {key: value.replace("10.0.0.1", "fd00::7") for key, value in environments()["kubernetes"].items()} | {"PRIOMON_NAME": name}
+    given = {
+        key: value.replace("10.0.0.1", "fd00::7")
+        for key, value in environments()["kubernetes"].items()
+    } | {"PRIOMON_NAME": name}
     settings, _ = load({}, given)
-    assert (settings.name, settings.bind, url(given)) == ("ip-10-0-0-1", Address("fd00::7", GOSSIP_PORT), "http://[fd00::7]:7947")
+    assert (settings.name, settings.bind, local_agent_url(given)) == (
+        "ip-10-0-0-1",
+        Address("fd00::7", GOSSIP_PORT),
+        "http://[fd00::7]:7947",
+    )
 
 
 @pytest.mark.parametrize(("where", "program", "words"), command_lines())
@@ -158,13 +225,23 @@ def test_verbs_and_options_exist(where: str, program: str, words: list[str]) -> 
     verb, *rest = words
     assert verb in CLIS[program].commands, f"{where}: there is no verb {verb}"
     command = CLIS[program].commands[verb]
-    given, left, _ = command.make_parser(click.Context(command)).parse_args(list(rest))  # refuses options that there are not
-    assert set(given) >= {param.name for param in command.params if isinstance(param, click.Argument)}
+    # Refuses options that there are not.
+    given, left, _ = command.make_parser(click.Context(command)).parse_args(list(rest))
+    assert set(given) >= {
+        param.name for param in command.params if isinstance(param, click.Argument)
+    }
     assert left == []
 
 
 def test_command_lines_are_found() -> None:
-    assert {words[0] for *_, words in command_lines()} == {"run", "up", "agent", "orchestrate", "healthcheck", "keygen"}
+    assert {words[0] for *_, words in command_lines()} == {
+        "run",
+        "up",
+        "agent",
+        "orchestrate",
+        "healthcheck",
+        "keygen",
+    }
 
 
 @pytest.mark.parametrize("name", COMPOSE)
@@ -177,7 +254,9 @@ def test_compose_files_keep_to_what_both_composes_know(name: str) -> None:
 
 def test_there_are_as_many_nodes_as_the_scenario_wants() -> None:
     compose = services("docker-compose.yml")
-    (scenario,) = (word for word in compose["orchestrator"]["command"] if word.startswith("scenarios/"))
+    (scenario,) = (
+        word for word in compose["orchestrator"]["command"] if word.startswith("scenarios/")
+    )
     assert compose["node"]["deploy"]["replicas"] == read_yaml(scenario)["nodes"]
 
 
@@ -197,11 +276,21 @@ def test_ports_users_and_images_agree() -> None:
 
     pod = daemon_set()
     (container,) = pod["containers"]
-    assert [(port["name"], port["containerPort"]) for port in container["ports"]] == [("gossip", GOSSIP_PORT), ("http", HTTP_PORT)]
+    assert [(port["name"], port["containerPort"]) for port in container["ports"]] == [
+        ("gossip", GOSSIP_PORT),
+        ("http", HTTP_PORT),
+    ]
     service = read_yaml("deploy/kubernetes/service.yaml")
-    assert [(port["name"], port["port"]) for port in service["spec"]["ports"]] == [("gossip", GOSSIP_PORT), ("http", HTTP_PORT)]
-    assert {each["name"]: each.get("value") for each in container["env"]}["PRIOMON_SEEDS"] == service["metadata"]["name"]
-    assert {str(pod["securityContext"][name]) for name in ("runAsUser", "runAsGroup", "fsGroup")} == {user}
+    assert [(port["name"], port["port"]) for port in service["spec"]["ports"]] == [
+        ("gossip", GOSSIP_PORT),
+        ("http", HTTP_PORT),
+    ]
+    assert {each["name"]: each.get("value") for each in container["env"]}[
+        "PRIOMON_SEEDS"
+    ] == service["metadata"]["name"]
+    assert {
+        str(pod["securityContext"][name]) for name in ("runAsUser", "runAsGroup", "fsGroup")
+    } == {user}
 
     swarm = services("deploy/swarm/stack.yml")["node"]
     assert {secret["uid"] for secret in swarm["secrets"]} == {user}
@@ -213,7 +302,9 @@ def test_ports_users_and_images_agree() -> None:
     assert images == {"priomon"} == {swarm["image"], container["image"]}
     assert "\nFROM priomon\n" in (DEPLOY / "loss/Dockerfile").read_text("utf-8")
     (scrape,) = read_yaml("deploy/prometheus/prometheus.yml")["scrape_configs"]
-    assert {target.partition(":")[2] for each in scrape["static_configs"] for target in each["targets"]} == {str(HTTP_PORT)}
+    assert {
+        target.partition(":")[2] for each in scrape["static_configs"] for target in each["targets"]
+    } == {str(HTTP_PORT)}
 
 
 def test_the_image_has_all_that_simulations_need() -> None:
@@ -221,7 +312,11 @@ def test_the_image_has_all_that_simulations_need() -> None:
 
 
 def test_the_engine_is_sent_what_the_image_copies() -> None:
-    sent = {line[1:] for line in (ROOT / ".dockerignore").read_text("utf-8").splitlines() if line.startswith("!")}
+    sent = {
+        line[1:]
+        for line in (ROOT / ".dockerignore").read_text("utf-8").splitlines()
+        if line.startswith("!")
+    }
     assert {"constraints.txt", "pyproject.toml", "setup.cfg", "priomon_*", "scenarios"} <= sent
     assert all(list(ROOT.glob(pattern)) for pattern in sent)
 
@@ -229,32 +324,48 @@ def test_the_engine_is_sent_what_the_image_copies() -> None:
 def scraped() -> str:
     """/metrics of an agent that has sampled."""
     loop = VirtualLoop()
-    cluster = Cluster(loop)
+    cluster = VirtualCluster(loop)
     cluster.start("n0")
     cluster.wait(1)
     loop.close()
     agent = cluster.agents["n0"]
-    return prometheus.exposition(agent, agent.counters, this_machine())
+    return prometheus.render_metrics(agent, agent.counters, this_machine())
 
 
 def rules() -> list[dict[str, Any]]:
-    return [rule for group in read_yaml("deploy/prometheus/priomon.rules.yml")["groups"] for rule in group["rules"]]
+    return [
+        rule
+        for group in read_yaml("deploy/prometheus/priomon.rules.yml")["groups"]
+        for rule in group["rules"]
+    ]
 
 
 def dashboard() -> list[str]:
     """All that the dashboard asks for."""
     found = json.loads((DEPLOY / "grafana/priomon.json").read_text("utf-8"))
     panels = [target["expr"] for panel in found["panels"] for target in panel["targets"]]
-    return [*panels, *(entry["query"]["query"] for entry in found["templating"]["list"] if entry["type"] == "query")]
+    return [
+        *panels,
+        *(
+            entry["query"]["query"]
+            for entry in found["templating"]["list"]
+            if entry["type"] == "query"
+        ),
+    ]
 
 
 def test_what_is_recorded_is_used_and_what_is_used_is_recorded() -> None:
     expressions = " ".join([*dashboard(), *(rule["expr"] for rule in rules())])
-    assert set(re.findall(r"\w+:\w+:\w+", expressions)) == {rule["record"] for rule in rules() if "record" in rule}
+    assert set(re.findall(r"\w+:\w+:\w+", expressions)) == {
+        rule["record"] for rule in rules() if "record" in rule
+    }
 
 
-def test_the_dashboard_asks_for_series_that_an_agent_has() -> None:  # tests of the alerts are in test_alerts.py
-    samples = [sample for family in text_string_to_metric_families(scraped()) for sample in family.samples]
+# Tests of the alerts are in test_alerts.py.
+def test_the_dashboard_asks_for_series_that_an_agent_has() -> None:
+    samples = [
+        sample for family in text_string_to_metric_families(scraped()) for sample in family.samples
+    ]
     labels = {sample.name: set(sample.labels) | {"instance"} for sample in samples}
     for expression in dashboard():
         names = re.findall(r"\bpriomon_\w+", expression)
@@ -262,7 +373,9 @@ def test_the_dashboard_asks_for_series_that_an_agent_has() -> None:  # tests of 
         known = set().union(*(labels[name] for name in names))
         grouped = re.findall(r"by \(([\w, ]+)\)", expression)
         selected = re.findall(r"(\w+)(?:=|!=|=~|!~)\"", expression)
-        assert {*selected, *(label for group in grouped for label in group.split(", "))} <= known, expression
+        assert {*selected, *(label for group in grouped for label in group.split(", "))} <= known, (
+            expression
+        )
 
 
 @pytest.mark.parametrize(
@@ -276,15 +389,28 @@ def test_the_dashboard_asks_for_series_that_an_agent_has() -> None:  # tests of 
         (101, "0.1.0", ""),
     ],
 )
-def test_the_debian_package_starts_its_service_only_if_it_may(tmp_path: Path, policy: int | None, former: str, called: str) -> None:
-    places = {"/opt/priomon/bin/python": "true", "/run/systemd/system": str(tmp_path), "/usr/sbin/policy-rc.d": str(tmp_path / "policy")}
+def test_the_debian_package_starts_its_service_only_if_it_may(
+    tmp_path: Path, policy: int | None, former: str, called: str
+) -> None:
+    places = {
+        "/opt/priomon/bin/python": "true",
+        "/run/systemd/system": str(tmp_path),
+        "/usr/sbin/policy-rc.d": str(tmp_path / "policy"),
+    }
     script = (DEPLOY / "debian/postinst").read_text("utf-8")
     for place, instead in places.items():
         script = script.replace(place, instead)
-    stubs = {"priomon": f'echo "priomon $*" >> {tmp_path}/called', "systemctl": f'echo "systemctl $*" >> {tmp_path}/called'}
+    stubs = {
+        "priomon": f'echo "priomon $*" >> {tmp_path}/called',
+        "systemctl": f'echo "systemctl $*" >> {tmp_path}/called',
+    }
     for name, body in (stubs | ({} if policy is None else {"policy": f"exit {policy}"})).items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
         (tmp_path / name).chmod(0o755)
     (tmp_path / "called").touch()
-    subprocess.run(["sh", "-c", script, "postinst", "configure", former], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=True)
+    subprocess.run(
+        ["sh", "-c", script, "postinst", "configure", former],
+        env={"PATH": f"{tmp_path}:/usr/bin:/bin"},
+        check=True,
+    )
     assert (tmp_path / "called").read_text().strip() == called

@@ -20,7 +20,8 @@ pytestmark = pytest.mark.packages
 ROOT = Path(__file__).parents[2]
 UV = str(Path(sys.executable).with_name("uv"))
 
-# Installs, uses and purges a Debian package on a copy of this machine: what is written goes to the folder upper, and away with the tmpfs.
+# Installs, uses and purges a Debian package on a copy of this machine: what is written goes to the
+# folder upper, and away with the tmpfs.
 TRIAL = """
 mount -t tmpfs tmpfs "$0"
 cd "$0"
@@ -53,7 +54,11 @@ def package(ending: str) -> str:
 
 def run(*words: str, folder: Path) -> str:
     """What a command prints, as a user calls it who has no checkout."""
-    environment = {name: text for name, text in os.environ.items() if not name.startswith(("PYTHON", "PRIOMON", "VIRTUAL_ENV"))}
+    environment = {
+        name: text
+        for name, text in os.environ.items()
+        if not name.startswith(("PYTHON", "PRIOMON", "VIRTUAL_ENV"))
+    }
     done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True)
     assert done.returncode == 0, f"{' '.join(words)}\n{done.stdout}\n{done.stderr}"
     return done.stdout
@@ -65,7 +70,17 @@ def test_the_wheel_has_every_file_of_the_program() -> None:
 
 
 def test_the_index_takes_them(tmp_path: Path) -> None:
-    run(UV, "tool", "run", "twine", "check", "--strict", package(".whl"), package(".tar.gz"), folder=tmp_path)
+    run(
+        UV,
+        "tool",
+        "run",
+        "twine",
+        "check",
+        "--strict",
+        package(".whl"),
+        package(".tar.gz"),
+        folder=tmp_path,
+    )
 
 
 @pytest.mark.parametrize("ending", [".whl", ".tar.gz"])
@@ -73,27 +88,55 @@ def test_an_agent_needs_no_more_than_the_package(ending: str, tmp_path: Path) ->
     run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=tmp_path)
     run(UV, "pip", "install", "--quiet", "--python", "new", package(ending), folder=tmp_path)
     assert "priomon" in run("new/bin/priomon", "--version", folder=tmp_path)
-    missing = f"Error: pydantic is not installed; simulations need it: uv pip install --python {tmp_path}/new/bin/python"
-    for command in (["priomon", "sim"], ["priomon-sim"], ["python", "-m", "priomon_sim"], ["python", "-m", "priomon_lab", "cluster"]):
-        told = subprocess.run([f"new/bin/{command[0]}", *command[1:], "quick.yaml"], cwd=tmp_path, capture_output=True, text=True)
+    missing = (
+        "Error: pydantic is not installed; simulations need it: "
+        f"uv pip install --python {tmp_path}/new/bin/python"
+    )
+    for command in (
+        ["priomon", "sim"],
+        ["priomon-sim"],
+        ["python", "-m", "priomon_sim"],
+        ["python", "-m", "priomon_lab", "cluster"],
+    ):
+        told = subprocess.run(
+            [f"new/bin/{command[0]}", *command[1:], "quick.yaml"],
+            cwd=tmp_path,
+            capture_output=True,
+            text=True,
+        )
         assert (told.returncode, told.stderr[: len(missing)]) == (1, missing)
         assert f" 'priomon[sim] @ file://{package(ending)}'" in told.stderr
 
 
 def test_the_wheel_takes_the_place_of_the_last_release(last_source: Path, tmp_path: Path) -> None:
     run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=tmp_path)
-    for place, version in ((str(last_source), last_release()["version"]), (package(".whl"), __version__)):
+    for place, version in (
+        (str(last_source), last_release()["version"]),
+        (package(".whl"), __version__),
+    ):
         run(UV, "pip", "install", "--quiet", "--python", "new", place, folder=tmp_path)
-        assert run("new/bin/priomon", "--version", folder=tmp_path) == f"priomon, version {version}\n"
+        assert (
+            run("new/bin/priomon", "--version", folder=tmp_path) == f"priomon, version {version}\n"
+        )
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("dpkg"), reason="only root can install Debian packages")
+@pytest.mark.skipif(
+    os.geteuid() != 0 or not shutil.which("dpkg"), reason="only root can install Debian packages"
+)
 def test_debian_packages_leave_nothing_behind(tmp_path: Path) -> None:
     architecture = run("dpkg", "--print-architecture", folder=tmp_path).strip()
     isolated = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
     trial = [*isolated, "bash", "-euc", TRIAL, str(tmp_path), package(f"_{architecture}.deb")]
-    done = subprocess.run(trial, env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}, capture_output=True, text=True, timeout=PATIENCE)
+    done = subprocess.run(
+        trial,
+        env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert "This machine is fine" in done.stdout
-    left = [line.removeprefix("left ") for line in done.stdout.splitlines() if line.startswith("left ")]
+    left = [
+        line.removeprefix("left ") for line in done.stdout.splitlines() if line.startswith("left ")
+    ]
     assert [path for path in left if not Path(path).is_dir()] == []

@@ -21,7 +21,15 @@ class Pages(subprocess.Popen[str]):
     """The verb as a process that serves its pages at `port` of this machine."""
 
     def __init__(self, folder: Path, *arguments: str) -> None:
-        command = [sys.executable, "-m", "priomon_lab", "orchestrate", "--http", "127.0.0.1:0", *arguments]
+        command = [
+            sys.executable,
+            "-m",
+            "priomon_lab",
+            "orchestrate",
+            "--http",
+            "127.0.0.1:0",
+            *arguments,
+        ]
         environment = {**os.environ, "PYTHONPATH": str(Path(__file__).parents[2])}
         super().__init__(command, cwd=folder, env=environment, stderr=subprocess.PIPE, text=True)
         self.port = int(self.until(r"^pages at http://127\.0\.0\.1:(\d+)$")[1])

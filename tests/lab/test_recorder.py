@@ -11,11 +11,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.config import SECOND
-from priomon_lab.recorder import FLUSH_INTERVAL, Clock, Recording, RecordingError, open_sink, record
+from priomon_lab.recorder import (
+    FLUSH_INTERVAL_NS,
+    Clock,
+    Recording,
+    RecordingError,
+    open_sink,
+    record,
+)
 
 
 class FakeClock:
-    """Time moves only when the recorder waits, or when `delays` (ns, one per wait) makes it wake late."""
+    """Time moves only when the recorder waits, or when `delays` (ns, one per wait) makes it wake
+    late.
+    """
 
     def __init__(self, delays: list[int] | None = None, stop_at: int | None = None) -> None:
         self.time = 1_000 * SECOND
@@ -36,7 +45,12 @@ class FakeClock:
 class Machine:
     """Says the same `count` times, and then that it cannot be read."""
 
-    values: ClassVar[dict[str, float]] = {"cpu": 0.0, "memory": 12.345, "network": 0.0, "storage": 50.0}
+    values: ClassVar[dict[str, float]] = {
+        "cpu": 0.0,
+        "memory": 12.345,
+        "network": 0.0,
+        "storage": 50.0,
+    }
 
     def __init__(self, count: int = 1 << 30) -> None:
         self.left = count
@@ -58,9 +72,12 @@ def rows(text: str) -> list[dict[str, str]]:
 
 def test_a_recording_has_the_columns_that_scenarios_read() -> None:
     sink = io.StringIO()
-    assert record(sink, SECOND, 2 * SECOND, FakeClock(), machine()) == Recording(rows=2, skipped=0, seconds=2.0)
+    assert record(sink, SECOND, 2 * SECOND, FakeClock(), machine()) == Recording(
+        rows=2, skipped=0, seconds=2.0
+    )
     assert sink.getvalue() == (
-        "time_s,cpu_percent,memory_percent,network_bytes_per_second,storage_percent\n1.000,0.00,12.35,0,50.000\n2.000,0.00,12.35,0,50.000\n"
+        "time_s,cpu_percent,memory_percent,network_bytes_per_second,storage_percent\n"
+        "1.000,0.00,12.35,0,50.000\n2.000,0.00,12.35,0,50.000\n"
     )
 
 
@@ -74,11 +91,21 @@ def test_small_delays_do_not_add_up() -> None:
 def test_a_row_that_is_too_late_is_skipped_and_counted() -> None:
     sink = io.StringIO()
     done = record(sink, SECOND, 8 * SECOND, FakeClock(delays=[0, 3_500_000_000]), machine())
-    assert [row["time_s"] for row in rows(sink.getvalue())] == ["1.000", "5.500", "6.000", "7.000", "8.000"]
+    assert [row["time_s"] for row in rows(sink.getvalue())] == [
+        "1.000",
+        "5.500",
+        "6.000",
+        "7.000",
+        "8.000",
+    ]
     assert done == Recording(rows=5, skipped=3, seconds=8.0)
 
 
-@given(st.integers(1, 5 * SECOND), st.integers(0, 40), st.lists(st.integers(0, 20 * SECOND), max_size=40))
+@given(
+    st.integers(1, 5 * SECOND),
+    st.integers(0, 40),
+    st.lists(st.integers(0, 20 * SECOND), max_size=40),
+)
 def test_rows_and_skips_add_up_to_the_schedule(interval: int, due: int, delays: list[int]) -> None:
     sink = io.StringIO()
     done = record(sink, interval, due * interval, FakeClock(delays), machine())
@@ -116,7 +143,7 @@ def test_at_most_one_flush_interval_is_unflushed(tmp_path: Path) -> None:
 
     with open_sink(str(path), overwrite=False) as sink:
         record(sink, SECOND, 23 * SECOND, FakeClock(), machine(), look)
-    assert max(lag) < FLUSH_INTERVAL / SECOND
+    assert max(lag) < FLUSH_INTERVAL_NS / SECOND
     assert len(lag) == 23
 
 
@@ -133,7 +160,10 @@ def test_a_compressed_file_depends_on_its_rows_alone(tmp_path: Path) -> None:
 def test_an_existing_file_is_kept_unless_told_otherwise(tmp_path: Path) -> None:
     path = tmp_path / "out.csv"
     path.write_text("precious")
-    with pytest.raises(RecordingError, match=r"out\.csv: File exists; .*--force"), open_sink(str(path), overwrite=False):
+    with (
+        pytest.raises(RecordingError, match=r"out\.csv: File exists; .*--force"),
+        open_sink(str(path), overwrite=False),
+    ):
         pass
     assert path.read_text() == "precious"
     with open_sink(str(path), overwrite=True) as sink:
@@ -143,7 +173,9 @@ def test_an_existing_file_is_kept_unless_told_otherwise(tmp_path: Path) -> None:
 
 def test_a_missing_folder_is_named(tmp_path: Path) -> None:
     with (
-        pytest.raises(RecordingError, match=r"absent/out.csv: No such file or directory; create its folder"),
+        pytest.raises(
+            RecordingError, match=r"absent/out.csv: No such file or directory; create its folder"
+        ),
         open_sink(str(tmp_path / "absent/out.csv"), False),
     ):
         pass
@@ -152,7 +184,10 @@ def test_a_missing_folder_is_named(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["full.csv", "full.csv.gz"])
 def test_a_full_disk_is_one_error(tmp_path: Path, name: str) -> None:
     (tmp_path / name).symlink_to("/dev/full")
-    with pytest.raises(RecordingError, match="No space left on device"), open_sink(str(tmp_path / name), overwrite=True) as sink:
+    with (
+        pytest.raises(RecordingError, match="No space left on device"),
+        open_sink(str(tmp_path / name), overwrite=True) as sink,
+    ):
         record(sink, SECOND, 60 * SECOND, FakeClock(), machine())
 
 

@@ -1,4 +1,7 @@
-"""Runs the long-run test and prints the verdict. The exit code is 1 if a delivery guarantee was broken."""
+"""Runs the long-run test and prints the verdict.
+
+The exit code is 1 if a delivery guarantee was broken.
+"""
 
 import os
 import sys
@@ -14,7 +17,7 @@ from tests.longrun.faults import FAULTS
 from tests.longrun.hosts import World
 from tests.longrun.judge import DAY, judge
 from tests.longrun.scenario import EVENTS, Scenario
-from tests.node.virtual_cluster import VirtualLoop
+from tests.support.virtual_cluster import VirtualLoop
 
 MAX_DUPLICATE_SHARE = 0.01
 MAX_PRINTED_FINDINGS = 50
@@ -27,24 +30,46 @@ def print_verdict(scenario):
     world, counts = scenario.world, scenario.counts
     verdict = judge(scenario.facts, scenario.notifications, world.time())
     for finding in verdict.findings[:MAX_PRINTED_FINDINGS]:
-        print(f"{finding.time:10.1f} s  {finding.kind}: {' '.join(finding.alert).strip()}: {finding.detail}")
+        print(
+            f"{finding.time:10.1f} s  {finding.kind}: {' '.join(finding.alert).strip()}: "
+            f"{finding.detail}"
+        )
     if world.errors:
         traceback.print_exception(world.errors[0])
     lost, false, duplicates = (verdict.count(kind) for kind in ("lost", "false", "duplicate"))
     by_rule = ", ".join(f"{count} {rule}" for rule, count in verdict.incidents.most_common())
-    print(f"{world.time() / DAY:.0f} days, {counts['guests']} guests, {counts['removals']} removals")
-    print(f"{verdict.incidents.total()} incidents ({by_rule}), {verdict.notifications} notifications")
-    print(f"{lost} lost, {false} false, {duplicates} sent twice, {len(world.errors)} exceptions; {time.process_time():.0f} s of CPU time")
+    print(
+        f"{world.time() / DAY:.0f} days, {counts['guests']} guests, {counts['removals']} removals"
+    )
+    print(
+        f"{verdict.incidents.total()} incidents ({by_rule}), {verdict.notifications} notifications"
+    )
+    print(
+        f"{lost} lost, {false} false, {duplicates} sent twice, {len(world.errors)} exceptions; "
+        f"{time.process_time():.0f} s of CPU time"
+    )
     print(f"trace hash {world.trace.hexdigest()}")
-    return not (lost or false or world.errors) and duplicates <= MAX_DUPLICATE_SHARE * verdict.notifications
+    return (
+        not (lost or false or world.errors)
+        and duplicates <= MAX_DUPLICATE_SHARE * verdict.notifications
+    )
 
 
 @click.command(help=__doc__)
-@click.option("--days", default=9, show_default=True, help="Eventful days. 9 cover every kind of event, and 180 are the full size.")
+@click.option(
+    "--days",
+    default=9,
+    show_default=True,
+    help="Eventful days. 9 cover every kind of event, and 180 are the full size.",
+)
 @click.option("--seed", default=1, show_default=True)
 @click.option("--event", type=click.Choice(list(EVENTS)), help="Use only this kind of event.")
 @click.option("--fault", type=click.Choice(list(FAULTS)), help="Put a known fault into the agent.")
-@click.option("--log", type=click.File("w"), help="Write all facts, notifications and agent logs to this file.")
+@click.option(
+    "--log",
+    type=click.File("w"),
+    help="Write all facts, notifications and agent logs to this file.",
+)
 def main(days, seed, event, fault, log):
     def print_progress(day):
         if day % PROGRESS_DAYS == 0 and day < days:
@@ -53,7 +78,9 @@ def main(days, seed, event, fault, log):
             print(flush=True)
 
     with ExitStack() as stack:
-        folder = stack.enter_context(TemporaryDirectory(dir=MEMORY_FOLDER if MEMORY_FOLDER.is_dir() else None))
+        folder = stack.enter_context(
+            TemporaryDirectory(dir=MEMORY_FOLDER if MEMORY_FOLDER.is_dir() else None)
+        )
         loop = VirtualLoop()
         world = World(loop, Path(folder), seed, log)
         scenario = Scenario(world, seed, [event] if event else list(EVENTS))
@@ -64,6 +91,7 @@ def main(days, seed, event, fault, log):
     sys.exit(0 if print_verdict(scenario) else 1)
 
 
-if os.environ.get("PYTHONHASHSEED") != "0":  # the order of sets must not differ between runs of one seed
+# The order of sets must not differ between runs of one seed.
+if os.environ.get("PYTHONHASHSEED") != "0":
     os.execve(sys.executable, sys.orig_argv, os.environ | {"PYTHONHASHSEED": "0"})
 main()

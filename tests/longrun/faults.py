@@ -1,17 +1,22 @@
-"""Faults that can be put into the agent, to show that the judge finds them. Release 0.2.0 had all three."""
+"""Faults that can be put into the agent, to show that the judge finds them.
+
+Release 0.2.0 had all three.
+"""
 
 from unittest.mock import patch
 
-from priomon_core.cluster.stores import Stores
-from priomon_node.alerts.alerts import Alerts
+from priomon_core.shared.stores import Stores
+from priomon_node import machines
+from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.service import Alerting
-from priomon_node.web import view
 
 SHARED_TABLE_ENTRIES = 24  # 1,024 in release 0.2.0; smaller here, so that a short run fills it
 
 
 def shared_table():
-    """All stores share one limit, and the lease for sending a notification is dropped silently once it is reached."""
+    """All stores share one limit, and the lease for sending a notification is dropped silently once
+    it is reached.
+    """
     create = Stores.__init__
 
     def create_with_shared_limit(stores, *args, **kwargs):
@@ -19,7 +24,10 @@ def shared_table():
         put = stores.leases.put
 
         def put_if_room(*args, **kwargs):
-            if len(stores.config) + len(stores.members) + len(stores.incidents) < SHARED_TABLE_ENTRIES:
+            if (
+                len(stores.config) + len(stores.members) + len(stores.incidents)
+                < SHARED_TABLE_ENTRIES
+            ):
                 put(*args, **kwargs)
 
         stores.leases.put = put_if_room
@@ -29,22 +37,31 @@ def shared_table():
 
 def forgotten_on_restart():
     """An agent resolves only the alerts that it has seen fire since it started."""
-    opinions = Alerts.opinions
+    opinions = AlertEvaluator.opinions
 
     def opinions_of_seen_alerts(alerts):
-        return {key: opinion for key, opinion in opinions(alerts).items() if key in alerts.alerts or key.startswith("down ")}
+        return {
+            key: opinion
+            for key, opinion in opinions(alerts).items()
+            if key in alerts.alerts or key.startswith("down ")
+        }
 
-    return [patch.object(Alerts, "opinions", opinions_of_seen_alerts), patch.object(Alerting, "restore", lambda *_: None)]
+    return [
+        patch.object(AlertEvaluator, "opinions", opinions_of_seen_alerts),
+        patch.object(Alerting, "restore", lambda *_: None),
+    ]
 
 
 def fullest_disk_only():
     """The fullest file system of a machine hides the others."""
-    read = view.read_filesystems
+    read = machines.read_filesystems
 
     def read_fullest(status, machine):
         return sorted(read(status, machine), key=lambda filesystem: filesystem.percent)[-1:]
 
-    return [patch.object(view, "read_filesystems", read_fullest)]
+    return [patch.object(machines, "read_filesystems", read_fullest)]
 
 
-FAULTS = {fault.__name__: fault for fault in (shared_table, forgotten_on_restart, fullest_disk_only)}
+FAULTS = {
+    fault.__name__: fault for fault in (shared_table, forgotten_on_restart, fullest_disk_only)
+}

@@ -1,7 +1,8 @@
 """Runs the real agent on simulated hosts, in virtual time.
 
-Each host runs `priomon_node.run.Program` with its own settings, key and state folder. Only the edges are replaced: the clocks, the UDP
-socket, threads, the kernel's view of memory and disks, and the process that sends a notification.
+Each host runs `priomon_node.run.Program` with its own settings, key and state folder. Only the
+edges are replaced: the clocks, the UDP socket, threads, the kernel's view of memory and disks, and
+the process that sends a notification.
 """
 
 import asyncio
@@ -22,15 +23,15 @@ from priomon_core.identity import Address
 from priomon_node import agent, run
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.channel import Channel
+from priomon_node.concurrency import Worker
 from priomon_node.logs import Log
 from priomon_node.measure import samples
 from priomon_node.measure.storage import Storage
 from priomon_node.measure.system import Memory
+from priomon_node.network.tokens import Tokens
 from priomon_node.settings.agent import load
-from priomon_node.waiting import Worker
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
-from priomon_node.web.tokens import Tokens
 
 START_TIME = 1_800_000_000  # Unix seconds
 PORT = 7946
@@ -59,7 +60,8 @@ class World:
         self.receiver_is_up = True
         self.on_message = lambda message: None
         self.errors = []  # unexpected exceptions in agents
-        self.trace = hashlib.blake2b(digest_size=8)  # of all datagrams and notifications, to compare runs
+        # Of all datagrams and notifications, to compare runs.
+        self.trace = hashlib.blake2b(digest_size=8)
         self.token_file = folder / "admin.token"
         self.token_file.write_text(ADMIN_TOKEN)
         self.token_file.chmod(0o600)
@@ -69,7 +71,9 @@ class World:
         return self.loop.time() + self.skipped_seconds
 
     def skip(self, seconds):
-        """Move every clock forward without running anything, as if all hosts were suspended together."""
+        """Move every clock forward without running anything, as if all hosts were suspended
+        together.
+        """
         self.skipped_seconds += seconds
 
     def deliver(self, data, sender, target):
@@ -78,7 +82,13 @@ class World:
         if receiver is None or self.random.random() < PACKET_LOSS:
             return
         if (sender in self.isolated) == (receiver.host in self.isolated):
-            self.loop.call_later(LATENCY_SECONDS, receiver.receive, data, sender.address, context=receiver.host.context)
+            self.loop.call_later(
+                LATENCY_SECONDS,
+                receiver.receive,
+                data,
+                sender.address,
+                context=receiver.host.context,
+            )
 
     async def send_notification(self, message, still_holds):
         await asyncio.sleep(SEND_SECONDS)
@@ -133,9 +143,17 @@ class World:
             (samples, "kinds", lambda: [Memory, Storage]),
             (samples, "this_machine", lambda *_: current_host.get().kernel),
             (run, "SystemRandom", lambda: Random(self.random.random())),
-            (run, "bind", lambda address: SimpleNamespace(getsockname=lambda: address, close=lambda: None)),
+            (
+                run,
+                "bind",
+                lambda address: SimpleNamespace(getsockname=lambda: address, close=lambda: None),
+            ),
             (run, "UdpTransport", lambda bound, protocol: Socket(current_host.get(), protocol)),
-            (agent, "send_from_new_port", lambda data, target: self.deliver(data, current_host.get(), target)),
+            (
+                agent,
+                "send_from_new_port",
+                lambda data, target: self.deliver(data, current_host.get(), target),
+            ),
         ]
         with ExitStack() as stack:
             for owner, name, replacement in replacements:
@@ -175,7 +193,10 @@ class HostLog(Log):
         if exc_info is not None:
             world.errors.append(exc_info)
         if world.log_stream is not None:
-            print(f"{world.time():10.1f} {self._host.name}: {message} {extra['fields']}", file=world.log_stream)
+            print(
+                f"{world.time():10.1f} {self._host.name}: {message} {extra['fields']}",
+                file=world.log_stream,
+            )
 
     def debug(self, message, /, **fields):
         pass
@@ -187,7 +208,10 @@ class HostLog(Log):
 
 
 class Host:
-    """A machine with memory, file systems and a state folder. Its agent can be started, stopped and cut off from power."""
+    """A machine with memory, file systems and a state folder.
+
+    Its agent can be started, stopped and cut off from power.
+    """
 
     def __init__(self, world, number, name, mount_points, guest=False):
         self.world = world
@@ -199,19 +223,25 @@ class Host:
         self.boot_time = 0.0
         self.program = None
         self.started = 0.0
-        self.disks = dict.fromkeys(mount_points, 40.0)  # percent used; the mount points must exist as folders on the real machine
+        # Percent used; the mount points must exist as folders on the real machine.
+        self.disks = dict.fromkeys(mount_points, 40.0)
         self.context = contextvars.copy_context()
         self.context.run(current_host.set, self)
         (self.folder / "proc/self").mkdir(parents=True)
         (self.folder / "proc/filesystems").write_text("\text4\n")
-        mounts = [f"{index} 1 8:{index} / {path} rw - ext4 /dev/sda{index} rw\n" for index, path in enumerate(mount_points, 1)]
+        mounts = [
+            f"{index} 1 8:{index} / {path} rw - ext4 /dev/sda{index} rw\n"
+            for index, path in enumerate(mount_points, 1)
+        ]
         (self.folder / "proc/self/mountinfo").write_text("".join(mounts))
         self.set_memory(40.0)
 
     def set_memory(self, percent):
         self.memory = percent
         available = round(10_000 * (100 - percent))
-        (self.folder / "proc/meminfo").write_text(f"MemTotal: 1000000 kB\nMemAvailable: {available} kB\n")
+        (self.folder / "proc/meminfo").write_text(
+            f"MemTotal: 1000000 kB\nMemAvailable: {available} kB\n"
+        )
 
     def statvfs(self, path):
         free = round(DISK_BLOCKS * (1 - self.disks[str(path)] / 100))
@@ -251,11 +281,13 @@ class Host:
             "PRIOMON_HTTP": "off",
         }
         self.kernel.read(0, {"storage"})
-        settings = samples.equip(load({}, environment)[0])
-        program = run.Program(settings, environment, HostLog(self), asyncio.Event(), lambda: settings)
+        settings = samples.add_detected_metrics(load({}, environment)[0])
+        program = run.Program(
+            settings, environment, HostLog(self), asyncio.Event(), lambda: settings
+        )
         await program.connect()
-        program.agent.begin()
-        program.supervisor.start(program.parts(), program.looks())
+        program.agent.start()
+        program.supervisor.start(program.background_tasks(), program.periodic_checks())
         self.program, self.started = program, self.world.time()
 
     async def _stop(self):
@@ -271,8 +303,14 @@ class Host:
         await program.supervisor.stop()
 
     async def _request(self, method, path, body):
-        app = create_app(self.program, Tokens(None, self.world.token_file), EventSource(), lambda: None)
-        headers = {"host": "localhost", "authorization": f"Bearer {ADMIN_TOKEN}", "content-type": "application/json"}
+        app = create_app(
+            self.program, Tokens(None, self.world.token_file), EventSource(), lambda: None
+        )
+        headers = {
+            "host": "localhost",
+            "authorization": f"Bearer {ADMIN_TOKEN}",
+            "content-type": "application/json",
+        }
         scope = {
             "type": "http",
             "method": method,
@@ -283,11 +321,17 @@ class Host:
         sent = []
 
         async def receive():
-            return {"type": "http.request", "body": json.dumps(body or {}).encode(), "more_body": False}
+            return {
+                "type": "http.request",
+                "body": json.dumps(body or {}).encode(),
+                "more_body": False,
+            }
 
         async def send(message):
             sent.append(message)
 
         await app(scope, receive, send)
         status, answer = sent[0]["status"], sent[1]["body"].decode()
-        assert status == 200, f"{method} {path} {body} on {self.name} at {self.world.time():.0f} s: {status} {answer}"
+        assert status == 200, (
+            f"{method} {path} {body} on {self.name} at {self.world.time():.0f} s: {status} {answer}"
+        )

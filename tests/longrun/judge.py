@@ -1,10 +1,13 @@
 """Checks the notifications of a run against what was really true.
 
-The judge sees two lists: the facts that the scenario recorded, and the notifications that the receiver got. It replays both and reports:
+The judge sees two lists: the facts that the scenario recorded, and the notifications that the
+receiver got. It replays both and reports:
 
-- lost: an alert or its resolution was due, delivery was possible for long enough, and the receiver did not get it;
+- lost: an alert or its resolution was due, delivery was possible for long enough, and the receiver
+  did not get it;
 - false: a notification was not true when it arrived, or arrived for a silenced alert;
-- duplicate: a notification repeated what the receiver already knew, and was neither a daily reminder nor an escalation.
+- duplicate: a notification repeated what the receiver already knew, and was neither a daily
+  reminder nor an escalation.
 """
 
 import math
@@ -25,9 +28,11 @@ RESOLVE_BATCH = MINUTE  # resolutions that fall due together share a message
 HANDOVER = MINUTE  # until another agent resolves an alert whose sender has restarted or gone
 REMINDER_INTERVAL = DAY
 
-# The time that the cluster gets to measure, spread and send a change, while nothing prevents delivery.
+# The time that the cluster gets to measure, spread and send a change, while nothing prevents
+# delivery.
 DELIVERY_SECONDS = 90
-# The time for which a notification may lag behind the truth: disks are measured every 10 s, and detection and sending take a few more.
+# The time for which a notification may lag behind the truth: disks are measured every 10 s, and
+# detection and sending take a few more.
 STALE_SECONDS = 30
 TICK_SECONDS = 5
 
@@ -40,7 +45,8 @@ class Alert(NamedTuple):
     subject: str = ""
 
 
-CUT_OFF = Alert("cut-off", "")  # one incident for the whole minority, whichever of its machines reports it
+# One incident for the whole minority, whichever of its machines reports it.
+CUT_OFF = Alert("cut-off", "")
 
 
 class Fact(NamedTuple):
@@ -97,10 +103,12 @@ class Truth:
     def __init__(self):
         self.machines = {}
         self.rules = {}
-        self.silences = {}  # (start, end) by (machine, subject); an empty subject covers the whole machine
+        # (start, end) by (machine, subject); an empty subject covers the whole machine.
+        self.silences = {}
         self.obstacles = {}  # reasons why nothing can be delivered, and since when
         self.power_restored = -math.inf
-        self.last_pause = (-math.inf, -math.inf)  # the start and end of the last period in which no agent ran
+        # The start and end of the last period in which no agent ran.
+        self.last_pause = (-math.inf, -math.inf)
 
     def apply(self, fact):
         match fact.kind:
@@ -132,7 +140,9 @@ class Truth:
                 raise ValueError(f"unknown fact {fact}")
 
     def conditions(self):
-        """Return the alerts whose condition holds, each with the seconds for which it must hold before it fires."""
+        """Return the alerts whose condition holds, each with the seconds for which it must hold
+        before it fires.
+        """
         holding = {}
         for name, machine in self.machines.items():
             if machine.state != "up":
@@ -146,17 +156,28 @@ class Truth:
         return holding
 
     def is_silenced(self, alert, time, margin=0):
-        """Return whether a silence covers an alert, ignoring the first and last `margin` seconds of each silence."""
-        periods = [self.silences[key] for key in ((alert.machine, ""), (alert.machine, alert.subject)) if key in self.silences]
+        """Return whether a silence covers an alert, ignoring the first and last `margin` seconds of
+        each silence.
+        """
+        periods = [
+            self.silences[key]
+            for key in ((alert.machine, ""), (alert.machine, alert.subject))
+            if key in self.silences
+        ]
         return any(start + margin <= time < end - margin for start, end in periods)
 
     def first_seen(self, changed):
-        """Return when an agent could first see a change: at once, or at the end of the pause in which it happened."""
+        """Return when an agent could first see a change: at once, or at the end of the pause in
+        which it happened.
+        """
         start, end = self.last_pause
         return end if start <= changed <= end else changed
 
     def can_observe(self, alert, time):
-        """Return whether the cluster can know the state of an alert. If it cannot, no notification is due."""
+        """Return whether the cluster can know the state of an alert.
+
+        If it cannot, no notification is due.
+        """
         machine = self.machines.get(alert.machine)
         if machine is None:
             return True
@@ -171,7 +192,8 @@ class Track:
 
     holds: bool = False
     changed: float = -math.inf  # when `holds` last changed
-    last_firing: float = -math.inf  # the last time at which the condition had held for long enough to fire
+    # The last time at which the condition had held for long enough to fire.
+    last_firing: float = -math.inf
     due_since: float | None = None  # since when a notification has been due and deliverable
     reported_lost: bool = False
     received: Notification | None = None  # the last one
@@ -220,7 +242,12 @@ class Judge:
         for alert in sorted(self.active):
             track = self.tracks.setdefault(alert, Track())
             if track.holds != (alert in conditions):
-                track.holds, track.changed, track.due_since, track.reported_lost = not track.holds, time, None, False
+                track.holds, track.changed, track.due_since, track.reported_lost = (
+                    not track.holds,
+                    time,
+                    None,
+                    False,
+                )
             held = time - track.changed
             if track.holds and held >= conditions[alert] - TICK_SECONDS:
                 track.last_firing = time
@@ -228,15 +255,27 @@ class Judge:
             if track.holds:
                 is_due = not track.known_firing and held >= conditions[alert]
             else:
-                is_due = track.known_firing and time - self.truth.first_seen(track.changed) >= track.resolve_after
-            is_deliverable = not self.truth.obstacles and not self.truth.is_silenced(alert, time) and self.truth.can_observe(alert, time)
+                is_due = (
+                    track.known_firing
+                    and time - self.truth.first_seen(track.changed) >= track.resolve_after
+                )
+            is_deliverable = (
+                not self.truth.obstacles
+                and not self.truth.is_silenced(alert, time)
+                and self.truth.can_observe(alert, time)
+            )
             if not (is_due and is_deliverable):
                 track.due_since = None
             elif track.due_since is None:
                 track.due_since = time
             elif time - track.due_since > self.time_allowed(track) and not track.reported_lost:
                 track.reported_lost = True
-                self.report(time, "lost", alert, f"no {'alert' if track.holds else 'resolution'}, {held:.0f} s after the change")
+                self.report(
+                    time,
+                    "lost",
+                    alert,
+                    f"no {'alert' if track.holds else 'resolution'}, {held:.0f} s after the change",
+                )
             if not track.holds and not track.known_firing:
                 self.active.remove(alert)
 
@@ -258,10 +297,24 @@ class Judge:
         if self.truth.is_silenced(alert, time, margin=TICK_SECONDS):
             self.report(time, "false", alert, f"{what} during a silence")
         elif notification.firing and time - track.last_firing > STALE_SECONDS:
-            self.report(time, "false", alert, f"{what}, but the condition has not held for long enough")
-        elif not notification.firing and track.holds and time - track.changed > STALE_SECONDS and track.known_firing:
-            self.report(time, "false", alert, f"{what}, but the condition has held for {time - track.changed:.0f} s")
-        elif notification.firing == track.known_firing and not is_expected_repeat(notification, previous):
+            self.report(
+                time, "false", alert, f"{what}, but the condition has not held for long enough"
+            )
+        elif (
+            not notification.firing
+            and track.holds
+            and time - track.changed > STALE_SECONDS
+            and track.known_firing
+        ):
+            self.report(
+                time,
+                "false",
+                alert,
+                f"{what}, but the condition has held for {time - track.changed:.0f} s",
+            )
+        elif notification.firing == track.known_firing and not is_expected_repeat(
+            notification, previous
+        ):
             self.report(time, "duplicate", alert, what)
 
         if notification.firing and not track.known_firing:
@@ -277,10 +330,15 @@ class Judge:
 
 
 def is_expected_repeat(notification, previous):
-    """Return whether a repeated alert is the daily reminder of a machine that is down, or says that things got worse."""
+    """Return whether a repeated alert is the daily reminder of a machine that is down, or says that
+    things got worse.
+    """
     if previous is None or not notification.firing:
         return False
-    is_reminder = notification.alert.rule == "down" and notification.time - previous.time >= REMINDER_INTERVAL - HOUR
+    is_reminder = (
+        notification.alert.rule == "down"
+        and notification.time - previous.time >= REMINDER_INTERVAL - HOUR
+    )
     return is_reminder or (previous.severity, notification.severity) == ("warning", "critical")
 
 

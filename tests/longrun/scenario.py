@@ -1,7 +1,8 @@
 """Generates the life of a cluster from a seed, and records what was true.
 
-A cluster has `SERVERS` permanent machines. On each eventful day, memory and disks fill up and recover, short-lived workers and guests come
-and go, and one larger event takes place, such as a power cut. The quiet days in between are skipped.
+A cluster has `SERVERS` permanent machines. On each eventful day, memory and disks fill up and
+recover, short-lived workers and guests come and go, and one larger event takes place, such as a
+power cut. The quiet days in between are skipped.
 """
 
 import asyncio
@@ -12,22 +13,34 @@ from itertools import count
 from random import Random
 
 from tests.longrun.hosts import Host
-from tests.longrun.judge import AWAY_AFTER, CUT_OFF, DAY, GUEST_EXPIRY, MINUTE, Alert, Fact, Notification, Rule
+from tests.longrun.judge import (
+    AWAY_AFTER,
+    CUT_OFF,
+    DAY,
+    GUEST_EXPIRY,
+    MINUTE,
+    Alert,
+    Fact,
+    Notification,
+    Rule,
+)
 
 SERVERS = 6
 MOUNT_POINTS = ("/", "/home", "/var")
 LEVELS = (40.0, 88.0, 99.0)  # percent; each is far from every threshold
 THRESHOLDS = (80, 95)
 RULE_WAIT_SECONDS = 30
-# A machine counts towards the majority for 30 s after it is declared dead, which can take 20 s. So that the servers keep their
-# majority, a wave has fewer deaths than there are servers, and lasts until its deaths no longer count.
+# A machine counts towards the majority for 30 s after it is declared dead, which can take 20 s. So
+# that the servers keep their majority, a wave has fewer deaths than there are servers, and lasts
+# until its deaths no longer count.
 WAVE_SECONDS = 60
 VISIT_SECONDS = 4
 JOIN_SECONDS = 10
 WORKERS_PER_WAVE = 3
 GUESTS_PER_WAVE = 8
 VANISHING_GUESTS_PER_WAVE = 1
-SETTLE_SECONDS = 3 * MINUTE  # after an event, so that the judge sees whether all that is due arrives
+# After an event, so that the judge sees whether all that is due arrives.
+SETTLE_SECONDS = 3 * MINUTE
 
 
 class Scenario:
@@ -48,7 +61,9 @@ class Scenario:
     def record(self, kind, key=None, value=None):
         self.facts.append(Fact(self.world.time(), kind, key, value))
         if self.world.log_stream is not None:
-            print(f"{self.world.time():10.1f} FACT {kind} {key} {value}", file=self.world.log_stream)
+            print(
+                f"{self.world.time():10.1f} FACT {kind} {key} {value}", file=self.world.log_stream
+            )
 
     def receive(self, message):
         for part in message["alerts"]:
@@ -57,10 +72,19 @@ class Scenario:
             alert = Alert(part["rule"], part["node"], mount_point)
             if alert.rule == CUT_OFF.rule:
                 alert = CUT_OFF
-            notification = Notification(self.world.time(), alert, part["state"] == "firing", part["severity"], message["sender"])
+            notification = Notification(
+                self.world.time(),
+                alert,
+                part["state"] == "firing",
+                part["severity"],
+                message["sender"],
+            )
             self.notifications.append(notification)
             if self.world.log_stream is not None:
-                print(f"{self.world.time():10.1f} RECEIVED from {message['sender']}: {part['text']}", file=self.world.log_stream)
+                print(
+                    f"{self.world.time():10.1f} RECEIVED from {message['sender']}: {part['text']}",
+                    file=self.world.log_stream,
+                )
 
     @contextmanager
     def blocked(self, reason):
@@ -82,7 +106,9 @@ class Scenario:
         for _ in range(SERVERS):
             self.servers.append(await self.add_host("server", MOUNT_POINTS))
         await asyncio.sleep(JOIN_SECONDS + 1)
-        await self.any_server().request("POST", "/v1/alerts/channels", {"add": "http://localhost:1/alerts"})
+        await self.any_server().request(
+            "POST", "/v1/alerts/channels", {"add": "http://localhost:1/alerts"}
+        )
         await self.set_rule("memory_full", Rule("memory", 95, RULE_WAIT_SECONDS))
         await self.set_rule("disk_full", Rule("storage", 95, RULE_WAIT_SECONDS))
 
@@ -103,11 +129,21 @@ class Scenario:
     # Building blocks
 
     def running_servers(self):
-        return [host for host in self.servers if host.program is not None and host not in self.world.isolated]
+        return [
+            host
+            for host in self.servers
+            if host.program is not None and host not in self.world.isolated
+        ]
 
     def any_server(self):
         """Return a server that has been running for long enough to know the cluster."""
-        return self.random.choice([host for host in self.running_servers() if self.world.time() - host.started >= JOIN_SECONDS])
+        return self.random.choice(
+            [
+                host
+                for host in self.running_servers()
+                if self.world.time() - host.started >= JOIN_SECONDS
+            ]
+        )
 
     async def add_host(self, role, mount_points=("/",)):
         number = next(self._numbers)
@@ -146,7 +182,13 @@ class Scenario:
         self.set_level(host, self.random.choice(("", *MOUNT_POINTS)), self.random.choice(LEVELS))
 
     async def set_rule(self, name, rule):
-        body = {"rule": name, "metric": rule.metric, "above": rule.above, "for": f"{rule.wait}s", "severity": "warning"}
+        body = {
+            "rule": name,
+            "metric": rule.metric,
+            "above": rule.above,
+            "for": f"{rule.wait}s",
+            "severity": "warning",
+        }
         await self.any_server().request("POST", "/v1/alerts/rules", body)
         self.rules[name] = rule
         self.record("rule", name, rule)
@@ -158,7 +200,9 @@ class Scenario:
                 self.change_random_level(self.random.choice(servers))
 
     async def run_wave(self, workers=WORKERS_PER_WAVE):
-        """Start some workers and guests, end them, and remove the workers that died in earlier waves."""
+        """Start some workers and guests, end them, and remove the workers that died in earlier
+        waves.
+        """
         new_workers = [await self.add_host("worker") for _ in range(workers)]
         guests = [await self.add_host("guest") for _ in range(GUESTS_PER_WAVE)]
         await asyncio.sleep(VISIT_SECONDS)
@@ -176,7 +220,8 @@ class Scenario:
         await asyncio.sleep(WAVE_SECONDS - VISIT_SECONDS)
 
         self.dead_workers += new_workers
-        while len(self.dead_workers) > 2 * WORKERS_PER_WAVE:  # so that some stay down for long, and across events
+        # So that some stay down for long, and across events.
+        while len(self.dead_workers) > 2 * WORKERS_PER_WAVE:
             worker = self.dead_workers.pop(self.random.randrange(len(self.dead_workers)))
             await self.any_server().request("DELETE", f"/v1/nodes/{worker.name}")
             self.record("removed", worker.name)
@@ -185,7 +230,10 @@ class Scenario:
     # Events
 
     async def rolling_restart(self):
-        """Restart each server in turn. Its conditions change while its agent is stopped, as in an upgrade that frees a disk."""
+        """Restart each server in turn.
+
+        Its conditions change while its agent is stopped, as in an upgrade that frees a disk.
+        """
         for host in self.random.sample(self.servers, SERVERS):
             await self.stop(host)
             self.change_random_level(host)
@@ -194,7 +242,10 @@ class Scenario:
             await asyncio.sleep(self.random.uniform(1, 8))
 
     async def power_cut(self):
-        """Crash all servers at once. They come back one by one, with empty memory and with some disks cleaned up."""
+        """Crash all servers at once.
+
+        They come back one by one, with empty memory and with some disks cleaned up.
+        """
         with self.blocked("power cut"):
             for host in self.servers:
                 await self.crash(host)
@@ -265,9 +316,15 @@ class Scenario:
         """Silence one server by its tag, and one disk of another, and fill both."""
         by_tag, by_disk = self.random.sample(self.servers, 2)
         mount_point, seconds = self.random.choice(MOUNT_POINTS), 2 * MINUTE
-        await self.any_server().request("POST", "/v1/silences", {"nodes": f"host={by_tag.name}", "seconds": seconds})
+        await self.any_server().request(
+            "POST", "/v1/silences", {"nodes": f"host={by_tag.name}", "seconds": seconds}
+        )
         self.record("silence", (by_tag.name, ""), self.world.time() + seconds)
-        await self.any_server().request("POST", "/v1/silences", {"nodes": by_disk.name, "subject": mount_point, "seconds": seconds})
+        await self.any_server().request(
+            "POST",
+            "/v1/silences",
+            {"nodes": by_disk.name, "subject": mount_point, "seconds": seconds},
+        )
         self.record("silence", (by_disk.name, mount_point), self.world.time() + seconds)
         for host in (by_tag, by_disk):
             for subject in MOUNT_POINTS:
@@ -286,5 +343,6 @@ EVENTS = {
     "rule_change": Scenario.rule_change,
     "silence": Scenario.silence,
 }
-# No workers or guests die during these events, because the servers would lose their majority and then owe no alerts.
+# No workers or guests die during these events, because the servers would lose their majority and
+# then owe no alerts.
 RISK_THE_MAJORITY = {"rolling_restart", "power_cut", "partition"}

@@ -30,22 +30,50 @@ CASES = {
     "resolution never sent": (FULL_THEN_FREED, [fired(170)], ["lost"]),
     "condition shorter than the rule's time": ([disk(100, 99), disk(130, 40)], [], []),
     "alert before the rule's time": (FULL_THEN_FREED, [fired(110), resolved(470)], ["false"]),
-    "resolution while the condition holds": (FULL_THEN_FREED, [fired(170), resolved(350)], ["false"]),
+    "resolution while the condition holds": (
+        FULL_THEN_FREED,
+        [fired(170), resolved(350)],
+        ["false"],
+    ),
     "alert sent twice": (FULL_THEN_FREED, [fired(170), fired(180), resolved(470)], ["duplicate"]),
     "resolution without an alert": ([], [resolved(100)], ["duplicate"]),
     "escalation": (CRASH, [fired(110, DOWN), fired(200, DOWN, "critical")], []),
     "daily reminder": (CRASH, [fired(110, DOWN), fired(110 + DAY, DOWN)], []),
-    "silenced alert withheld": ([*FULL_THEN_FREED, Fact(50, "silence", ("nas", "/srv"), 600)], [], []),
-    "silenced alert sent": ([disk(100, 99), Fact(50, "silence", ("nas", ""), 600)], [fired(170)], ["false"]),
-    "alert owed after a silence": ([disk(100, 99), Fact(50, "silence", ("nas", "/srv"), 600)], [], ["lost"]),
-    "alert delayed by an outage": ([disk(100, 99), Fact(90, "blocked", "outage"), Fact(500, "unblocked", "outage")], [fired(550)], []),
-    "alert owed after an outage": ([disk(100, 99), Fact(90, "blocked", "outage"), Fact(500, "unblocked", "outage")], [], ["lost"]),
+    "silenced alert withheld": (
+        [*FULL_THEN_FREED, Fact(50, "silence", ("nas", "/srv"), 600)],
+        [],
+        [],
+    ),
+    "silenced alert sent": (
+        [disk(100, 99), Fact(50, "silence", ("nas", ""), 600)],
+        [fired(170)],
+        ["false"],
+    ),
+    "alert owed after a silence": (
+        [disk(100, 99), Fact(50, "silence", ("nas", "/srv"), 600)],
+        [],
+        ["lost"],
+    ),
+    "alert delayed by an outage": (
+        [disk(100, 99), Fact(90, "blocked", "outage"), Fact(500, "unblocked", "outage")],
+        [fired(550)],
+        [],
+    ),
+    "alert owed after an outage": (
+        [disk(100, 99), Fact(90, "blocked", "outage"), Fact(500, "unblocked", "outage")],
+        [],
+        ["lost"],
+    ),
     "resolution owed after a power cut": (
         [*FULL_THEN_FREED, Fact(350, "blocked", "power cut"), Fact(600, "unblocked", "power cut")],
         [fired(170)],
         ["lost"],
     ),
-    "removed machine never resolved": ([*CRASH, Fact(300, "removed", "nas")], [fired(110, DOWN)], ["lost"]),
+    "removed machine never resolved": (
+        [*CRASH, Fact(300, "removed", "nas")],
+        [fired(110, DOWN)],
+        ["lost"],
+    ),
 }
 
 

@@ -12,7 +12,9 @@ ROOT = Path(__file__).parents[2]
 
 def long_run(*options):
     """Run in a process of its own, because the run replaces the clocks."""
-    return subprocess.run([sys.executable, "-m", "tests.longrun", *options], cwd=ROOT, capture_output=True, text=True)
+    return subprocess.run(
+        [sys.executable, "-m", "tests.longrun", *options], cwd=ROOT, capture_output=True, text=True
+    )
 
 
 def assert_passed(done, min_incidents):

@@ -1,4 +1,6 @@
-"""An agent as its readers see it, without sockets: a replica that tests fill, and a clock that they set; a loop without waiting."""
+"""An agent as its readers see it, without sockets: a replica that tests fill, and a clock that they
+set; a loop without waiting.
+"""
 
 from __future__ import annotations
 
@@ -11,64 +13,68 @@ from typing import Any, ClassVar, cast
 
 import pytest
 
-from priomon_core.cluster.stores import Stores
+from priomon_core.cluster.members import MemberRegistry
 from priomon_core.compat.notes_bridge import NotesBridge
 from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import SECOND, GossipSettings
+from priomon_core.detection import FailureDetection
 from priomon_core.filter import Change, Publisher
-from priomon_core.identity import Address, Identity, describe
-from priomon_core.members import Roll
+from priomon_core.identity import Address, Identity, format_description
 from priomon_core.messages import Update
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.replica import AgentReplica
-from priomon_core.watch import Watch
-from priomon_node.alerts.alerts import Alerts
+from priomon_core.shared.stores import Stores
 from priomon_node.alerts.channel import Channel
-from priomon_node.alerts.messenger import Messenger
-from priomon_node.alerts.rules import BUILT_IN as RULES
-from priomon_node.alerts.shared import Shared
+from priomon_node.alerts.dispatcher import Dispatcher
+from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.health import DatagramErrors
 from priomon_node.logs import Log
 from priomon_node.measure.storage import FileSystem
-from priomon_node.measure.system import Room
+from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.nat import Routes
+from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.shared_state import SharedState
 from priomon_node.slow_lines import SlowLineNotices
-from priomon_node.state import State
-from tests.node.virtual_cluster import VirtualLoop
+from priomon_node.state import StateDirectory
+from tests.support.virtual_cluster import VirtualLoop
 
 
-class StillAgent:
-    """What `priomon_node.web.view.Observed` asks for; `now` is its clock."""
+class FakeAgent:
+    """What `priomon_node.machines.Observed` asks for; `now` is its clock."""
 
     cluster = "test"
-    namesake: Identity | None = None
+    conflicting_node: Identity | None = None
     started_ns = 0
-    cut_off = False
+    is_cut_off = False
     period = SECOND
     last_round: int | None = 0
     last_heard = 0
-    keys: ClassVar[dict[str, int | None]] = {}
+    key_usage: ClassVar[dict[str, int | None]] = {}
 
     def __init__(self, metrics: Sequence[Metric] = BUILT_IN) -> None:
-        self.identity = Identity("me", 5, Address("10.0.0.1", 7946), describe(metrics))
+        self.identity = Identity("me", 5, Address("10.0.0.1", 7946), format_description(metrics))
         self.metrics = tuple(metrics)
         self.replica = AgentReplica(self.identity, metrics)
         self.routes = Routes(self.replica, Counter())
         self.publisher = Publisher(metrics)
-        self.watch: Watch | None = None
+        self.watch: FailureDetection | None = None
         self.stores = Stores(self.replica, [], lambda key: None, GossipSettings(), Random(1))
-        self.notes = NotesView(self.stores, NotesBridge(self.stores, self.replica, [], GossipSettings()))
+        self.notes = NotesView(
+            self.stores, NotesBridge(self.stores, self.replica, [], GossipSettings())
+        )
         self.former_names: dict[int, str] = {}
         self.datagram_errors = DatagramErrors()
         self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
-        self.peers = SimpleNamespace(unresolved=[], list=[Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)])
+        self.peers = SimpleNamespace(
+            unresolved=[], list=[Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)]
+        )
         self.counters = {"datagrams_sent": 3, "dropped_forged": 1, "dropped_unknown_key": 2}
         self.now = 0
         self.refused: set[str] = set()  # where machines answer that no agent runs
-        self.node: Any = StillNode(self)
-        self.roll = Roll(self.node)
+        self.node: Any = FakeNode(self)
+        self.registry = MemberRegistry(self.node)
 
     def now_ns(self) -> int:
         return self.now
@@ -76,22 +82,29 @@ class StillAgent:
     def flush(self) -> None:
         pass
 
-    def refusing(self, address: str) -> bool:
+    def is_port_closed(self, address: str) -> bool:
         return address in self.refused
 
-    def hear(self, identity: Identity, version: int, changes: Sequence[Change], age: int = 0) -> None:
-        """Take an introduction, as wire.py does, without a message around it. Who says nothing of its metrics has the agent's."""
-        slot = self.replica.introduce(identity if identity.about else replace(identity, about=self.identity.about))
+    def add_node(
+        self, identity: Identity, version: int, changes: Sequence[Change], age: int = 0
+    ) -> None:
+        """Take an introduction, as wire.py does, without a message around it.
+
+        Who says nothing of its metrics has the agent's.
+        """
+        slot = self.replica.introduce(
+            identity if identity.about else replace(identity, about=self.identity.about)
+        )
         assert slot is not None
         self.replica.values.store(slot, Update(version, age, tuple(changes)), self.now)
         self.replica.versions[slot] = version
         self.replica.survey()
 
 
-class StillNode:
-    """The parts of the node of a `StillAgent`, which tests may replace."""
+class FakeNode:
+    """The parts of the node of a `FakeAgent`, which tests may replace."""
 
-    def __init__(self, agent: StillAgent) -> None:
+    def __init__(self, agent: FakeAgent) -> None:
         self._agent = agent
         self.lines: dict[int, Any] = {}
         self.congestion = SimpleNamespace(slow_lines=lambda now: self.lines)
@@ -102,18 +115,27 @@ class StillNode:
         return getattr(self._agent, name)
 
 
-MACHINE: Any = SimpleNamespace(memory=Room(3, 8), disks=[FileSystem("/", 20, 100, 20.0)])
+MACHINE: Any = SimpleNamespace(memory=MemoryUsage(3, 8), disks=[FileSystem("/", 20, 100, 20.0)])
 
 
-def program_of(agent: Any, *channels: str) -> Any:
-    """What the HTTP API asks for: an agent and its alerts, of which people are told through `channels`."""
-    log, alerts = SimpleNamespace(info=_ignore, warning=_ignore), Alerts(agent, RULES, _ignore)
+def fake_program(agent: Any, *channels: str) -> Any:
+    """What the HTTP API asks for: an agent and its alerts, of which people are told through
+    `channels`.
+    """
+    log, alerts = (
+        SimpleNamespace(info=_ignore, warning=_ignore),
+        AlertEvaluator(agent, RULES, _ignore),
+    )
     alerts.evaluate()
     spent = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
-    spending = SimpleNamespace(spent=spent["spent_bytes"], budget=spent["budget_bytes"], status=lambda: spent)
-    messenger = Messenger(agent, alerts, [Channel.parse(channel) for channel in channels], cast(Log, log), str)
+    spending = SimpleNamespace(
+        spent=spent["spent_bytes"], budget=spent["budget_bytes"], status=lambda: spent
+    )
+    messenger = Dispatcher(
+        agent, alerts, [Channel.parse(channel) for channel in channels], cast(Log, log), str
+    )
     return SimpleNamespace(
-        shared=Shared(agent, alerts, messenger, lambda: Keyring((Key(b"k" * 32),))),
+        shared=SharedConfig(agent, alerts, messenger, lambda: Keyring((Key(b"k" * 32),))),
         agent=agent,
         samples=SimpleNamespace(machine=MACHINE, missing={}),
         alerts=alerts,
@@ -121,7 +143,7 @@ def program_of(agent: Any, *channels: str) -> Any:
         messenger=messenger,
         history=None,
         state=SimpleNamespace(trouble=None),
-        shared_state=SharedState(agent, State(None, cast(Log, log))),
+        shared_state=SharedState(agent, StateDirectory(None, cast(Log, log))),
         spending=spending,
         invitations=None,
         http=None,
@@ -134,9 +156,9 @@ def _ignore(*_: object, **__: object) -> None:
 
 
 @pytest.fixture
-def still_agent() -> Callable[..., StillAgent]:
+def still_agent() -> Callable[..., FakeAgent]:
     """Makes an agent that knows nobody, of the metrics given or the built-in ones."""
-    return StillAgent
+    return FakeAgent
 
 
 @pytest.fixture

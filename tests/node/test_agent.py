@@ -1,4 +1,6 @@
-"""Agents on real sockets of this machine: they find each other, hold each other's values, and survive what the network brings."""
+"""Agents on real sockets of this machine: they find each other, hold each other's values, and
+survive what the network brings.
+"""
 
 from __future__ import annotations
 
@@ -21,12 +23,12 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.strategy import Strategy
 from priomon_core.wire import Codec, cluster_tag
 from priomon_node.agent import Agent
-from priomon_node.health import stuck
+from priomon_node.health import stuck_reason
+from priomon_node.machines import describe_nodes
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.peers import Peers
 from priomon_node.network.seal import Seal
 from priomon_node.network.udp import UdpTransport
-from priomon_node.web.view import nodes
 from tests.until import PATIENCE
 
 PERIOD = SECOND // 50
@@ -111,13 +113,17 @@ class Cluster:
 
 def held(agent: Agent, name: str) -> dict[str, float] | None:
     """The values that an agent holds of a node, None before it holds any."""
-    holdings = agent.replica.holdings
+    holdings = agent.replica.latest
     identity = holdings.current(name)
     slot = None if identity is None else holdings.find(identity.key)
     if slot is None or not agent.replica.versions[slot]:
         return None
     levels = dict(holdings.changes(slot, 0, agent.replica.versions[slot]))
-    return {metric.name: round(metric.value(levels[index]), 6) for index, metric in enumerate(BUILT_IN) if index in levels}
+    return {
+        metric.name: round(metric.value(levels[index]), 6)
+        for index, metric in enumerate(BUILT_IN)
+        if index in levels
+    }
 
 
 def knows_all(agent: Agent, names: Sequence[str]) -> bool:
@@ -149,8 +155,17 @@ def test_agents_find_each_other_through_one_seed(host: str) -> None:
             await cluster.start(name, host=host, values=(float(10 * index), 40.0, 2e5, 70.0))
         await cluster.until(lambda: all(knows_all(agent, names) for agent in cluster.agents))
         for agent in cluster.agents:
-            assert [held(agent, name)["cpu"] for name in names] == [0.0, 10.0, 20.0, 30.0, 40.0, 50.0]  # type: ignore[index]
-            assert sorted(agent.peers.list) == sorted(other.identity.address for other in cluster.agents if other is not agent)
+            assert [held(agent, name)["cpu"] for name in names] == [
+                0.0,
+                10.0,
+                20.0,
+                30.0,
+                40.0,
+                50.0,
+            ]  # type: ignore[index]
+            assert sorted(agent.peers.list) == sorted(
+                other.identity.address for other in cluster.agents if other is not agent
+            )
 
     run(story)
 
@@ -166,14 +181,30 @@ def test_whatever_the_strategy_agents_learn_what_changes_and_who_left(strategy: 
         for values in samples:
             values[0] += 50.0
         changed = [50.0, 60.0, 70.0, 80.0, 90.0]
-        await cluster.until(lambda: all([(held(agent, name) or {})["cpu"] for name in names] == changed for agent in cluster.agents))
+        await cluster.until(
+            lambda: all(
+                [(held(agent, name) or {})["cpu"] for name in names] == changed
+                for agent in cluster.agents
+            )
+        )
         cluster.agents[0].leave()
         key = cluster.agents[0].identity.key
         stay = cluster.agents[1:]
-        await cluster.until(lambda: all(agent.watch is not None and agent.watch.membership.state(key) == State.LEFT for agent in stay))
+        await cluster.until(
+            lambda: all(
+                agent.watch is not None and agent.watch.membership.state(key) == State.LEFT
+                for agent in stay
+            )
+        )
         samples[4][0] = 3.0
-        await cluster.until(lambda: all((held(agent, "node4") or {})["cpu"] == 3.0 for agent in stay))
-        assert not any("dropped" in name or name == "peers_of_other_strategies" for agent in stay for name in agent.counters)
+        await cluster.until(
+            lambda: all((held(agent, "node4") or {})["cpu"] == 3.0 for agent in stay)
+        )
+        assert not any(
+            "dropped" in name or name == "peers_of_other_strategies"
+            for agent in stay
+            for name in agent.counters
+        )
 
     run(story, sealed(ring(1)))
 
@@ -182,13 +213,31 @@ def test_agents_of_different_strategies_understand_each_other_and_say_so_once() 
     async def story(cluster: Cluster) -> None:
         for name in STRATEGIES.built_in:
             await cluster.start(name, strategy=name)
-        await cluster.until(lambda: all(knows_all(agent, [*STRATEGIES.built_in]) for agent in cluster.agents))
-        await cluster.until(lambda: all(agent.counters["peers_of_other_strategies"] == 2 for agent in cluster.agents))
+        await cluster.until(
+            lambda: all(knows_all(agent, [*STRATEGIES.built_in]) for agent in cluster.agents)
+        )
+        await cluster.until(
+            lambda: all(
+                agent.counters["peers_of_other_strategies"] == 2 for agent in cluster.agents
+            )
+        )
         heard = sum(agent.counters["datagrams_received"] for agent in cluster.agents)
-        await cluster.until(lambda: sum(agent.counters["datagrams_received"] for agent in cluster.agents) > heard + 100)
-        told = [(fields["ours"], fields["source"]) for kind, fields in cluster.reports if kind == "peer has another strategy"]
+        await cluster.until(
+            lambda: (
+                sum(agent.counters["datagrams_received"] for agent in cluster.agents) > heard + 100
+            )
+        )
+        told = [
+            (fields["ours"], fields["source"])
+            for kind, fields in cluster.reports
+            if kind == "peer has another strategy"
+        ]
         assert len(told) == len(set(told)) == 6
-        assert ("tree", "scuttlebutt") in {(f["ours"], f["theirs"]) for kind, f in cluster.reports if kind == "peer has another strategy"}
+        assert ("tree", "scuttlebutt") in {
+            (f["ours"], f["theirs"])
+            for kind, f in cluster.reports
+            if kind == "peer has another strategy"
+        }
 
     run(story)
 
@@ -203,9 +252,14 @@ def test_a_restarted_agent_is_a_new_generation_at_a_new_address() -> None:
         cluster.stop(old)
         new = await cluster.start("moved", generation=2, values=(99.0, 1.0, 0.0, 1.0))
         rest = [cluster.agents[0], cluster.agents[1], new]
-        await cluster.until(lambda: all((held(agent, "moved") or {}).get("cpu") == 99.0 and knows_all(agent, names) for agent in rest))
+        await cluster.until(
+            lambda: all(
+                (held(agent, "moved") or {}).get("cpu") == 99.0 and knows_all(agent, names)
+                for agent in rest
+            )
+        )
         for agent in rest:
-            assert old.identity not in agent.replica.holdings.identities()
+            assert old.identity not in agent.replica.latest.identities()
         assert new.identity.address in cluster.agents[0].peers.list
         assert old.identity.address not in cluster.agents[0].peers.list
 
@@ -221,17 +275,41 @@ def test_what_is_no_datagram_of_ours_is_counted_and_survived() -> None:
     async def story(cluster: Cluster) -> None:
         agent, other = await cluster.start("a"), await cluster.start("b")
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
-            for garbage in (b"", b"\x41", b"\x41" + b"x" * 2000, b"\x11" * 50, later_message(), b"\xe1" * 50):
+            for garbage in (
+                b"",
+                b"\x41",
+                b"\x41" + b"x" * 2000,
+                b"\x11" * 50,
+                later_message(),
+                b"\xe1" * 50,
+            ):
                 stranger.sendto(garbage, agent.identity.address)
-            await cluster.until(lambda: sum(count for name, count in agent.counters.items() if name.startswith("dropped")) == 6)
+            await cluster.until(
+                lambda: (
+                    sum(
+                        count
+                        for name, count in agent.counters.items()
+                        if name.startswith("dropped")
+                    )
+                    == 6
+                )
+            )
             causes = {"malformed": 3, "other cluster": 1, "other release": 1, "sealed": 1}
-            assert {f"dropped_{cause.replace(' ', '_')}": count for cause, count in causes.items()}.items() <= agent.counters.items()
+            assert {
+                f"dropped_{cause.replace(' ', '_')}": count for cause, count in causes.items()
+            }.items() <= agent.counters.items()
         await cluster.until(lambda: knows_all(agent, ["a", "b"]) and knows_all(other, ["a", "b"]))
-        sources = {fields["source"] for kind, fields in cluster.reports if kind == "datagram dropped"}
+        sources = {
+            fields["source"] for kind, fields in cluster.reports if kind == "datagram dropped"
+        }
         assert sources == {f"127.0.0.1:{stranger_port(cluster)}"}
 
     def stranger_port(cluster: Cluster) -> int:
-        (port,) = {fields["source"].rpartition(":")[2] for kind, fields in cluster.reports if kind == "datagram dropped"}
+        (port,) = {
+            fields["source"].rpartition(":")[2]
+            for kind, fields in cluster.reports
+            if kind == "datagram dropped"
+        }
         return int(port)
 
     run(story)
@@ -246,12 +324,43 @@ def test_what_does_not_open_is_counted_by_cause_and_survived() -> None:
         whole = seal().close(later_message())
         wrong_key = Seal(ring(9), "test").close(b"")
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
-            for data in (whole, whole, whole[:-1], whole[:12], whole + bytes(60_000), seal("other").close(b""), wrong_key, bytes(40)):
+            for data in (
+                whole,
+                whole,
+                whole[:-1],
+                whole[:12],
+                whole + bytes(60_000),
+                seal("other").close(b""),
+                wrong_key,
+                bytes(40),
+            ):
                 stranger.sendto(data, agent.identity.address)
-            await cluster.until(lambda: sum(count for name, count in agent.counters.items() if name.startswith("dropped")) == 8)
-        causes = {"other_release": 1, "replayed": 1, "forged": 3, "short": 1, "unknown_key": 1, "plain": 1}
-        assert {f"dropped_{cause}": count for cause, count in causes.items()}.items() <= agent.counters.items()
-        (why,) = [fields["reason"] for kind, fields in cluster.reports if fields.get("cause") == "other release"]
+            await cluster.until(
+                lambda: (
+                    sum(
+                        count
+                        for name, count in agent.counters.items()
+                        if name.startswith("dropped")
+                    )
+                    == 8
+                )
+            )
+        causes = {
+            "other_release": 1,
+            "replayed": 1,
+            "forged": 3,
+            "short": 1,
+            "unknown_key": 1,
+            "plain": 1,
+        }
+        assert {
+            f"dropped_{cause}": count for cause, count in causes.items()
+        }.items() <= agent.counters.items()
+        (why,) = [
+            fields["reason"]
+            for kind, fields in cluster.reports
+            if fields.get("cause") == "other release"
+        ]
         assert why == "this release knows no messages of kind 0x11; their sender runs another one"
         await cluster.until(lambda: all(knows_all(each, "ab") for each in cluster.agents))
 
@@ -263,7 +372,7 @@ def test_a_wall_clock_that_jumps_changes_nothing(monkeypatch: pytest.MonkeyPatch
         for name in "abc":
             await cluster.start(name)
         await cluster.until(lambda: all(knows_all(agent, "abc") for agent in cluster.agents))
-        ages = [node["age_seconds"] for agent in cluster.agents for node in nodes(agent)]
+        ages = [node["age_seconds"] for agent in cluster.agents for node in describe_nodes(agent)]
         assert len(ages) == 9
         assert max(ages) < PATIENCE
 
@@ -301,7 +410,9 @@ def lone(
     return agent
 
 
-def test_after_30_s_of_standstill_there_is_one_sample_and_one_round_and_life_goes_on(virtual_loop: Any) -> None:
+def test_after_30_s_of_standstill_there_is_one_sample_and_one_round_and_life_goes_on(
+    virtual_loop: Any,
+) -> None:
     agent = lone(virtual_loop.nanoseconds, detection=DetectionSettings(detector="none"))
 
     async def story() -> None:
@@ -332,7 +443,9 @@ class Wire(asyncio.DatagramTransport):
         self.sent.append(data)
 
 
-def test_a_process_that_stood_still_and_may_be_a_copy_uses_no_nonce_of_before(virtual_loop: Any) -> None:
+def test_a_process_that_stood_still_and_may_be_a_copy_uses_no_nonce_of_before(
+    virtual_loop: Any,
+) -> None:
     clock = virtual_loop.nanoseconds
     agent = lone(clock, seal=Seal(ring(1), "test", clock=clock, wall=clock))
     ping = Seal(ring(1), "test").close(Codec("test").encode(Call(7, Ask.PING), agent.replica, 0))
@@ -343,10 +456,13 @@ def test_a_process_that_stood_still_and_may_be_a_copy_uses_no_nonce_of_before(vi
         await asyncio.sleep(10.5)
         before = len(wire.sent)
         virtual_loop.now += 30
-        agent.datagram_received(ping, tuple(PEER))  # nothing says that the agent wakes before it hears
+        # Nothing says that the agent wakes before it hears.
+        agent.datagram_received(ping, tuple(PEER))
         await asyncio.sleep(10)
         agent.connection_lost(None)
-        senders = [{data[5:13] for data in sent} for sent in (wire.sent[:before], wire.sent[before:])]
+        senders = [
+            {data[5:13] for data in sent} for sent in (wire.sent[:before], wire.sent[before:])
+        ]
         assert (len(senders[0]), senders[0] & senders[1]) == (1, set())
 
     virtual_loop.run_until_complete(story())
@@ -371,7 +487,8 @@ class Faulty(Strategy):
 
 
 @pytest.mark.parametrize(
-    ("sensor", "strategy"), [(OSError("no /proc"), "tree"), (ZeroDivisionError(), "tree"), (None, f"{__name__}:Faulty")]
+    ("sensor", "strategy"),
+    [(OSError("no /proc"), "tree"), (ZeroDivisionError(), "tree"), (None, f"{__name__}:Faulty")],
 )
 def test_a_fault_returns_once_a_period_and_shows_where_it_stops_the_rounds(
     virtual_loop: Any, sensor: Exception | None, strategy: str
@@ -390,7 +507,7 @@ def test_a_fault_returns_once_a_period_and_shows_where_it_stops_the_rounds(
         asyncio.get_running_loop().set_exception_handler(lambda loop, context: None)
         virtual_loop.call_soon(agent.connection_made, Hole())
         await asyncio.sleep(30.5)
-        assert (stuck(agent) is None) == (strategy == "tree")
+        assert (stuck_reason(agent) is None) == (strategy == "tree")
         agent.connection_lost(None)
 
     virtual_loop.run_until_complete(story())
@@ -402,12 +519,12 @@ def test_a_former_address_may_be_that_of_another_node_now(virtual_loop: Any) -> 
 
     async def story() -> None:
         agent.connection_made(Hole())
-        agent.move(moved)
+        agent.set_address(moved)
         assert HOME not in agent.peers.list  # it is not known elsewhere yet
         await asyncio.sleep(2)
 
     virtual_loop.run_until_complete(story())
-    agent.peers.know([HOME, moved])
+    agent.peers.set_known([HOME, moved])
     assert agent.peers.list == [HOME]
 
 
@@ -419,7 +536,10 @@ def test_a_peer_at_an_impossible_address_costs_its_datagrams_only() -> None:
         await cluster.until(lambda: agent.counters["unsent_TypeError"] >= 2)
         heard = agent.counters["datagrams_received"]
         await cluster.until(lambda: agent.counters["datagrams_received"] > heard + 5)
-        assert ("send failed", {"peer": "\0:7946", "reason": "host name must not contain null character"}) in cluster.reports
+        assert (
+            "send failed",
+            {"peer": "\0:7946", "reason": "host name must not contain null character"},
+        ) in cluster.reports
 
     run(story)
 
@@ -428,11 +548,17 @@ def test_a_sample_that_fails_is_told_and_the_agent_goes_on() -> None:
     async def story(cluster: Cluster) -> None:
         healthy = await cluster.start("healthy")
         broken = await cluster.start("broken", values=(-1.0, 40.0, 2e5, 70.0))
-        await cluster.until(lambda: knows_all(broken, ["healthy"]) and broken.counters["samples_failed"] > 2)
+        await cluster.until(
+            lambda: knows_all(broken, ["healthy"]) and broken.counters["samples_failed"] > 2
+        )
         assert held(healthy, "broken") is None
         assert (
             "sample failed",
-            {"reason": "metric 'cpu': -1.0 % is below 0; declare it with `signed: true` to publish it"},
+            {
+                "reason": (
+                    "metric 'cpu': -1.0 % is below 0; declare it with `signed: true` to publish it"
+                )
+            },
         ) in cluster.reports
 
     run(story)
@@ -452,7 +578,9 @@ def test_agents_with_keys_understand_each_other_also_while_keys_are_rotated() ->
         for name in "abc":
             await cluster.start(name)
         await cluster.until(lambda: all(knows_all(agent, "abc") for agent in cluster.agents))
-        assert not any(cause.startswith("dropped") for agent in cluster.agents for cause in agent.counters)
+        assert not any(
+            cause.startswith("dropped") for agent in cluster.agents for cause in agent.counters
+        )
 
     run(story, sealed(ring(1, 2), ring(2, 1), ring(2, 1)))
 
@@ -462,7 +590,13 @@ def test_an_agent_with_another_key_is_not_heard() -> None:
         for name in "abc":
             await cluster.start(name)
         ours, stranger, other = cluster.agents
-        await cluster.until(lambda: knows_all(ours, "ac") and knows_all(other, "ac") and ours.counters["dropped_unknown_key"] > 3)
+        await cluster.until(
+            lambda: (
+                knows_all(ours, "ac")
+                and knows_all(other, "ac")
+                and ours.counters["dropped_unknown_key"] > 3
+            )
+        )
         assert held(ours, "b") is None
         assert held(stranger, "a") is None
 

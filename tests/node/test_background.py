@@ -1,4 +1,6 @@
-"""What runs beside an agent's gossip: seeds and addresses that come late or change, and problems that begin and end."""
+"""What runs beside an agent's gossip: seeds and addresses that come late or change, and problems
+that begin and end.
+"""
 
 from __future__ import annotations
 
@@ -12,13 +14,20 @@ from priomon_core.identity import Address
 from priomon_node import health
 from priomon_node.health import Problem
 from priomon_node.network import peers
-from priomon_node.network.peers import LOOK_UP, LOOK_UP_ALONE, Peers, look_up_seeds
+from priomon_node.network.peers import (
+    LOOKUP_INTERVAL_ALONE_SECONDS,
+    LOOKUP_INTERVAL_SECONDS,
+    Peers,
+    look_up_seeds,
+)
 
 SEED, OTHER_SEED, HERE, THERE = (Address(f"10.0.0.{i}", 7946) for i in range(4))
 
 
 class Watched:
-    """An agent that is reached at HERE, looks up its seeds in virtual time, and notes when it did what."""
+    """An agent that is reached at HERE, looks up its seeds in virtual time, and notes when it did
+    what.
+    """
 
     def __init__(self, loop: Any, monkeypatch: pytest.MonkeyPatch, alone: bool = True) -> None:
         self.noted: list[tuple[float, Any]] = []
@@ -51,27 +60,40 @@ class Watched:
         looking.cancel()
 
 
-def test_seeds_are_looked_up_again_and_at_once_when_there_are_others(virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_seeds_are_looked_up_again_and_at_once_when_there_are_others(
+    virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     agent = Watched(virtual_loop, monkeypatch)
 
     def reseed() -> None:
         agent.alone = False
-        agent.peers.use([OTHER_SEED])
+        agent.peers.set_seeds([OTHER_SEED])
 
     virtual_loop.call_later(6, reseed)
-    virtual_loop.run_until_complete(agent.live(7 + LOOK_UP))
-    assert agent.noted == [(0, str(SEED)), (LOOK_UP_ALONE, str(SEED)), (6, str(OTHER_SEED)), (6 + LOOK_UP, str(OTHER_SEED))]
+    virtual_loop.run_until_complete(agent.live(7 + LOOKUP_INTERVAL_SECONDS))
+    assert agent.noted == [
+        (0, str(SEED)),
+        (LOOKUP_INTERVAL_ALONE_SECONDS, str(SEED)),
+        (6, str(OTHER_SEED)),
+        (6 + LOOKUP_INTERVAL_SECONDS, str(OTHER_SEED)),
+    ]
 
 
-def test_problems_are_told_when_they_begin_and_when_they_are_over(virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_problems_are_told_when_they_begin_and_when_they_are_over(
+    virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     silence = Problem("nobody answers", "", "10.0.0.1:7946", "no agent runs there")
-    monkeypatch.setattr(health, "problems", lambda agent: [silence] if 12 < virtual_loop.now < 31 else [])
+    monkeypatch.setattr(
+        health, "find_problems", lambda agent: [silence] if 12 < virtual_loop.now < 31 else []
+    )
     told: list[tuple[float, str, dict[str, Any]]] = []
-    log: Any = SimpleNamespace(report=lambda kind, **fields: told.append((virtual_loop.now, kind, fields)))
+    log: Any = SimpleNamespace(
+        report=lambda kind, **fields: told.append((virtual_loop.now, kind, fields))
+    )
     agent: Any = SimpleNamespace()
 
     async def story() -> None:
-        telling = asyncio.ensure_future(health.tell(lambda: agent, log))
+        telling = asyncio.ensure_future(health.report_problems(lambda: agent, log))
         await asyncio.sleep(60)
         telling.cancel()
 

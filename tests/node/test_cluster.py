@@ -1,4 +1,6 @@
-"""`import priomon`: the cluster for Python programs, asked of a real server; and which machine is picked."""
+"""`import priomon`: the cluster for Python programs, asked of a real server; and which machine is
+picked.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +14,11 @@ import pytest
 
 import priomon
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity, describe
+from priomon_core.identity import Address, Identity, format_description
 from priomon_core.metrics import BUILT_IN, Metric
-from priomon_node.cluster import UnknownMetricError, choose
-from priomon_node.web.view import overview
-from tests.node.test_cli_ask import Service, run
+from priomon_node.cluster import UnknownMetricError, choose_node
+from priomon_node.machines import build_overview
+from tests.node.cli.test_client_commands import Service, run
 
 DATABASE = {"role": "db", "rack": "3"}
 GPU = Metric("gpu_free", "B", 1e9)
@@ -25,17 +27,25 @@ LEVEL = 10  # of a bound, on the wire
 
 @pytest.fixture
 def agent(still_agent: Callable[..., Any]) -> Any:
-    """An agent that measures nothing and knows busy-1 with 50 % cpu, idle-1 and idle-2 with 10 % and 13 %."""
+    """An agent that measures nothing and knows busy-1 with 50 % cpu, idle-1 and idle-2 with 10 %
+    and 13 %.
+    """
     agent = still_agent([*BUILT_IN, GPU])
-    for number, (name, cpu) in enumerate({"busy-1": 100, "idle-1": 20, "idle-2": 26}.items(), start=2):
-        agent.hear(Identity(name, 2, Address("fd00::9", 7946)), 1, ((0, cpu), (4, number * 10 * LEVEL)))
+    for number, (name, cpu) in enumerate(
+        {"busy-1": 100, "idle-1": 20, "idle-2": 26}.items(), start=2
+    ):
+        agent.add_node(
+            Identity(name, 2, Address("fd00::9", 7946)), 1, ((0, cpu), (4, number * 10 * LEVEL))
+        )
     agent.now = 2 * SECOND
     return agent
 
 
 def picked(agent: Any, *conditions: str, by: str = "cpu", name: str = "*") -> set[str]:
     """All machines that chance may pick."""
-    return {choose(overview(agent, ()), conditions, by, name)["name"] for _ in range(100)}
+    return {
+        choose_node(build_overview(agent, ()), conditions, by, name)["name"] for _ in range(100)
+    }
 
 
 def test_three_lines_show_the_cluster(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -44,16 +54,30 @@ def test_three_lines_show_the_cluster(agent: Any, monkeypatch: pytest.MonkeyPatc
         monkeypatch.setenv("PRIOMON_URL", service.url)
         assert priomon.pick("cpu > 20") == busy
         event = next(priomon.events())
-    assert (busy.name, busy.host, busy.state, busy.cpu, busy["gpu_free"], round(busy.age)) == ("busy-1", "fd00::9", "alive", 50, 20e9, 2)
+    assert (busy.name, busy.host, busy.state, busy.cpu, busy["gpu_free"], round(busy.age)) == (
+        "busy-1",
+        "fd00::9",
+        "alive",
+        50,
+        20e9,
+        2,
+    )
     assert isnan(busy.memory) and isnan(me.cpu) and isnan(me.age)
     assert (event.kind, event.node, event.details) == ("node joined", "a", {})
-    with pytest.raises(UnknownMetricError, match=r"^there is no metric 'gpu'; this cluster has cpu, memory, network, storage, gpu_free$"):
+    with pytest.raises(
+        UnknownMetricError,
+        match=r"^there is no metric 'gpu'; this cluster has cpu, memory, network, storage, gpu_free$",
+    ):
         busy["gpu"]
 
 
 def test_machines_are_picked_by_their_tags(agent: Any) -> None:
     for name, tags in {"db-1": DATABASE, "db-2": DATABASE | {"rack": "4"}}.items():
-        agent.hear(Identity(name, 1, Address("fd00::7", 7946), describe(BUILT_IN, tags)), 1, ((0, 100),))
+        agent.add_node(
+            Identity(name, 1, Address("fd00::7", 7946), format_description(BUILT_IN, tags)),
+            1,
+            ((0, 100),),
+        )
     assert picked(agent, "role=db") == {"db-1", "db-2"}
     assert picked(agent, "role=db", "rack = 3", "cpu < 80") == {"db-1"}
     with Service(agent, None).running() as service:
@@ -77,16 +101,30 @@ def test_machines_within_the_error_bound_take_turns(agent: Any) -> None:
     ("question", "told"),
     [
         ({"name": "web-*"}, "no living machine has a name like web-*"),
-        ({"conditions": ["cpu < 60", "gpu_free > 1 TB"]}, "no living machine has cpu < 60 and gpu_free > 1 TB"),
+        (
+            {"conditions": ["cpu < 60", "gpu_free > 1 TB"]},
+            "no living machine has cpu < 60 and gpu_free > 1 TB",
+        ),
         ({"by": "memory"}, "no machine that fits measures memory"),
-        ({"by": "load"}, "there is no metric 'load'; this cluster has cpu, memory, network, storage, gpu_free"),
-        ({"conditions": ["cpu = 60"]}, "condition 'cpu = 60': expected something like 'memory < 80' or 'role=db'"),
+        (
+            {"by": "load"},
+            "there is no metric 'load'; this cluster has cpu, memory, network, storage, gpu_free",
+        ),
+        (
+            {"conditions": ["cpu = 60"]},
+            "condition 'cpu = 60': expected something like 'memory < 80' or 'role=db'",
+        ),
         ({"conditions": ["cpu < 2 GB"]}, "condition 'cpu < 2 GB': cpu is measured in %, not in GB"),
     ],
 )
-def test_what_cannot_be_picked_is_explained(agent: Any, question: dict[str, Any], told: str) -> None:
+def test_what_cannot_be_picked_is_explained(
+    agent: Any, question: dict[str, Any], told: str
+) -> None:
     with pytest.raises(priomon.PriomonError) as caught:
-        choose(overview(agent, ()), **({"conditions": [], "by": "cpu", "pattern": question.pop("name", "*")} | question))
+        choose_node(
+            build_overview(agent, ()),
+            **({"conditions": [], "by": "cpu", "pattern": question.pop("name", "*")} | question),
+        )
     assert str(caught.value) == told
 
 
@@ -95,9 +133,28 @@ def test_the_verb_prints_what_ssh_understands(agent: Any) -> None:
         assert run("pick", "--name", "busy*", "--url", service.url).stdout == "busy-1\n"
         assert run("pick", "cpu > 40 %", "--address", "--url", service.url).stdout == "fd00::9\n"
         refused = run("pick", "cpu > 80", "--url", service.url)
-    assert (refused.exit_code, refused.stdout, refused.stderr) == (1, "", "Error: no living machine has cpu > 80\n")
+    assert (refused.exit_code, refused.stdout, refused.stderr) == (
+        1,
+        "",
+        "Error: no living machine has cpu > 80\n",
+    )
 
 
 def test_importing_priomon_is_light() -> None:
-    done = subprocess.run([sys.executable, "-c", "import sys, priomon; print(*sys.modules)"], capture_output=True, text=True, check=True)
-    assert {"asyncio", "click", "http", "psutil", "random", "rich", "ssl", "starlette", "yaml"}.isdisjoint(done.stdout.split())
+    done = subprocess.run(
+        [sys.executable, "-c", "import sys, priomon; print(*sys.modules)"],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert {
+        "asyncio",
+        "click",
+        "http",
+        "psutil",
+        "random",
+        "rich",
+        "ssl",
+        "starlette",
+        "yaml",
+    }.isdisjoint(done.stdout.split())

@@ -1,4 +1,6 @@
-"""Machines with metrics and tags of their own, in virtual time: everybody reads each of them as it describes itself."""
+"""Machines with metrics and tags of their own, in virtual time: everybody reads each of them as it
+describes itself.
+"""
 
 from __future__ import annotations
 
@@ -6,49 +8,69 @@ from collections.abc import Sequence
 from typing import Any
 
 from priomon_core.config import GossipSettings
-from priomon_core.identity import Release, describe
+from priomon_core.identity import Release, format_description
 from priomon_core.metrics import BUILT_IN, CPU, SWAP, Metric, Priority
-from priomon_node.web import view
-from tests.node.virtual_cluster import DETECTION, Cluster
+from priomon_node import machines
+from tests.support.virtual_cluster import DETECTION, VirtualCluster
 
 QUEUE = Metric("queue", "jobs", 5.0, Priority.HIGH, alarm=90.0)
 DEPTH = Metric("depth", "m", 1.0, signed=True)
 FOUR = (12.0, 40.0, 2e5, 70.0)
 
 
-def measure(cluster: Cluster, name: str, metrics: Sequence[Metric], values: Sequence[float], **tags: str) -> None:
+def measure(
+    cluster: VirtualCluster,
+    name: str,
+    metrics: Sequence[Metric],
+    values: Sequence[float],
+    **tags: str,
+) -> None:
     cluster.values[name] = values
-    cluster.agents[name].describe(metrics, describe(metrics, tags))
+    cluster.agents[name].set_description(metrics, format_description(metrics, tags))
 
 
-def held(cluster: Cluster, observer: str, name: str) -> Any:
+def held(cluster: VirtualCluster, observer: str, name: str) -> Any:
     """What an agent shows of another one's values."""
-    return [{of: each["value"] for of, each in node["metrics"].items()} for node in view.nodes(cluster.agents[observer], name)]
+    return [
+        {of: each["value"] for of, each in node["metrics"].items()}
+        for node in machines.describe_nodes(cluster.agents[observer], name)
+    ]
 
 
 def test_a_metric_that_one_of_fifty_gets_is_soon_seen_by_all(virtual_loop: Any) -> None:
-    cluster = Cluster(virtual_loop, DETECTION, GossipSettings())
+    cluster = VirtualCluster(virtual_loop, DETECTION, GossipSettings())
     names = [f"n{number}" for number in range(50)]
     cluster.start(*names)
-    cluster.until(lambda: all(len(view.nodes(agent)) == 50 for agent in cluster.agents.values()), 60)
+    cluster.until(
+        lambda: all(len(machines.describe_nodes(agent)) == 50 for agent in cluster.agents.values()),
+        60,
+    )
     measure(cluster, "n7", (*BUILT_IN, QUEUE), (*FOUR, 90.0), role="db")
 
     def all_see_it() -> bool:
-        return all([values.get("queue") for values in held(cluster, name, "n7")] == [90.0] for name in names)
+        return all(
+            [values.get("queue") for values in held(cluster, name, "n7")] == [90.0]
+            for name in names
+        )
 
     assert cluster.until(all_see_it, 10) > 0
-    assert all(len(view.nodes(agent)) == 50 for agent in cluster.agents.values())  # it is the same machine as before
-    assert not cluster.told("node died") and not cluster.told("node suspected")
+    # It is the same machine as before.
+    assert all(len(machines.describe_nodes(agent)) == 50 for agent in cluster.agents.values())
+    assert not cluster.find_reports("node died") and not cluster.find_reports("node suspected")
 
 
 def test_two_metrics_of_one_name_are_read_as_their_machines_mean_them(virtual_loop: Any) -> None:
-    cluster = Cluster(virtual_loop)
+    cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1", "n2")
     measure(cluster, "n1", (DEPTH, CPU), (-12.0, 50.0))
     measure(cluster, "n2", (Metric("depth", "km", 100.0), Metric("cpu", "%", 1.0)), (4_000.0, 33.0))
     wanted = {"n1": [{"depth": -12.0, "cpu": 50.0}], "n2": [{"depth": 4_000.0, "cpu": 33.0}]}
-    cluster.until(lambda: all(held(cluster, "n0", name) == values for name, values in wanted.items()), 5)
-    assert [(metric.name, metric.unit) for metric in view.metrics(cluster.agents["n0"])] == [
+    cluster.until(
+        lambda: all(held(cluster, "n0", name) == values for name, values in wanted.items()), 5
+    )
+    assert [
+        (metric.name, metric.unit) for metric in machines.cluster_metrics(cluster.agents["n0"])
+    ] == [
         ("cpu", "%"),
         ("memory", "%"),
         ("network", "B/s"),
@@ -59,7 +81,7 @@ def test_two_metrics_of_one_name_are_read_as_their_machines_mean_them(virtual_lo
 
 
 def test_a_metric_that_goes_is_gone_everywhere(virtual_loop: Any) -> None:
-    cluster = Cluster(virtual_loop)
+    cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1")
     measure(cluster, "n1", (CPU, QUEUE), (50.0, 10.0))
     cluster.until(lambda: held(cluster, "n0", "n1") == [{"cpu": 50.0, "queue": 10.0}], 5)
@@ -68,26 +90,49 @@ def test_a_metric_that_goes_is_gone_everywhere(virtual_loop: Any) -> None:
 
 
 def test_a_node_that_describes_itself_anew_every_second_harms_nobody(virtual_loop: Any) -> None:
-    cluster = Cluster(virtual_loop)
+    cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1", "n2", "n3")
-    cluster.until(cluster.well, 10)
+    cluster.until(cluster.all_alive, 10)
     for second in range(120):
         measure(cluster, "n1", BUILT_IN, FOUR, second=str(second))
         cluster.wait(1)
-    cluster.until(lambda: all(node["tags"] == {"second": "119"} for node in view.nodes(cluster.agents["n0"], "n1")), 5)
+    cluster.until(
+        lambda: all(
+            node["tags"] == {"second": "119"}
+            for node in machines.describe_nodes(cluster.agents["n0"], "n1")
+        ),
+        5,
+    )
     assert all(len(agent.replica.versions) == 4 for agent in cluster.agents.values())
-    assert cluster.well() and not cluster.told("node died") and not cluster.told("node restarted")
+    assert (
+        cluster.all_alive()
+        and not cluster.find_reports("node died")
+        and not cluster.find_reports("node restarted")
+    )
 
 
 def test_what_a_node_of_a_later_release_says_is_kept_and_passed_on(virtual_loop: Any) -> None:
-    cluster = Cluster(virtual_loop)
+    cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1", "n2")
-    cluster.until(cluster.well, 10)
+    cluster.until(cluster.all_alive, 10)
     n0, n2 = (cluster.agents[name].identity.address for name in ("n0", "n2"))
-    cluster.cut = lambda source, target: {source, target} == {n0, n2}  # what n0 learns of n2 comes from n1
+    # What n0 learns of n2 comes from n1.
+    cluster.cut = lambda source, target: {source, target} == {n0, n2}
     cluster.values["n2"] = (*FOUR, 7.0, 90.0)
     about = "v\t9.0\t9\t1\tmore\nx\tnew\nb\tnew\nm\tfans\trpm\t5\t3\tznew\nu\tswap\nt\trole\tdb"
-    cluster.agents["n2"].describe((*BUILT_IN, Metric("fans", "rpm", 5.0, Priority.LOW), SWAP), about)
-    cluster.until(lambda: [[*values.items()][4:] for values in held(cluster, "n0", "n2")] == [[("fans", 7.0), ("swap", 90.0)]], 10)
-    (found,) = [identity for identity in cluster.agents["n0"].replica.holdings.identities() if identity.name == "n2"]
+    cluster.agents["n2"].set_description(
+        (*BUILT_IN, Metric("fans", "rpm", 5.0, Priority.LOW), SWAP), about
+    )
+    cluster.until(
+        lambda: (
+            [[*values.items()][4:] for values in held(cluster, "n0", "n2")]
+            == [[("fans", 7.0), ("swap", 90.0)]]
+        ),
+        10,
+    )
+    (found,) = [
+        identity
+        for identity in cluster.agents["n0"].replica.latest.identities()
+        if identity.name == "n2"
+    ]
     assert (found.about, found.release, found.tags) == (about, Release("9.0", 1, 9), {"role": "db"})

@@ -12,75 +12,96 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address, describe
+from priomon_core.explain import explain_state as reasons
+from priomon_core.explain import format_explanation
+from priomon_core.identity import Address, format_description
 from priomon_core.messages import Claim, State
 from priomon_core.metrics import Metric, Priority
-from priomon_core.why import told
-from priomon_core.why import why as reasons
+from priomon_node import machines
 from priomon_node.agent import Agent
-from priomon_node.health import LEAST_SILENT, problems
+from priomon_node.health import MIN_SILENCE_NS, find_problems
 from priomon_node.measure.samples import this_machine
-from priomon_node.network.udp import EVERYBODY
+from priomon_node.network.tokens import Tokens
+from priomon_node.network.udp import BROADCAST_HOST
 from priomon_node.run import Program
-from priomon_node.web import prometheus, view
+from priomon_node.web import prometheus
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
-from priomon_node.web.tokens import Tokens
-from tests.node.virtual_cluster import DETECTION, ROUND, Cluster, each_second
+from tests.support.virtual_cluster import (
+    DETECTION,
+    PERIOD_SECONDS,
+    VirtualCluster,
+    call_each_second,
+)
 
-SUSPICION = DETECTION.suspicion * DETECTION.longest_suspicion * ROUND  # seconds, at the longest
+# Seconds, at the longest.
+SUSPICION = DETECTION.suspicion * DETECTION.longest_suspicion * PERIOD_SECONDS
 
 
 @pytest.fixture
-def cluster(virtual_loop: Any) -> Cluster:
+def cluster(virtual_loop: Any) -> VirtualCluster:
     """Six agents that know and trust each other."""
-    agents = Cluster(virtual_loop)
+    agents = VirtualCluster(virtual_loop)
     agents.start(*(f"n{i}" for i in range(6)))
-    agents.until(agents.well, 20 * ROUND)
+    agents.until(agents.all_alive, 20 * PERIOD_SECONDS)
     return agents
 
 
-def test_in_calm_nobody_is_suspected(cluster: Cluster) -> None:
+def test_in_calm_nobody_is_suspected(cluster: VirtualCluster) -> None:
     cluster.wait(60)
-    assert cluster.well()
+    assert cluster.all_alive()
     assert {kind for _, kind, _ in cluster.reports} == {"members changed", "node joined"}
-    assert sorted(by for by, _ in cluster.told("node joined", "n3")) == ["n0", "n1", "n2", "n4", "n5"]
+    assert sorted(by for by, _ in cluster.find_reports("node joined", "n3")) == [
+        "n0",
+        "n1",
+        "n2",
+        "n4",
+        "n5",
+    ]
 
 
-def test_a_machine_that_was_suspended_knows_it_and_judges_nobody(cluster: Cluster) -> None:
+def test_a_machine_that_was_suspended_knows_it_and_judges_nobody(cluster: VirtualCluster) -> None:
     agent = cluster.agents["n2"]
     before = agent.now_ns
     agent.now_ns = lambda: before() + 3600 * SECOND  # timers do not see it
-    assert min(node["age_seconds"] for node in view.nodes(agent)) >= 3600
+    assert min(node["age_seconds"] for node in machines.describe_nodes(agent)) >= 3600
     cluster.wait(1)
-    assert [round(fields["late_seconds"]) for _, fields in cluster.told("node stalled")] == [3600]
+    assert [
+        round(fields["late_seconds"]) for _, fields in cluster.find_reports("node stalled")
+    ] == [3600]
     cluster.wait(20)
-    assert cluster.well()
-    assert not cluster.told("node died")
+    assert cluster.all_alive()
+    assert not cluster.find_reports("node died")
 
 
-def test_a_machine_that_resumes_does_not_say_that_nobody_answers(cluster: Cluster) -> None:
+def test_a_machine_that_resumes_does_not_say_that_nobody_answers(cluster: VirtualCluster) -> None:
     agent = cluster.agents["n2"]
     before = agent.now_ns
     agent.now_ns = lambda: before() + 3600 * SECOND
     cluster.cut = lambda source, target: True  # else it hears somebody at once
     cluster.wait(1)
-    assert not problems(agent)
-    cluster.wait(LEAST_SILENT / SECOND)
-    assert [problem.what for problem in problems(agent)] == ["nobody answers"]
+    assert not find_problems(agent)
+    cluster.wait(MIN_SILENCE_NS / SECOND)
+    assert [problem.what for problem in find_problems(agent)] == ["nobody answers"]
 
 
-def test_a_crash_is_noticed_by_all_and_shown(cluster: Cluster) -> None:
+def test_a_crash_is_noticed_by_all_and_shown(cluster: VirtualCluster) -> None:
     cluster.crash("n3")
-    cluster.until(lambda: cluster.all_hold("n3", "suspect"), 10 * ROUND + SUSPICION)
-    cluster.until(lambda: cluster.all_hold("n3", "dead"), SUSPICION + 5 * ROUND)
-    assert {by for by, _ in cluster.told("node died", "n3")} == {"n0", "n1", "n2", "n4", "n5"}
-    assert len(cluster.told("node died")) == 5
+    cluster.until(lambda: cluster.all_see("n3", "suspect"), 10 * PERIOD_SECONDS + SUSPICION)
+    cluster.until(lambda: cluster.all_see("n3", "dead"), SUSPICION + 5 * PERIOD_SECONDS)
+    assert {by for by, _ in cluster.find_reports("node died", "n3")} == {
+        "n0",
+        "n1",
+        "n2",
+        "n4",
+        "n5",
+    }
+    assert len(cluster.find_reports("node died")) == 5
     agent = cluster.agents["n1"]
     assert agent.counters["noticed_died"] == 1
-    node = next(node for node in view.nodes(agent) if node["name"] == "n3")
+    node = next(node for node in machines.describe_nodes(agent) if node["name"] == "n3")
     assert 0 <= node["state_seconds"] < 2 * SUSPICION
-    page = prometheus.exposition(agent, agent.counters, this_machine())
+    page = prometheus.render_metrics(agent, agent.counters, this_machine())
     assert 'priomon_node_up{node="n3"} 0\n' in page
     assert "priomon_agent_live_nodes 5\n" in page
     assert 'priomon_node_up{node="n2"} 1\n' in page
@@ -88,239 +109,309 @@ def test_a_crash_is_noticed_by_all_and_shown(cluster: Cluster) -> None:
     assert 'priomon_node_cpu_ratio{node="n2"}' in page
     assert 'priomon_node_cpu_ratio{node="n3"}' not in page
     assert 'priomon_agent_noticed_events_total{event="died"} 1\n' in page
-    assert {target["labels"]["instance"] for target in prometheus.targets(agent, 9100)} == {"n0", "n1", "n2", "n4", "n5"}
+    assert {
+        target["labels"]["instance"] for target in prometheus.discovery_targets(agent, 9100)
+    } == {"n0", "n1", "n2", "n4", "n5"}
     cluster.wait(10)
-    assert cluster.all_hold("n3", "dead")
-    assert all(cluster.all_hold(name, "alive") for name in cluster.agents)
+    assert cluster.all_see("n3", "dead")
+    assert all(cluster.all_see(name, "alive") for name in cluster.agents)
 
 
 @pytest.mark.parametrize("dead", ["n0", "n2"])
 def test_the_two_that_are_left_of_three_tell_each_other(virtual_loop: Any, dead: str) -> None:
-    cluster = Cluster(virtual_loop, DetectionSettings(), GossipSettings())
+    cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
     cluster.start("n0", "n1", "n2")
     cluster.wait(15)
     cluster.crash(dead)
-    cluster.until(lambda: cluster.all_hold(dead, "dead"), 10)
+    cluster.until(lambda: cluster.all_see(dead, "dead"), 10)
 
 
-def test_why_tells_the_same_over_http_as_the_core(cluster: Cluster) -> None:
+def test_why_tells_the_same_over_http_as_the_core(cluster: VirtualCluster) -> None:
     cluster.crash("n3")
-    cluster.until(lambda: cluster.all_hold("n3", "dead"), 10 * ROUND + 2 * SUSPICION)
+    cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     agent = cluster.agents["n1"]
     assert agent.watch is not None
     app = create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None)
     status, answer = cluster.ask(app, "/v1/why/n3")
     known = reasons(agent.watch, "n3", agent.now_ns())
-    assert (status, answer) == (200, {"why": json.loads(json.dumps(known)), "told": told(known)})
+    assert (status, answer) == (
+        200,
+        {"why": json.loads(json.dumps(known)), "told": format_explanation(known)},
+    )
     assert answer["why"]["state"] == "dead"
     assert len(answer["why"]["accusers"]) >= 2
-    assert cluster.ask(app, "/v1/why/n33") == (404, {"error": "no node 'n33' is known here; did you mean 'n3'?"})
+    assert cluster.ask(app, "/v1/why/n33") == (
+        404,
+        {"error": "no node 'n33' is known here; did you mean 'n3'?"},
+    )
     agent.watch = None
-    assert cluster.ask(app, "/v1/why/n3") == (409, {"error": "failure detection is off (detector: none)"})
+    assert cluster.ask(app, "/v1/why/n3") == (
+        409,
+        {"error": "failure detection is off (detector: none)"},
+    )
 
 
 @pytest.mark.parametrize("state", ["alive", "dead"])
-def test_a_restarted_agent_is_accepted_at_once_from_a_new_port(cluster: Cluster, state: str) -> None:
+def test_a_restarted_agent_is_accepted_at_once_from_a_new_port(
+    cluster: VirtualCluster, state: str
+) -> None:
     cluster.crash("n3")
     if state == "dead":
-        cluster.until(lambda: cluster.all_hold("n3", "dead"), 10 * ROUND + 2 * SUSPICION)
+        cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     cluster.start("n3", generation=1000, port=7999)  # milliseconds later
 
     def shown(agent: Agent) -> list[tuple[int, str, str]]:
-        return [(node["generation"], node["address"], node["state"]) for node in view.nodes(agent) if node["name"] == "n3"]
+        return [
+            (node["generation"], node["address"], node["state"])
+            for node in machines.describe_nodes(agent)
+            if node["name"] == "n3"
+        ]
 
     everybody = cluster.agents.values()
-    cluster.until(lambda: all(shown(agent) == [(1000, "10.0.0.4:7999", "alive")] for agent in everybody), 10 * ROUND)
-    assert {by for by, _ in cluster.told("node restarted", "n3")} == {"n0", "n1", "n2", "n4", "n5"}
+    cluster.until(
+        lambda: all(shown(agent) == [(1000, "10.0.0.4:7999", "alive")] for agent in everybody),
+        10 * PERIOD_SECONDS,
+    )
+    assert {by for by, _ in cluster.find_reports("node restarted", "n3")} == {
+        "n0",
+        "n1",
+        "n2",
+        "n4",
+        "n5",
+    }
     cluster.reports.clear()
     cluster.wait(3 * SUSPICION)
-    assert cluster.well()
-    assert cluster.told("node suspected") == []
+    assert cluster.all_alive()
+    assert cluster.find_reports("node suspected") == []
 
 
-def test_a_machine_that_dies_soon_after_a_restart_of_its_agent_is_not_said_to_answer(cluster: Cluster) -> None:
-    place = str(cluster.place("n3"))
+def test_a_machine_that_dies_soon_after_a_restart_of_its_agent_is_not_said_to_answer(
+    cluster: VirtualCluster,
+) -> None:
+    place = str(cluster.address_of("n3"))
 
     def die(end: Callable[[str], None]) -> set[bool]:
         end("n3")
-        cluster.until(lambda: cluster.all_hold("n3", "dead"), 10 * ROUND + 2 * SUSPICION)
-        return {agent.refusing(place) for agent in cluster.agents.values()}
+        cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
+        return {agent.is_port_closed(place) for agent in cluster.agents.values()}
 
     assert True in die(cluster.kill)
     cluster.start("n3", generation=1000)
-    cluster.until(cluster.well, 10 * ROUND)
+    cluster.until(cluster.all_alive, 10 * PERIOD_SECONDS)
     cluster.closed.clear()
     assert die(cluster.crash) == {False}
 
 
-def test_a_machine_answers_as_long_as_it_does_though_its_agent_is_dead(cluster: Cluster) -> None:
-    place = str(cluster.place("n3"))
+def test_a_machine_answers_as_long_as_it_does_though_its_agent_is_dead(
+    cluster: VirtualCluster,
+) -> None:
+    place = str(cluster.address_of("n3"))
     cluster.kill("n3")
-    cluster.until(lambda: cluster.all_hold("n3", "dead"), 10 * ROUND + 2 * SUSPICION)
+    cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     cluster.wait(600)
-    assert all(agent.refusing(place) for agent in cluster.agents.values())
+    assert all(agent.is_port_closed(place) for agent in cluster.agents.values())
     cluster.closed.clear()
-    cluster.until(lambda: not any(agent.refusing(place) for agent in cluster.agents.values()), 200)
+    cluster.until(
+        lambda: not any(agent.is_port_closed(place) for agent in cluster.agents.values()), 200
+    )
 
 
-def test_machines_that_all_got_new_addresses_meet_again_by_one_call(cluster: Cluster) -> None:
+def test_machines_that_all_got_new_addresses_meet_again_by_one_call(
+    cluster: VirtualCluster,
+) -> None:
     """As with a new router: nobody is any more where the others know it."""
     cluster.move(**{name: f"10.9.0.{number}" for number, name in enumerate(cluster.agents, 1)})
     for name, agent in cluster.agents.items():
-        agent.move(cluster.place(name))
+        agent.set_address(cluster.address_of(name))
     cluster.wait(60)
-    assert all(agent.alone for agent in cluster.agents.values())
-    cluster.agents["n2"].greet(Address(EVERYBODY, 7946))
-    cluster.until(cluster.well, 60)
+    assert all(agent.is_alone for agent in cluster.agents.values())
+    cluster.agents["n2"].greet(Address(BROADCAST_HOST, 7946))
+    cluster.until(cluster.all_alive, 60)
 
 
-def test_who_leaves_is_believed_and_not_suspected(cluster: Cluster) -> None:
+def test_who_leaves_is_believed_and_not_suspected(cluster: VirtualCluster) -> None:
     cluster.run(cluster.leave("n3"))
     cluster.crash("n3")
-    took = cluster.until(lambda: cluster.all_hold("n3", "left"), 10 * ROUND)
-    assert took < 3 * ROUND
+    took = cluster.until(lambda: cluster.all_see("n3", "left"), 10 * PERIOD_SECONDS)
+    assert took < 3 * PERIOD_SECONDS
     cluster.wait(3 * SUSPICION)
-    assert cluster.told("node suspected") == cluster.told("node died") == []
-    assert {by for by, _ in cluster.told("node left", "n3")} == set(cluster.agents)
+    assert cluster.find_reports("node suspected") == cluster.find_reports("node died") == []
+    assert {by for by, _ in cluster.find_reports("node left", "n3")} == set(cluster.agents)
 
 
-def test_who_is_cut_off_for_a_while_refutes(cluster: Cluster) -> None:
+def test_who_is_cut_off_for_a_while_refutes(cluster: VirtualCluster) -> None:
     home = cluster.agents["n3"].identity.address
     cluster.cut = lambda source, target: home in (source, target)
-    cluster.until(lambda: any(cluster.state(by, "n3") == "suspect" for by in cluster.agents if by != "n3"), 10 * ROUND)
+    cluster.until(
+        lambda: any(cluster.state(by, "n3") == "suspect" for by in cluster.agents if by != "n3"),
+        10 * PERIOD_SECONDS,
+    )
     cluster.cut = lambda source, target: False
-    cluster.until(cluster.well, SUSPICION)
-    assert cluster.told("node died", "n3") == []
-    itself = [fields for by, fields in cluster.told("node refuted", "n3") if by == "n3"]
+    cluster.until(cluster.all_alive, SUSPICION)
+    assert cluster.find_reports("node died", "n3") == []
+    itself = [fields for by, fields in cluster.find_reports("node refuted", "n3") if by == "n3"]
     assert itself
-    assert itself[-1]["incarnation"] == view.why(cluster.agents["n3"], "n3")["incarnation"]  # type: ignore[index]
+    assert (
+        itself[-1]["incarnation"]
+        == machines.explain_state(cluster.agents["n3"], "n3")["incarnation"]
+    )  # type: ignore[index]
 
 
-def test_a_partition_heals_without_a_restart(cluster: Cluster) -> None:
+def test_a_partition_heals_without_a_restart(cluster: VirtualCluster) -> None:
     side = {cluster.agents[name].identity.address for name in ("n0", "n1", "n2")}
     cluster.cut = lambda source, target: (source in side) != (target in side)
     halves = (("n0", "n1", "n2"), ("n3", "n4", "n5"))
     apart = [(a, b) for a in halves[0] for b in halves[1]]
-    cluster.until(lambda: all(cluster.state(a, b) == cluster.state(b, a) == "dead" for a, b in apart), 20 * ROUND + 3 * SUSPICION)
+    cluster.until(
+        lambda: all(cluster.state(a, b) == cluster.state(b, a) == "dead" for a, b in apart),
+        20 * PERIOD_SECONDS + 3 * SUSPICION,
+    )
     cluster.wait(60)
     cluster.cut = lambda source, target: False
-    cluster.until(cluster.well, 10)
+    cluster.until(cluster.all_alive, 10)
 
 
-def test_a_machine_that_slept_holds_nobody_dead(cluster: Cluster) -> None:
+def test_a_machine_that_slept_holds_nobody_dead(cluster: VirtualCluster) -> None:
     cluster.loop.now += 600
     cluster.wait(3 * SUSPICION)
-    assert cluster.well()
-    assert cluster.told("node died") == []
-    late = [fields["late_seconds"] for _, fields in cluster.told("node stalled")]
+    assert cluster.all_alive()
+    assert cluster.find_reports("node died") == []
+    late = [fields["late_seconds"] for _, fields in cluster.find_reports("node stalled")]
     assert len(late) == 6
     assert all(599 < seconds <= 600 for seconds in late)
 
 
 def test_without_a_detector_nobody_is_judged(virtual_loop: Any) -> None:
-    agents = Cluster(virtual_loop, DetectionSettings(detector="none"))
+    agents = VirtualCluster(virtual_loop, DetectionSettings(detector="none"))
     agents.start("n0", "n1", "n2")
-    agents.wait(10 * ROUND)
+    agents.wait(10 * PERIOD_SECONDS)
     agents.crash("n2")
     agents.wait(60)
     assert {agents.state(by, name) for by in agents.agents for name in ("n0", "n1", "n2")} == {None}
     agent = agents.agents["n0"]
-    assert not agent.alone
-    page = prometheus.exposition(agent, agent.counters, this_machine())
+    assert not agent.is_alone
+    page = prometheus.render_metrics(agent, agent.counters, this_machine())
     assert "priomon_node_up{" not in page
     assert 'priomon_node_cpu_ratio{node="n2"}' in page
 
 
-def test_an_agent_whose_peers_are_all_dead_is_alone_and_tries_what_it_remembers(cluster: Cluster) -> None:
+def test_an_agent_whose_peers_are_all_dead_is_alone_and_tries_what_it_remembers(
+    cluster: VirtualCluster,
+) -> None:
     agent = cluster.agents["n5"]
-    assert not agent.alone
-    assert not agent.cut_off
+    assert not agent.is_alone
+    assert not agent.is_cut_off
     others = [cluster.agents[name].identity.address for name in ("n0", "n1", "n2", "n3", "n4")]
     for name in ("n0", "n1", "n2", "n3", "n4"):
         cluster.crash(name)
-    cluster.until(lambda: agent.alone, 40 * ROUND + 6 * SUSPICION)
-    assert agent.cut_off
+    cluster.until(lambda: agent.is_alone, 40 * PERIOD_SECONDS + 6 * SUSPICION)
+    assert agent.is_cut_off
     assert set(agent.peers.list) >= set(others)
 
 
 def test_who_is_forgotten_is_no_known_peer_any_more(virtual_loop: Any) -> None:
-    agents = Cluster(virtual_loop, replace(DETECTION, tombstone=30 * SECOND))
+    agents = VirtualCluster(virtual_loop, replace(DETECTION, tombstone=30 * SECOND))
     agents.start("n0", "n1", "n2")
-    agents.until(agents.well, 20 * ROUND)
+    agents.until(agents.all_alive, 20 * PERIOD_SECONDS)
     home = agents.agents["n2"].identity.address
     agents.crash("n2")
-    agents.until(lambda: agents.all_hold("n2", "dead"), 10 * ROUND + 2 * SUSPICION)
+    agents.until(lambda: agents.all_see("n2", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     assert all(home in agent.peers.known for agent in agents.agents.values())
     agents.wait(31)
     assert all(home not in agent.peers.known for agent in agents.agents.values())
 
 
 def test_the_first_node_of_a_cluster_is_alone_but_not_cut_off(virtual_loop: Any) -> None:
-    agents = Cluster(virtual_loop)
+    agents = VirtualCluster(virtual_loop)
     agents.start("n0")
     agents.wait(60)
-    assert agents.agents["n0"].alone
-    assert not agents.agents["n0"].cut_off
+    assert agents.agents["n0"].is_alone
+    assert not agents.agents["n0"].is_cut_off
 
 
-def test_two_machines_of_one_name_are_both_shown_and_told(cluster: Cluster) -> None:
+def test_two_machines_of_one_name_are_both_shown_and_told(cluster: VirtualCluster) -> None:
     elder = cluster.agents["n3"]
     cluster.start("n3", generation=2, port=7947)
     others = [agent for name, agent in cluster.agents.items() if name != "n3"]
     both = {("n3", "10.0.0.4:7947", "alive"), ("n3@10.0.0.4:7946", "10.0.0.4:7946", "alive")}
 
     def shown(agent: Agent) -> bool:
-        return both <= {(node["name"], node["address"], node["state"]) for node in view.nodes(agent)}
+        return both <= {
+            (node["name"], node["address"], node["state"])
+            for node in machines.describe_nodes(agent)
+        }
 
-    cluster.until(lambda: all(map(shown, (elder, *others))), 20 * ROUND)
-    assert [agent.counters["name_conflicts"] for agent in (elder, *cluster.agents.values())] == [1, *[0] * 6]
-    assert view.status(elder)["namesake"] == "10.0.0.4:7947" and view.status(others[0])["namesake"] is None
-    ((by, fields),) = cluster.told("another node has this node's name")
+    cluster.until(lambda: all(map(shown, (elder, *others))), 20 * PERIOD_SECONDS)
+    assert [agent.counters["name_conflicts"] for agent in (elder, *cluster.agents.values())] == [
+        1,
+        *[0] * 6,
+    ]
+    assert (
+        machines.describe_agent(elder)["namesake"] == "10.0.0.4:7947"
+        and machines.describe_agent(others[0])["namesake"] is None
+    )
+    ((by, fields),) = cluster.find_reports("another node has this node's name")
     assert (by, fields["address"], fields["called"]) == ("n3", "10.0.0.4:7947", "n3@10.0.0.4:7946")
-    assert not cluster.told("node died")
+    assert not cluster.find_reports("node died")
 
 
-def test_a_false_address_is_found_out_by_whoever_hears_its_owner(cluster: Cluster) -> None:
+def test_a_false_address_is_found_out_by_whoever_hears_its_owner(cluster: VirtualCluster) -> None:
     deceived, victim = cluster.agents["n1"], cluster.agents["n0"]
     slot = deceived.replica.known(victim.identity.key)
-    deceived.replica.holdings.name(slot, replace(victim.identity, address=Address("10.9.9.9", 7946)))
-    cluster.until(lambda: deceived.replica.holdings.current("n0") == victim.identity, 30 * ROUND)
+    deceived.replica.latest.set_identity(
+        slot, replace(victim.identity, address=Address("10.9.9.9", 7946))
+    )
+    cluster.until(
+        lambda: deceived.replica.latest.current("n0") == victim.identity, 30 * PERIOD_SECONDS
+    )
 
 
-def test_a_start_after_one_with_the_clock_ahead_is_seen(cluster: Cluster) -> None:
+def test_a_start_after_one_with_the_clock_ahead_is_seen(cluster: VirtualCluster) -> None:
     cluster.crash("n3")
     cluster.start("n3", generation=1000)
-    cluster.until(cluster.well, 20 * ROUND)
+    cluster.until(cluster.all_alive, 20 * PERIOD_SECONDS)
     cluster.run(cluster.leave("n3"))
     cluster.crash("n3")
     cluster.start("n3", generation=50)
-    cluster.until(cluster.well, 20 * ROUND)
+    cluster.until(cluster.all_alive, 20 * PERIOD_SECONDS)
     assert cluster.agents["n3"].identity.generation == 1001
     assert cluster.agents["n3"].counters["name_conflicts"] == 0
-    ((_, fields),) = cluster.told("new identity")
-    assert fields == {"name": "n3", "generation": 1001, "reason": "others knew a younger generation of it"}
+    ((_, fields),) = cluster.find_reports("new identity")
+    assert fields == {
+        "name": "n3",
+        "generation": 1001,
+        "reason": "others knew a younger generation of it",
+    }
 
 
 def test_without_a_detector_two_machines_of_one_name_are_both_shown(virtual_loop: Any) -> None:
-    cluster = Cluster(virtual_loop, DetectionSettings(detector="none"))
+    cluster = VirtualCluster(virtual_loop, DetectionSettings(detector="none"))
     cluster.start("n0", "n1", "n2")
-    cluster.wait(20 * ROUND)
+    cluster.wait(20 * PERIOD_SECONDS)
     cluster.start("n2", generation=2, port=7947)
     shown = {"n0", "n1", "n2", "n2@10.0.0.3:7946"}
-    cluster.until(lambda: all({node["name"] for node in view.nodes(agent)} == shown for agent in cluster.agents.values()), 30 * ROUND)
+    cluster.until(
+        lambda: all(
+            {node["name"] for node in machines.describe_nodes(agent)} == shown
+            for agent in cluster.agents.values()
+        ),
+        30 * PERIOD_SECONDS,
+    )
 
 
-def test_nobody_misses_the_name_that_a_machine_had_while_another_one_used_its_own(cluster: Cluster) -> None:
+def test_nobody_misses_the_name_that_a_machine_had_while_another_one_used_its_own(
+    cluster: VirtualCluster,
+) -> None:
     def follow(agent: Agent) -> None:
         alerts = SimpleNamespace(outages=SimpleNamespace(lost=False))
         program: Any = SimpleNamespace(agent=agent, alerts=alerts, called=agent.identity.name)
-        cluster.loop.create_task(each_second(partial(Program._see_members, program)))
+        cluster.loop.create_task(call_each_second(partial(Program._see_members, program)))
 
     elder = cluster.agents["n3"]
     for agent in cluster.agents.values():
         follow(agent)
     cluster.start("n3", generation=2, port=7947)
-    cluster.until(lambda: elder.identity.name == "n3@10.0.0.4:7946", 20 * ROUND)
+    cluster.until(lambda: elder.identity.name == "n3@10.0.0.4:7946", 20 * PERIOD_SECONDS)
     cluster.wait(5)
     cluster.run(cluster.leave("n3"))
     cluster.wait(1)
@@ -328,61 +419,84 @@ def test_nobody_misses_the_name_that_a_machine_had_while_another_one_used_its_ow
     cluster.until(lambda: elder.identity.name == "n3", 90)
     cluster.wait(10)
     for agent in (elder, *cluster.agents.values()):
-        assert sorted(node["name"] for node in view.nodes(agent)) == [f"n{i}" for i in range(6)]
+        assert sorted(node["name"] for node in machines.describe_nodes(agent)) == [
+            f"n{i}" for i in range(6)
+        ]
 
 
-def test_accusers_keep_their_names_when_they_restart(cluster: Cluster) -> None:
+def test_accusers_keep_their_names_when_they_restart(cluster: VirtualCluster) -> None:
     def named() -> list[str]:
-        found: Any = view.why(cluster.agents["n0"], "n3")
-        return [each["name"] for each in found["accusers"]] + [each["path"] for each in found["contacts"]]
+        found: Any = machines.explain_state(cluster.agents["n0"], "n3")
+        return [each["name"] for each in found["accusers"]] + [
+            each["path"] for each in found["contacts"]
+        ]
 
     cluster.crash("n3")
-    cluster.until(lambda: cluster.all_hold("n3", "dead"), 20 * ROUND + SUSPICION)
+    cluster.until(lambda: cluster.all_see("n3", "dead"), 20 * PERIOD_SECONDS + SUSPICION)
     before = named()
     for name in ("n1", "n2", "n4", "n5"):
         cluster.crash(name)
         cluster.start(name, generation=100)
-        cluster.wait(20 * ROUND)
+        cluster.wait(20 * PERIOD_SECONDS)
     assert named() == before
     watch, now = cluster.agents["n0"].watch, cluster.agents["n0"].now_ns()
     assert watch is not None
-    assert {each["name"] for each in reasons(watch, "n3", now)["accusers"]} - {"n0"} == {"another machine"}  # without former names
+    # Without former names.
+    assert {each["name"] for each in reasons(watch, "n3", now)["accusers"]} - {"n0"} == {
+        "another machine"
+    }
 
 
 @pytest.mark.parametrize(("former", "called"), [({0xC0FFEE: "n9"}, "n9"), ({}, "another machine")])
-def test_events_never_name_an_accuser_by_its_key(cluster: Cluster, former: dict[int, str], called: str) -> None:
+def test_events_never_name_an_accuser_by_its_key(
+    cluster: VirtualCluster, former: dict[int, str], called: str
+) -> None:
     agent = cluster.agents["n0"]
     agent.former_names.update(former)
     assert agent.watch is not None
     for state in (State.SUSPECT, State.DEAD):
-        agent.watch.membership.hear(Claim(cluster.agents["n3"].identity.key, state, 0, 0xC0FFEE), agent.now_ns())
+        agent.watch.membership.apply_claim(
+            Claim(cluster.agents["n3"].identity.key, state, 0, 0xC0FFEE), agent.now_ns()
+        )
     agent.flush()
-    assert cluster.told("node suspected") == [("n0", {"name": "n3", "accuser": called, "rule": f"told by {called}"})]
-    assert cluster.told("node died") == [("n0", {"name": "n3", "rule": f"told by {called}"})]
+    assert cluster.find_reports("node suspected") == [
+        ("n0", {"name": "n3", "accuser": called, "rule": f"told by {called}"})
+    ]
+    assert cluster.find_reports("node died") == [
+        ("n0", {"name": "n3", "rule": f"told by {called}"})
+    ]
 
 
-def test_datagrams_can_be_sent_as_soon_as_the_network_is_back(cluster: Cluster) -> None:
+def test_datagrams_can_be_sent_as_soon_as_the_network_is_back(cluster: VirtualCluster) -> None:
     agent = cluster.agents["n2"]
-    cluster.unroutable = {cluster.place(name) for name in cluster.agents}
-    cluster.until(lambda: [problem.what for problem in problems(agent)] == ["datagrams cannot be sent"], 10)
+    cluster.unroutable = {cluster.address_of(name) for name in cluster.agents}
+    cluster.until(
+        lambda: [problem.what for problem in find_problems(agent)] == ["datagrams cannot be sent"],
+        10,
+    )
     cluster.unroutable = set()
-    cluster.until(lambda: not problems(agent), 5 * ROUND)
+    cluster.until(lambda: not find_problems(agent), 5 * PERIOD_SECONDS)
 
 
-def test_datagrams_can_be_read_as_soon_as_their_sender_is_put_right(cluster: Cluster) -> None:
-    cluster.agents["n2"].enter("other")
-    cluster.until(lambda: bool(problems(cluster.agents["n0"])), 30)
-    cluster.agents["n2"].enter("test")
-    cluster.until(lambda: not problems(cluster.agents["n0"]), 10)
+def test_datagrams_can_be_read_as_soon_as_their_sender_is_put_right(
+    cluster: VirtualCluster,
+) -> None:
+    cluster.agents["n2"].set_cluster("other")
+    cluster.until(lambda: bool(find_problems(cluster.agents["n0"])), 30)
+    cluster.agents["n2"].set_cluster("test")
+    cluster.until(lambda: not find_problems(cluster.agents["n0"]), 10)
 
 
 def test_an_urgent_update_leaves_before_a_round_moves_its_slot(virtual_loop: Any) -> None:
-    cluster, errors = Cluster(virtual_loop), []
+    cluster, errors = VirtualCluster(virtual_loop), []
     cluster.start("n0", "n1")
-    agent, metrics = cluster.agents["n0"], (Metric("pressure", "bar", 1.0, Priority.CRITICAL, filter="none"),)
-    agent.caught = lambda _, error: errors.append(error)
+    agent, metrics = (
+        cluster.agents["n0"],
+        (Metric("pressure", "bar", 1.0, Priority.CRITICAL, filter="none"),),
+    )
+    agent.on_error = lambda _, error: errors.append(error)
     cluster.values["n0"] = (5.0,)
-    agent.describe(metrics, describe(metrics))
+    agent.set_description(metrics, format_description(metrics))
     cluster.wait(10)
     for key in range(1, 4):  # named and never introduced, so a round removes them
         agent.replica.slot(key)

@@ -1,17 +1,19 @@
-"""Random fleets of agents with metrics, tags, releases and networks of their own; `python -m tests.node.fleets` examines many."""
+"""Random fleets of agents with metrics, tags, releases and networks of their own; `python -m
+tests.support.fleets` examines many.
+"""
 
 import pytest
 
 from priomon_core.config import GossipSettings
 from priomon_core.metrics import SWAP
-from priomon_node.web import view
-from tests.node.fleets import CALM, Fleet, examine
-from tests.node.virtual_cluster import Cluster, VirtualLoop
+from priomon_node import machines
+from tests.support.fleets import CALM, Fleet, check_fleet
+from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
 
 @pytest.mark.parametrize("seed", range(1, 13))
 def test_all_see_of_each_other_what_each_one_is(seed: int) -> None:
-    assert examine(seed) == ""
+    assert check_fleet(seed) == ""
 
 
 def test_a_fleet_that_does_not_agree_is_noticed(virtual_loop: VirtualLoop) -> None:
@@ -23,8 +25,10 @@ def test_a_fleet_that_does_not_agree_is_noticed(virtual_loop: VirtualLoop) -> No
 
 
 @pytest.mark.parametrize("generation", range(1, 5))
-def test_metered_agents_that_start_together_soon_hear_of_every_alarm(virtual_loop: VirtualLoop, generation: int) -> None:
-    cluster = Cluster(virtual_loop, gossip=GossipSettings())
+def test_metered_agents_that_start_together_soon_hear_of_every_alarm(
+    virtual_loop: VirtualLoop, generation: int
+) -> None:
+    cluster = VirtualCluster(virtual_loop, gossip=GossipSettings())
     names = [f"n{number}" for number in range(20)]
     cluster.values.default_factory = lambda: (10.0,)
     cluster.start(*names, generation=generation, metrics=[SWAP], budget=10_000_000)
@@ -34,8 +38,12 @@ def test_metered_agents_that_start_together_soon_hear_of_every_alarm(virtual_loo
         cluster.values[name] = (95.0,)
 
         def swap(agent: str, name: str = name) -> float:
-            value: float = view.nodes(cluster.agents[agent], name)[0]["metrics"]["swap"]["value"]
+            value: float = machines.describe_nodes(cluster.agents[agent], name)[0]["metrics"][
+                "swap"
+            ]["value"]
             return value
 
         cluster.until(lambda: min(map(swap, names)) > 90, 3.0)
-    assert max(agent.interface_bytes - spent[name] for name, agent in cluster.agents.items()) < 5_000
+    assert (
+        max(agent.interface_bytes - spent[name] for name, agent in cluster.agents.items()) < 5_000
+    )

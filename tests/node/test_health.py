@@ -8,7 +8,17 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.identity import Address
-from priomon_node.health import RETURNED, SILENT, UNHEARD, UNREAD, UNSENT, DatagramErrors, Problem, problems, stuck
+from priomon_node.health import (
+    BOUNCED,
+    NO_ANSWER,
+    NO_ANSWER_CAUSES,
+    SEND_FAILED,
+    UNREADABLE,
+    DatagramErrors,
+    Problem,
+    find_problems,
+    stuck_reason,
+)
 
 
 @pytest.mark.parametrize(
@@ -21,13 +31,18 @@ from priomon_node.health import RETURNED, SILENT, UNHEARD, UNREAD, UNSENT, Datag
         (SECOND // 50, 4.9, None),  # a busy machine may hold up fast rounds
     ],
 )
-def test_an_agent_is_stuck_after_some_periods_without_a_round(period: int, silent: float, reason: str | None) -> None:
+def test_an_agent_is_stuck_after_some_periods_without_a_round(
+    period: int, silent: float, reason: str | None
+) -> None:
     agent = SimpleNamespace(period=period, last_round=7, now_ns=lambda: 7 + round(silent * SECOND))
-    assert stuck(agent) == reason
+    assert stuck_reason(agent) == reason
 
 
 def test_an_agent_that_rests_on_purpose_is_not_stuck() -> None:
-    assert stuck(SimpleNamespace(period=SECOND, last_round=None, now_ns=lambda: 1 << 60)) is None
+    assert (
+        stuck_reason(SimpleNamespace(period=SECOND, last_round=None, now_ns=lambda: 1 << 60))
+        is None
+    )
 
 
 PEER = Address("10.0.0.2", 7946)
@@ -40,7 +55,12 @@ class Lonely:
     last_heard = 0
 
     def __init__(
-        self, now: float, *noted: tuple[str, str, float], peers: tuple[Address, ...] = (PEER,), period: int = SECOND, pace: int = 0
+        self,
+        now: float,
+        *noted: tuple[str, str, float],
+        peers: tuple[Address, ...] = (PEER,),
+        period: int = SECOND,
+        pace: int = 0,
     ) -> None:
         self.replica = SimpleNamespace(key=1, pace=lambda _: pace)
         self.now, self.peers, self.period = round(now * SECOND), SimpleNamespace(list=peers), period
@@ -48,7 +68,7 @@ class Lonely:
         self.datagram_errors = DatagramErrors()
         self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
         for what, cause, at in noted:
-            self.datagram_errors.note(what, cause, str(PEER), round(at * SECOND))
+            self.datagram_errors.record(what, cause, str(PEER), round(at * SECOND))
 
     def now_ns(self) -> int:
         return self.now
@@ -63,50 +83,69 @@ def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
     ("agent", "expected"),
     [
         (Lonely(30), []),
-        (Lonely(31), [(SILENT, "", str(PEER), UNHEARD)]),
+        (Lonely(31), [(NO_ANSWER, "", str(PEER), NO_ANSWER_CAUSES)]),
         (Lonely(60, period=20 * SECOND), []),
         (Lonely(1200, pace=600 * SECOND), []),
-        (Lonely(1201, pace=600 * SECOND), [(SILENT, "", str(PEER), UNHEARD)]),
-        (Lonely(31, peers=()), [(SILENT, "", "", "no name of a seed resolves")]),
+        (Lonely(1201, pace=600 * SECOND), [(NO_ANSWER, "", str(PEER), NO_ANSWER_CAUSES)]),
+        (Lonely(31, peers=()), [(NO_ANSWER, "", "", "no name of a seed resolves")]),
         (
-            Lonely(31, *times(4, UNSENT, "EPERM")),
+            Lonely(31, *times(4, SEND_FAILED, "EPERM")),
             [
-                (UNSENT, "EPERM", str(PEER), "a firewall on this machine blocks UDP"),
-                (SILENT, "EPERM", str(PEER), "a firewall on this machine blocks UDP"),
+                (SEND_FAILED, "EPERM", str(PEER), "a firewall on this machine blocks UDP"),
+                (NO_ANSWER, "EPERM", str(PEER), "a firewall on this machine blocks UDP"),
             ],
         ),
         (
-            Lonely(10, *times(4, UNSENT, "EACCES")),  # a single peer may be to blame
-            [(UNSENT, "EACCES", str(PEER), "a route of this machine prohibits it, or that is a broadcast address, which no agent has")],
+            Lonely(10, *times(4, SEND_FAILED, "EACCES")),  # a single peer may be to blame
+            [
+                (
+                    SEND_FAILED,
+                    "EACCES",
+                    str(PEER),
+                    (
+                        "a route of this machine prohibits it, or that is a broadcast address, "
+                        "which no agent has"
+                    ),
+                )
+            ],
         ),
-        (Lonely(31, *times(4, RETURNED, "ECONNREFUSED")), [(SILENT, "ECONNREFUSED", str(PEER), "no agent runs at that address")]),
-        (Lonely(10, *times(3, UNREAD, "plain")), []),  # strays
-        (Lonely(10, *times(4, UNREAD, "plain")), [(UNREAD, "plain", str(PEER), "their sender has no key")]),
-        (Lonely(10, *times(9, UNREAD, "malformed")), []),  # nothing to be done about it
-        (Lonely(10, *times(9, RETURNED, "ECONNREFUSED")), []),  # others die
+        (
+            Lonely(31, *times(4, BOUNCED, "ECONNREFUSED")),
+            [(NO_ANSWER, "ECONNREFUSED", str(PEER), "no agent runs at that address")],
+        ),
+        (Lonely(10, *times(3, UNREADABLE, "plain")), []),  # strays
+        (
+            Lonely(10, *times(4, UNREADABLE, "plain")),
+            [(UNREADABLE, "plain", str(PEER), "their sender has no key")],
+        ),
+        (Lonely(10, *times(9, UNREADABLE, "malformed")), []),  # nothing to be done about it
+        (Lonely(10, *times(9, BOUNCED, "ECONNREFUSED")), []),  # others die
     ],
 )
 def test_what_keeps_an_agent_from_its_peers(agent: Lonely, expected: list[Problem]) -> None:
-    assert problems(agent) == expected
+    assert find_problems(agent) == expected
 
 
 def test_what_went_wrong_is_over_after_a_minute_and_begins_anew() -> None:
-    agent = Lonely(63.1, *times(4, UNREAD, "plain"))
+    agent = Lonely(63.1, *times(4, UNREADABLE, "plain"))
     agent.last_heard = agent.now
-    assert problems(agent) == []
-    agent.datagram_errors.note(UNREAD, "plain", "10.0.0.3:1", agent.now)
-    assert problems(agent) == []
+    assert find_problems(agent) == []
+    agent.datagram_errors.record(UNREADABLE, "plain", "10.0.0.3:1", agent.now)
+    assert find_problems(agent) == []
 
 
 def test_an_agent_that_rests_has_no_problems() -> None:
     agent = Lonely(3600)
     agent.last_round = None
-    assert problems(agent) == []
+    assert find_problems(agent) == []
 
 
 def test_a_problem_with_one_peer_stays_while_others_work() -> None:
-    agent = Lonely(10, *times(4, UNSENT, "EACCES"), *times(4, UNREAD, "plain"))
-    agent.datagram_errors.note(UNREAD, "plain", "10.0.0.3:7946", agent.now)
-    for what in (UNSENT, UNREAD):
-        agent.datagram_errors.end(what, "10.0.0.3:7946")
-    assert [(problem.what, problem.peer) for problem in problems(agent)] == [(UNSENT, str(PEER)), (UNREAD, str(PEER))]
+    agent = Lonely(10, *times(4, SEND_FAILED, "EACCES"), *times(4, UNREADABLE, "plain"))
+    agent.datagram_errors.record(UNREADABLE, "plain", "10.0.0.3:7946", agent.now)
+    for what in (SEND_FAILED, UNREADABLE):
+        agent.datagram_errors.clear(what, "10.0.0.3:7946")
+    assert [(problem.what, problem.peer) for problem in find_problems(agent)] == [
+        (SEND_FAILED, str(PEER)),
+        (UNREADABLE, str(PEER)),
+    ]

@@ -1,7 +1,9 @@
-"""The neighbour that says anything: a member of the cluster that holds the key, and lies or is broken in every way that the format allows.
+"""The neighbour that says anything: a member of the cluster that holds the key, and lies or is
+broken in every way that the format allows.
 
-Each seed is another story. For more of them: SEEDS=10000 .venv/bin/python -m pytest -n auto -m verify tests/node/test_liar.py
-That takes half an hour of one core once `make compile` has run, and twice as long before.
+Each seed is another story. For more of them: SEEDS=10000 .venv/bin/python -m pytest -n auto -m
+verify tests/node/test_liar.py That takes half an hour of one core once `make compile` has run, and
+twice as long before.
 """
 
 from __future__ import annotations
@@ -20,24 +22,24 @@ from typing import Any
 
 import pytest
 
+from priomon_core.cluster.notifier import Notifier
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.identity import Address, Identity
 from priomon_core.messages import State
 from priomon_core.metrics import MAX_METRICS
-from priomon_core.notifier import Notifier
 from priomon_core.replica import AgentReplica
+from priomon_node import machines
 from priomon_node.agent import Agent
-from priomon_node.alerts.alerts import Alerts
-from priomon_node.alerts.rules import BUILT_IN as RULES
-from priomon_node.alerts.shared import Shared
-from priomon_node.history.blocks import TIERS, chart, condense
+from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.shared_config import SharedConfig
+from priomon_node.history.blocks import TIERS, build_chart, downsample
 from priomon_node.history.recorder import Recorder
-from priomon_node.web import view
-from priomon_node.web.prometheus import exposition
-from priomon_node.web.view import overview
+from priomon_node.machines import build_overview
+from priomon_node.settings.rules import BUILT_IN_RULES as RULES
+from priomon_node.web.prometheus import render_metrics
 from tests.node.conftest import MACHINE
-from tests.node.liar import Liar
-from tests.node.virtual_cluster import Cluster, VirtualLoop
+from tests.support.liar import Liar
+from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
 HONEST = ("n0", "n1", "n2", "n3")
 LIES = 100
@@ -50,28 +52,30 @@ class Onlooker:
 
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
-        self._alerts = Alerts(agent, RULES, lambda *_, **__: None)
+        self._alerts = AlertEvaluator(agent, RULES, lambda *_, **__: None)
         messenger: Any = SimpleNamespace(use=lambda *_: None)
-        self._shared = Shared(agent, self._alerts, messenger, lambda: None)
+        self._shared = SharedConfig(agent, self._alerts, messenger, lambda: None)
         self._notifier = Notifier(agent.node, self._alerts.outages)
         self._recorder = Recorder(agent, lambda: agent.now_ns())
 
     def look(self) -> None:
         """Do once what these do again and again."""
         agent = self._agent
-        agent.roll.look(agent.now_ns(), agent.now_ns() // SECOND, tells=not self._alerts.outages.lost)
-        self._shared.heed()
+        agent.registry.update(
+            agent.now_ns(), agent.now_ns() // SECOND, tells=not self._alerts.outages.lacks_majority
+        )
+        self._shared.apply()
         self._alerts.evaluate()
-        told = self._notifier.due(self._alerts.opinions(), agent.now_ns())
-        self._notifier.told(told, agent.now_ns())
+        told = self._notifier.due_changes(self._alerts.opinions(), agent.now_ns())
+        self._notifier.mark_sent(told, agent.now_ns())
         agent.flush()
-        overview(agent, self._alerts.notices())
-        exposition(agent, agent.counters, MACHINE)
-        for node in view.nodes(agent):
-            view.why(agent, node["name"])
-            if blocks := self._recorder.open(node["name"]):
-                chart(blocks, 0, 300, 10)
-                condense(blocks, TIERS[1])
+        build_overview(agent, self._alerts.notices())
+        render_metrics(agent, agent.counters, MACHINE)
+        for node in machines.describe_nodes(agent):
+            machines.explain_state(agent, node["name"])
+            if blocks := self._recorder.open_blocks(node["name"]):
+                build_chart(blocks, 0, 300, 10)
+                downsample(blocks, TIERS[1])
 
 
 class Scene:
@@ -81,8 +85,10 @@ class Scene:
         self.loop = VirtualLoop()
         asyncio.set_event_loop(self.loop)
         self.caught: list[Any] = []
-        self.loop.set_exception_handler(lambda _, context: self.caught.append(context.get("exception") or context))
-        self.cluster = Cluster(self.loop, DetectionSettings(), GossipSettings(period=SECOND))
+        self.loop.set_exception_handler(
+            lambda _, context: self.caught.append(context.get("exception") or context)
+        )
+        self.cluster = VirtualCluster(self.loop, DetectionSettings(), GossipSettings(period=SECOND))
         self.cluster.start(*HONEST)
         self.agents = [self.cluster.agents[name] for name in HONEST]
         self.cluster.wait(8)
@@ -96,7 +102,9 @@ class Scene:
         """Say so many things to honest agents, to all or to some."""
         for number in range(lies):
             target = self._random.choice(deceived or self.agents)
-            self.cluster.carry(self.liar.says(), Address("10.0.0.10", 7946), target.identity.address)
+            self.cluster.deliver(
+                self.liar.says(), Address("10.0.0.10", 7946), target.identity.address
+            )
             self.cluster.wait(EVERY)
             if number % 10 == 0:
                 self.onlookers[number // 10 % len(self.onlookers)].look()
@@ -109,15 +117,29 @@ class Scene:
                 own, slot = other.identity, observer.replica.known(other.identity.key)
                 if slot is None or not observer.replica.versions[slot]:
                     found.append(f"{observer.identity.name} does not know {own.name}")
-                elif observer.replica.holdings.identity(slot) != own:
-                    found.append(f"{observer.identity.name} takes {own} for {observer.replica.holdings.identity(slot)}")
-                elif observer.watch is not None and observer.watch.membership.state(own.key) != State.ALIVE:
-                    found.append(f"{observer.identity.name} holds {own.name} for {observer.watch.membership.state(own.key).name}")
+                elif observer.replica.latest.identity(slot) != own:
+                    found.append(
+                        f"{observer.identity.name} takes {own} for "
+                        f"{observer.replica.latest.identity(slot)}"
+                    )
+                elif (
+                    observer.watch is not None
+                    and observer.watch.membership.state(own.key) != State.ALIVE
+                ):
+                    found.append(
+                        f"{observer.identity.name} holds {own.name} for "
+                        f"{observer.watch.membership.state(own.key).name}"
+                    )
                 else:
-                    levels = dict(observer.replica.values.changes(slot, 0, observer.replica.versions[slot]))
+                    levels = dict(
+                        observer.replica.values.changes(slot, 0, observer.replica.versions[slot])
+                    )
                     true = dict(other.replica.values.changes(other.replica.own, 0, 1 << 30))
                     if any(levels.get(metric, level) != level for metric, level in true.items()):
-                        found.append(f"{observer.identity.name} sees {levels} of {own.name}, which has {true}")
+                        found.append(
+                            f"{observer.identity.name} sees {levels} of {own.name}, "
+                            f"which has {true}"
+                        )
         return found
 
 
@@ -166,23 +188,37 @@ def containers(agent: Agent, but: Sequence[object]) -> Iterator[tuple[int, objec
         if isinstance(one, (dict, list, set, deque, array)):
             yield len(one), one
         for each in gc.get_referents(one):
-            if id(each) not in seen and not isinstance(each, (type, ModuleType, FunctionType, BuiltinFunctionType, COMPILED, CACHE)):
+            if id(each) not in seen and not isinstance(
+                each, (type, ModuleType, FunctionType, BuiltinFunctionType, COMPILED, CACHE)
+            ):
                 seen.add(id(each))
                 waiting.append(each)
 
 
 def test_memory_stays_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whatever is said, nothing in an agent outgrows the limits, which are lowered here to be reached soon."""
+    """Whatever is said, nothing in an agent outgrows the limits, which are lowered here to be
+    reached soon.
+    """
     most = 10
-    for module in [module for name, module in sys.modules.items() if name.startswith(("priomon_core.", "priomon_node."))]:
+    for module in [
+        module
+        for name, module in sys.modules.items()
+        if name.startswith(("priomon_core.", "priomon_node."))
+    ]:
         for name, limit in vars(module).items():
             if name.startswith("MOST_") and isinstance(limit, int) and limit > most:
                 monkeypatch.setattr(module, name, most)
     scene = Scene(1)
     try:
         scene.lie(600, scene.agents[:1])
-        sizes = [(size, one) for size, one in containers(scene.agents[0], (scene.cluster, scene.loop))]
-        assert [one for size, one in sizes if size > most * (MAX_METRICS if isinstance(one, array) else 4)] == []
+        sizes = [
+            (size, one) for size, one in containers(scene.agents[0], (scene.cluster, scene.loop))
+        ]
+        assert [
+            one
+            for size, one in sizes
+            if size > most * (MAX_METRICS if isinstance(one, array) else 4)
+        ] == []
         assert (
             len([size for size, _ in sizes if size >= most]) > 5
         )  # the limits were reached; compiled objects show only some of their parts

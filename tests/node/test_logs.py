@@ -8,7 +8,13 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from priomon_node.logs import BURST, MOST_KINDS, REFILL, Log, RateLimit
+from priomon_node.logs import (
+    MAX_BUCKETS,
+    RATE_LIMIT_BURST,
+    RATE_LIMIT_REFILL_SECONDS,
+    Log,
+    RateLimit,
+)
 
 
 @pytest.fixture(autouse=True)
@@ -48,7 +54,10 @@ def test_text_is_one_line_whatever_a_peer_sends() -> None:
     logged = Logged("text")
     logged.log.error("bad\nname", name="x\r\n2026-01-01 error: forged\x1b[31m")
     (line,) = logged.stream.getvalue().splitlines()
-    assert line.split("Z ", 1)[1] == "error priomon_node: bad\\nname name=x\\r\\n2026-01-01 error: forged\\x1b[31m"
+    assert (
+        line.split("Z ", 1)[1]
+        == "error priomon_node: bad\\nname name=x\\r\\n2026-01-01 error: forged\\x1b[31m"
+    )
 
 
 def test_what_is_logged_says_is_not_overruled_by_a_field() -> None:
@@ -72,7 +81,12 @@ def test_a_traceback_is_kept(form: str) -> None:
 
 def test_levels() -> None:
     logged = Logged(level="warning")
-    say: list[Callable[..., None]] = [logged.log.debug, logged.log.info, logged.log.warning, logged.log.error]
+    say: list[Callable[..., None]] = [
+        logged.log.debug,
+        logged.log.info,
+        logged.log.warning,
+        logged.log.error,
+    ]
     for number, at in enumerate(say):
         at(f"message {number}")
     assert [entry["message"] for entry in logged.entries] == ["message 2", "message 3"]
@@ -80,46 +94,53 @@ def test_levels() -> None:
 
 def test_a_flood_is_counted_and_does_not_silence_others() -> None:
     logged = Logged()
-    for number in range(BURST + 7):
+    for number in range(RATE_LIMIT_BURST + 7):
         logged.log.info("datagram dropped", source=number)
     logged.log.info("joined")
-    assert [entry.get("source", entry["message"]) for entry in logged.entries] == [*range(BURST), "joined"]
-    logged.now = REFILL
+    assert [entry.get("source", entry["message"]) for entry in logged.entries] == [
+        *range(RATE_LIMIT_BURST),
+        "joined",
+    ]
+    logged.now = RATE_LIMIT_REFILL_SECONDS
     logged.log.info("datagram dropped", source=99)
     logged.log.info("datagram dropped", source=100)
-    logged.now = 2 * REFILL
+    logged.now = 2 * RATE_LIMIT_REFILL_SECONDS
     logged.log.info("datagram dropped", source=101)
-    told = [(entry["source"], entry["suppressed"]) for entry in logged.entries if "suppressed" in entry]
+    told = [
+        (entry["source"], entry["suppressed"]) for entry in logged.entries if "suppressed" in entry
+    ]
     assert told == [(99, 7), (101, 1)]
 
 
 def test_a_long_rest_fills_the_bucket_and_no_more() -> None:
     logged = Logged()
-    for now in (0.0, 1000 * REFILL):
+    for now in (0.0, 1000 * RATE_LIMIT_REFILL_SECONDS):
         logged.now = now
-        for _ in range(3 * BURST):
+        for _ in range(3 * RATE_LIMIT_BURST):
             logged.log.info("again")
-    assert len(logged.entries) == 2 * BURST
+    assert len(logged.entries) == 2 * RATE_LIMIT_BURST
 
 
 def test_messages_of_one_kind_share_a_bucket_and_loggers_do_not() -> None:
     logged = Logged()
-    for number in range(BURST + 1):
+    for number in range(RATE_LIMIT_BURST + 1):
         logging.getLogger("a").warning("failed %d times", number)
         logging.getLogger("b").warning("failed %d times", number)
-    assert [entry["logger"] for entry in logged.entries] == ["a", "b"] * BURST
+    assert [entry["logger"] for entry in logged.entries] == ["a", "b"] * RATE_LIMIT_BURST
 
 
 def test_a_library_that_writes_arguments_into_its_messages_is_no_flood_either() -> None:
     logged = Logged()
-    for number in range(BURST + 7):
-        logging.getLogger("asyncio").error(f"socket.accept() out of system resource\nsocket: <fd={number}>")
+    for number in range(RATE_LIMIT_BURST + 7):
+        logging.getLogger("asyncio").error(
+            f"socket.accept() out of system resource\nsocket: <fd={number}>"
+        )
     logging.getLogger("asyncio").warning("another level")
-    assert len(logged.entries) == BURST + 1
+    assert len(logged.entries) == RATE_LIMIT_BURST + 1
 
 
 def test_the_memory_of_kinds_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("priomon_node.logs.BURST", 1)
+    monkeypatch.setattr("priomon_node.logs.RATE_LIMIT_BURST", 1)
     limit = RateLimit(lambda: 0.0)
 
     def passes(message: str) -> bool:
@@ -127,10 +148,10 @@ def test_the_memory_of_kinds_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None
 
     assert passes("first")
     assert not passes("first")
-    for number in range(MOST_KINDS - 1):
+    for number in range(MAX_BUCKETS - 1):
         assert passes(f"other {number}")
     assert not passes("first")  # still among the newest
-    assert all(passes(f"more {number}") for number in range(MOST_KINDS))
+    assert all(passes(f"more {number}") for number in range(MAX_BUCKETS))
     assert passes("first")  # forgotten
 
 
@@ -148,10 +169,12 @@ def test_a_traceback_commands_no_terminal_and_looks_like_no_line_of_ours(form: s
 
 def test_tracebacks_of_libraries_share_a_bucket_though_their_texts_differ() -> None:
     logged = Logged()
-    for number in range(BURST + 1):
+    for number in range(RATE_LIMIT_BURST + 1):
         logging.getLogger("asyncio").error(f"Exception in callback <Handle at 0x{number:x}>")
     logging.getLogger("asyncio").warning("slow")
-    assert [entry["level"] for entry in logged.entries] == ["error"] * BURST + ["warning"]
+    assert [entry["level"] for entry in logged.entries] == ["error"] * RATE_LIMIT_BURST + [
+        "warning"
+    ]
 
 
 def test_what_an_operator_must_know_is_told_at_the_level_warning_too() -> None:
@@ -165,10 +188,12 @@ def test_a_report_reaches_listeners_though_its_line_is_suppressed() -> None:
     logged = Logged()
     heard: list[tuple[str, dict[str, object]]] = []
     logged.log.listeners.append(lambda kind, **fields: heard.append((kind, fields)))
-    for number in range(BURST + 1):
+    for number in range(RATE_LIMIT_BURST + 1):
         logged.log.report("members changed", name=number)
-    assert heard == [("members changed", {"name": number}) for number in range(BURST + 1)]
-    assert len(logged.entries) == BURST
+    assert heard == [
+        ("members changed", {"name": number}) for number in range(RATE_LIMIT_BURST + 1)
+    ]
+    assert len(logged.entries) == RATE_LIMIT_BURST
 
 
 def test_starting_again_replaces_what_was() -> None:

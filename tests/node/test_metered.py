@@ -1,4 +1,4 @@
-"""A short run of real agents with data budgets; `python tests/node/metered.py` runs for an hour."""
+"""A short run of real agents with data budgets; `python tests/support/metered.py` runs for an hour."""
 
 import shutil
 import subprocess
@@ -11,10 +11,15 @@ NEEDED = ("unshare", "ip", "nft")
 
 
 @pytest.mark.verify
-@pytest.mark.skipif(not all(map(shutil.which, NEEDED)), reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables")
+@pytest.mark.skipif(
+    not all(map(shutil.which, NEEDED)),
+    reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables",
+)
 def test_agents_on_metered_lines_keep_to_their_budget() -> None:
-    script = Path(__file__).with_name("metered.py")
+    script = Path(__file__).with_name("support/metered.py")
     done = subprocess.run(
-        [sys.executable, script, "--minutes", "3", "--agents", "8", "--data", "1GB/month"], capture_output=True, text=True
+        [sys.executable, script, "--minutes", "3", "--agents", "8", "--data", "1GB/month"],
+        capture_output=True,
+        text=True,
     )
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,4 +1,6 @@
-"""Upgrade clusters of releases 0.1.0 and 0.2.0 one machine at a time, with the real programs of each release."""
+"""Upgrade clusters of releases 0.1.0 and 0.2.0 one machine at a time, with the real programs of
+each release.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +16,14 @@ import pytest
 
 from priomon_core import __version__
 from priomon_node.network.keys import Key
-from tests.node.ports import free_port
 from tests.node.test_run import UNCOMMON, Running
 from tests.released.make import HERE, facts, unpack
+from tests.support.ports import free_port
 from tests.until import until
 
 NAMES = ("db-1", "db-2", "web-1")
-SAMPLES = 60  # of each agent, in which everybody would have died or been told of that does so wrongly
+# Of each agent, in which everybody would have died or been told of that does so wrongly.
+SAMPLES = 60
 SETTINGS = """
 metrics: {{queue: {{unit: jobs, bound: 2, priority: high, file: "{0}/queue"}}}}
 alerts: {{long_queue: {{metric: queue, above: 10, severity: critical}}}}
@@ -34,10 +37,13 @@ class Machines:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.agents: dict[str, Running] = {}
-        home = {"CONFIGURATION_DIRECTORY": str(folder), "STATE_DIRECTORY": str(folder)}  # the last release trips over a key in /etc
+        # The last release trips over a key in /etc.
+        home = {"CONFIGURATION_DIRECTORY": str(folder), "STATE_DIRECTORY": str(folder)}
         self.environment = {"PRIOMON_KEY": Key.generate().text, **home}
         (folder / "queue").write_text("17\n")
-        (folder / "note.sh").write_text(f"cat >> '{folder}/messages'; echo >> '{folder}/messages'\n")
+        (folder / "note.sh").write_text(
+            f"cat >> '{folder}/messages'; echo >> '{folder}/messages'\n"
+        )
         (folder / "agent.yaml").write_text(SETTINGS.format(folder))
 
     def start(self, name: str, release: dict[str, str]) -> None:
@@ -45,29 +51,64 @@ class Machines:
         before = self.agents.get(name)
         if before is not None:
             assert before.end() == 0, before.log
-        place = ["--bind", before.address] if before else ["--seeds", next(iter(self.agents.values())).address] if self.agents else []
-        own = ["--config", str(self.folder / "agent.yaml"), "--state-dir", str(self.folder / name), "--period", "0.5"]
-        self.agents[name] = Running(self.folder, name, *own, *place, environment=self.environment | release)
+        place = (
+            ["--bind", before.address]
+            if before
+            else ["--seeds", next(iter(self.agents.values())).address]
+            if self.agents
+            else []
+        )
+        own = [
+            "--config",
+            str(self.folder / "agent.yaml"),
+            "--state-dir",
+            str(self.folder / name),
+            "--period",
+            "0.5",
+        ]
+        self.agents[name] = Running(
+            self.folder, name, *own, *place, environment=self.environment | release
+        )
 
     def tell(self, name: str, release: dict[str, str], *words: str) -> str:
         """What a verb prints that is typed on a machine."""
-        command = [sys.executable, "-m", "priomon_node", *words, "--url", f"http://127.0.0.1:{self.agents[name].http}"]
-        done = subprocess.run(command, capture_output=True, text=True, env=UNCOMMON | self.environment | release, check=True)
+        command = [
+            sys.executable,
+            "-m",
+            "priomon_node",
+            *words,
+            "--url",
+            f"http://127.0.0.1:{self.agents[name].http}",
+        ]
+        done = subprocess.run(
+            command,
+            capture_output=True,
+            text=True,
+            env=UNCOMMON | self.environment | release,
+            check=True,
+        )
         return done.stdout
 
     def see_each_other(self) -> bool:
         """Whether every agent has a value of every machine's queue, and holds all alive."""
         seen = [agent.nodes() for agent in self.agents.values()]
         return all(
-            nodes.keys() == {*NAMES} and all(node["state"] == "alive" and "queue" in node["metrics"] for node in nodes.values())
+            nodes.keys() == {*NAMES}
+            and all(
+                node["state"] == "alive" and "queue" in node["metrics"] for node in nodes.values()
+            )
             for nodes in seen
         )
 
     def messages(self) -> list[tuple[str, str]]:
         """Of which machines people were told, and what."""
         file = self.folder / "messages"
-        told: list[dict[str, Any]] = [json.loads(line) for line in file.read_text().splitlines()] if file.exists() else []
-        return sorted((alert["node"], alert["state"]) for message in told for alert in message["alerts"])
+        told: list[dict[str, Any]] = (
+            [json.loads(line) for line in file.read_text().splitlines()] if file.exists() else []
+        )
+        return sorted(
+            (alert["node"], alert["state"]) for message in told for alert in message["alerts"]
+        )
 
 
 @pytest.fixture
@@ -93,7 +134,9 @@ def release_environment(commit: str, folder: Path) -> dict[str, str]:
 def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(commit: str, machines: Machines) -> None:
     earlier = release_environment(commit, machines.folder)
     machines.start(NAMES[0], earlier)
-    machines.tell(NAMES[0], earlier, "alerts", "silence", "db-2*", "--for", "2h", "--reason", "upgrade")
+    machines.tell(
+        NAMES[0], earlier, "alerts", "silence", "db-2*", "--for", "2h", "--reason", "upgrade"
+    )
     for name in NAMES[1:]:
         machines.start(name, earlier)
     firing = [("db-1", "firing"), ("web-1", "firing")]
@@ -120,19 +163,39 @@ def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(commit: str, machines: 
             table = machines.tell(name, client, "nodes")
             assert (version in table) == (__version__ in table) == mixed
 
-    until(lambda: all(agent.get("/v1/status")["counters"]["samples"] >= SAMPLES for agent in machines.agents.values()))
+    until(
+        lambda: all(
+            agent.get("/v1/status")["counters"]["samples"] >= SAMPLES
+            for agent in machines.agents.values()
+        )
+    )
     assert machines.see_each_other()
     for agent in machines.agents.values():
         counters = agent.get("/v1/status")["counters"]
-        assert [name for name in counters if name.startswith("dropped") or name == "noticed_died"] == [], agent.log
+        assert [
+            name for name in counters if name.startswith("dropped") or name == "noticed_died"
+        ] == [], agent.log
     assert machines.messages() == firing
 
 
 def told_at(agent: Running) -> bool:
-    """Whether an agent holds that all queues are too long, and that people were told of those that are not silenced."""
-    alerts = {alert["node"]: alert for alert in agent.get("/v1/alerts")["alerts"] if alert["rule"] == "long_queue"}
-    seen = {name: (alert["state"], alert["silenced"], alert["told"] is not None) for name, alert in alerts.items()}
-    return seen == {"db-1": ("firing", False, True), "db-2": ("firing", True, False), "web-1": ("firing", False, True)}
+    """Whether an agent holds that all queues are too long, and that people were told of those that
+    are not silenced.
+    """
+    alerts = {
+        alert["node"]: alert
+        for alert in agent.get("/v1/alerts")["alerts"]
+        if alert["rule"] == "long_queue"
+    }
+    seen = {
+        name: (alert["state"], alert["silenced"], alert["told"] is not None)
+        for name, alert in alerts.items()
+    }
+    return seen == {
+        "db-1": ("firing", False, True),
+        "db-2": ("firing", True, False),
+        "web-1": ("firing", False, True),
+    }
 
 
 @pytest.mark.verify
@@ -140,8 +203,19 @@ def test_history_of_a_0_1_peer_arrives_after_its_upgrade(machines: Machines) -> 
     earlier, port = release_environment("c2fceb0", machines.folder), free_port()
 
     def start(name: str, host: str, release: dict[str, str], *more: str) -> Running:
-        options = ["--bind", f"{host}:{port}", "--http", f"{host}:{port}", "--state-dir", str(machines.folder / name), "--period", "0.5"]
-        machines.agents[name] = Running(machines.folder, name, *options, *more, environment=machines.environment | release)
+        options = [
+            "--bind",
+            f"{host}:{port}",
+            "--http",
+            f"{host}:{port}",
+            "--state-dir",
+            str(machines.folder / name),
+            "--period",
+            "0.5",
+        ]
+        machines.agents[name] = Running(
+            machines.folder, name, *options, *more, environment=machines.environment | release
+        )
         until(lambda: "serving HTTP" in machines.agents[name].log)
         return machines.agents[name]
 
@@ -157,4 +231,6 @@ def test_history_of_a_0_1_peer_arrives_after_its_upgrade(machines: Machines) -> 
     assert old.end() == 0
     start("old", "127.0.0.2", {}, "--seeds", new.address)
     until(lambda: new.get("/v1/status")["history"]["gap"] is None)
-    assert "started" in [event["kind"] for event in new.get(f"/v1/history/old?until={joined}")["events"]]
+    assert "started" in [
+        event["kind"] for event in new.get(f"/v1/history/old?until={joined}")["events"]
+    ]

@@ -1,4 +1,6 @@
-"""All machines at a glance: the order, what needs somebody, the headline, and what a reader has not seen yet."""
+"""All machines at a glance: the order, what needs somebody, the headline, and what a reader has not
+seen yet.
+"""
 
 from __future__ import annotations
 
@@ -10,15 +12,15 @@ from typing import Any
 import pytest
 
 from priomon_core import __version__
+from priomon_core.cluster.incidents import CUT_OFF
+from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS, Member
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address, Identity, describe
-from priomon_core.incidents import CUT_OFF
-from priomon_core.members import PATIENCE, Member
+from priomon_core.detection import FailureDetection
+from priomon_core.explain import format_explanation
+from priomon_core.identity import Address, Identity, format_description
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, LOAD, Metric
 from priomon_core.repair import Scuttlebutt
-from priomon_core.watch import Watch
-from priomon_core.why import told
-from priomon_node.web.view import Changes, overview, why
+from priomon_node.machines import OverviewTracker, build_overview, explain_state
 
 New = Callable[..., Any]
 
@@ -32,19 +34,28 @@ def agent(still_agent: New) -> Any:
     """An agent that knows db and web."""
     agent = still_agent()
     agent.replica.publish(((0, 20),), 0)
-    agent.hear(Identity("db", 1, host(8)), 3, ((0, 10), (3, 935)))
-    agent.hear(Identity("web", 1, host(9)), 3, ((0, 10), (1, ABSENT + 4)))
+    agent.add_node(Identity("db", 1, host(8)), 3, ((0, 10), (3, 935)))
+    agent.add_node(Identity("web", 1, host(9)), 3, ((0, 10), (1, ABSENT + 4)))
     return agent
 
 
 def notice(node: str, severity: str = "warn", since: float = 1.0) -> dict[str, Any]:
-    return {"node": node, "severity": severity, "text": f"{node} needs space", "since_seconds": since}
+    return {
+        "node": node,
+        "severity": severity,
+        "text": f"{node} needs space",
+        "since_seconds": since,
+    }
 
 
 def test_who_needs_somebody_comes_first(agent: Any) -> None:
     agent.now = 2 * SECOND
-    found = overview(agent, [notice("web"), notice("web", "bad"), notice("db")])
-    assert [(node["name"], node["severity"]) for node in found["nodes"]] == [("web", "bad"), ("db", "warn"), ("me", "fine")]
+    found = build_overview(agent, [notice("web"), notice("web", "bad"), notice("db")])
+    assert [(node["name"], node["severity"]) for node in found["nodes"]] == [
+        ("web", "bad"),
+        ("db", "warn"),
+        ("me", "fine"),
+    ]
     assert found["headline"] == "1 of 3 machines is fine"
     assert found["nodes"][1] == {
         "name": "db",
@@ -64,9 +75,9 @@ def test_who_needs_somebody_comes_first(agent: Any) -> None:
 
 
 def test_the_headline_answers_whether_all_is_well(agent: Any, still_agent: New) -> None:
-    assert overview(agent, [])["headline"] == "All 3 machines are fine"
-    assert overview(still_agent(), [])["headline"] == "This machine is fine"
-    assert overview(still_agent(), [notice("me")])["headline"] == "This machine needs you"
+    assert build_overview(agent, [])["headline"] == "All 3 machines are fine"
+    assert build_overview(still_agent(), [])["headline"] == "This machine is fine"
+    assert build_overview(still_agent(), [notice("me")])["headline"] == "This machine needs you"
 
 
 def test_a_list_shows_what_most_machines_have_and_people_look_for(still_agent: New) -> None:
@@ -74,109 +85,149 @@ def test_a_list_shows_what_most_machines_have_and_people_look_for(still_agent: N
     agent.replica.publish(((0, 20),), 0)
 
     def listed() -> list[str]:
-        return [metric["name"] for metric in overview(agent, [])["metrics"] if metric["listed"]]
+        return [
+            metric["name"] for metric in build_overview(agent, [])["metrics"] if metric["listed"]
+        ]
 
     usual = [metric.name for metric in BUILT_IN]
     assert listed() == [*usual, "gpu"]
-    changes = Changes()
-    turn, _ = changes.since(0, agent, [])
-    agent.hear(Identity("db", 1, host(8), describe((*BUILT_IN, LOAD, queue))), 1, ((0, 10),))
+    changes = OverviewTracker()
+    turn, _ = changes.changes_since(0, agent, [])
+    agent.add_node(
+        Identity("db", 1, host(8), format_description((*BUILT_IN, LOAD, queue))), 1, ((0, 10),)
+    )
     assert listed() == usual
-    assert "metrics" in changes.since(turn, agent, [])[1]  # a reader has to hear of other columns
-    agent.hear(Identity("web", 1, host(9), describe((*BUILT_IN, LOAD, queue))), 1, ((0, 10),))
+    # A reader has to hear of other columns.
+    assert "metrics" in changes.changes_since(turn, agent, [])[1]
+    agent.add_node(
+        Identity("web", 1, host(9), format_description((*BUILT_IN, LOAD, queue))), 1, ((0, 10),)
+    )
     assert listed() == [*usual, "queue"]
 
 
 def test_a_dead_machine_is_not_fine_before_its_alert_fires(agent: Any) -> None:
     bury(agent, "web")
-    found = overview(agent, [])
+    found = build_overview(agent, [])
     assert found["headline"] == "2 of 3 machines are fine"
     assert found["nodes"][0]["name"] == "web"
 
 
 def bury(agent: Any, name: str) -> None:
     gossip, detection = GossipSettings(), DetectionSettings()
-    agent.watch = Watch(agent.replica, Scuttlebutt(agent.replica, gossip), agent.replica, gossip, detection, Random(1))
-    agent.watch.condemn(agent.replica.holdings.current(name).key, SECOND, "it was silent")
+    agent.detection = FailureDetection(
+        agent.replica,
+        Scuttlebutt(agent.replica, gossip),
+        agent.replica,
+        gossip,
+        detection,
+        Random(1),
+    )
+    agent.detection.condemn(agent.replica.latest.current(name).key, SECOND, "it was silent")
 
 
 def test_a_member_that_has_not_come_back_is_not_fine(agent: Any) -> None:
-    changes = Changes()
-    agent.roll.look(0, 1_800_000_000)
-    turn, _ = changes.since(0, agent, [])
-    agent.roll.members["nas"] = Member("nas", 1, "10.0.0.7:7946", ("role=files",), 1_700_000_000, 1_799_999_940)
-    found = overview(agent, [])
+    changes = OverviewTracker()
+    agent.registry.update(0, 1_800_000_000)
+    turn, _ = changes.changes_since(0, agent, [])
+    agent.registry.members["nas"] = Member(
+        "nas", 1, "10.0.0.7:7946", ("role=files",), 1_700_000_000, 1_799_999_940
+    )
+    found = build_overview(agent, [])
     assert found["headline"] == "3 of 4 machines are fine"
     nas = found["nodes"][0]
-    assert (nas["name"], nas["address"], nas["tags"], nas["state"]) == ("nas", "10.0.0.7:7946", {"role": "files"}, "suspect")
-    assert (nas["state_seconds"], nas["age_seconds"], nas["severity"], nas["values"]) == (60.0, None, "warn", [None] * 4)
-    turn, news = changes.since(turn, agent, [])
+    assert (nas["name"], nas["address"], nas["tags"], nas["state"]) == (
+        "nas",
+        "10.0.0.7:7946",
+        {"role": "files"},
+        "suspect",
+    )
+    assert (nas["state_seconds"], nas["age_seconds"], nas["severity"], nas["values"]) == (
+        60.0,
+        None,
+        "warn",
+        [None] * 4,
+    )
+    turn, news = changes.changes_since(turn, agent, [])
     assert [node["name"] for node in news["nodes"]] == ["nas"]
-    agent.now = (PATIENCE + 1) * SECOND
-    agent.roll.look(agent.now, 1_800_000_000 + PATIENCE + 1)
-    assert [(node["name"], node["state"]) for node in changes.since(turn, agent, [])[1]["nodes"]] == [("nas", "dead")]
+    agent.now = (RETURN_TIMEOUT_SECONDS + 1) * SECOND
+    agent.registry.update(agent.now, 1_800_000_000 + RETURN_TIMEOUT_SECONDS + 1)
+    assert [
+        (node["name"], node["state"]) for node in changes.changes_since(turn, agent, [])[1]["nodes"]
+    ] == [("nas", "dead")]
 
 
 def test_a_member_that_has_just_come_is_shown_once(agent: Any) -> None:
-    agent.roll.members["nas"] = Member("nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400)
-    agent.roll.look(0, 1_800_000_000)
-    agent.hear(Identity("nas", 2, Address("10.0.0.7", 7946)), 1, ((0, 20),))
-    assert [node["values"][0][0] for node in overview(agent, ())["nodes"] if node["name"] == "nas"] == [10]
+    agent.registry.members["nas"] = Member(
+        "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400
+    )
+    agent.registry.update(0, 1_800_000_000)
+    agent.add_node(Identity("nas", 2, Address("10.0.0.7", 7946)), 1, ((0, 20),))
+    assert [
+        node["values"][0][0] for node in build_overview(agent, ())["nodes"] if node["name"] == "nas"
+    ] == [10]
 
 
 def test_there_is_a_reason_for_whom_the_protocol_has_forgotten(agent: Any) -> None:
     bury(agent, "web")
-    agent.roll.members["nas"] = Member("nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400, away=True)
-    agent.roll.look(0, 1_800_000_000)
-    reasons = why(agent, "nas")
+    agent.registry.members["nas"] = Member(
+        "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400, away=True
+    )
+    agent.registry.update(0, 1_800_000_000)
+    reasons = explain_state(agent, "nas")
     assert reasons is not None
-    assert told(reasons) == [
+    assert format_explanation(reasons) == [
         "nas said goodbye 60 min ago, and is expected back",
         "protocol: left, it said goodbye, generation 1, incarnation 0",
     ]
 
 
 def test_who_was_removed_is_not_shown_though_the_protocol_knows_it(agent: Any) -> None:
-    agent.roll.look(0, 1_800_000_000)
+    agent.registry.update(0, 1_800_000_000)
     bury(agent, "web")
-    agent.roll.look(SECOND, 1_800_000_001)
-    assert "web" in [node["name"] for node in overview(agent, [])["nodes"]]
-    agent.roll.remove("web", SECOND)
-    found = overview(agent, [])
-    assert [node["name"] for node in found["nodes"]] == ["db", "me"] and found["headline"] == "Both machines are fine"
+    agent.registry.update(SECOND, 1_800_000_001)
+    assert "web" in [node["name"] for node in build_overview(agent, [])["nodes"]]
+    agent.registry.remove("web", SECOND)
+    found = build_overview(agent, [])
+    assert [node["name"] for node in found["nodes"]] == ["db", "me"] and found[
+        "headline"
+    ] == "Both machines are fine"
 
 
 def test_while_most_are_silent_nobody_says_that_all_are_fine(agent: Any) -> None:
-    agent.hear(Identity("nas", 1, host(7)), 1, ())
+    agent.add_node(Identity("nas", 1, host(7)), 1, ())
     bury(agent, "web")
-    assert agent.watch is not None
+    assert agent.detection is not None
     for name in ("db", "nas"):
-        agent.watch.accuse(agent.replica.holdings.current(name).key, SECOND, "it was silent")
+        agent.detection.accuse(agent.replica.latest.current(name).key, SECOND, "it was silent")
     agent.now = SECOND
-    assert overview(agent, [])["headline"] == "me reaches none of 3 other machines"
+    assert build_overview(agent, [])["headline"] == "me reaches none of 3 other machines"
 
 
 def test_a_suspect_is_fine_only_for_a_moment(agent: Any) -> None:
     bury(agent, "web")
-    agent.watch.accuse(agent.replica.holdings.current("db").key, SECOND, "it was silent")
-    agent.hear(Identity("nas", 1, host(7)), 1, ())
+    agent.detection.accuse(agent.replica.latest.current("db").key, SECOND, "it was silent")
+    agent.add_node(Identity("nas", 1, host(7)), 1, ())
     for seconds, headline in ((2, "3 of 4 machines are fine"), (10, "2 of 4 machines are fine")):
         agent.now = seconds * SECOND
-        assert overview(agent, [])["headline"] == headline
+        assert build_overview(agent, [])["headline"] == headline
 
 
 def test_who_is_cut_off_judges_nobody(agent: Any) -> None:
     bury(agent, "web")
-    found = overview(agent, [notice("me", "bad") | {"rule": CUT_OFF}])
+    found = build_overview(agent, [notice("me", "bad") | {"rule": CUT_OFF}])
     assert found["headline"] == "me reaches 1 of 2 other machines"
-    assert {node["name"]: node["severity"] for node in found["nodes"]} == {"me": "bad", "db": "fine", "web": "gone"}
+    assert {node["name"]: node["severity"] for node in found["nodes"]} == {
+        "me": "bad",
+        "db": "fine",
+        "web": "gone",
+    }
 
 
 def test_a_reader_gets_what_it_has_not_seen(agent: Any) -> None:
-    changes = Changes()
+    changes = OverviewTracker()
 
     def look(turn: int, *notices: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        turn, news = changes.since(turn, agent, notices)
+        turn, news = changes.changes_since(turn, agent, notices)
         assert news["headline"]
         others = {name: news[name] for name in ("notices", "metrics") if name in news}
         return turn, {"nodes": [node["name"] for node in news["nodes"]]} | others
@@ -186,11 +237,12 @@ def test_a_reader_gets_what_it_has_not_seen(agent: Any) -> None:
     agent.now = SECOND
     early, nothing = look(early)
     assert nothing == {"nodes": []}  # that all are older is no news
-    agent.hear(Identity("db", 1, host(8)), 4, ((0, 11),))
+    agent.add_node(Identity("db", 1, host(8)), 4, ((0, 11),))
     late, news = look(early, notice("web"))
     assert news == {"nodes": ["web", "db"], "notices": [notice("web")]}
     assert look(late, notice("web", since=9.0))[1] == {"nodes": []}
     assert look(early, notice("web"))[1] == news  # a slower reader has missed nothing
 
-    agent.hear(Identity("db", 2, host(8)), 1, ((0, 10),))  # it restarted, so its former generation is gone
+    # It restarted, so its former generation is gone.
+    agent.add_node(Identity("db", 2, host(8)), 1, ((0, 10),))
     assert look(late, notice("web"))[1].keys() == {"nodes", "notices", "metrics"}

@@ -23,10 +23,10 @@ from priomon_node.agent import Agent
 from priomon_node.cli import main as group
 from priomon_node.client import Client, ClientError
 from priomon_node.network.peers import Peers
+from priomon_node.network.tokens import Tokens
 from priomon_node.web.api import create_app
 from priomon_node.web.server import serve
 from priomon_node.web.streams import EventSource
-from priomon_node.web.tokens import Tokens
 from tests.until import PATIENCE
 
 PERIOD = SECOND // 50
@@ -69,7 +69,9 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
         )
     try:
         for agent, one in zip(agents, sockets, strict=True):
-            transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(lambda agent=agent: agent, sock=one)  # type: ignore[misc]
+            transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(
+                lambda agent=agent: agent, sock=one
+            )  # type: ignore[misc]
             transports.append(transport)
         async with asyncio.timeout(PATIENCE):
             while any(agent.replica.roster_size < size for agent in agents):
@@ -88,11 +90,14 @@ def run(size: int, story: Callable[[list[Agent]], Awaitable[None]]) -> None:
     asyncio.run(told())
 
 
-@pytest.mark.parametrize(("level", "others"), [("local", 0), ("from(2)", 2), ("agree(3)", 3), ("majority", 2), ("all", 4)])
+@pytest.mark.parametrize(
+    ("level", "others"),
+    [("local", 0), ("from(2)", 2), ("agree(3)", 3), ("majority", 2), ("all", 4)],
+)
 def test_each_level_is_met_over_udp(level: str, others: int) -> None:
     async def story(agents: list[Agent]) -> None:
         async with asyncio.timeout(PATIENCE):
-            outcome = await agents[0].read("n2", parse_level(level), 10 * SECOND)
+            outcome = await agents[0].query("n2", parse_level(level), 10 * SECOND)
         assert outcome.met and len(outcome.answers) >= others
         levels = dict(outcome.result.levels)
         assert BUILT_IN[0].value(levels[0]) == 20 and len(levels) == len(BUILT_IN)
@@ -105,8 +110,15 @@ def test_each_level_is_met_over_udp(level: str, others: int) -> None:
 def test_reads_at_the_same_time_do_not_mix() -> None:
     async def story(agents: list[Agent]) -> None:
         async with asyncio.timeout(PATIENCE):
-            ends = await asyncio.gather(*(agents[0].read(f"n{1 + i % 4}", parse_level("from(3)"), 10 * SECOND) for i in range(40)))
-        assert [BUILT_IN[0].value(dict(end.result.levels)[0]) for end in ends] == [10.0 * (1 + i % 4) for i in range(40)]
+            ends = await asyncio.gather(
+                *(
+                    agents[0].query(f"n{1 + i % 4}", parse_level("from(3)"), 10 * SECOND)
+                    for i in range(40)
+                )
+            )
+        assert [BUILT_IN[0].value(dict(end.result.levels)[0]) for end in ends] == [
+            10.0 * (1 + i % 4) for i in range(40)
+        ]
 
     run(5, story)
 
@@ -116,8 +128,10 @@ def test_a_read_that_half_do_not_answer_is_partial_at_its_deadline() -> None:
         for agent in agents[2:]:
             agent.connection_lost(None)
         async with asyncio.timeout(PATIENCE):
-            outcome = await agents[0].read("n1", parse_level("majority"), SECOND)
-        assert not outcome.met and [held.key for held in outcome.answers] == [agents[1].identity.key]
+            outcome = await agents[0].query("n1", parse_level("majority"), SECOND)
+        assert not outcome.met and [held.key for held in outcome.answers] == [
+            agents[1].identity.key
+        ]
         assert outcome.ended - outcome.began >= SECOND
 
     run(5, story)
@@ -126,16 +140,16 @@ def test_a_read_that_half_do_not_answer_is_partial_at_its_deadline() -> None:
 def test_what_cannot_be_read_is_refused_and_the_end_of_the_agent_ends_reads() -> None:
     async def story(agents: list[Agent]) -> None:
         with pytest.raises(QueryError, match="no node 'nobody' is known here"):
-            await agents[0].read("nobody", parse_level("local"), SECOND)
+            await agents[0].query("nobody", parse_level("local"), SECOND)
         with pytest.raises(QueryError, match="expected at most 2"):
-            await agents[0].read("n1", parse_level("from(3)"), SECOND)
-        reading = asyncio.ensure_future(agents[0].read("n1", parse_level("all"), 60 * SECOND))
+            await agents[0].query("n1", parse_level("from(3)"), SECOND)
+        reading = asyncio.ensure_future(agents[0].query("n1", parse_level("all"), 60 * SECOND))
         await asyncio.sleep(0)
         agents[0].connection_lost(None)
         with pytest.raises(QueryError, match="has ended"):
             await reading
         with pytest.raises(QueryError, match="does not take part"):
-            await agents[0].read("n1", parse_level("local"), SECOND)
+            await agents[0].query("n1", parse_level("local"), SECOND)
 
     run(3, story)
 
@@ -152,7 +166,9 @@ class Service:
         self._stop, self._loop = asyncio.Event(), asyncio.get_running_loop()
         async with cluster(3) as agents:
             agents[2].connection_lost(None)
-            app = create_app(SimpleNamespace(agent=agents[0]), Tokens(), EventSource(), lambda: None)
+            app = create_app(
+                SimpleNamespace(agent=agents[0]), Tokens(), EventSource(), lambda: None
+            )
             await serve(app, "127.0.0.1", 0, self._stop, self._tell)
 
     def _tell(self, address: Address) -> None:
@@ -178,14 +194,22 @@ def service() -> Iterator[Service]:
 
 
 def query(service: Service, *arguments: str) -> Result:
-    return CliRunner(env={"PRIOMON_URL": None, "PRIOMON_HTTP_TOKEN_FILE": None}).invoke(group, ["query", *arguments, "--url", service.url])
+    return CliRunner(env={"PRIOMON_URL": None, "PRIOMON_HTTP_TOKEN_FILE": None}).invoke(
+        group, ["query", *arguments, "--url", service.url]
+    )
 
 
 def test_the_answer_as_json(service: Service) -> None:
     result = query(service, "n1", "--level", "from(1)", "--deadline", "20", "--json")
     answer = json.loads(result.stdout)
     assert result.exit_code == 0
-    assert (answer["name"], answer["level"], answer["met"], answer["partial"], answer["version"]) == ("n1", "from(1)", True, False, 1)
+    assert (
+        answer["name"],
+        answer["level"],
+        answer["met"],
+        answer["partial"],
+        answer["version"],
+    ) == ("n1", "from(1)", True, False, 1)
     assert answer["metrics"]["cpu"]["value"] == 10 and answer["metrics"]["cpu"]["low"] == 5
     assert [(one["name"], one["version"]) for one in answer["responders"]] == [("n1", 1)]
     assert 0 < answer["latency_seconds"] < 20 and answer["messages"] >= 2
@@ -203,7 +227,10 @@ def test_a_partial_answer_is_shown_and_ends_with_1(service: Service) -> None:
     result = query(service, "n2", "--level", "all", "--deadline", "1")
     assert result.exit_code == 1
     assert "cpu" in result.stdout
-    assert result.stderr == "Error: partial: 1 other nodes answered, which does not meet the level all\n"
+    assert (
+        result.stderr
+        == "Error: partial: 1 other nodes answered, which does not meet the level all\n"
+    )
 
 
 @pytest.mark.parametrize(
@@ -214,7 +241,9 @@ def test_a_partial_answer_is_shown_and_ends_with_1(service: Service) -> None:
         (("n1", "--level", "from(3)"), "level from(3): expected at most 2"),
     ],
 )
-def test_what_cannot_be_read_is_told(service: Service, arguments: tuple[str, ...], message: str) -> None:
+def test_what_cannot_be_read_is_told(
+    service: Service, arguments: tuple[str, ...], message: str
+) -> None:
     result = query(service, *arguments)
     assert (result.exit_code, result.stdout) == (1, "")
     assert message in result.stderr
@@ -223,4 +252,4 @@ def test_what_cannot_be_read_is_told(service: Service, arguments: tuple[str, ...
 @pytest.mark.parametrize("deadline", ["0", "-1", "61", "nan", "soon"])
 def test_a_deadline_beyond_all_measure_is_refused(service: Service, deadline: str) -> None:
     with pytest.raises(ClientError, match="deadline: expected more than 0 and up to 60, found"):
-        Client(service.url).ask("GET", f"/v1/query/n1?deadline={deadline}", "query")
+        Client(service.url).request("GET", f"/v1/query/n1?deadline={deadline}", "query")

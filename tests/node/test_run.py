@@ -34,18 +34,41 @@ UNCOMMON = {name: value for name, value in os.environ.items() if not name.starts
 
 
 class Running:
-    """An agent in a process of its own, on free ports of loopback, with fast rounds. `terminal` is the one that it is started from."""
+    """An agent in a process of its own, on free ports of loopback, with fast rounds.
+
+    `terminal` is the one that it is started from.
+    """
 
     def __init__(
-        self, folder: Path, name: str, *arguments: str, environment: dict[str, str] | None = None, terminal: int | None = None
+        self,
+        folder: Path,
+        name: str,
+        *arguments: str,
+        environment: dict[str, str] | None = None,
+        terminal: int | None = None,
     ) -> None:
         self.name = name
         self._log = folder / f"{time.monotonic_ns()}.log"
         python = [sys.executable] if terminal is None else [sys.executable, "-c", IN_TERMINAL]
-        command = [*python, "-m", "priomon_node", "run", "--name", name, "--bind", "127.0.0.1:0", "--http", "127.0.0.1:0"]
+        command = [
+            *python,
+            "-m",
+            "priomon_node",
+            "run",
+            "--name",
+            name,
+            "--bind",
+            "127.0.0.1:0",
+            "--http",
+            "127.0.0.1:0",
+        ]
         with self._log.open("w") as log:
             self.process = subprocess.Popen(
-                [*command, "--period", "0.05", *arguments], stdin=terminal, stdout=log, stderr=log, env=UNCOMMON | (environment or {})
+                [*command, "--period", "0.05", *arguments],
+                stdin=terminal,
+                stdout=log,
+                stderr=log,
+                env=UNCOMMON | (environment or {}),
             )
 
     @property
@@ -75,10 +98,17 @@ class Running:
     def http(self) -> int:
         """The port of the HTTP API. The agent's log does not name it, the system knows it."""
         connections = psutil.Process(self.process.pid).net_connections
-        return until(lambda: next((int(each.laddr.port) for each in connections("tcp") if each.status == "LISTEN"), None))
+        return until(
+            lambda: next(
+                (int(each.laddr.port) for each in connections("tcp") if each.status == "LISTEN"),
+                None,
+            )
+        )
 
     def get(self, path: str) -> dict[str, Any]:
-        with closing(http.client.HTTPConnection("127.0.0.1", self.http, timeout=PATIENCE)) as connection:
+        with closing(
+            http.client.HTTPConnection("127.0.0.1", self.http, timeout=PATIENCE)
+        ) as connection:
             connection.request("GET", path)
             answer: dict[str, Any] = json.load(connection.getresponse())
             return answer
@@ -121,8 +151,12 @@ def start(tmp_path: Path) -> Iterator[Start]:
         agent.process.wait()
 
 
-@pytest.mark.parametrize("environment", [{}, {"PRIOMON_KEY": Key.generate().text}], ids=["plain", "sealed"])
-def test_agents_join_by_a_seed_and_show_each_other(start: Start, environment: dict[str, str]) -> None:
+@pytest.mark.parametrize(
+    "environment", [{}, {"PRIOMON_KEY": Key.generate().text}], ids=["plain", "sealed"]
+)
+def test_agents_join_by_a_seed_and_show_each_other(
+    start: Start, environment: dict[str, str]
+) -> None:
     first = start("first", environment=environment)
     second = start("second", "--seeds", first.address, environment=environment)
     for agent in (first, second):
@@ -131,23 +165,42 @@ def test_agents_join_by_a_seed_and_show_each_other(start: Start, environment: di
             node = known[shown.name]
             assert (node["address"], node["generation"]) == (shown.address, shown.generation)
             assert node["self"] == (shown is agent)
-            assert node["metrics"]["memory"]["low"] <= node["metrics"]["memory"]["value"] <= node["metrics"]["memory"]["high"] <= 110
+            assert (
+                node["metrics"]["memory"]["low"]
+                <= node["metrics"]["memory"]["value"]
+                <= node["metrics"]["memory"]["high"]
+                <= 110
+            )
     assert ("no key" in first.log) == (not environment)
 
 
 def test_agents_without_the_key_stay_outside(start: Start) -> None:
     inside = start("inside", environment={"PRIOMON_KEY": Key.generate().text})
-    stranger = start("stranger", "--seeds", inside.address, environment={"PRIOMON_KEY": Key.generate().text})
+    stranger = start(
+        "stranger", "--seeds", inside.address, environment={"PRIOMON_KEY": Key.generate().text}
+    )
     plain = start("plain", "--seeds", inside.address)
     dropped = until(
-        lambda: (counters := inside.get("/v1/status")["counters"]).get("dropped_unknown_key") and counters.get("dropped_plain") and counters
+        lambda: (
+            (counters := inside.get("/v1/status")["counters"]).get("dropped_unknown_key")
+            and counters.get("dropped_plain")
+            and counters
+        )
     )
-    assert dropped["datagrams_received"] == dropped["dropped_unknown_key"] + dropped["dropped_plain"]
-    assert [agent.nodes().keys() for agent in (inside, stranger, plain)] == [{"inside"}, {"stranger"}, {"plain"}]
+    assert (
+        dropped["datagrams_received"] == dropped["dropped_unknown_key"] + dropped["dropped_plain"]
+    )
+    assert [agent.nodes().keys() for agent in (inside, stranger, plain)] == [
+        {"inside"},
+        {"stranger"},
+        {"plain"},
+    ]
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_ends_an_agent_even_while_somebody_listens(start: Start, number: signal.Signals) -> None:
+def test_a_signal_ends_an_agent_even_while_somebody_listens(
+    start: Start, number: signal.Signals
+) -> None:
     agent = start("one")
     with closing(http.client.HTTPConnection("127.0.0.1", agent.http, timeout=PATIENCE)) as listener:
         listener.request("GET", "/v1/events")
@@ -155,7 +208,8 @@ def test_a_signal_ends_an_agent_even_while_somebody_listens(start: Start, number
         assert events.readline() == b": connected\n"
         agent.process.send_signal(number)
         assert agent.process.wait(PATIENCE) == 0
-        assert events.read().endswith(b"\n")  # the whole stream, in which a slow machine may have told of more
+        # The whole stream, in which a slow machine may have told of more.
+        assert events.read().endswith(b"\n")
     assert "stopped name=one" in agent.log
     assert "Traceback" not in agent.log
 
@@ -176,7 +230,14 @@ def test_sighup_reloads_and_ends_an_agent_only_when_its_terminal_was_closed(star
 def test_leave_ends_an_agent(start: Start, tmp_path: Path) -> None:
     write_key(tmp_path / "token", Key.generate())  # which is as good a token as any
     agent = start("one", "--http-command-token-file", str(tmp_path / "token"))
-    verb = [sys.executable, "-m", "priomon_node", "leave", "--url", f"http://127.0.0.1:{agent.http}"]
+    verb = [
+        sys.executable,
+        "-m",
+        "priomon_node",
+        "leave",
+        "--url",
+        f"http://127.0.0.1:{agent.http}",
+    ]
     environment = {**UNCOMMON, "PRIOMON_HTTP_COMMAND_TOKEN_FILE": str(tmp_path / "token")}
     asked = subprocess.run(verb, capture_output=True, text=True, env=environment, check=False)
     assert (asked.returncode, asked.stderr) == (0, "")
@@ -191,7 +252,9 @@ def test_leave_ends_an_agent(start: Start, tmp_path: Path) -> None:
         (socket.SOCK_STREAM, "--http", "cannot serve HTTP at {}: Address already in use"),
     ],
 )
-def test_a_port_in_use_is_said_and_ends_with_1(start: Start, kind: int, flag: str, message: str) -> None:
+def test_a_port_in_use_is_said_and_ends_with_1(
+    start: Start, kind: int, flag: str, message: str
+) -> None:
     with socket.socket(socket.AF_INET, kind) as taken:
         taken.bind(("127.0.0.1", 0))
         if kind == socket.SOCK_STREAM:
@@ -206,7 +269,8 @@ def test_a_port_in_use_is_said_and_ends_with_1(start: Start, kind: int, flag: st
 
 @pytest.mark.parametrize("seed", ["nowhere.invalid:7946", "no..name:7946"])
 def test_a_seed_that_does_not_resolve_is_no_reason_to_stop(start: Start, seed: str) -> None:
-    # .invalid never resolves (RFC 6761); the options keep a machine without a name server from thinking for long.
+    # .invalid never resolves (RFC 6761); the options keep a machine without a name server from
+    # thinking for long.
     agent = start("alone", "--seeds", seed, environment={"RES_OPTIONS": "timeout:1 attempts:1"})
     until(lambda: f"warning priomon_node: seed does not resolve seed={seed}" in agent.log)
     assert agent.complete("alone")["alone"]["self"]
@@ -216,25 +280,33 @@ def test_a_seed_that_does_not_resolve_is_no_reason_to_stop(start: Start, seed: s
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (["--bind", "0.0.0.0:0"], "there is no key, so anyone could join and forge data; make one with `priomon keygen`"),
+        (
+            ["--bind", "0.0.0.0:0"],
+            "there is no key, so anyone could join and forge data; make one with `priomon keygen`",
+        ),
         (["--http", "0.0.0.0:0"], "there is neither a key nor a token; see key_file"),
         (["--fanout", "0"], "flag --fanout: fanout: expected 1 to 99 peers, found '0'"),
         (["--seeds", "10.0.0.1:http"], "flag --seeds: seeds: expected host:port"),
         (["--state-dri", "x"], "--state-dir"),
     ],
 )
-def test_wrong_settings_end_with_2_before_anything_starts(start: Start, arguments: list[str], message: str) -> None:
+def test_wrong_settings_end_with_2_before_anything_starts(
+    start: Start, arguments: list[str], message: str
+) -> None:
     agent = start("wrong", *arguments)
     assert agent.process.wait(PATIENCE) == 2
     assert message in agent.log
     assert "started" not in agent.log
 
 
-def test_a_restart_is_newer_and_rejoins_through_the_peers_it_remembers(start: Start, tmp_path: Path) -> None:
+def test_a_restart_is_newer_and_rejoins_through_the_peers_it_remembers(
+    start: Start, tmp_path: Path
+) -> None:
     stays = start("stays")
     memory = ["--state-dir", str(tmp_path / "state")]
     before = start("returns", *memory, "--seeds", stays.address)
-    until((tmp_path / "state/peers.json").exists)  # at its end an agent waits only a second for the disk
+    # At its end an agent waits only a second for the disk.
+    until((tmp_path / "state/peers.json").exists)
     assert before.end() == 0
     after = start("returns", *memory)
     assert after.generation > before.generation
@@ -255,7 +327,9 @@ def test_a_suspended_agent_catches_up(start: Start, tmp_path: Path) -> None:
         return metrics["queue"]["value"] if "queue" in metrics else None
 
     busy = start("busy", "--config", str(settings))
-    sleeper = start("sleeper", "--config", str(settings), "--disable", "queue", "--seeds", busy.address)
+    sleeper = start(
+        "sleeper", "--config", str(settings), "--disable", "queue", "--seeds", busy.address
+    )
     until(lambda: queue(sleeper) == 5)
     sleeper.process.send_signal(signal.SIGSTOP)
     until(lambda: psutil.Process(sleeper.process.pid).status() == psutil.STATUS_STOPPED)

@@ -18,39 +18,39 @@ from click.testing import CliRunner
 
 from priomon_core import replica as replica_module
 from priomon_core.errors import WireError
-from priomon_core.identity import Address, Identity, is_plain
+from priomon_core.formatting import escape_spreadsheet, escape_terminal_json
+from priomon_core.identity import Address, Identity, is_plain_name
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 from priomon_core.wire import Codec
-from priomon_core.words import all_for_terminal, for_spreadsheet
 from priomon_lab.cli.main import main as lab
 from priomon_node.alerts.channel import Channel
-from priomon_node.alerts.message import compose
-from priomon_node.alerts.message import test as trial
+from priomon_node.alerts.message import compose_message
+from priomon_node.alerts.message import make_test_part as trial
 from priomon_node.alerts.send import mail
 from priomon_node.cli import main
-from priomon_node.cli.ask import names
+from priomon_node.cli.common import complete_machine_name
 from priomon_node.cli.history import _rows
-from priomon_node.cli.up import keep_channels, options_of
+from priomon_node.cli.up import save_channels, service_arguments
+from priomon_node.concurrency import run_command
 from priomon_node.history.archive import Archive
-from priomon_node.network.handshake import Request, answer, code_of, opened
+from priomon_node.network import tokens
+from priomon_node.network.handshake import Request, encode_code, encrypt_response, verify_request
 from priomon_node.network.keys import Key, KeyringError, read_secrets, write_key
-from priomon_node.network.peers import Neighbours
+from priomon_node.network.peers import PeerClient
+from priomon_node.network.tokens import Permission, sign_ticket
 from priomon_node.settings.agent import load
 from priomon_node.settings.values import SettingsError
 from priomon_node.state import replace_file
-from priomon_node.waiting import output
-from priomon_node.web import tokens
 from priomon_node.web.api import create_app
-from priomon_node.web.tokens import Right, ticket_of
-from tests.node import test_access as access
-from tests.node import test_http_server as server
-from tests.node.conftest import program_of
-from tests.node.test_cli_ask import Service, run
-from tests.node.test_invitations import Host
+from tests.node.cli.test_client_commands import Service, run
+from tests.node.conftest import fake_program
+from tests.node.network.test_invitations import Host
+from tests.node.network.test_seal import NEW, OLD, cause, seal
 from tests.node.test_liar import tell
 from tests.node.test_logs import Logged
-from tests.node.test_seal import NEW, OLD, cause, seal
+from tests.node.web import test_access as access
+from tests.node.web import test_server as server
 
 SECRET = "s3cret"
 CHANNEL = f"smtps://me:{SECRET}@mail.example/"
@@ -101,7 +101,9 @@ def test_no_datagram_counts_twice() -> None:
 def test_an_open_agent_is_a_decision() -> None:
     """Without a key an agent stays on loopback."""
     assert load({}, {})[0].bind.host == "127.0.0.1"
-    with pytest.raises(SettingsError, match="can be reached from other machines, but there is no key"):
+    with pytest.raises(
+        SettingsError, match="can be reached from other machines, but there is no key"
+    ):
         load({"bind": "0.0.0.0:7946"}, {})
     assert load({"bind": "0.0.0.0:7946", "insecure": "true"}, {})[0].insecure
 
@@ -111,14 +113,20 @@ def test_an_open_agent_is_a_decision() -> None:
 
 def test_other_users_read_nothing(tmp_path: Path) -> None:
     """Files with secrets are readable by their owner only."""
-    former, folder = os.umask(0o022), tmp_path / "state"  # the usual one, with which others may read
+    # The usual one, with which others may read.
+    former, folder = os.umask(0o022), tmp_path / "state"
     try:
         archive = Archive(folder / "history.db", 1_000_000)
         archive.newest(0)
         write_key(folder / "cluster.key", Key.generate())
         replace_file(folder / "invitations.json", "[]")
         modes = {each.name: each.stat().st_mode & 0o777 for each in [folder, *folder.iterdir()]}
-        assert modes == {"state": 0o700, **dict.fromkeys(["history.db", "history.db-wal", "cluster.key", "invitations.json"], 0o600)}
+        assert modes == {
+            "state": 0o700,
+            **dict.fromkeys(
+                ["history.db", "history.db-wal", "cluster.key", "invitations.json"], 0o600
+            ),
+        }
         archive.close()
         for file in (folder / "history.db", folder / "cluster.key"):
             file.chmod(0o644)
@@ -133,7 +141,11 @@ def test_other_users_read_nothing(tmp_path: Path) -> None:
 
 def test_the_list_of_processes_is_public() -> None:
     """`ps` does not show secrets."""
-    assert not [option for option in main.commands["up"].params if option.name in ("key", "token", "password")]
+    assert not [
+        option
+        for option in main.commands["up"].params
+        if option.name in ("key", "token", "password")
+    ]
     program = f"""
 from pathlib import Path
 from priomon_node.cli.run import config
@@ -141,17 +153,24 @@ config.main(["--notify", "{CHANNEL}", "--notify=ntfy:topic", "--name=x"], standa
 print(Path("/proc/self/cmdline").read_text().split("\\0")[3:-1])
 """
     words = ["--notify", CHANNEL, "--notify=ntfy:topic", "--name=x"]
-    done = subprocess.run([sys.executable, "-c", program, *words], capture_output=True, text=True, check=True)
-    assert done.stdout.splitlines()[-1] == str(["--notify", "*" * len(CHANNEL), "--notify=**********", "--name=x"])
+    done = subprocess.run(
+        [sys.executable, "-c", program, *words], capture_output=True, text=True, check=True
+    )
+    assert done.stdout.splitlines()[-1] == str(
+        ["--notify", "*" * len(CHANNEL), "--notify=**********", "--name=x"]
+    )
 
 
 def test_everybody_may_read_a_unit(tmp_path: Path) -> None:
     """The systemd unit contains no passwords."""
-    assert [*options_of(None, {"notify": (CHANNEL,), "name": "x"})] == ["--name=x"]
+    assert [*service_arguments(None, {"notify": (CHANNEL,), "name": "x"})] == ["--name=x"]
     file = tmp_path / "environment"
     file.write_text("PRIOMON_DATA=1GB/month\nPRIOMON_NOTIFY=ntfy:former\n")
-    keep_channels(file, [CHANNEL, "https://a/?b=1,$2", "ntfy:topic"])
-    assert file.read_text() == f'PRIOMON_DATA=1GB/month\nPRIOMON_NOTIFY="{CHANNEL},https://a/?b=1,\\$2,ntfy:topic"\n'
+    save_channels(file, [CHANNEL, "https://a/?b=1,$2", "ntfy:topic"])
+    assert (
+        file.read_text()
+        == f'PRIOMON_DATA=1GB/month\nPRIOMON_NOTIFY="{CHANNEL},https://a/?b=1,\\$2,ntfy:topic"\n'
+    )
     assert file.stat().st_mode & 0o777 == 0o600
 
 
@@ -161,7 +180,10 @@ def test_secrets_have_other_names(still_agent: Callable[..., Any], tmp_path: Pat
     assert key.text not in f"{key} {key!r}"
     assert SECRET not in f"{Channel.parse(CHANNEL)} {Channel.parse(CHANNEL)!r}"
     with Service(still_agent(), None, channels=[CHANNEL]).running() as service:
-        shown = run("alerts", "--json", "--url", service.url).stdout + run("status", "--json", "--url", service.url).stdout
+        shown = (
+            run("alerts", "--json", "--url", service.url).stdout
+            + run("status", "--json", "--url", service.url).stdout
+        )
     assert "smtps mail.example" in shown and SECRET not in shown
     file = tmp_path / "key"
     file.write_text(SECRET)
@@ -173,7 +195,7 @@ def test_commands_have_a_smaller_environment(monkeypatch: pytest.MonkeyPatch) ->
     """Commands do not get the variables that hold keys and channels."""
     for name in ("PRIOMON_KEY", "PRIOMON_KEYS", "PRIOMON_NOTIFY"):
         monkeypatch.setenv(name, SECRET)
-    assert SECRET.encode() not in asyncio.run(output(["env"]))
+    assert SECRET.encode() not in asyncio.run(run_command(["env"]))
 
 
 # Invitations
@@ -183,13 +205,15 @@ def test_an_exchange_hides_its_code() -> None:
     """The code is never sent over the network."""
     secret = bytes(range(10))
     request = Request(secret)
-    public = opened(request.datagram, secret)
+    public = verify_request(request.datagram, secret)
     assert public is not None
-    sent = answer(public, secret, {"keys": [SECRET]})
-    assert sent is not None and request.read(sent) == {"keys": [SECRET]}
+    sent = encrypt_response(public, secret, {"keys": [SECRET]})
+    assert sent is not None and request.decrypt_response(sent) == {"keys": [SECRET]}
     for datagram in (request.datagram, sent):
-        assert not any(part in datagram for part in (secret, code_of(secret).encode(), SECRET.encode()))
-    assert opened(request.datagram, bytes(10)) is None  # a guess
+        assert not any(
+            part in datagram for part in (secret, encode_code(secret).encode(), SECRET.encode())
+        )
+    assert verify_request(request.datagram, bytes(10)) is None  # a guess
 
 
 def test_an_old_line_is_worth_little() -> None:
@@ -197,11 +221,11 @@ def test_an_old_line_is_worth_little() -> None:
     host = Host()
     host.guest()
     host.now = 3599
-    assert len(host.invitations.show()) == 1
+    assert len(host.invitations.list_open()) == 1
     host.now = 3600
-    assert host.invitations.show() == []
+    assert host.invitations.list_open() == []
     host.guest()
-    assert (host.invitations.end(), host.invitations.show()) == (1, [])
+    assert (host.invitations.revoke_all(), host.invitations.list_open()) == (1, [])
 
 
 # HTTP
@@ -211,10 +235,16 @@ def test_strangers_get_health_only() -> None:
     """Other machines need a token."""
     with pytest.raises(SettingsError, match="there is neither a key nor a token"):
         load({"http": "0.0.0.0:7947"}, {})
-    door = access.gate(reader=Right.READ)
-    door._tokens.trusts_machine = True
+    door = access.gate(reader=Permission.READ)
+    door._tokens.trusts_localhost = True
     stranger = {"client": "10.0.0.9", "host": "10.0.0.1:7947"}
-    for path, status in {"/": 401, "/v1/nodes": 401, "/metrics": 401, "/healthz": 200, "/readyz": 200}.items():
+    for path, status in {
+        "/": 401,
+        "/v1/nodes": 401,
+        "/metrics": 401,
+        "/healthz": 200,
+        "/readyz": 200,
+    }.items():
         assert access.ask(door, path=path, **stranger)[0] == status
     assert access.ask(door, **stranger, **access.READER)[0] == 200
 
@@ -233,49 +263,70 @@ def test_reading_is_not_commanding() -> None:
         assert access.ask(access.guarded(), "POST", path, **access.COMMANDER)[0] == 200
 
 
-@pytest.mark.parametrize("header", ["x_forwarded_for", "x_forwarded_host", "x_real_ip", "forwarded", "via"])
+@pytest.mark.parametrize(
+    "header", ["x_forwarded_for", "x_forwarded_host", "x_real_ip", "forwarded", "via"]
+)
 def test_a_proxy_on_this_machine_opens_nothing(header: str) -> None:
     """Proxied requests do not count as local."""
-    door = access.gate(reader=Right.READ)
-    door._tokens.trusts_machine = True
+    door = access.gate(reader=Permission.READ)
+    door._tokens.trusts_localhost = True
     assert access.ask(door)[0] == 200
     assert access.ask(door, **{header: "10.0.0.9"})[0] == 401
-    assert "this request came through a proxy" in str(access.ask(access.gate(), **{header: "10.0.0.9"}))
+    assert "this request came through a proxy" in str(
+        access.ask(access.gate(), **{header: "10.0.0.9"})
+    )
 
 
 def test_a_newcomer_gets_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
     """Agents never send each other tokens."""
     sent: list[Any] = []
-    monkeypatch.setattr("priomon_node.client.Client.ask", lambda client, *_, **__: sent.append(client._headers.get("Authorization")))
+    monkeypatch.setattr(
+        "priomon_node.client.Client.ask",
+        lambda client, *_, **__: sent.append(client._headers.get("Authorization")),
+    )
     known = tokens.Tokens()
-    known.rights = {SECRET: Right.COMMAND}
+    known.permissions = {SECRET: Permission.COMMAND}
     for known.keys in ((), (OLD,)):
-        Neighbours(SimpleNamespace(), known, lambda: None, False).ask("http://10.0.0.9:7947", "/v1/history", "blocks")
+        PeerClient(SimpleNamespace(), known, lambda: None, False).get(
+            "http://10.0.0.9:7947", "/v1/history", "blocks"
+        )
     without, ticket = sent
     assert without is None
-    assert known.visiting(ticket.removeprefix("Bearer ")) is not None and SECRET not in ticket
+    assert (
+        known.ticket_login_time(ticket.removeprefix("Bearer ")) is not None and SECRET not in ticket
+    )
 
 
 def test_a_ticket_is_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
     """A ticket is read-only and expires after five minutes."""
-    door, bearer = access.gate(commander=Right.COMMAND), {"authorization": f"Bearer {ticket_of(OLD)}"}
+    door, bearer = (
+        access.gate(commander=Permission.COMMAND),
+        {"authorization": f"Bearer {sign_ticket(OLD)}"},
+    )
     door._tokens.keys = (OLD,)
     assert access.ask(door, **bearer)[0] == 200
     assert access.ask(door, "POST", "/v1/leave", **bearer)[0] == 403
     began = tokens.time.time()
     monkeypatch.setattr("time.time", lambda: began + 302)
     assert access.ask(door, **bearer)[0] == 401
-    page = ticket_of(OLD, since=began)
-    assert door._tokens.visiting(page) is not None and door._tokens.ticket(began)
+    page = sign_ticket(OLD, since=began)
+    assert door._tokens.ticket_login_time(page) is not None and door._tokens.issue_ticket(began)
     monkeypatch.setattr("time.time", lambda: began + 12 * 3600)
-    assert not door._tokens.ticket(began)
+    assert not door._tokens.issue_ticket(began)
 
 
 def test_a_visitor_can_open_any_site() -> None:
     """Other websites cannot use your browser."""
-    page = {"cookie": f"{access.COOKIE}={access.cookie('commander')}", "host": "web-1:7947"}
-    for site in ({"sec_fetch_site": "cross-site"}, {"origin": "https://evil.example"}, {"origin": "null"}):
-        for door in (access.gate(local=Right.COMMAND), access.guarded()):
+    page = {
+        "cookie": f"{access.COOKIE_PREFIX}={access.cookie_value('commander')}",
+        "host": "web-1:7947",
+    }
+    for site in (
+        {"sec_fetch_site": "cross-site"},
+        {"origin": "https://evil.example"},
+        {"origin": "null"},
+    ):
+        for door in (access.gate(local=Permission.COMMAND), access.guarded()):
             assert access.ask(door, "POST", "/v1/leave", **page, **site)[0] == 403
 
 
@@ -289,7 +340,7 @@ def test_there_is_room_for_who_asks(monkeypatch: pytest.MonkeyPatch) -> None:
         for client in silent:
             assert await server.rest(client) == b""
 
-    monkeypatch.setattr("priomon_node.web.server.MOST_CONNECTIONS", 8)
+    monkeypatch.setattr("priomon_node.web.server.MAX_CONNECTIONS", 8)
     server.with_server(talk)
 
 
@@ -298,25 +349,29 @@ def test_there_is_room_for_who_asks(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_noise_is_no_message() -> None:
     """Malformed datagrams change nothing."""
-    random, replica, codec = Random(1), AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN), Codec("test")
-    before, refused = [*replica.holdings.identities()], 0
+    random, replica, codec = (
+        Random(1),
+        AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN),
+        Codec("test"),
+    )
+    before, refused = [*replica.latest.identities()], 0
     for _ in range(2000):
         try:
             codec.decode(random.randbytes(random.randrange(60)), replica)
         except WireError:
             refused += 1
-            assert [*replica.holdings.identities()] == before
+            assert [*replica.latest.identities()] == before
     assert refused > 1900
 
 
 def test_names_cost_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     """Peers cannot exhaust an agent's memory."""
-    assert replica_module.MOST_ORIGINS == 20_000
-    monkeypatch.setattr(replica_module, "MOST_ORIGINS", 20)
+    assert replica_module.MAX_ORIGINS == 20_000
+    monkeypatch.setattr(replica_module, "MAX_ORIGINS", 20)
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
     for i in range(100):
         replica.introduce(Identity(f"node-{i}", 1, Address("10.0.0.9", 7946)))
-    assert len(replica.holdings.identities()) <= 20
+    assert len(replica.latest.identities()) <= 20
 
 
 def test_a_line_of_the_log_is_ours() -> None:
@@ -332,7 +387,9 @@ def service(still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch) ->
     """An agent that knows idle machines with odd names, and the busy web-1."""
     agent = still_agent()
     for name in [*ODD, "web-1"]:
-        agent.hear(Identity(name, 1, Address("10.0.0.9", 7946)), 1, ((0, 10 if name in ODD else 100),))
+        agent.add_node(
+            Identity(name, 1, Address("10.0.0.9", 7946)), 1, ((0, 10 if name in ODD else 100),)
+        )
     with Service(agent, None).running() as service:
         monkeypatch.setenv("PRIOMON_URL", service.url)
         yield service
@@ -340,22 +397,44 @@ def service(still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch) ->
 
 def test_a_name_is_no_program(service: Service) -> None:
     """Only plain names are passed to a shell."""
-    for name in ("web-1", "Büro", "机器_2", "हिन्दी", "ไทยที่", "9", "web.example.org", "web@[fd00::1]:7946"):
-        assert is_plain(name)
-        assert not any(map(is_plain, [f"-{name}", f"{name} ", f"{name}\n", f"{name}\u202e", f"{name}$", ""]))
+    for name in (
+        "web-1",
+        "Büro",
+        "机器_2",
+        "हिन्दी",
+        "ไทยที่",
+        "9",
+        "web.example.org",
+        "web@[fd00::1]:7946",
+    ):
+        assert is_plain_name(name)
+        assert not any(
+            map(
+                is_plain_name,
+                [f"-{name}", f"{name} ", f"{name}\n", f"{name}\u202e", f"{name}$", ""],
+            )
+        )
     nothing: Any = None
-    assert names(nothing, nothing, "") == ["me", "web-1"]
+    assert complete_machine_name(nothing, nothing, "") == ["me", "web-1"]
     assert run("pick", "--url", service.url).stdout == "web-1\n"
     refused = run("pick", "--name", "[!w]*", "--url", service.url)
-    assert (refused.exit_code, refused.stdout, "a name that a shell may misread" in refused.stderr) == (1, "", True)
+    assert (
+        refused.exit_code,
+        refused.stdout,
+        "a name that a shell may misread" in refused.stderr,
+    ) == (1, "", True)
     assert run("pick", "--name", "[!w]*", "--address", "--url", service.url).stdout == "10.0.0.9\n"
 
 
-def test_an_answer_is_text(still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_answer_is_text(
+    still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Text from peers cannot control a terminal."""
     told = {"channels": [{"answer": "ok \x1b[2J\r\nnothing fires", "\x07": "\u202e", "code": 200}]}
-    assert all_for_terminal(told) == {"channels": [{"answer": "ok ?[2J??nothing fires", "?": "?", "code": 200}]}
-    monkeypatch.setattr("priomon_node.web.view.unready", lambda agent: "\x1b]0;title\x07")
+    assert escape_terminal_json(told) == {
+        "channels": [{"answer": "ok ?[2J??nothing fires", "?": "?", "code": 200}]
+    }
+    monkeypatch.setattr("priomon_node.machines.unready_reason", lambda agent: "\x1b]0;title\x07")
     with Service(still_agent(), None).running() as service:
         assert "no: ?]0;title?" in run("status", "--url", service.url).stdout
 
@@ -364,7 +443,13 @@ def test_a_name_is_text_elsewhere_too(monkeypatch: pytest.MonkeyPatch) -> None:
     """A node name cannot become a formula."""
     past = {"times": [1.0], "node": "=1+1", "metrics": {"cpu": {"mean": [5.0]}}}
     assert [*_rows(past, [{"name": "cpu"}])] == [(1.0, "'=1+1", 5.0)]
-    assert [for_spreadsheet(text) for text in ("web-1", " +1", "-1", "@x", "\t=1")] == ["web-1", "' +1", "'-1", "'@x", "'\t=1"]
+    assert [escape_spreadsheet(text) for text in ("web-1", " +1", "-1", "@x", "\t=1")] == [
+        "web-1",
+        "' +1",
+        "'-1",
+        "'@x",
+        "'\t=1",
+    ]
     sent: list[Any] = []
 
     class Server:
@@ -382,7 +467,10 @@ def test_a_name_is_text_elsewhere_too(monkeypatch: pytest.MonkeyPatch) -> None:
             return {}
 
     monkeypatch.setattr("priomon_node.alerts.send._SecureServer", Server)
-    mail(f"{CHANNEL}?to=a@example.org", compose([trial("=?utf-8?q?x=0AReply-To:_y@example.org=0AX:?=")], "c", "s", ""))
+    mail(
+        f"{CHANNEL}?to=a@example.org",
+        compose_message([trial("=?utf-8?q?x=0AReply-To:_y@example.org=0AX:?=")], "c", "s", ""),
+    )
     assert "=?" not in sent[0]["Subject"]
     assert "\nReply-To" not in sent[0].as_string()
 
@@ -397,7 +485,9 @@ def test_a_neighbour_may_be_broken() -> None:
 
 def test_monitors_are_not_played_with(still_agent: Callable[..., Any]) -> None:
     """Agents started with `priomon run` never take part in experiments."""
-    app: Any = create_app(program_of(still_agent()), tokens.Tokens(), SimpleNamespace(), lambda: None)
+    app: Any = create_app(
+        fake_program(still_agent()), tokens.Tokens(), SimpleNamespace(), lambda: None
+    )
     assert not [route for route in app.routes if "experiment" in route.path]
 
 
@@ -410,5 +500,11 @@ def test_experiments_are_commands() -> None:
 
 def test_every_promise_of_the_page_is_here() -> None:
     page = (Path(__file__).parents[2] / "docs/security.md").read_text("utf-8")
-    kept = [test.__doc__.rstrip(".") for name, test in globals().items() if name.startswith("test_") and callable(test) and test.__doc__]
-    assert kept == [promise.rstrip(".") for promise in re.findall(r"^- \*\*(.+?)\*\*", page, re.MULTILINE)]
+    kept = [
+        test.__doc__.rstrip(".")
+        for name, test in globals().items()
+        if name.startswith("test_") and callable(test) and test.__doc__
+    ]
+    assert kept == [
+        promise.rstrip(".") for promise in re.findall(r"^- \*\*(.+?)\*\*", page, re.MULTILINE)
+    ]

@@ -9,11 +9,12 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
-from priomon_core.lines import LineStatus
+from priomon_core.line_reports import LineStatus
+from priomon_node import machines as view
 from priomon_node.slow_lines import SlowLineNotices, slow_lines
-from priomon_node.web import prometheus, view
-from tests.node.conftest import MACHINE, StillAgent
-from tests.node.real_machines import on_one_switch
+from priomon_node.web import prometheus
+from tests.node.conftest import MACHINE, FakeAgent
+from tests.support.namespaces import on_one_switch
 from tests.until import until
 
 PI = Identity("pi", 1, Address("10.0.0.2", 7946))
@@ -21,17 +22,27 @@ PI = Identity("pi", 1, Address("10.0.0.2", 7946))
 
 @pytest.fixture
 def agent():
-    agent = StillAgent()
-    agent.hear(PI, 1, ((0, 1),))
+    agent = FakeAgent()
+    agent.add_node(PI, 1, ((0, 1),))
     agent.node.lines = {PI.key: LineStatus(1000, is_bottleneck=True, behind=12 * SECOND)}
     return agent
 
 
 def test_api_and_metrics_show_the_line_of_another_machine(agent):
     assert slow_lines(agent) == [
-        {"node": "pi", "rate_bytes_per_second": 1000, "bottleneck": True, "overloaded": False, "behind_seconds": 12}
+        {
+            "node": "pi",
+            "rate_bytes_per_second": 1000,
+            "bottleneck": True,
+            "overloaded": False,
+            "behind_seconds": 12,
+        }
     ]
-    rows = [row.split() for row in prometheus.exposition(agent, {}, MACHINE).splitlines() if row.startswith("priomon_line_")]
+    rows = [
+        row.split()
+        for row in prometheus.render_metrics(agent, {}, MACHINE).splitlines()
+        if row.startswith("priomon_line_")
+    ]
     assert {name: float(value) for name, value in rows} == {
         'priomon_line_rate_bytes_per_second{node="pi"}': 1000,
         'priomon_line_bottleneck{node="pi"}': 1,
@@ -46,8 +57,11 @@ def test_notice_lasts_as_long_as_the_bottleneck(agent):
     agent.now += 30 * SECOND
     lines.update()
     (notice,) = lines.notices()
-    assert (notice["text"], notice["since_seconds"]) == ("pi has a slow line (8 kbit/s): low-priority values are 12 s behind.", 30)
-    assert view.overview(agent, [notice])["nodes"][0]["severity"] == "warn"
+    assert (notice["text"], notice["since_seconds"]) == (
+        "pi has a slow line (8 kbit/s): low-priority values are 12 s behind.",
+        30,
+    )
+    assert view.build_overview(agent, [notice])["nodes"][0]["severity"] == "warn"
     agent.node.lines = {PI.key: LineStatus(1000)}
     lines.update()
     assert lines.notices() == []
@@ -57,20 +71,27 @@ def test_notice_lasts_as_long_as_the_bottleneck(agent):
 @pytest.mark.skipif(not shutil.which("tc"), reason="needs tc")
 def test_real_agent_on_a_slow_line_is_reported_to_its_peers(tmp_path):
     names = ["a", "b", "c", "slow"]
-    metrics = {f"n{i}": {"unit": "x", "bound": 0.001, "priority": "low", "file": "/proc/uptime"} for i in range(20)}
+    metrics = {
+        f"n{i}": {"unit": "x", "bound": 0.001, "priority": "low", "file": "/proc/uptime"}
+        for i in range(20)
+    }
     (tmp_path / "agent.yaml").write_text(json.dumps({"metrics": metrics}))
     with on_one_switch(tmp_path, names) as machines:
         first, slow = machines[0], machines[-1]
-        first.read(f"priomon keygen {tmp_path}/key")
-        slow.read("tc qdisc add dev eth0 root tbf rate 2kbit burst 1600 limit 1600")
+        first.run(f"priomon keygen {tmp_path}/key")
+        slow.run("tc qdisc add dev eth0 root tbf rate 2kbit burst 1600 limit 1600")
         options = f"--config {tmp_path}/agent.yaml --key-file {tmp_path}/key --seeds 10.0.0.1"
         for i, machine in enumerate(machines, start=1):
-            machine.type(f"priomon run {options} --bind 10.0.0.{i}:7946")
-        until(first.sees)
+            machine.start(f"priomon run {options} --bind 10.0.0.{i}:7946")
+        until(first.node_states)
 
         def bottlenecks():
-            return [line["node"] for line in json.loads(first.read("priomon status --json"))["slow_lines"] if line["bottleneck"]]
+            return [
+                line["node"]
+                for line in json.loads(first.run("priomon status --json"))["slow_lines"]
+                if line["bottleneck"]
+            ]
 
         until(lambda: "slow" in bottlenecks())
-        until(lambda: "slow has a slow line" in first.read("priomon nodes"))
-        until(lambda: first.sees() == dict.fromkeys(names, "alive"))
+        until(lambda: "slow has a slow line" in first.run("priomon nodes"))
+        until(lambda: first.node_states() == dict.fromkeys(names, "alive"))

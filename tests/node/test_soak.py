@@ -1,4 +1,4 @@
-"""A short run of the soak test; `python tests/node/soak.py` runs for an hour."""
+"""A short run of the soak test; `python tests/support/soak.py` runs for an hour."""
 
 import shutil
 import subprocess
@@ -11,8 +11,13 @@ NEEDED = ("unshare", "ip", "nft")
 
 
 @pytest.mark.verify
-@pytest.mark.skipif(not all(map(shutil.which, NEEDED)), reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables")
+@pytest.mark.skipif(
+    not all(map(shutil.which, NEEDED)),
+    reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables",
+)
 def test_agents_under_fire_do_their_work_or_say_so() -> None:
-    soak = Path(__file__).with_name("soak.py")
-    done = subprocess.run([sys.executable, soak, "--minutes", "3", "--agents", "12"], capture_output=True, text=True)
+    soak = Path(__file__).with_name("support/soak.py")
+    done = subprocess.run(
+        [sys.executable, soak, "--minutes", "3", "--agents", "12"], capture_output=True, text=True
+    )
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,4 +1,6 @@
-"""What is remembered across restarts, and an agent that goes on when nothing can be: on a full disk, without rights, on a dead mount."""
+"""What is remembered across restarts, and an agent that goes on when nothing can be: on a full
+disk, without rights, on a dead mount.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +14,21 @@ from typing import Any
 
 import pytest
 
-from priomon_core.beliefs import Restarted
 from priomon_core.identity import Address, Identity
-from priomon_node.home import Home
-from priomon_node.logs import word_for
+from priomon_core.liveness import Restarted
+from priomon_node.default_paths import AgentPaths
+from priomon_node.logs import logged_event_name
 from priomon_node.settings.values import SettingWarning
-from priomon_node.state import GENERATION, MOST_REMEMBERED, PATIENCE, PEERS, Kept, State, Stored, peers_of
+from priomon_node.state import (
+    DISK_TIMEOUT_SECONDS,
+    GENERATION,
+    MAX_SAVED_PEERS,
+    PEERS,
+    SavedFile,
+    StateDirectory,
+    Stored,
+    encode_peers,
+)
 
 A, B = Address("10.0.0.1", 7946), Address("fd00::2", 7946)
 START = 1_700_000_000_000
@@ -29,18 +40,20 @@ class Remembering:
     def __init__(self, folder: Path | None) -> None:
         self.folder = folder
         self.warnings: list[Any] = []
-        self.log: Any = SimpleNamespace(warning=lambda kind, **fields: self.warnings.append(fields["reason"]))
+        self.log: Any = SimpleNamespace(
+            warning=lambda kind, **fields: self.warnings.append(fields["reason"])
+        )
 
     def names(self) -> list[str]:
         """The files in the folder."""
         assert self.folder is not None
         return sorted(path.name for path in self.folder.iterdir())
 
-    def state(self) -> State:
-        return State(self.folder, self.log)
+    def state(self) -> StateDirectory:
+        return StateDirectory(self.folder, self.log)
 
     def begin(self, now: int) -> int:
-        return asyncio.run(self.state().begin(now))
+        return asyncio.run(self.state().next_generation(now))
 
     def peers(self) -> list[Address]:
         return asyncio.run(self.state().read(PEERS)) or []
@@ -49,7 +62,7 @@ class Remembering:
         async def live() -> None:
             state = self.state()
             await state.read(PEERS)
-            await state.save([Kept(PEERS, lambda: peers_of(peers))])
+            await state.save([SavedFile(PEERS, lambda: encode_peers(peers))])
 
         asyncio.run(live())
 
@@ -63,15 +76,18 @@ def test_generations_grow_though_the_clock_goes_back(memory: Remembering) -> Non
     starts = [memory.begin(now) for now in (START, START, START - 9, START + 9)]
     assert starts == [START, START + 2, START + 4, START + 9]
     names = [Identity("web-1", generation, Address("10.0.0.1", 7946)) for generation in starts]
-    assert {word_for(Restarted(0, new.key, "web-1", before.key), new) for before, new in pairwise(names)} == {"restarted"}
+    assert {
+        logged_event_name(Restarted(0, new.key, "web-1", before.key), new)
+        for before, new in pairwise(names)
+    } == {"restarted"}
     assert not memory.warnings
 
 
 def test_the_next_start_is_younger_than_all_that_a_node_became(memory: Remembering) -> None:
     async def story() -> None:
         state = memory.state()
-        await state.begin(START)
-        await state.save([Kept(GENERATION, lambda: START + 5000)])
+        await state.next_generation(START)
+        await state.save([SavedFile(GENERATION, lambda: START + 5000)])
 
     asyncio.run(story())
     assert memory.begin(START + 9) == START + 5002
@@ -98,12 +114,15 @@ def test_peers_are_remembered_and_none_never_replace_some(memory: Remembering) -
     memory.remember(A, B)
     memory.remember()
     assert memory.peers() == [A, B]
-    memory.remember(*(Address("10.0.0.3", port) for port in range(1, 2 * MOST_REMEMBERED)))
-    assert len(memory.peers()) == MOST_REMEMBERED
+    memory.remember(*(Address("10.0.0.3", port) for port in range(1, 2 * MAX_SAVED_PEERS)))
+    assert len(memory.peers()) == MAX_SAVED_PEERS
     assert not memory.warnings
 
 
-@pytest.mark.parametrize("spoilt", ["", "{", "{}", "[1]", '[["host", 1]]', '[["10.0.0.1", "x"]]', "null", "[" * 100_000, "\udcff"])
+@pytest.mark.parametrize(
+    "spoilt",
+    ["", "{", "{}", "[1]", '[["host", 1]]', '[["10.0.0.1", "x"]]', "null", "[" * 100_000, "\udcff"],
+)
 def test_what_makes_no_sense_is_told_and_never_lost(memory: Remembering, spoilt: str) -> None:
     memory.remember(A)
     assert memory.folder is not None
@@ -123,7 +142,10 @@ def test_what_the_first_releases_wrote_is_read_and_gets_a_version(memory: Rememb
     (memory.folder / "peers.json").write_text('[["10.0.0.1", 7946]]')
     assert memory.peers() == [A]
     memory.remember(A, B)
-    assert json.loads((memory.folder / "peers.json").read_text()) == {"version": 1, "peers": [[*A], [*B]]}
+    assert json.loads((memory.folder / "peers.json").read_text()) == {
+        "version": 1,
+        "peers": [[*A], [*B]],
+    }
     assert memory.names() == ["peers.json"]
 
 
@@ -136,11 +158,14 @@ def test_a_file_of_a_later_release_is_named_and_stays_as_it_is(memory: Rememberi
     async def live() -> list[str]:
         state = memory.state()
         assert await state.read(PEERS) is None
-        await state.write(PEERS, peers_of([B]))
-        return [*state.complaints()]
+        await state.write(PEERS, encode_peers([B]))
+        return [*state.warnings()]
 
     (complaint,) = asyncio.run(live())
-    assert "peers.json" in complaint and "a later release of PrioMon wrote it: version 2, and this one knows 1" in complaint
+    assert (
+        "peers.json" in complaint
+        and "a later release of PrioMon wrote it: version 2, and this one knows 1" in complaint
+    )
     assert len(memory.warnings) == 1
     assert (memory.folder / "peers.json").read_text() == later
 
@@ -150,7 +175,7 @@ def test_what_could_not_be_read_is_not_replaced(memory: Remembering) -> None:
     memory.remember(A)
 
     async def live() -> None:
-        await memory.state().write(PEERS, peers_of([B]))
+        await memory.state().write(PEERS, encode_peers([B]))
 
     asyncio.run(live())
     assert memory.names() == ["peers.json", "peers.json.damaged"]
@@ -169,11 +194,13 @@ def test_on_a_full_disk_the_old_files_stay_and_the_agent_starts(memory: Remember
     assert ((memory.folder / "generation").read_text(), memory.peers()) == (f"{START}\n", [A])
 
 
-def test_what_a_full_disk_refused_is_saved_once_there_is_room_and_told_once(memory: Remembering) -> None:
+def test_what_a_full_disk_refused_is_saved_once_there_is_room_and_told_once(
+    memory: Remembering,
+) -> None:
     assert memory.folder is not None
     memory.folder.mkdir(parents=True)
     (draft := memory.folder / ".peers.json.draft").symlink_to("/dev/full")
-    kept = [Kept(PEERS, lambda: peers_of([A]))]
+    kept = [SavedFile(PEERS, lambda: encode_peers([A]))]
 
     async def story() -> None:
         state = memory.state()
@@ -195,7 +222,9 @@ def test_a_folder_that_cannot_be_made_keeps_nobody_from_starting(tmp_path: Path)
     assert set(memory.warnings) == {"Not a directory"}
 
 
-def test_a_folder_that_hangs_is_waited_for_once_and_blocks_nothing(memory: Remembering, virtual_loop: Any) -> None:
+def test_a_folder_that_hangs_is_waited_for_once_and_blocks_nothing(
+    memory: Remembering, virtual_loop: Any
+) -> None:
     memory.begin(START)
     assert memory.folder is not None
     draft = memory.folder / ".peers.json.draft"
@@ -204,17 +233,23 @@ def test_a_folder_that_hangs_is_waited_for_once_and_blocks_nothing(memory: Remem
     async def story() -> None:
         state = memory.state()
         for _ in range(2):
-            await state.write(PEERS, peers_of([A]))
-        assert virtual_loop.now == PATIENCE
+            await state.write(PEERS, encode_peers([A]))
+        assert virtual_loop.now == DISK_TIMEOUT_SECONDS
 
     virtual_loop.run_until_complete(story())
-    assert memory.warnings == [f"no answer within {PATIENCE:g} s", "an earlier call still hangs"]
+    assert memory.warnings == [
+        f"no answer within {DISK_TIMEOUT_SECONDS:g} s",
+        "an earlier call still hangs",
+    ]
     os.close(os.open(draft, os.O_RDONLY))  # lets the thread go
 
 
 def test_tasks_that_write_at_the_same_moment_wait_for_each_other(memory: Remembering) -> None:
     async def write() -> list[str]:
-        state, files = memory.state(), [Stored(name, str) for name in ("spending", "notes", "peers")]
+        state, files = (
+            memory.state(),
+            [Stored(name, str) for name in ("spending", "notes", "peers")],
+        )
         await asyncio.gather(*(state.write(file, file.name) for file in files))
         return [await state.read(file) or "" for file in files]
 
@@ -222,27 +257,37 @@ def test_tasks_that_write_at_the_same_moment_wait_for_each_other(memory: Remembe
     assert memory.warnings == []
 
 
-def test_the_cluster_that_this_machine_joined_is_known_whichever_release_wrote_it(tmp_path: Path) -> None:
-    place = Home(tmp_path, tmp_path)
-    assert place.joined() == {}
+def test_the_cluster_that_this_machine_joined_is_known_whichever_release_wrote_it(
+    tmp_path: Path,
+) -> None:
+    place = AgentPaths(tmp_path, tmp_path)
+    assert place.read_joined_cluster() == {}
     for version in ("", '"version": 1, '):
         place.cluster_file.write_text(f'{{{version}"cluster": "edge", "seeds": ["a:1", "b:2"]}}')
-        assert place.joined() == {"cluster": "edge", "seeds": "a:1,b:2"}
+        assert place.read_joined_cluster() == {"cluster": "edge", "seeds": "a:1,b:2"}
     for wrong in ("{", '{"cluster": "edge"}', '{"version": 2}'):
         place.cluster_file.write_text(wrong)
-        with pytest.warns(SettingWarning, match="cluster.json cannot be read: .*; `priomon join` writes it again"):
-            assert place.joined() == {}
+        with pytest.warns(
+            SettingWarning, match="cluster.json cannot be read: .*; `priomon join` writes it again"
+        ):
+            assert place.read_joined_cluster() == {}
 
 
-def test_a_file_is_written_when_what_it_says_has_changed(memory: Remembering, virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_file_is_written_when_what_it_says_has_changed(
+    memory: Remembering, virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     written: list[tuple[float, Any]] = []
 
-    async def write(_: State, stored: Stored[Any], content: Any) -> None:
+    async def write(_: StateDirectory, stored: Stored[Any], content: Any) -> None:
         written.append((virtual_loop.now, content))
 
     async def story() -> None:
-        monkeypatch.setattr(State, "write", write)
-        keeping = asyncio.ensure_future(memory.state().keep([Kept(PEERS, lambda: virtual_loop.now // 20 or None)]))
+        monkeypatch.setattr(StateDirectory, "write", write)
+        keeping = asyncio.ensure_future(
+            memory.state().save_periodically(
+                [SavedFile(PEERS, lambda: virtual_loop.now // 20 or None)]
+            )
+        )
         await asyncio.sleep(59)
         keeping.cancel()
 

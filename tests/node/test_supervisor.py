@@ -7,7 +7,7 @@ from itertools import pairwise
 from types import SimpleNamespace
 from typing import Any
 
-from priomon_node.supervisor import CALM, LONGEST_PAUSE, Supervisor
+from priomon_node.supervisor import MAX_RESTART_DELAY_SECONDS, RECOVERY_SECONDS, Supervisor
 
 
 def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any) -> None:
@@ -18,7 +18,7 @@ def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any)
         began.append(virtual_loop.now)
         await asyncio.sleep(0)
         if len(began) == 12:
-            await asyncio.sleep(CALM + 1)
+            await asyncio.sleep(RECOVERY_SECONDS + 1)
         raise ValueError("no such machine" if len(began) < 14 else f"no machine {len(began)}")
 
     async def fine() -> None:
@@ -30,10 +30,10 @@ def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any)
         supervisor = Supervisor(log)
         supervisor.start({"odd": odd, "fine": fine})
         await asyncio.sleep(10)
-        assert [(part["part"], part["failures"], part["reason"]) for part in supervisor.status()] == [
-            ("odd", 4, "ValueError: no such machine")
-        ]
-        assert len([*supervisor.complaints()]) == 1
+        assert [
+            (part["part"], part["failures"], part["reason"]) for part in supervisor.status()
+        ] == [("odd", 4, "ValueError: no such machine")]
+        assert len([*supervisor.warnings()]) == 1
         await asyncio.sleep(3500)
         assert supervisor.counters() == {"failed_odd": len(began), "failed_fine": 0}
         await supervisor.stop()
@@ -41,8 +41,20 @@ def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any)
     beats: list[float] = []
     virtual_loop.run_until_complete(story())
     pauses = [round(after - before) for before, after in pairwise(began)]
-    assert pauses[:11] == [1, 2, 4, 8, 16, 32, 64, 128, 256, LONGEST_PAUSE, LONGEST_PAUSE]
-    assert pauses[11] == CALM + 2  # it had worked for long
+    assert pauses[:11] == [
+        1,
+        2,
+        4,
+        8,
+        16,
+        32,
+        64,
+        128,
+        256,
+        MAX_RESTART_DELAY_SECONDS,
+        MAX_RESTART_DELAY_SECONDS,
+    ]
+    assert pauses[11] == RECOVERY_SECONDS + 2  # it had worked for long
     assert beats == [0]
     assert [fields["part"] for fields in said] == ["odd"]
     assert said[0]["error"].__traceback__ is not None
@@ -51,9 +63,9 @@ def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any)
 def test_what_has_not_failed_for_long_counts_as_well(virtual_loop: Any) -> None:
     async def story() -> None:
         supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))  # type: ignore[arg-type]
-        supervisor.caught("rounds", ExceptionGroup("several", [OSError("full")]))
+        supervisor.record_failure("rounds", ExceptionGroup("several", [OSError("full")]))
         assert [part["reason"] for part in supervisor.status()] == ["OSError: full"]
-        await asyncio.sleep(CALM)
+        await asyncio.sleep(RECOVERY_SECONDS)
         assert supervisor.status() == []
         assert supervisor.counters() == {"failed_rounds": 1}
 
@@ -65,7 +77,9 @@ def test_a_look_that_fails_holds_up_no_other(virtual_loop: Any) -> None:
 
     async def story() -> None:
         supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))  # type: ignore[arg-type]
-        supervisor.start({}, {"odd": lambda: 1 / 0, "fine": lambda: looked.append(virtual_loop.now)})
+        supervisor.start(
+            {}, {"odd": lambda: 1 / 0, "fine": lambda: looked.append(virtual_loop.now)}
+        )
         await asyncio.sleep(3.5)
         assert (supervisor.counters()["failed_odd"], len(looked)) == (4, 4)
         await supervisor.stop()

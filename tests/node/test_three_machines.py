@@ -1,4 +1,6 @@
-"""From nothing to three machines that see each other, with one pasted line each: real programs in network namespaces."""
+"""From nothing to three machines that see each other, with one pasted line each: real programs in
+network namespaces.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.real_machines import Machine, on_one_switch
+from tests.support.namespaces import Machine, on_one_switch
 from tests.until import PATIENCE, until
 
 NAMES = ("web-1", "web-2", "web-3")
@@ -26,16 +28,24 @@ def test_a_pasted_line_makes_a_machine_join(machines: list[Machine]) -> None:
     began = time.monotonic()
     first, fresh, running = machines
     for machine in (first, running):
-        machine.type("priomon up")
-        until(machine.sees)
-    line = first.read("priomon invite").strip()
+        machine.start("priomon up")
+        until(machine.node_states)
+    line = first.run("priomon invite").strip()
     assert line.startswith("priomon join 10.0.0.1 ")
-    fresh.type(line)
-    joining = running.type(line)
+    fresh.start(line)
+    joining = running.start(line)
     _, told = joining.communicate(timeout=PATIENCE)
-    assert (joining.returncode, "web-3 has joined, and goes on where it runs" in told) == (0, True), told
+    assert (joining.returncode, "web-3 has joined, and goes on where it runs" in told) == (
+        0,
+        True,
+    ), told
     for machine in machines:
-        assert until(lambda: len(seen := machine.sees()) == len(NAMES) and seen) == dict.fromkeys(NAMES, "alive")  # noqa: B023
-    print(f"three machines saw each other after {time.monotonic() - began:.1f} s")  # and two pasted lines
-    assert "clocks agree" in fresh.read("priomon doctor")
-    assert sorted(json.loads(first.read("priomon invite --list --json"))["invitations"][0]["joined"]) == ["10.0.0.2", "10.0.0.3"]
+        assert until(
+            lambda: len(seen := machine.node_states()) == len(NAMES) and seen
+        ) == dict.fromkeys(NAMES, "alive")  # noqa: B023
+    # And two pasted lines.
+    print(f"three machines saw each other after {time.monotonic() - began:.1f} s")
+    assert "clocks agree" in fresh.run("priomon doctor")
+    assert sorted(
+        json.loads(first.run("priomon invite --list --json"))["invitations"][0]["joined"]
+    ) == ["10.0.0.2", "10.0.0.3"]

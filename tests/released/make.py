@@ -1,5 +1,6 @@
-"""Keeps what a release offers and what it stores, so that all later ones are held against it. `python -m tests.released.make v0.2.0`
-makes the folder tests/released/v0.2.0 from that commit, in some minutes:
+"""Keeps what a release offers and what it stores, so that all later ones are held against it.
+`python -m tests.released.make v0.2.0` makes the folder tests/released/v0.2.0 from that commit, in
+some minutes:
 
     names.yaml         what it offers by name, see offer.py, and the keys of its agents' answers
     public.yaml        the public classes, functions and constants of each module
@@ -11,7 +12,8 @@ makes the folder tests/released/v0.2.0 from that commit, in some minutes:
     datagrams.txt      what agents sent: the sender's name and the datagram in hexadecimal
     scenarios/         all that the release brought, and those of its documentation
 
-The release is installed into an environment of its own, with the versions of libraries that it was tested with.
+The release is installed into an environment of its own, with the versions of libraries that it was
+tested with.
 """
 
 from __future__ import annotations
@@ -45,7 +47,8 @@ DAY = 86_400
 EVENTS = "GET /v1/events"  # which says nothing until something happens
 DATAGRAMS = 30  # that are kept of each agent
 BLOCK = re.compile(r"^```yaml(?: run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-# Runs an agent whose clock is `sys.argv[2]` seconds late, and writes its datagrams to the file `sys.argv[1]`.
+# Runs an agent whose clock is `sys.argv[2]` seconds late, and writes its datagrams to the file
+# `sys.argv[1]`.
 AGENT = """
 import runpy, socket, sys, time
 file, late, sys.argv[1:] = open(sys.argv[1], "a", 1), int(sys.argv[2]), sys.argv[3:]
@@ -62,7 +65,9 @@ runpy.run_module("priomon_node", run_name="__main__")
 
 @dataclass(frozen=True)
 class Release:
-    """An installed release: its `python`, its `source`, the `folder` with its settings and key, and a `place` for all else."""
+    """An installed release: its `python`, its `source`, the `folder` with its settings and key, and
+    a `place` for all else.
+    """
 
     python: Path
     source: Path
@@ -72,22 +77,56 @@ class Release:
     @property
     def environment(self) -> dict[str, str]:
         """That of a user who has no settings."""
-        common = {name: value for name, value in os.environ.items() if not name.startswith(("PRIOMON_", "PYTHON"))}
-        return common | {"PYTHONSAFEPATH": "1", "PRIOMON_KEY_FILE": str(self.folder / "cluster.key")}
+        common = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith(("PRIOMON_", "PYTHON"))
+        }
+        return common | {
+            "PYTHONSAFEPATH": "1",
+            "PRIOMON_KEY_FILE": str(self.folder / "cluster.key"),
+        }
 
     def run(self, *words: str | Path) -> str:
         """What a command of the release's Python prints."""
         return subprocess.run(
-            [self.python, *words], cwd=self.place, env=self.environment, stdout=subprocess.PIPE, check=True, text=True
+            [self.python, *words],
+            cwd=self.place,
+            env=self.environment,
+            stdout=subprocess.PIPE,
+            check=True,
+            text=True,
         ).stdout
 
     @contextmanager
-    def agent(self, name: str, port: int, seed: int, *more: str, late: int = 0) -> Iterator[subprocess.Popen[bytes]]:
-        """An agent that gossips at `port` and serves HTTP at the next one; it is told to end when the block does."""
-        wrapped = [self.python, "-c", AGENT, self.folder / "datagrams.txt", str(late), "run", "--config", self.folder / "agent.yaml"]
-        places = ["--bind", f"127.0.0.1:{port}", "--http", f"127.0.0.1:{port + 1}", "--seeds", f"127.0.0.1:{seed}"]
+    def agent(
+        self, name: str, port: int, seed: int, *more: str, late: int = 0
+    ) -> Iterator[subprocess.Popen[bytes]]:
+        """An agent that gossips at `port` and serves HTTP at the next one; it is told to end when
+        the block does.
+        """
+        wrapped = [
+            self.python,
+            "-c",
+            AGENT,
+            self.folder / "datagrams.txt",
+            str(late),
+            "run",
+            "--config",
+            self.folder / "agent.yaml",
+        ]
+        places = [
+            "--bind",
+            f"127.0.0.1:{port}",
+            "--http",
+            f"127.0.0.1:{port + 1}",
+            "--seeds",
+            f"127.0.0.1:{seed}",
+        ]
         own = ["--name", name, "--state-dir", self.place / name]
-        process = subprocess.Popen([*wrapped, *places, *own, *more], cwd=self.place, env=self.environment)
+        process = subprocess.Popen(
+            [*wrapped, *places, *own, *more], cwd=self.place, env=self.environment
+        )
         try:
             yield process
         finally:
@@ -108,13 +147,25 @@ def make(commit: str, folder: Path) -> None:
         names |= told_by_agents(release, port, names["verbs"], names["paths"])
         shutil.copytree(release.place / "db-1", folder / "state")
         _shorten(folder / "datagrams.txt")
-        (folder / "names.yaml").write_text(yaml.safe_dump(names, default_flow_style=None, sort_keys=False, width=140))
-        (folder / "public.yaml").write_text(yaml.safe_dump(offer.public_names(release.source), default_flow_style=None, width=140))
+        (folder / "names.yaml").write_text(
+            yaml.safe_dump(names, default_flow_style=None, sort_keys=False, width=140)
+        )
+        (folder / "public.yaml").write_text(
+            yaml.safe_dump(offer.public_names(release.source), default_flow_style=None, width=140)
+        )
         version = release.run("-c", "import priomon_core; print(priomon_core.__version__)").strip()
         show = ["git", "show", "--no-patch", "--format=%H %ct", f"{commit}^{{commit}}"]
-        number, committed = subprocess.run(show, cwd=ROOT, stdout=subprocess.PIPE, check=True, text=True).stdout.split()
+        number, committed = subprocess.run(
+            show, cwd=ROOT, stdout=subprocess.PIPE, check=True, text=True
+        ).stdout.split()
         source = fingerprint(release.source)
-        known = {"version": version, "commit": number, "source": source, "made": int(time.time()), "committed": int(committed)}
+        known = {
+            "version": version,
+            "commit": number,
+            "source": source,
+            "made": int(time.time()),
+            "committed": int(committed),
+        }
         (folder / "release.yaml").write_text(yaml.safe_dump(known, sort_keys=False))
 
 
@@ -126,12 +177,17 @@ def facts(folder: Path) -> offer.Json:
 
 def released() -> list[Path]:
     """The folders of all releases, the oldest first."""
-    return sorted((file.parent for file in HERE.glob("*/release.yaml")), key=lambda folder: facts(folder)["committed"])
+    return sorted(
+        (file.parent for file in HERE.glob("*/release.yaml")),
+        key=lambda folder: facts(folder)["committed"],
+    )
 
 
 def last_release() -> offer.Json:
     """The facts of the newest release with another number than today's code."""
-    return next(found for found in map(facts, reversed(released())) if found["version"] != __version__)
+    return next(
+        found for found in map(facts, reversed(released())) if found["version"] != __version__
+    )
 
 
 def install(commit: str, place: Path, folder: Path) -> Release:
@@ -140,14 +196,24 @@ def install(commit: str, place: Path, folder: Path) -> Release:
     release = Release(environment / "bin/python", source, folder, place)
     unpack(commit, source)
     subprocess.run([sys.executable, "-m", "venv", environment], check=True)
-    release.run("-m", "pip", "install", "--quiet", "--constraint", source / "constraints.txt", f"{source}[sim,node]")
+    release.run(
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        "--constraint",
+        source / "constraints.txt",
+        f"{source}[sim,node]",
+    )
     return release
 
 
 def unpack(commit: str, source: Path) -> None:
     """Make a folder with the files of a commit."""
     source.mkdir()
-    archive = subprocess.run(["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True).stdout
+    archive = subprocess.run(
+        ["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True
+    ).stdout
     subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
 
 
@@ -155,10 +221,18 @@ def fingerprint(root: Path) -> str:
     """A hash of all that is installed from a source tree."""
     digest = sha256()
     packages = [file.parent for file in root.glob("priomon*/__init__.py")]
-    files = [file for package in packages for file in package.rglob("*") if "__pycache__" not in file.parts]
+    files = [
+        file
+        for package in packages
+        for file in package.rglob("*")
+        if "__pycache__" not in file.parts
+    ]
     for file in sorted(files):
         if file.is_file() and file.suffix not in (".so", ".pyd"):
-            digest.update(f"{file.relative_to(root).as_posix()}\n".encode() + sha256(file.read_bytes()).digest())
+            digest.update(
+                f"{file.relative_to(root).as_posix()}\n".encode()
+                + sha256(file.read_bytes()).digest()
+            )
     return digest.hexdigest()
 
 
@@ -178,9 +252,15 @@ def _written(release: Release, settings: Collection[str]) -> None:
                 (scenarios / f"{page.stem}-{text.splitlines()[0][2:]}").write_text(text)
     shutil.copy(source / "deploy/prometheus/priomon.rules.yml", folder)
     written = yaml.load((HERE / "agent.yaml").read_text("utf-8"), yaml.BaseLoader)
-    (folder / "agent.yaml").write_text(yaml.safe_dump({key: value for key, value in written.items() if key in settings}, sort_keys=False))
+    (folder / "agent.yaml").write_text(
+        yaml.safe_dump(
+            {key: value for key, value in written.items() if key in settings}, sort_keys=False
+        )
+    )
     release.run("-m", "priomon_node", "keygen", folder / "cluster.key")
-    release.run("-m", _lab(release), "record", "--every", "0.5", "--seconds", "5", folder / "recording.csv")
+    release.run(
+        "-m", _lab(release), "record", "--every", "0.5", "--seconds", "5", folder / "recording.csv"
+    )
 
 
 def _lab(release: Release) -> str:
@@ -194,10 +274,34 @@ def _results(release: Release) -> None:
     on = ["--on", "serial", "--quiet", "--output"]
     release.run("-m", "priomon_sim", "run", scenario, "--quiet", "--output", "run")
     release.run("-m", "priomon_sim", "sweep", scenario, *on, "sweep")
-    release.run("-m", "priomon_sim", "tune", scenario, "--goal", "lag_p99 <= 1 min", "--trials", "2", "--seeds", "1..2", *on, "tune")
+    release.run(
+        "-m",
+        "priomon_sim",
+        "tune",
+        scenario,
+        "--goal",
+        "lag_p99 <= 1 min",
+        "--trials",
+        "2",
+        "--seeds",
+        "1..2",
+        *on,
+        "tune",
+    )
     # Whether the live run is like its simulation does not matter, so neither does the exit code.
     subprocess.run(
-        [release.python, "-m", _lab(release), "cluster", scenario, "--set", "nodes=4", "--quiet", "--output", "live"],
+        [
+            release.python,
+            "-m",
+            _lab(release),
+            "cluster",
+            scenario,
+            "--set",
+            "nodes=4",
+            "--quiet",
+            "--output",
+            "live",
+        ],
         cwd=release.place,
         env=release.environment,
     )
@@ -209,27 +313,58 @@ def _results(release: Release) -> None:
 def _past(release: Release, port: int, verbs: Collection[str]) -> None:
     """Give the agent db-1 a past."""
     for late in (40 * DAY, 3 * DAY):
-        with release.agent("db-1", port, port + 2, late=late), release.agent("db-2", port + 2, port, late=late):
+        with (
+            release.agent("db-1", port, port + 2, late=late),
+            release.agent("db-2", port + 2, port, late=late),
+        ):
             _know(port + 1, {"db-1": "alive", "db-2": "alive"})
             time.sleep(10)  # what they measure meanwhile is their history
-    if "priomon_node invite" in verbs:  # only an agent that others could reach invites; this one is alone
-        with release.agent("db-1", port, port + 2, "--bind", f"0.0.0.0:{port}", "--advertise", f"192.0.2.1:{port}"):
+    # Only an agent that others could reach invites; this one is alone.
+    if "priomon_node invite" in verbs:
+        with release.agent(
+            "db-1", port, port + 2, "--bind", f"0.0.0.0:{port}", "--advertise", f"192.0.2.1:{port}"
+        ):
             _know(port + 1, {"db-1": "alive"})
-            release.run("-m", "priomon_node", "invite", "--for", "30d", "--url", f"http://127.0.0.1:{port + 1}")
+            release.run(
+                "-m",
+                "priomon_node",
+                "invite",
+                "--for",
+                "30d",
+                "--url",
+                f"http://127.0.0.1:{port + 1}",
+            )
 
 
-def told_by_agents(release: Release, port: int, verbs: Collection[str], paths: Iterable[str], late: int = 0) -> offer.Json:
-    """The names in what the agent db-1 tells, of which one peer is silenced and the other one dies: answers, events and series."""
+def told_by_agents(
+    release: Release, port: int, verbs: Collection[str], paths: Iterable[str], late: int = 0
+) -> offer.Json:
+    """The names in what the agent db-1 tells, of which one peer is silenced and the other one dies:
+    answers, events and series.
+    """
     url, happened = f"127.0.0.1:{port + 1}", set[str]()
     with release.agent("db-1", port, port + 2, late=late), ExitStack() as peers:
-        # The history records only peers that start later, and an empty list of events would show no keys.
+        # The history records only peers that start later, and an empty list of events would show no
+        # keys.
         _know(port + 1, {"db-1": "alive"})
         peers.enter_context(release.agent("db-2", port + 2, port, late=late))
         _know(port + 1, {"db-1": "alive", "db-2": "alive"})
         listener = Thread(target=_listen, args=(url, happened))
         listener.start()
         if "priomon_node alerts silence" in verbs:
-            release.run("-m", "priomon_node", "alerts", "silence", "db-2", "--for", "365d", "--reason", "upgrade", "--url", f"http://{url}")
+            release.run(
+                "-m",
+                "priomon_node",
+                "alerts",
+                "silence",
+                "db-2",
+                "--for",
+                "365d",
+                "--reason",
+                "upgrade",
+                "--url",
+                f"http://{url}",
+            )
         with release.agent("web-1", port + 4, port, late=late) as victim:
             _know(port + 1, {"db-1": "alive", "db-2": "alive", "web-1": "alive"})
             victim.kill()
@@ -244,7 +379,9 @@ def told_by_agents(release: Release, port: int, verbs: Collection[str], paths: I
 
 
 def free_ports(count: int) -> int:
-    """The first of some neighbouring ports that nobody uses, below those that the system gives to clients."""
+    """The first of some neighbouring ports that nobody uses, below those that the system gives to
+    clients.
+    """
 
     def is_free(port: int) -> bool:
         with socket.socket() as channel, suppress(OSError):
@@ -253,8 +390,13 @@ def free_ports(count: int) -> int:
         return False
 
     firsts = range(20_000, 32_000, count)
-    begin = os.getpid() % len(firsts)  # so that processes that look at the same time find different ones
-    return next(first for first in (*firsts[begin:], *firsts[:begin]) if all(map(is_free, range(first, first + count))))
+    # So that processes that look at the same time find different ones.
+    begin = os.getpid() % len(firsts)
+    return next(
+        first
+        for first in (*firsts[begin:], *firsts[:begin])
+        if all(map(is_free, range(first, first + count)))
+    )
 
 
 def _know(http: int, states: dict[str, str]) -> None:
@@ -263,7 +405,10 @@ def _know(http: int, states: dict[str, str]) -> None:
     def look() -> bool:
         try:
             with offer.got(f"127.0.0.1:{http}", "/v1/nodes") as answer:
-                return states.items() <= {node["name"]: node["state"] for node in json.load(answer)["nodes"]}.items()
+                return (
+                    states.items()
+                    <= {node["name"]: node["state"] for node in json.load(answer)["nodes"]}.items()
+                )
         except OSError:
             return False
 
@@ -274,7 +419,9 @@ def _is_told(url: str, name: str) -> bool:
     """Whether the page of an agent tells of a node by an alert that fires, not by one that waits."""
     with offer.got(url, "/v1/overview") as answer:
         notices = json.load(answer)["notices"]
-    return any(notice["node"] == name and notice.get("state", "firing") == "firing" for notice in notices)
+    return any(
+        notice["node"] == name and notice.get("state", "firing") == "firing" for notice in notices
+    )
 
 
 def _listen(url: str, happened: set[str]) -> None:
@@ -286,7 +433,8 @@ def _listen(url: str, happened: set[str]) -> None:
 
 def _shorten(file: Path) -> None:
     kept: dict[str, list[str]] = {}
-    for line in dict.fromkeys(file.read_text().splitlines()):  # some are sent again because an earlier one came back
+    # Some are sent again because an earlier one came back.
+    for line in dict.fromkeys(file.read_text().splitlines()):
         of = kept.setdefault(line.partition(" ")[0], [])
         if len(of) < DATAGRAMS:
             of.append(line)

@@ -1,6 +1,8 @@
-"""What the installed release offers by name: `python offer.py SOURCE` prints it as JSON, `SOURCE` being the folder of its docs.
+"""What the installed release offers by name: `python offer.py SOURCE` prints it as JSON, `SOURCE`
+being the folder of its docs.
 
-make.py lets a release tell its own names, and test_names.py compares them with those that today's code tells in the same way.
+make.py lets a release tell its own names, and test_names.py compares them with those that today's
+code tells in the same way.
 """
 
 from __future__ import annotations
@@ -22,7 +24,8 @@ import click
 
 PROGRAMS = ("priomon", "priomon_node", "priomon_sim", "priomon_lab")
 PATH = re.compile(r"`(GET|POST|PUT|DELETE) (/[^`\s]*)`")
-VARIABLE = re.compile(r"\bPRIOMON_(?!SERVICE_)[A-Z_]*[A-Z]\b")  # those of services are from Kubernetes
+# Those of services are from Kubernetes.
+VARIABLE = re.compile(r"\bPRIOMON_(?!SERVICE_)[A-Z_]*[A-Z]\b")
 CODE = re.compile(r"^```python(?: run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 PATIENCE = 60.0  # seconds for an answer
@@ -32,10 +35,15 @@ Json = dict[str, Any]
 
 def program(package: str) -> click.Group:
     """What `python -m package` calls."""
-    spec = find_spec(f"{package}.__main__")  # its import runs the program, so look where it has `main` from
+    # Its import runs the program, so look where it has `main` from.
+    spec = find_spec(f"{package}.__main__")
     assert spec and spec.origin
     tree = ast.parse(Path(spec.origin).read_text("utf-8"))
-    (module,) = {node.module for node in ast.walk(tree) if isinstance(node, ast.ImportFrom) and node.names[0].name == "main"}
+    (module,) = {
+        node.module
+        for node in ast.walk(tree)
+        if isinstance(node, ast.ImportFrom) and node.names[0].name == "main"
+    }
     main: click.Group = import_module(str(module)).main
     return main
 
@@ -58,11 +66,17 @@ def verbs() -> dict[str, list[str]]:
                 assert inner is not None
                 yield from walk(f"{words} {name}", inner)
 
-    return {words: found for package in filter(find_spec, PROGRAMS) for words, found in walk(package, program(package))}
+    return {
+        words: found
+        for package in filter(find_spec, PROGRAMS)
+        for words, found in walk(package, program(package))
+    }
 
 
 def scenario_keys(schema: Json) -> list[str]:
-    """What a scenario may say, as `network.loss[kind=bernoulli].rate` and, for words to choose from, `strategy=tree`."""
+    """What a scenario may say, as `network.loss[kind=bernoulli].rate` and, for words to choose
+    from, `strategy=tree`.
+    """
     definitions = schema["$defs"]
 
     def walk(part: Json, path: str, inside: tuple[str, ...]) -> Iterator[str]:
@@ -90,26 +104,38 @@ def scenario_keys(schema: Json) -> list[str]:
 
 def measures() -> list[str]:
     """What goals can name, in a scenario that has every kind of measure."""
-    from priomon_sim.goals import measures as known
     from priomon_sim.scenario.document import load
+    from priomon_sim.sweeps.goals import available_measures as known
 
     return sorted(known(load(Path(__file__).with_name("scenario.yaml"), [])))
 
 
 def python_names(source: Path) -> dict[str, list[str]]:
-    """The names of PrioMon's packages that docs and examples use, each with the arguments that calls name."""
+    """The names of PrioMon's packages that docs and examples use, each with the arguments that
+    calls name.
+    """
     found: dict[str, set[str]] = {}
     for code in _examples(source):
         tree, known = ast.parse(code), dict[str, str]()
         for node in ast.walk(tree):
             if isinstance(node, ast.Import):
-                known |= {each.asname or each.name: each.name for each in node.names if each.name.startswith("priomon")}
+                known |= {
+                    each.asname or each.name: each.name
+                    for each in node.names
+                    if each.name.startswith("priomon")
+                }
             elif isinstance(node, ast.ImportFrom) and (node.module or "").startswith("priomon"):
-                known |= {each.asname or each.name: f"{node.module}.{each.name}" for each in node.names}
+                known |= {
+                    each.asname or each.name: f"{node.module}.{each.name}" for each in node.names
+                }
         found |= {name: found.get(name, set()) for name in known.values()}
         for node in ast.walk(tree):
             called = node.func if isinstance(node, ast.Call) else node
-            if isinstance(called, ast.Attribute) and isinstance(called.value, ast.Name) and called.value.id in known:
+            if (
+                isinstance(called, ast.Attribute)
+                and isinstance(called.value, ast.Name)
+                and called.value.id in known
+            ):
                 name = f"{known[called.value.id]}.{called.attr}"
             elif isinstance(called, ast.Name) and called.id in known:
                 name = known[called.id]
@@ -132,7 +158,11 @@ def public_names(source: Path) -> dict[str, list[str]]:
             if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
                 names.append(node.name)
             elif isinstance(node, ast.Assign | ast.AnnAssign):
-                assigned = [each for each in ast.walk(node) if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Store)]
+                assigned = [
+                    each
+                    for each in ast.walk(node)
+                    if isinstance(each, ast.Name) and isinstance(each.ctx, ast.Store)
+                ]
                 names += [each.id for each in assigned if each.id.isupper()]
         module = ".".join(file.relative_to(source).with_suffix("").parts).removesuffix(".__init__")
         found[module] = sorted({name for name in names if not name.startswith("_")})
@@ -145,12 +175,19 @@ def _examples(source: Path) -> Iterator[str]:
     for file in source.glob("examples/*.py"):
         yield file.read_text("utf-8")
     for file in source.glob("examples/*.ipynb"):
-        cells = [cell for cell in json.loads(file.read_text("utf-8"))["cells"] if cell["cell_type"] == "code"]
+        cells = [
+            cell
+            for cell in json.loads(file.read_text("utf-8"))["cells"]
+            if cell["cell_type"] == "code"
+        ]
         yield "\n".join("".join(cell["source"]) for cell in cells)
 
 
 def keys_of(answer: Any, path: str = "") -> Iterator[str]:
-    """The keys in a JSON answer, as `nodes[].metrics.cpu.value`. Of metrics, which differ between machines, those of cpu stand for all."""
+    """The keys in a JSON answer, as `nodes[].metrics.cpu.value`.
+
+    Of metrics, which differ between machines, those of cpu stand for all.
+    """
     if isinstance(answer, list):
         for entry in answer:
             yield from keys_of(entry, f"{path}[]")
@@ -162,7 +199,9 @@ def keys_of(answer: Any, path: str = "") -> Iterator[str]:
 
 
 def answers(http: str, node: str, paths: Iterable[str]) -> dict[str, list[str]]:
-    """The keys of what the agent at the address `http` answers at each GET path of JSON, where `{name}` is `node`."""
+    """The keys of what the agent at the address `http` answers at each GET path of JSON, where
+    `{name}` is `node`.
+    """
     found = {}
     for path in paths:
         method, _, place = path.partition(" ")
@@ -196,7 +235,9 @@ def events(stream: Iterable[bytes]) -> Iterator[Json]:
 
 
 def series_of(page: str) -> dict[str, list[str]]:
-    """The names of the series in a page for Prometheus, each with its labels; without those of the process."""
+    """The names of the series in a page for Prometheus, each with its labels; without those of the
+    process.
+    """
     found: dict[str, set[str]] = {}
     for name, labels in re.findall(r"^(priomon_\w+)(?:\{(.*)\})? ", page, re.MULTILINE):
         found.setdefault(name, set()).update(re.findall(r'(\w+)="', labels))
@@ -207,16 +248,24 @@ def offer(source: Path) -> Json:
     """All names but those that only a running agent tells."""
     from priomon_node.settings.agent import READERS
 
-    pages = [page.read_text("utf-8") for page in sorted(source.glob("docs/*.md")) if page.stem != "orchestrator"]
+    pages = [
+        page.read_text("utf-8")
+        for page in sorted(source.glob("docs/*.md"))
+        if page.stem != "orchestrator"
+    ]
     package = distribution("priomon")
     return {
-        "commands": sorted(one.name for one in package.entry_points if one.group == "console_scripts"),
+        "commands": sorted(
+            one.name for one in package.entry_points if one.group == "console_scripts"
+        ),
         "extras": sorted(package.metadata.get_all("Provides-Extra") or ()),
         "verbs": verbs(),
         "variables": sorted(_found(VARIABLE, pages)),
         "settings": sorted(READERS),
         "paths": sorted(f"{method} {path}" for method, path in _found(PATH, pages)),
-        "scenario": scenario_keys(json.loads((source / "scenarios/schema.json").read_text("utf-8"))),
+        "scenario": scenario_keys(
+            json.loads((source / "scenarios/schema.json").read_text("utf-8"))
+        ),
         "measures": measures(),
         "python": python_names(source),
     }

@@ -29,7 +29,12 @@ RELEASES = released()
 READING = {
     "run": [["show"], ["plot"], ["report"], *(["export", table] for table in TABLES)],
     "live": [["show"], ["plot"], ["report"], ["compare"]],
-    "sweep": [["show"], ["points"], ["sweep-plot"], ["sweep-plot", "--x", "gossip.fanout", "--y", "lag p99"]],
+    "sweep": [
+        ["show"],
+        ["points"],
+        ["sweep-plot"],
+        ["sweep-plot", "--x", "gossip.fanout", "--y", "lag p99"],
+    ],
     "tune": [["show"], ["points"]],
 }
 
@@ -38,7 +43,11 @@ pytestmark = pytest.mark.parametrize("release", RELEASES, ids=[folder.name for f
 
 def priomon_sim(*words: str | Path) -> str:
     done = CliRunner().invoke(main, [str(word) for word in words])
-    assert done.exit_code == 0 or (words[0] == "compare" and "outside:" in done.output), (words, done.output, done.exception)
+    assert done.exit_code == 0 or (words[0] == "compare" and "outside:" in done.output), (
+        words,
+        done.output,
+        done.exception,
+    )
     return done.stdout
 
 
@@ -46,7 +55,9 @@ def priomon_sim(*words: str | Path) -> str:
 @pytest.mark.parametrize("kind", READING)
 def test_results_open_with_every_verb_that_reads(release: Path, kind: str, tmp_path: Path) -> None:
     database = tmp_path / f"{kind}.db"
-    database.write_bytes(stored := gzip.decompress((release / f"results/{kind}.db.gz").read_bytes()))
+    database.write_bytes(
+        stored := gzip.decompress((release / f"results/{kind}.db.gz").read_bytes())
+    )
 
     def read() -> list[str]:
         return [priomon_sim(verb, database, *more) for verb, *more in READING[kind]]
@@ -60,7 +71,9 @@ def test_results_open_with_every_verb_that_reads(release: Path, kind: str, tmp_p
 @pytest.fixture(scope="module")
 def summary(tmp_path_factory: pytest.TempPathFactory) -> offer.Json:
     """What `run --json` prints today for the scenario of the stored runs."""
-    found: offer.Json = json.loads(priomon_sim(HERE / "scenario.yaml", "--json", "--output", tmp_path_factory.mktemp("run")))
+    found: offer.Json = json.loads(
+        priomon_sim(HERE / "scenario.yaml", "--json", "--output", tmp_path_factory.mktemp("run"))
+    )
     return found
 
 
@@ -74,8 +87,11 @@ def test_scenarios_are_accepted(release: Path, tmp_path: Path) -> None:
     for folder in ("scenarios", "scenarios/traces"):
         (tmp_path / Path(folder).name).symlink_to(ROOT / folder)
     refused = {}
-    todays = {file.read_bytes() for file in ROOT.glob("scenarios/*.yaml")}  # which have a test of their own
-    for scenario in (file for file in sorted(release.glob("scenarios/*.yaml")) if file.read_bytes() not in todays):
+    # Which have a test of their own.
+    todays = {file.read_bytes() for file in ROOT.glob("scenarios/*.yaml")}
+    for scenario in (
+        file for file in sorted(release.glob("scenarios/*.yaml")) if file.read_bytes() not in todays
+    ):
         shutil.copy(scenario, tmp_path)
         done = CliRunner().invoke(main, ["validate", str(tmp_path / scenario.name)])
         if done.exit_code:
@@ -97,10 +113,18 @@ def test_settings_mean_what_they_meant(release: Path) -> None:
         settings, _ = load({}, {}, release / "agent.yaml")
     metrics = {metric.name: metric for metric in settings.declared}
     assert (settings.cluster, metrics["cpu"].bound, metrics["cpu"].alarm) == ("released", 10, 90)
-    assert (metrics["depth"].signed, metrics["open_files"].floor, metrics["queue"].alarm) == (True, 100, 100)
+    assert (metrics["depth"].signed, metrics["open_files"].floor, metrics["queue"].alarm) == (
+        True,
+        100,
+        100,
+    )
     if "alerts" in written:
         rules = {rule.name: rule for rule in reversed(settings.alerts)}  # the first one counts
-        assert (rules["memory_full"].above, rules["memory_full"].wait, rules["long_queue"].metric) == (99, 600, "queue")
+        assert (
+            rules["memory_full"].above,
+            rules["memory_full"].wait,
+            rules["long_queue"].metric,
+        ) == (99, 600, "queue")
 
 
 class Here(Release):
@@ -135,7 +159,8 @@ def test_an_agent_goes_on_where_a_released_one_ended(release: Path, tmp_path: Pa
     made = facts(release)["made"]
     shutil.copytree(release / "state", state := tmp_path / "db-1")
     before = {file.name: file.read_bytes() for file in state.iterdir()}
-    port, late = free_ports(2), int(time.time()) - made - 60  # the silence and the invitation end some day
+    # The silence and the invitation end some day.
+    port, late = free_ports(2), int(time.time()) - made - 60
     ask = Asked(port + 1)
     with Here(release, tmp_path).agent("db-1", port, port, late=late):
         until(ask.is_ready)
@@ -143,7 +168,9 @@ def test_an_agent_goes_on_where_a_released_one_ended(release: Path, tmp_path: Pa
         assert status["generation"] > int(before["generation"])
         assert status["peers"] == len(json.loads(before["peers.json"]))
         if "notes.json" in before:
-            assert [(one["nodes"], one["reason"]) for one in ask("/v1/silences")["silences"]] == [("db-2", "upgrade")]
+            assert [(one["nodes"], one["reason"]) for one in ask("/v1/silences")["silences"]] == [
+                ("db-2", "upgrade")
+            ]
             assert [one["uses"] for one in ask("/v1/invitations")["invitations"]] == [10]
             assert status["data"]["spent_bytes"] > json.loads(before["data.json"])["spent_bytes"]
             for days in (40, 3, 0):
@@ -159,7 +186,10 @@ def test_datagrams_are_understood_or_their_senders_named(release: Path, tmp_path
     port = free_ports(2)
     ask = Asked(port + 1)
     sent = [line.split() for line in (release / "datagrams.txt").read_text().splitlines()]
-    with Here(release, tmp_path).agent("listener", port, port), socket.socket(type=socket.SOCK_DGRAM) as channel:
+    with (
+        Here(release, tmp_path).agent("listener", port, port),
+        socket.socket(type=socket.SOCK_DGRAM) as channel,
+    ):
         until(ask.is_ready)
         for _, datagram in sent:
             channel.sendto(bytes.fromhex(datagram), ("127.0.0.1", port))

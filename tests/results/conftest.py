@@ -13,13 +13,26 @@ import pytest
 
 from priomon_results.schema import RunHeader, RunRows
 from priomon_results.store import Store
-from priomon_results.sweep.store import Outcome, Point, Sweep, begin_sweep, planned_points, record
+from priomon_results.sweep.store import (
+    Outcome,
+    Point,
+    Sweep,
+    begin_sweep,
+    planned_points,
+    record_outcomes,
+)
 
 METRICS = ("cpu", "memory", "network", "storage")
 MakeRun = Callable[..., RunRows]
 
 
-def header(scenario: str = "fake", seed: int = 1, nodes: int = 40, strategy: str = "scuttlebutt", **changes: Any) -> RunHeader:
+def header(
+    scenario: str = "fake",
+    seed: int = 1,
+    nodes: int = 40,
+    strategy: str = "scuttlebutt",
+    **changes: Any,
+) -> RunHeader:
     fields: dict[str, Any] = {
         "mode": "sim",
         "scenario": scenario,
@@ -28,20 +41,31 @@ def header(scenario: str = "fake", seed: int = 1, nodes: int = 40, strategy: str
         "code_version": "0.1.0",
         "strategy": strategy,
         "nodes": nodes,
-        "parameters": {"name": scenario, "nodes": nodes, "metrics": {"cpu": {"unit": "%"}}, "gossip": {"period": "1 s"}},
+        "parameters": {
+            "name": scenario,
+            "nodes": nodes,
+            "metrics": {"cpu": {"unit": "%"}},
+            "gossip": {"period": "1 s"},
+        },
         "machine": {"python": "3.11", "cpu": "two cores"},
         "notes": [f"{nodes} nodes replay 1 recorded machine"],
     }
     return RunHeader(**fields | changes)
 
 
-def tables(seed: int, nodes: int, seconds: int, bytes_per_second: float) -> dict[str, list[tuple[Any, ...]]]:
-    """The rows of a run in which coverage grows like 1 / (1 + e^(8 - t)) and traffic is spread evenly with some noise."""
+def tables(
+    seed: int, nodes: int, seconds: int, bytes_per_second: float
+) -> dict[str, list[tuple[Any, ...]]]:
+    """The rows of a run in which coverage grows like 1 / (1 + e^(8 - t)) and traffic is spread
+    evenly with some noise.
+    """
     random = np.random.default_rng(seed)
     times = np.arange(seconds + 1.0)
     coverage = np.where(times >= 14, 1.0, 1 / (1 + np.exp(8 + 0.4 * seed - times)))
     load = random.uniform(0.7, 1.3, nodes)
-    sent = (np.outer(times + random.uniform(0, 0.2, seconds + 1), load) * bytes_per_second).astype(int)
+    sent = (np.outer(times + random.uniform(0, 0.2, seconds + 1), load) * bytes_per_second).astype(
+        int
+    )
     shares = {"cpu": 0.2, "memory": 0.05, "network": 0.35, "storage": 0.01}
     rows: dict[str, list[tuple[Any, ...]]] = {"sample": [], "node_sample": [], "metric_sample": []}
     for step, t in enumerate(times.tolist()):
@@ -64,10 +88,15 @@ def tables(seed: int, nodes: int, seconds: int, bytes_per_second: float) -> dict
                 lag,
             )
         )
-        rows["node_sample"] += [(t, node, int(sent[step, node]), step, step * 300, nodes, node / 10) for node in range(nodes)]
+        rows["node_sample"] += [
+            (t, node, int(sent[step, node]), step, step * 300, nodes, node / 10)
+            for node in range(nodes)
+        ]
         for metric, share in shares.items():
             published = round(step * nodes * share)
-            rows["metric_sample"].append((t, metric, published, step * nodes - published, 0.2, 0.9, 1.0))
+            rows["metric_sample"].append(
+                (t, metric, published, step * nodes - published, 0.2, 0.9, 1.0)
+            )
     rows["metric_count"] = [
         (node, metric, round(seconds * share), seconds - round(seconds * share))
         for node in range(nodes)
@@ -75,7 +104,15 @@ def tables(seed: int, nodes: int, seconds: int, bytes_per_second: float) -> dict
     ]
     first = random.gamma(9, 0.5, 200)
     rows["update_spread"] = [
-        (index % 8, index // 8 + 1, index / 10, float(t), float(t) + 2, float(t) + 5 if index % 10 else None, index % 9 == 0)
+        (
+            index % 8,
+            index // 8 + 1,
+            index / 10,
+            float(t),
+            float(t) + 2,
+            float(t) + 5 if index % 10 else None,
+            index % 9 == 0,
+        )
         for index, t in enumerate(first)
     ]
     rows["distribution"] = [("lag", "", 0.0, 0.0, 6_000)]
@@ -83,19 +120,39 @@ def tables(seed: int, nodes: int, seconds: int, bytes_per_second: float) -> dict
     for measure, scale in (("lag", 1.5), ("age", 2.5)):
         counts = (40_000 * np.exp(-edges[:-1] / scale)).astype(int).tolist()
         rows["distribution"] += [
-            (measure, "", low, high, count) for low, high, count in zip(edges, edges[1:], counts, strict=False) if count
+            (measure, "", low, high, count)
+            for low, high, count in zip(edges, edges[1:], counts, strict=False)
+            if count
         ]
     edges = np.linspace(0, 1.6, 41)
     for index, metric in enumerate(METRICS):
         bins = list(
-            zip(edges.tolist(), edges[1:].tolist(), (20_000 * np.exp(-edges[:-1] * (3 + index))).astype(int).tolist(), strict=False)
+            zip(
+                edges.tolist(),
+                edges[1:].tolist(),
+                (20_000 * np.exp(-edges[:-1] * (3 + index))).astype(int).tolist(),
+                strict=False,
+            )
         )
-        rows["distribution"] += [("error_in_bounds", metric, low, high, count) for low, high, count in bins]
-        rows["distribution"] += [("error", metric, low * 5, high * 5, count) for low, high, count in bins]
-    rows["distribution"] += [("spread", "complete high", 0.9, 1.0, 90), ("spread", "complete low", 6.9, 7.0, 10)]
+        rows["distribution"] += [
+            ("error_in_bounds", metric, low, high, count) for low, high, count in bins
+        ]
+        rows["distribution"] += [
+            ("error", metric, low * 5, high * 5, count) for low, high, count in bins
+        ]
+    rows["distribution"] += [
+        ("spread", "complete high", 0.9, 1.0, 90),
+        ("spread", "complete low", 6.9, 7.0, 10),
+    ]
     angle = 2 * np.pi * np.arange(nodes) / nodes
     rows["node"] = [
-        (node, f"node-{node}", float(np.cos(angle[node])), float(np.sin(angle[node])), None if node == 7 else node / 4)
+        (
+            node,
+            f"node-{node}",
+            float(np.cos(angle[node])),
+            float(np.sin(angle[node])),
+            None if node == 7 else node / 4,
+        )
         for node in range(nodes)
     ]
     rows["fault"] = [
@@ -150,11 +207,20 @@ def summary(header: RunHeader, seconds: int, bytes_per_second: float) -> dict[st
         "lag_seconds": quantiles,
         "age_seconds": {"p50": 1.0, "p99": 6.5},
         "error_in_bounds": {metric: {"p50": 0.2, "p99": 0.9, "max": 1.5} for metric in METRICS},
-        "settled_error_in_bounds": {metric: {"p50": 0.2, "p99": 0.9, "max": 0.97} for metric in METRICS},
+        "settled_error_in_bounds": {
+            metric: {"p50": 0.2, "p99": 0.9, "max": 0.97} for metric in METRICS
+        },
         "error": {metric: {"p50": 1.0, "p99": 4.5, "max": 7.5} for metric in METRICS},
         "published": dict.fromkeys(METRICS, 100),
         "filtered": dict.fromkeys(METRICS, 900),
-        "alarm_seconds": {"count": 23, "p50": 6.0, "p99": 9.0, "max": 9.5, "in_time": 0.25, "within": 5.0},
+        "alarm_seconds": {
+            "count": 23,
+            "p50": 6.0,
+            "p99": 9.0,
+            "max": 9.5,
+            "in_time": 0.25,
+            "within": 5.0,
+        },
         "prototype_bytes_per_node_per_second": 90_000.0,
         "prototype_in_our_codec_bytes_per_node_per_second": 3_000.0,
         "delivery": {
@@ -170,9 +236,21 @@ def summary(header: RunHeader, seconds: int, bytes_per_second: float) -> dict[st
             "scenario": "baseline-demon",
             "bytes_ratio": 25.0,
             "lag_seconds": {"p50": 0.2, "p99": 1.5, "max": 3.0},
-            "error_in_bounds": {metric: {"p50": 0.0, "p99": 0.6, "max": 1.25} for metric in METRICS},
+            "error_in_bounds": {
+                metric: {"p50": 0.0, "p99": 0.6, "max": 1.25} for metric in METRICS
+            },
         },
-        "custom_measures": {"hops": {"kind": "value", "unit": "", "count": 2, "total": 5.0, "mean": 2.5, "min": 2.0, "max": 3.0}},
+        "custom_measures": {
+            "hops": {
+                "kind": "value",
+                "unit": "",
+                "count": 2,
+                "total": 5.0,
+                "mean": 2.5,
+                "min": 2.0,
+                "max": 3.0,
+            }
+        },
         "database": "fake.sqlite",
         "report": "report.html",
     }
@@ -185,7 +263,9 @@ def make_header() -> Callable[..., RunHeader]:
 
 @pytest.fixture
 def make_run(tmp_path: Path) -> MakeRun:
-    """A function that stores a complete fake run in fake.sqlite and gives it back with its rows in memory."""
+    """A function that stores a complete fake run in fake.sqlite and gives it back with its rows in
+    memory.
+    """
 
     def make(seconds: int = 30, bytes_per_second: float = 1_000.0, **fields: Any) -> RunRows:
         start = header(**fields)
@@ -196,7 +276,13 @@ def make_run(tmp_path: Path) -> MakeRun:
                 for table, batch in rows.items():
                     writer.add(table, batch)
                 end = summary(start, seconds, bytes_per_second)
-                writer.finish("complete", wall_seconds=1.5, virtual_seconds=float(seconds), trace_hash="5eed", summary=end)
+                writer.finish(
+                    "complete",
+                    wall_seconds=1.5,
+                    virtual_seconds=float(seconds),
+                    trace_hash="5eed",
+                    summary=end,
+                )
             stored = {table: store.rows(writer.run, table) for table in rows}
             return RunRows(store.run(writer.run), lambda table, *_: stored[table])
 
@@ -208,9 +294,11 @@ MakeSweep = Callable[..., Path]
 
 @pytest.fixture
 def make_sweep(tmp_path: Path) -> MakeSweep:
-    """A function that stores a sweep: `axes` maps settings to values, `traffic(seed, **last parts of the settings)` gives bytes per node.
+    """A function that stores a sweep: `axes` maps settings to values, `traffic(seed, **last parts
+    of the settings)` gives bytes per node.
 
-    It returns the path of the store. `change` may alter the summary of a run, or return an error in its place.
+    It returns the path of the store. `change` may alter the summary of a run, or return an error in
+    its place.
     """
 
     def make(
@@ -223,20 +311,41 @@ def make_sweep(tmp_path: Path) -> MakeSweep:
         **fields: Any,
     ) -> Path:
         path = tmp_path / f"{name}.db"
-        start = {"scenario": name, "scenario_hash": "1", "code_version": "0.1.0", "machine": {"python": "3.11"}}
+        start = {
+            "scenario": name,
+            "scenario_hash": "1",
+            "code_version": "0.1.0",
+            "machine": {"python": "3.11"},
+        }
         known = header()
-        about = Sweep(**start | {"units": dict.fromkeys(axes, ""), "parameters": known.parameters} | fields)
+        about = Sweep(
+            **start | {"units": dict.fromkeys(axes, ""), "parameters": known.parameters} | fields
+        )
         points = [dict(zip(axes, values, strict=True)) for values in product(*axes.values())]
-        plan = [Point(number, seed, point, point) for seed in range(1, seeds + 1) for number, point in enumerate(points, 1)]
+        plan = [
+            Point(number, seed, point, point)
+            for seed in range(1, seeds + 1)
+            for number, point in enumerate(points, 1)
+        ]
         with Store(path) as store:
             sweep = begin_sweep(store, about, plan)
             outcomes = []
             for point in planned_points(store, sweep, ["pending"]):
-                values = {setting.rpartition(".")[2]: value for setting, value in point.axes.items()} | {"seed": point.seed}
+                values = {
+                    setting.rpartition(".")[2]: value for setting, value in point.axes.items()
+                } | {"seed": point.seed}
                 end = summary(known, 30, traffic(**values))
                 error = change(end, **values)
-                outcomes.append(Outcome(point.id, "failed" if error else "complete", 0.5, json.dumps(end).encode(), error or ""))
-            record(store, outcomes)
+                outcomes.append(
+                    Outcome(
+                        point.id,
+                        "failed" if error else "complete",
+                        0.5,
+                        json.dumps(end).encode(),
+                        error or "",
+                    )
+                )
+            record_outcomes(store, outcomes)
         return path
 
     return make

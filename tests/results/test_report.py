@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from priomon_results.files import OutputError
-from priomon_results.measures import lines
-from priomon_results.overview import rows
+from priomon_results.measure.catalog import common_entries
+from priomon_results.overview import overview_rows
 from priomon_results.plots.run import PLOTS
 from priomon_results.report import sentences, write_report
 from priomon_results.schema import RunRows
@@ -59,9 +59,16 @@ def test_the_report_stands_alone_and_has_every_part(make_run: MakeRun, tmp_path:
     for picture in pictures:
         picture.write_text(f"<svg role='img'><text>{picture.stem}</text></svg>")
     page = write(tmp_path, [make_run().run.id], pictures)
-    addresses = [value or "" for _, attributes in page.tags for name, value in attributes.items() if name in ("src", "href", "srcset")]
+    addresses = [
+        value or ""
+        for _, attributes in page.tags
+        for name, value in attributes.items()
+        if name in ("src", "href", "srcset")
+    ]
     assert addresses == ["data:,"]  # no icon, so that a browser asks for none
-    assert [attributes["id"] for tag, attributes in page.tags if tag == "figure"] == [plot.name for plot in PLOTS]
+    assert [attributes["id"] for tag, attributes in page.tags if tag == "figure"] == [
+        plot.name for plot in PLOTS
+    ]
     assert all(plot.name in page.text for plot in PLOTS)
     assert "url(" not in page.text
     assert "@import" not in page.text
@@ -85,7 +92,12 @@ def test_the_report_stands_alone_and_has_every_part(make_run: MakeRun, tmp_path:
 def test_a_saving_stands_beside_lag_and_error_of_both(make_run: MakeRun, tmp_path: Path) -> None:
     page = write(tmp_path, [make_run().run.id])
     (section,) = re.findall(r"Beside the baseline(.*)More plots", page.text, re.DOTALL)
-    for part in ("1 kB/s", "25 kB/s (25 times this run)", "0.2 s (p50), 1.5 s (p99), 3 s (max)", "0 (p50), 0.6 (p99), 1.25 (max)"):
+    for part in (
+        "1 kB/s",
+        "25 kB/s (25 times this run)",
+        "0.2 s (p50), 1.5 s (p99), 3 s (max)",
+        "0 (p50), 0.6 (p99), 1.25 (max)",
+    ):
         assert part in section, part
 
 
@@ -103,12 +115,27 @@ def test_what_comes_from_outside_is_escaped(make_run: MakeRun, tmp_path: Path) -
     assert page.text.count(evil) >= 6
 
 
-def test_an_interrupted_run_gets_a_report_that_says_so(make_header: Callable[..., Any], tmp_path: Path) -> None:
-    with Store(tmp_path / "fake.sqlite") as store, pytest.raises(KeyboardInterrupt), store.begin(make_header()) as writer:
-        writer.add("sample", [(float(t), t / 100, 40, t * 900, t, t, t, t, None, None, None, None, None) for t in range(24)])
+def test_an_interrupted_run_gets_a_report_that_says_so(
+    make_header: Callable[..., Any], tmp_path: Path
+) -> None:
+    with (
+        Store(tmp_path / "fake.sqlite") as store,
+        pytest.raises(KeyboardInterrupt),
+        store.begin(make_header()) as writer,
+    ):
+        writer.add(
+            "sample",
+            [
+                (float(t), t / 100, 40, t * 900, t, t, t, t, None, None, None, None, None)
+                for t in range(24)
+            ],
+        )
         raise KeyboardInterrupt
     page = write(tmp_path, [writer.run])
-    assert "40 nodes gossiped for 23 s with the scuttlebutt strategy (seed 1). The run is interrupted" in page.text
+    assert (
+        "40 nodes gossiped for 23 s with the scuttlebutt strategy (seed 1). The run is interrupted"
+        in page.text
+    )
     assert "All measures" not in page.text
 
 
@@ -127,7 +154,10 @@ def test_the_words_follow_the_numbers(make_run: MakeRun) -> None:
         "saving_vs_baseline": {"scenario": "b", "bytes_ratio": 0.5},
     }
     told = sentences(replace(run, summary=worse))
-    assert told[1] == "The cluster did not converge: at the end, 87.5% of the node pairs knew each other."
+    assert (
+        told[1]
+        == "The cluster did not converge: at the end, 87.5% of the node pairs knew each other."
+    )
     assert told[-1].endswith("2 times more than in b.")
 
 
@@ -147,10 +177,19 @@ DETECTION = {
 def test_detection_is_in_the_words_and_in_the_table(make_run: MakeRun) -> None:
     run = make_run().run
     judged = {**run.summary, "detection": DETECTION}
-    found = {row.name: row for row in rows(replace(run, summary=judged))}
-    assert found["Crashes"][1:] == ("5", "nodes stopped without notice; 99% of the others knew after 6.25 s (median); 1 went unnoticed")
-    assert found["False deaths"][1:] == ("1,002", "times a running node was declared dead; 2 between healthy nodes")
-    shown = {line.name: line.show(judged) for line in lines([judged])}
+    found = {row.name: row for row in overview_rows(replace(run, summary=judged))}
+    assert found["Crashes"][1:] == (
+        "5",
+        (
+            "nodes stopped without notice; 99% of the others knew after 6.25 s (median); "
+            "1 went unnoticed"
+        ),
+    )
+    assert found["False deaths"][1:] == (
+        "1,002",
+        "times a running node was declared dead; 2 between healthy nodes",
+    )
+    shown = {line.name: line.format(judged) for line in common_entries([judged])}
     assert (shown["crashes"], shown["unnoticed crashes"]) == ("5", "1")
     assert shown["first holds it dead"] == "4 s (p50), 5 s (max)"
     assert shown["false suspicions"] == "0"
@@ -158,36 +197,70 @@ def test_detection_is_in_the_words_and_in_the_table(make_run: MakeRun) -> None:
 
 
 def test_false_positives_are_said_to_be_counted_at_each_observer(make_run: MakeRun) -> None:
-    judged = {**make_run().run.summary, "detection": DETECTION | {"accused": {"suspicion": 0, "death": 3}}}
-    shown = {line.name: line.show(judged) for line in lines([judged])}
-    assert shown["false deaths"] == "1,002 (2 healthy, 1,000 starved subject) about 3 nodes, counted at each observer"
+    judged = {
+        **make_run().run.summary,
+        "detection": DETECTION | {"accused": {"suspicion": 0, "death": 3}},
+    }
+    shown = {line.name: line.format(judged) for line in common_entries([judged])}
+    assert (
+        shown["false deaths"]
+        == "1,002 (2 healthy, 1,000 starved subject) about 3 nodes, counted at each observer"
+    )
 
 
 def test_detection_without_a_crash_has_no_times(make_run: MakeRun) -> None:
     run = make_run().run
-    calm = DETECTION | {"crashes": 0, "seconds": dict.fromkeys(("suspected", "first", "t99")), "false_deaths": {"healthy": 0}}
+    calm = DETECTION | {
+        "crashes": 0,
+        "seconds": dict.fromkeys(("suspected", "first", "t99")),
+        "false_deaths": {"healthy": 0},
+    }
     judged = {**run.summary, "detection": calm}
-    assert not {"Crashes", "False deaths"} & {row.name for row in rows(replace(run, summary=judged))}
-    assert {line.name: line.show(judged) for line in lines([judged])}["99 % hold it dead"] == "-"
+    assert not {"Crashes", "False deaths"} & {
+        row.name for row in overview_rows(replace(run, summary=judged))
+    }
+    assert {line.name: line.format(judged) for line in common_entries([judged])}[
+        "99 % hold it dead"
+    ] == "-"
 
 
 def test_a_run_in_which_nobody_judges_has_no_lines_for_it(make_run: MakeRun) -> None:
     summary = make_run().run.summary
-    assert "false deaths" not in {line.name for line in lines([summary, {**summary, "detection": DETECTION}])}
+    assert "false deaths" not in {
+        line.name for line in common_entries([summary, {**summary, "detection": DETECTION}])
+    }
 
 
 def test_a_run_without_an_alarm_says_nothing_of_alarms(make_run: MakeRun) -> None:
     summary = make_run().run.summary
-    quiet = {**summary, "alarm_seconds": {"count": 0, "p50": None, "p99": None, "max": None, "in_time": None, "within": 5.0}}
-    assert "alarm" not in {line.name for line in lines([quiet])}
-    both = {line.name: (line.show(summary), line.show(quiet)) for line in lines([summary, quiet])}
+    quiet = {
+        **summary,
+        "alarm_seconds": {
+            "count": 0,
+            "p50": None,
+            "p99": None,
+            "max": None,
+            "in_time": None,
+            "within": 5.0,
+        },
+    }
+    assert "alarm" not in {line.name for line in common_entries([quiet])}
+    both = {
+        line.name: (line.format(summary), line.format(quiet))
+        for line in common_entries([summary, quiet])
+    }
     assert both["alarm"] == ("6 s (p50), 9 s (p99), 9.5 s (max)", "-")
 
 
 def test_what_checkers_said_of_real_agents_is_in_the_words(make_run: MakeRun) -> None:
     run = make_run().run
-    examined = {**run.summary, "examination": {"verdict": "VersionsGrow at 3 s: a version went back"}}
-    assert "Checkers: VersionsGrow at 3 s: a version went back." in sentences(replace(run, summary=examined))
+    examined = {
+        **run.summary,
+        "examination": {"verdict": "VersionsGrow at 3 s: a version went back"},
+    }
+    assert "Checkers: VersionsGrow at 3 s: a version went back." in sentences(
+        replace(run, summary=examined)
+    )
 
 
 def test_a_report_that_cannot_be_written_leaves_nothing(make_run: MakeRun, tmp_path: Path) -> None:
@@ -195,8 +268,12 @@ def test_a_report_that_cannot_be_written_leaves_nothing(make_run: MakeRun, tmp_p
     (tmp_path / "taken").mkdir()
     (tmp_path / "taken" / "kept").touch()
     with Store(tmp_path / "fake.sqlite", readonly=True) as store:
-        with pytest.raises(OutputError, match=r"taken: it could not be written \(.*\); choose another place"):
+        with pytest.raises(
+            OutputError, match=r"taken: it could not be written \(.*\); choose another place"
+        ):
             write_report(store, [run], tmp_path / "taken", pictures=[], command=COMMAND)
         with pytest.raises(OutputError, match="No such file or directory"):
-            write_report(store, [run], tmp_path / "missing" / "report.html", pictures=[], command=COMMAND)
+            write_report(
+                store, [run], tmp_path / "missing" / "report.html", pictures=[], command=COMMAND
+            )
     assert not list(tmp_path.glob(".*"))

@@ -1,4 +1,6 @@
-"""The store keeps what was committed, replaces only when it has something better, and refuses clearly."""
+"""The store keeps what was committed, replaces only when it has something better, and refuses
+clearly.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +62,12 @@ def test_a_run_comes_back_as_it_was_stored(path: Path, make_header: MakeHeader) 
     assert {name: getattr(run, name) for name in RunHeader.__dataclass_fields__} == {
         name: getattr(header, name) for name in RunHeader.__dataclass_fields__
     }
-    assert (run.status, run.wall_seconds, run.virtual_seconds, run.trace_hash) == ("complete", 2.5, 60.0, "abc")
+    assert (run.status, run.wall_seconds, run.virtual_seconds, run.trace_hash) == (
+        "complete",
+        2.5,
+        60.0,
+        "abc",
+    )
     assert run.summary == {"nodes": 40}
 
 
@@ -81,18 +88,32 @@ def test_rows_come_back_in_key_order_with_nan_for_null(
     tmp_path_factory: pytest.TempPathFactory, rows: list[tuple[float, str, int, int, float | None]]
 ) -> None:
     header = RunHeader(
-        mode="sim", scenario="s", scenario_hash="h", seed=1, code_version="1", strategy="x", nodes=2, parameters={}, machine={}
+        mode="sim",
+        scenario="s",
+        scenario_hash="h",
+        seed=1,
+        code_version="1",
+        strategy="x",
+        nodes=2,
+        parameters={},
+        machine={},
     )
     with Store(tmp_path_factory.mktemp("rows") / "runs.sqlite") as store:
         with store.begin(header) as writer:
             writer.add("metric_sample", [(*row, 0.5, None) for row in rows])
         got = store.rows(writer.run, "metric_sample")
     expected = sorted(rows, key=lambda row: (row[0], row[1].encode()))
-    assert [got["t"].dtype, got["published"].dtype, got["error_p50"].dtype] == [np.float64, np.int64, np.float64]
+    assert [got["t"].dtype, got["published"].dtype, got["error_p50"].dtype] == [
+        np.float64,
+        np.int64,
+        np.float64,
+    ]
     assert got["t"].tolist() == [row[0] for row in expected]
     assert got["metric"].tolist() == [row[1] for row in expected]
     assert got["published"].tolist() == [row[2] for row in expected]
-    assert [None if np.isnan(value) else value for value in got["error_p50"]] == [row[4] for row in expected]
+    assert [None if np.isnan(value) else value for value in got["error_p50"]] == [
+        row[4] for row in expected
+    ]
     assert np.isnan(got["error_max"]).all()
 
 
@@ -104,9 +125,15 @@ def test_every_table_takes_and_gives_rows(make_run: Callable[..., RunRows]) -> N
         assert len(next(iter(columns.values()))) > 0, table
 
 
-def test_batches_follow_the_clock_and_the_number_of_rows(path: Path, make_header: MakeHeader) -> None:
+def test_batches_follow_the_clock_and_the_number_of_rows(
+    path: Path, make_header: MakeHeader
+) -> None:
     clock = FakeClock()
-    with Store(path) as store, Store(path, readonly=True) as reader, store.begin(make_header(), clock=clock) as writer:
+    with (
+        Store(path) as store,
+        Store(path, readonly=True) as reader,
+        store.begin(make_header(), clock=clock) as writer,
+    ):
         seen = lambda: len(reader.rows(writer.run, "edge")["a"])  # noqa: E731
         writer.add("edge", [(0, 0)])
         clock.now += 0.9
@@ -121,13 +148,19 @@ def test_batches_follow_the_clock_and_the_number_of_rows(path: Path, make_header
         assert (writer.commits, seen()) == (2, BATCH_ROWS + 2)
 
 
-def test_a_repeated_run_replaces_the_old_one_only_once_it_is_complete(path: Path, make_header: MakeHeader) -> None:
+def test_a_repeated_run_replaces_the_old_one_only_once_it_is_complete(
+    path: Path, make_header: MakeHeader
+) -> None:
     with Store(path) as store:
         old, other = complete(store, make_header(), edges=3), complete(store, make_header(seed=2))
         with pytest.raises(KeyboardInterrupt), store.begin(make_header()) as writer:
             writer.add("edge", [(0, 0)])
             raise KeyboardInterrupt
-        assert statuses(store) == [(old, "complete"), (other, "complete"), (writer.run, "interrupted")]
+        assert statuses(store) == [
+            (old, "complete"),
+            (other, "complete"),
+            (writer.run, "interrupted"),
+        ]
         assert len(store.rows(old, "edge")["a"]) == 3
         new = complete(store, make_header(), edges=5)
         assert statuses(store) == [(other, "complete"), (new, "complete")]
@@ -136,12 +169,22 @@ def test_a_repeated_run_replaces_the_old_one_only_once_it_is_complete(path: Path
         assert len(store.rows(new, "edge")["a"]) == 5
 
 
-@pytest.mark.parametrize(("error", "status"), [(KeyboardInterrupt, "interrupted"), (ValueError, "failed")])
-def test_a_run_left_by_an_exception_keeps_its_rows(path: Path, make_header: MakeHeader, error: type[BaseException], status: str) -> None:
+@pytest.mark.parametrize(
+    ("error", "status"), [(KeyboardInterrupt, "interrupted"), (ValueError, "failed")]
+)
+def test_a_run_left_by_an_exception_keeps_its_rows(
+    path: Path, make_header: MakeHeader, error: type[BaseException], status: str
+) -> None:
     clock = FakeClock()
     with Store(path) as store:
         with pytest.raises(error), store.begin(make_header(), clock=clock) as writer:
-            writer.add("sample", [(t, 0.5, 40, 0, 0, 0, 0, 0, None, None, None, None, None) for t in (0.0, 1.0, 2.0)])
+            writer.add(
+                "sample",
+                [
+                    (t, 0.5, 40, 0, 0, 0, 0, 0, None, None, None, None, None)
+                    for t in (0.0, 1.0, 2.0)
+                ],
+            )
             clock.now += 0.5
             raise error
         run = store.run(writer.run)
@@ -176,7 +219,9 @@ class Interrupted:
 
 
 @pytest.mark.parametrize("after", ["INSERT INTO edge", "COMMIT"])
-def test_an_interrupt_while_committing_loses_and_doubles_nothing(path: Path, make_header: MakeHeader, after: str) -> None:
+def test_an_interrupt_while_committing_loses_and_doubles_nothing(
+    path: Path, make_header: MakeHeader, after: str
+) -> None:
     with Store(path) as store:
         plain = store.connection
         with pytest.raises(KeyboardInterrupt), store.begin(make_header()) as writer:
@@ -210,7 +255,9 @@ os.kill(os.getpid(), signal.SIGKILL)
         assert store.rows(1, "edge")["b"].tolist() == [1]
 
 
-def test_a_second_writer_is_refused_and_readers_are_not(path: Path, make_header: MakeHeader) -> None:
+def test_a_second_writer_is_refused_and_readers_are_not(
+    path: Path, make_header: MakeHeader
+) -> None:
     with Store(path) as store, store.begin(make_header()) as writer:
         with pytest.raises(StoreError, match="another program is writing to it; wait"):
             Store(path)
@@ -222,7 +269,10 @@ def test_a_second_writer_is_refused_and_readers_are_not(path: Path, make_header:
 
 def test_a_full_disk_keeps_the_rows_so_far(path: Path, make_header: MakeHeader) -> None:
     with Store(path) as store:
-        with pytest.raises(StoreError, match=r"runs\.sqlite: the disk is full; the rows stored so far are kept; free"):  # noqa: SIM117
+        with pytest.raises(
+            StoreError,
+            match=r"runs\.sqlite: the disk is full; the rows stored so far are kept; free",
+        ):  # noqa: SIM117
             with store.begin(make_header()) as writer:
                 writer.add("edge", [(0, 1)])
                 writer.flush()
@@ -247,16 +297,30 @@ def newer(path: Path) -> None:
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (foreign, "this SQLite database was not made by PrioMon; it was left alone; choose another file"),
-        (newer, f"schema version {VERSION + 1} is newer than {VERSION}, the newest that this PrioMon knows; update PrioMon"),
-        (lambda path: path.write_bytes(gzip.compress(b"x" * 9_000)), "it is not an SQLite database; choose another file"),
+        (
+            foreign,
+            "this SQLite database was not made by PrioMon; it was left alone; choose another file",
+        ),
+        (
+            newer,
+            (
+                f"schema version {VERSION + 1} is newer than {VERSION}, "
+                "the newest that this PrioMon knows; update PrioMon"
+            ),
+        ),
+        (
+            lambda path: path.write_bytes(gzip.compress(b"x" * 9_000)),
+            "it is not an SQLite database; choose another file",
+        ),
         (
             lambda path: path.mkdir(),
             "this is a folder; name a store in it: none|it cannot be opened or created; check that",
         ),
     ],
 )
-def test_what_is_not_our_store_is_refused_untouched(path: Path, make: Callable[[Path], None], message: str, readonly: bool) -> None:
+def test_what_is_not_our_store_is_refused_untouched(
+    path: Path, make: Callable[[Path], None], message: str, readonly: bool
+) -> None:
     make(path)
     before = path.read_bytes() if path.is_file() else None
     with pytest.raises(StoreError, match=message) as refusal:
@@ -268,7 +332,10 @@ def test_what_is_not_our_store_is_refused_untouched(path: Path, make: Callable[[
 
 @pytest.mark.parametrize("folder", ["missing", "/proc"])
 def test_a_folder_that_cannot_be_written_is_refused(tmp_path: Path, folder: str) -> None:
-    with pytest.raises(StoreError, match="it cannot be opened or created; check that its folder exists and can be written"):
+    with pytest.raises(
+        StoreError,
+        match="it cannot be opened or created; check that its folder exists and can be written",
+    ):
         Store(tmp_path / folder / "runs.sqlite")
 
 
@@ -278,9 +345,16 @@ def test_a_file_that_cannot_be_written_is_refused_but_can_be_read(
     with Store(path) as store:
         complete(store, make_header())
     connect = sqlite3.connect
-    # Permissions do not bind root, who may run the tests, so SQLite itself is told that the file is read-only.
-    monkeypatch.setattr(sqlite3, "connect", lambda name, **kw: connect(str(name).replace("mode=rwc", "mode=ro"), **kw))
-    with pytest.raises(StoreError, match="it cannot be written; check the permissions of the file and its folder"):
+    # Permissions do not bind root, who may run the tests, so SQLite itself is told that the file is
+    # read-only.
+    monkeypatch.setattr(
+        sqlite3,
+        "connect",
+        lambda name, **kw: connect(str(name).replace("mode=rwc", "mode=ro"), **kw),
+    )
+    with pytest.raises(
+        StoreError, match="it cannot be written; check the permissions of the file and its folder"
+    ):
         Store(path)
     monkeypatch.setattr(os, "access", lambda *_: False)
     with Store(path, readonly=True) as store:
@@ -300,10 +374,16 @@ def test_a_missing_file_is_not_created_for_reading(path: Path) -> None:
         ("nodes", (1,), "there is no table 'nodes'; tables are sample, node_sample"),
         ("edge", (1,), "the database refused: .*bindings"),
         ("edge", (0, None), "the database refused: NOT NULL constraint failed: edge.b"),
-        ("distribution", ("speed", "", 0.0, 1.0, 3), "the database refused: CHECK constraint failed"),
+        (
+            "distribution",
+            ("speed", "", 0.0, 1.0, 3),
+            "the database refused: CHECK constraint failed",
+        ),
     ],
 )
-def test_wrong_rows_are_refused(path: Path, make_header: MakeHeader, table: str, row: tuple[object, ...], message: str) -> None:
+def test_wrong_rows_are_refused(
+    path: Path, make_header: MakeHeader, table: str, row: tuple[object, ...], message: str
+) -> None:
     with Store(path) as store:
         with pytest.raises(StoreError, match=message), store.begin(make_header()) as writer:
             writer.add(table, [row])
@@ -318,7 +398,10 @@ def test_an_older_schema_is_read_as_the_newest_and_lifted_by_a_writer(
         number = complete(store, make_header())
         store.begin(make_header(seed=2))  # whose process ends without a word
     before = path.read_bytes()
-    monkeypatch.setattr("priomon_results.store.MIGRATIONS", (*MIGRATIONS, ("ALTER TABLE edge ADD COLUMN weight REAL",)))
+    monkeypatch.setattr(
+        "priomon_results.store.MIGRATIONS",
+        (*MIGRATIONS, ("ALTER TABLE edge ADD COLUMN weight REAL",)),
+    )
     with Store(path, readonly=True) as store:
         assert list(store.rows(number, "edge")) == ["a", "b", "weight"]
         assert [status for _, status in statuses(store)] == ["complete", "interrupted"]
@@ -339,7 +422,10 @@ def test_every_older_schema_is_lifted_with_its_runs(
         with Store(path) as store:
             number = complete(store, make_header())
     with Store(path) as store:
-        assert all(len(next(iter(store.rows(number, table).values()))) == (table == "edge") for table in TABLES)
+        assert all(
+            len(next(iter(store.rows(number, table).values()))) == (table == "edge")
+            for table in TABLES
+        )
 
 
 def test_what_former_releases_lacked_or_named_otherwise_is_filled_in(
@@ -351,7 +437,9 @@ def test_what_former_releases_lacked_or_named_otherwise_is_filled_in(
             with store.begin(make_header()) as writer:
                 writer.add("update_spread", [(0, 1, 0.5, 1.0, 2.0, 3.0)])
                 writer.finish("complete", summary={}, **END)
-            store.connection.execute("INSERT INTO measure VALUES ('lower bound', 'B/s'), ('every update once', 'B/s')")
+            store.connection.execute(
+                "INSERT INTO measure VALUES ('lower bound', 'B/s'), ('every update once', 'B/s')"
+            )
     with Store(path, readonly=True) as store:
         assert store.rows(writer.run, "update_spread")["alarm"].tolist() == [0]
         assert store.query("SELECT name FROM measure") == [("every update once",)]
@@ -373,7 +461,8 @@ def test_closing_folds_the_log_into_the_file(path: Path, make_header: MakeHeader
         complete(store, make_header())
         wal = path.with_name("runs.sqlite-wal")
         assert wal.stat().st_size > 0
-        reader = Store(path, readonly=True)  # as long as somebody reads, SQLite keeps the log file, emptied
+        # As long as somebody reads, SQLite keeps the log file, emptied.
+        reader = Store(path, readonly=True)
     assert wal.stat().st_size == 0
     reader.close()
     header = path.read_bytes()[:100]
@@ -408,5 +497,13 @@ def test_parameters_keep_their_order(path: Path, make_header: MakeHeader) -> Non
 
 
 def test_opening_a_store_leaves_matplotlib_alone() -> None:
-    script = "import sys, priomon_results.store; print([name for name in ('matplotlib', 'jinja2') if name in sys.modules])"
-    assert subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout == "[]\n"
+    script = (
+        "import sys, priomon_results.store; print([name for name in ('matplotlib', "
+        "'jinja2') if name in sys.modules])"
+    )
+    assert (
+        subprocess.run(
+            [sys.executable, "-c", script], capture_output=True, text=True, check=True
+        ).stdout
+        == "[]\n"
+    )

@@ -35,25 +35,34 @@ def scenario(small: Path) -> Callable[..., Scenario]:
     """A function that loads the small scenario with `path=value` settings changed."""
 
     def change(*settings: str) -> Scenario:
-        return load(small, [(path, value) for path, _, value in (setting.partition("=") for setting in settings)])
+        return load(
+            small,
+            [(path, value) for path, _, value in (setting.partition("=") for setting in settings)],
+        )
 
     return change
 
 
 @pytest.fixture
 def record(tmp_path: Path) -> Callable[[str, float], None]:
-    """A function that writes a recording of ten seconds, in which cpu jumps up and down by a number of points."""
+    """A function that writes a recording of ten seconds, in which cpu jumps up and down by a number
+    of points.
+    """
 
     def write(name: str, jump: float) -> None:
         columns = "time_s,cpu_percent,memory_percent,network_bytes_per_second,storage_percent"
-        (tmp_path / name).write_text("\n".join([columns, *(f"{t},{50 + jump * (t % 2)},50,50,50" for t in range(10))]))
+        (tmp_path / name).write_text(
+            "\n".join([columns, *(f"{t},{50 + jump * (t % 2)},50,50,50" for t in range(10))])
+        )
 
     return write
 
 
 @pytest.fixture(scope="session")
 def in_plain_python() -> Iterator[Callable[..., Any]]:
-    """Calls a function of a module in a process where nothing is compiled: to compare, or to break what it likes."""
+    """Calls a function of a module in a process where nothing is compiled: to compare, or to break
+    what it likes.
+    """
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("PRIOMON_PURE", "1")
@@ -63,7 +72,9 @@ def in_plain_python() -> Iterator[Callable[..., Any]]:
 
 @pytest.fixture
 def dask() -> Iterator[None]:
-    """For tests that start Dask: it leaves sockets to the garbage collector, which must not be told of another test."""
+    """For tests that start Dask: it leaves sockets to the garbage collector, which must not be told
+    of another test.
+    """
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", ResourceWarning)
         yield

@@ -8,20 +8,26 @@ from pathlib import Path
 import pytest
 
 from priomon_core import IS_COMPILED
+from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import load
-from priomon_sim.world import build
 
 WEATHER = (
     "nodes=16",
     "duration=16 s",
     "network={latency: {kind: lognormal, median: 20 ms, sigma: 0.5}, loss: 10 %, duplicate: 5 %}",
     "queries={rate: 5, level: majority}",
-    "faults=[{kind: crash, at: 3 s, nodes: 2, back_after: 4 s}, {kind: pause, at: 4 s, lasts: 3 s, nodes: 2}, "
-    "{kind: skew, at: 2 s, nodes: 2, rate: 1.2}, {kind: partition, at: 5 s, lasts: 3 s, nodes: 50 %}, {kind: leave, at: 9 s, nodes: 1}]",
+    "faults=[{kind: crash, at: 3 s, nodes: 2, back_after: 4 s}, {kind: pause, at: 4 s, lasts: "
+    "3 s, nodes: 2}, "
+    "{kind: skew, at: 2 s, nodes: 2, rate: 1.2}, {kind: partition, at: 5 s, lasts: 3 s, nodes: "
+    "50 %}, {kind: leave, at: 9 s, nodes: 1}]",
 )
 RUNS = {
     "scuttlebutt": ("detection.detector=swim",),
-    "scuttlebutt in small datagrams": ("detection.detector=count", "gossip.datagram_limit=256 B", "gossip.burst=1"),
+    "scuttlebutt in small datagrams": (
+        "detection.detector=count",
+        "gossip.datagram_limit=256 B",
+        "gossip.burst=1",
+    ),
     "rumor": ("detection.detector=phi",),
     "tree": ("detection.detector=swim", "gossip.repair=2"),
     "demon": (),  # over TCP
@@ -31,14 +37,21 @@ RUNS = {
 def played(path: Path, name: str) -> tuple[bool, str]:
     """Whether a run is compiled, and the hash of all its deliveries."""
     settings = (*WEATHER, f"gossip.strategy={name.split()[0]}", *RUNS[name])
-    scenario = load(path, [(key, value) for key, _, value in (setting.partition("=") for setting in settings)])
-    driver = build(scenario).driver
+    scenario = load(
+        path, [(key, value) for key, _, value in (setting.partition("=") for setting in settings)]
+    )
+    driver = build_simulation(scenario).driver
     driver.clock.run_to(scenario.duration)
-    return IS_COMPILED, driver.traffic.hash()
+    return IS_COMPILED, driver.traffic.trace_hash()
 
 
 @pytest.mark.parametrize("name", RUNS)
-def test_compiled_and_plain_runs_come_to_the_same_bits(small: Path, in_plain_python: Callable[..., tuple[bool, str]], name: str) -> None:
+def test_compiled_and_plain_runs_come_to_the_same_bits(
+    small: Path, in_plain_python: Callable[..., tuple[bool, str]], name: str
+) -> None:
     is_compiled, trace = played(small, name)
-    assert is_compiled, "the core runs as plain Python, so there is nothing to compare: unset PRIOMON_PURE, and run `make compile`"
+    assert is_compiled, (
+        "the core runs as plain Python, so there is nothing to compare: unset PRIOMON_PURE, "
+        "and run `make compile`"
+    )
     assert in_plain_python(played, small, name) == (False, trace)

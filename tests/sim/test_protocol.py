@@ -1,4 +1,6 @@
-"""Protocols of one's own: what they are told, what they may send, and the examples against what their papers promise."""
+"""Protocols of one's own: what they are told, what they may send, and the examples against what
+their papers promise.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +16,14 @@ import priomon_sim as sim
 from examples.plumtree import Plumtree
 from examples.protocols import Feedback, Median, Push, PushSum, Views
 from priomon_core.errors import SettingError
-from priomon_results.custom import CustomMeasures
+from priomon_results.measure.custom import CustomMeasures
 
-WORLD: dict[str, Any] = {"nodes": 20, "duration": "20 s", "network": {"latency": "20 ms"}, "quiet": True}
+WORLD: dict[str, Any] = {
+    "nodes": 20,
+    "duration": "20 s",
+    "network": {"latency": "20 ms"},
+    "quiet": True,
+}
 
 
 class Talk(sim.Protocol):
@@ -34,14 +41,26 @@ class Talk(sim.Protocol):
         self.heard.append((self.me, peer, message, self.now))
 
 
-def test_a_protocol_sends_anything_to_any_neighbour_with_its_size(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_protocol_sends_anything_to_any_neighbour_with_its_size(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     Talk.heard.clear()
-    run = sim.run(**WORLD | {"duration": "1 s"}, topology={"kind": "ring"}, gossip={"strategy": Talk})
-    assert {(me, peer) for me, peer, *_ in Talk.heard} == {(node, (node + step) % 20) for node in range(20) for step in (1, 19)}
-    assert all(message["from"] == peer and now == 20_000_000 for _, peer, message, now in Talk.heard)
+    run = sim.run(
+        **WORLD | {"duration": "1 s"}, topology={"kind": "ring"}, gossip={"strategy": Talk}
+    )
+    assert {(me, peer) for me, peer, *_ in Talk.heard} == {
+        (node, (node + step) % 20) for node in range(20) for step in (1, 19)
+    }
+    assert all(
+        message["from"] == peer and now == 20_000_000 for _, peer, message, now in Talk.heard
+    )
     monkeypatch.setattr(Talk, "size", 600)
-    larger = sim.run(**WORLD | {"duration": "1 s"}, topology={"kind": "ring"}, gossip={"strategy": Talk})
-    assert larger.bytes_per_node_per_second - run.bytes_per_node_per_second == pytest.approx(2 * 500)
+    larger = sim.run(
+        **WORLD | {"duration": "1 s"}, topology={"kind": "ring"}, gossip={"strategy": Talk}
+    )
+    assert larger.bytes_per_node_per_second - run.bytes_per_node_per_second == pytest.approx(
+        2 * 500
+    )
 
 
 @pytest.mark.parametrize("protocol", [Push, Feedback, Views])
@@ -72,9 +91,12 @@ def test_examples_aggregate_values() -> None:
 
 def test_results_keep_the_source_and_can_be_run_again(tmp_path: Path) -> None:
     (tmp_path / "own.py").write_text(
-        "import priomon_sim as sim\n\n\nclass Silent(sim.Protocol):\n    def begin(self, peers):\n        pass\n"
+        "import priomon_sim as sim\n\n\nclass Silent(sim.Protocol):\n    def begin(self, peers):\n"
+        "        pass\n"
     )
-    (tmp_path / "small.yaml").write_text("nodes: 3\nduration: 2 s\ngossip: {strategy: 'own:Silent'}\nworkload: {kind: synthetic}\n")
+    (tmp_path / "small.yaml").write_text(
+        "nodes: 3\nduration: 2 s\ngossip: {strategy: 'own:Silent'}\nworkload: {kind: synthetic}\n"
+    )
 
     def run(folder: Path, name: str, target: str) -> None:
         command = [sys.executable, "-m", "priomon_sim", name, "--quiet", "-o", target]
@@ -122,7 +144,8 @@ def test_timers_fire_on_time_wait_during_a_pause_and_end_with_the_node(faults, r
     sim.run(**WORLD | {"nodes": 2, "duration": "4 s"}, gossip={"strategy": Alarm}, faults=faults)
     expected = [("text", 250_000_000), *(("seconds", at) for at in rings_at)]
     assert [(label, at) for me, label, at in Alarm.fired if me == 0] == expected
-    assert [at for me, at in Alarm.heard if me == 1] == [at + 20_000_000 for _, at in expected]  # sent at once
+    # Sent at once.
+    assert [at for me, at in Alarm.heard if me == 1] == [at + 20_000_000 for _, at in expected]
 
 
 class Recording(sim.Protocol):
@@ -137,9 +160,20 @@ def test_custom_measures_reach_the_summary_the_tables_and_the_plots():
     run = sim.run(nodes=4, duration="2 s", gossip={"strategy": Recording, "fanout": 3}, quiet=True)
     assert run.custom_measures == {
         "extra peers": {"kind": "counter", "unit": "", "total": 8},
-        "offset": {"kind": "value", "unit": "m", "count": 4, "total": 2, "mean": 0.5, "min": -1, "max": 2},
+        "offset": {
+            "kind": "value",
+            "unit": "m",
+            "count": 4,
+            "total": 2,
+            "mean": 0.5,
+            "min": -1,
+            "max": 2,
+        },
     }
-    assert list(run.db.execute("SELECT measure, sum(total) FROM custom_sample GROUP BY 1")) == [("extra peers", 8), ("offset", 2)]
+    assert list(run.db.execute("SELECT measure, sum(total) FROM custom_sample GROUP BY 1")) == [
+        ("extra peers", 8),
+        ("offset", 2),
+    ]
     assert "0.5 m (mean)" in run._repr_html_()
     counter, value = (panel.shapes[0].y for panel in run.plot("custom")._chart.panels)
     assert (counter[0], counter[-1], value[0]) == (0, 8, 0.5)
@@ -147,11 +181,20 @@ def test_custom_measures_reach_the_summary_the_tables_and_the_plots():
 
 
 def test_sweep_reports_zero_for_a_counter_that_a_run_never_touched():
-    sweep = sim.sweep(nodes=4, duration="2 s", gossip={"strategy": Recording}, grid={"gossip.fanout": [1, 3, 2]}, seeds=1, quiet=True)
+    sweep = sim.sweep(
+        nodes=4,
+        duration="2 s",
+        gossip={"strategy": Recording},
+        grid={"gossip.fanout": [1, 3, 2]},
+        seeds=1,
+        quiet=True,
+    )
     assert list(sweep.runs["extra peers"]) == [0, 8, 4]
     assert list(sweep.runs["offset max"]) == [2, 2, 2]
     assert "extra peers" in sweep._repr_html_()
-    assert list(sweep.db.execute("SELECT DISTINCT unit FROM point_table WHERE measure = 'offset mean'")) == [("m",)]
+    assert list(
+        sweep.db.execute("SELECT DISTINCT unit FROM point_table WHERE measure = 'offset mean'")
+    ) == [("m",)]
 
 
 @pytest.mark.parametrize(
@@ -160,7 +203,10 @@ def test_sweep_reports_zero_for_a_counter_that_a_run_never_touched():
         ([("value", "lag", 1, "")], "a built-in measure has this name"),
         ([("value", "hops", float("nan"), "")], "expected a finite number"),
         ([("value", "hops", "3", "")], "expected a finite number"),
-        ([("value", "hops", 1, ""), ("counter", "hops", 1, "")], "either count_event or record_value"),
+        (
+            [("value", "hops", 1, ""), ("counter", "hops", 1, "")],
+            "either count_event or record_value",
+        ),
         ([("counter", f"node {number}", 1, "") for number in range(101)], "at most 100"),
     ],
 )
@@ -172,12 +218,23 @@ def test_bad_custom_measures_are_refused(calls, message):
 
 
 def test_plumtree_builds_shortest_path_trees_and_repairs_them_under_loss():
-    grid = {"nodes": 16, "duration": "10 s", "topology": {"kind": "grid"}, "gossip": {"strategy": Plumtree}, "quiet": True}
+    grid = {
+        "nodes": 16,
+        "duration": "10 s",
+        "topology": {"kind": "grid"},
+        "gossip": {"strategy": Plumtree},
+        "quiet": True,
+    }
     reliable = sim.run(**grid, network={"latency": "20 ms"})
     assert reliable.coverage_final == 1
     assert reliable.custom_measures["hops"]["max"] == 6  # the diameter of the grid
     assert "grafts" not in reliable.custom_measures
-    assert reliable.db.execute("SELECT max(t) FROM custom_sample WHERE measure = 'duplicates'").fetchone()[0] < 2
+    assert (
+        reliable.db.execute(
+            "SELECT max(t) FROM custom_sample WHERE measure = 'duplicates'"
+        ).fetchone()[0]
+        < 2
+    )
     lossy = sim.run(**grid, network={"latency": "20 ms", "loss": "10%"})
     assert lossy.custom_measures["grafts"]["total"] > 0
 
@@ -212,7 +269,9 @@ class WrittenForFirstRelease(sim.Protocol):
 
 
 def test_subclass_written_for_0_1_keeps_its_attributes_and_its_send():
-    sim.run(**WORLD | {"duration": "5 s"}, start="known", gossip={"strategy": WrittenForFirstRelease})
+    sim.run(
+        **WORLD | {"duration": "5 s"}, start="known", gossip={"strategy": WrittenForFirstRelease}
+    )
     assert max(WrittenForFirstRelease.views) == 2
     assert WrittenForFirstRelease.deltas
 
@@ -254,8 +313,13 @@ def test_subclass_written_for_0_2_is_joined_and_its_send_sees_only_its_own_messa
         ("filter", "priomon_core.knowledge.filter", "Schedule"),
     ],
 )
-def test_subclass_of_a_built_in_class_at_its_0_1_path_runs(setting, module, name, scenario, tmp_path, monkeypatch):
-    source = f"from priomon_core.strategies.base import Exchange\nfrom {module} import {name}\nclass Mine({name}): pass\n"
+def test_subclass_of_a_built_in_class_at_its_0_1_path_runs(
+    setting, module, name, scenario, tmp_path, monkeypatch
+):
+    source = (
+        f"from priomon_core.strategies.base import Exchange\nfrom {module} import {name}\n"
+        f"class Mine({name}): pass\n"
+    )
     (tmp_path / f"my_{name}.py").write_text(source)
     monkeypatch.syspath_prepend(tmp_path)
     assert sim.run(scenario(f"{setting}=my_{name}:Mine"), quiet=True).coverage_final > 0.5

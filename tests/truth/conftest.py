@@ -1,4 +1,6 @@
-"""What the checks against theory share: reference rows, textbook strategies, and a cluster in the product's own driver."""
+"""What the checks against theory share: reference rows, textbook strategies, and a cluster in the
+product's own driver.
+"""
 
 from __future__ import annotations
 
@@ -19,14 +21,15 @@ from priomon_core.node import GossipNode
 from priomon_core.repair import Scuttlebutt
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
-from priomon_core.table import Row, snapshot
-from priomon_sim.clock import Clock
-from priomon_sim.driver import Driver, StrategyFactory
-from priomon_sim.links import LinkModel, Links, Loss
+from priomon_core.table import Row, copy_versions
+from priomon_sim.engine.clock import Clock
+from priomon_sim.engine.driver import Driver, StrategyFactory
+from priomon_sim.network.links import LinkModel, Links, Loss
 from tests.delays import constant
 
 REFERENCE = Path(__file__).parents[2] / "results" / "reference"
-PERIOD = 1_000 * SECOND  # an answer is there before the next round, however often TCP has to repeat it
+# An answer is there before the next round, however often TCP has to repeat it.
+PERIOD = 1_000 * SECOND
 ONCE = 1_000_000 * SECOND  # one sample per node and run, so one version: a rumour of its own
 HEADERS = 20
 
@@ -35,7 +38,13 @@ Strategies = dict[str, StrategyFactory]
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "reference(file, sample): run the test for each `row` of a table; after `sample` rows as `verify`")
+    config.addinivalue_line(
+        "markers",
+        (
+            "reference(file, sample): run the test for each `row` of a table; "
+            "after `sample` rows as `verify`"
+        ),
+    )
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -45,12 +54,18 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         sample = marker.kwargs.get("sample", len(rows))
         marks = [() if number < sample else pytest.mark.verify for number in range(len(rows))]
         metafunc.parametrize(
-            "row", [pytest.param(row, marks=mark, id="-".join(list(row.values())[:2])) for row, mark in zip(rows, marks, strict=True)]
+            "row",
+            [
+                pytest.param(row, marks=mark, id="-".join(list(row.values())[:2]))
+                for row, mark in zip(rows, marks, strict=True)
+            ],
         )
 
 
 class Answer(Delta):
-    """News that come over TCP, so that a contact is lost as a whole, with its one datagram, or not at all."""
+    """News that come over TCP, so that a contact is lost as a whole, with its one datagram, or not
+    at all.
+    """
 
     stream = True
 
@@ -68,7 +83,11 @@ class Textbook(Strategy):
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Contact each peer."""
         self.look()
-        contact = self.news(Delta) if self.tells else Digest(self.replica.key, 0, len(self.state), None, None, HEADERS)
+        contact = (
+            self.news(Delta)
+            if self.tells
+            else Digest(self.replica.key, 0, len(self.state), None, None, HEADERS)
+        )
         self.outbox += [(peer, contact) for peer in peers]
 
     def receive(self, message: Digest | Delta, source: Peer, now: int) -> None:
@@ -81,12 +100,14 @@ class Textbook(Strategy):
     def look(self) -> None:
         """Take what is known now as the state that contacts are judged on."""
         self.state = Row(len(self.replica.versions))
-        snapshot(self.replica.versions, self.state)
+        copy_versions(self.replica.versions, self.state)
 
     def news(self, kind: type[Delta]) -> Delta:
         """All that the state holds."""
         count = len(self.state)
-        return kind(self.replica.key, 0, 0, count, self.state, self.state, 0, count, 0, HEADERS + count)
+        return kind(
+            self.replica.key, 0, 0, count, self.state, self.state, 0, count, 0, HEADERS + count
+        )
 
 
 class Push(Textbook):
@@ -121,16 +142,26 @@ class InTurn(PushPull):
 
 @pytest.fixture
 def strategies() -> Strategies:
-    return {"push": Push, "pull": Pull, "pushpull": PushPull, "in turn": InTurn, "scuttlebutt": Scuttlebutt}
+    return {
+        "push": Push,
+        "pull": Pull,
+        "pushpull": PushPull,
+        "in turn": InTurn,
+        "scuttlebutt": Scuttlebutt,
+    }
 
 
 class Spread(Driver):
-    """Theory lets every node begin at a phase of its own; nodes of ours would all contact somebody as soon as they start."""
+    """Theory lets every node begin at a phase of its own; nodes of ours would all contact somebody
+    as soon as they start.
+    """
 
     phases = Random()  # seeded anew for each cluster
 
     def _node(self, index: int, slot: int, phase: int | None = None) -> GossipNode:
-        return super()._node(index, slot, int(self.phases.random() * PERIOD) if phase is None else phase)
+        return super()._node(
+            index, slot, int(self.phases.random() * PERIOD) if phase is None else phase
+        )
 
 
 @cache
@@ -140,12 +171,21 @@ def complete_graph(nodes: int) -> list[list[int]]:
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    """A function that makes a cluster on a complete graph in which every node knows its own rumour and no other.
+    """A function that makes a cluster on a complete graph in which every node knows its own rumour
+    and no other.
 
-    Rounds are synchronous (`together`), and a datagram takes a millisecond; or nodes act one after another, and it takes no time.
+    Rounds are synchronous (`together`), and a datagram takes a millisecond; or nodes act one after
+    another, and it takes no time.
     """
 
-    def build(strategy: StrategyFactory, nodes: int, seed: int, together: bool, fanout: int = 1, loss: float = 0.0) -> Driver:
+    def build(
+        strategy: StrategyFactory,
+        nodes: int,
+        seed: int,
+        together: bool,
+        fanout: int = 1,
+        loss: float = 0.0,
+    ) -> Driver:
         Spread.phases.seed(seed)
         driver = Spread(
             Clock(),
@@ -163,6 +203,8 @@ def cluster() -> Iterator[Cluster]:
             node.sample([0.0], 0)
         return driver
 
-    gc.disable()  # as experiments do: a simulation makes no cycles, and looking for them takes a third of the time
+    # As experiments do: a simulation makes no cycles, and looking for them takes a third of the
+    # time.
+    gc.disable()
     yield build
     gc.enable()

@@ -1,7 +1,8 @@
-"""What the protocol costs: a small sweep gives the figures that were kept, so that a change which costs something is seen.
+"""What the protocol costs: a small sweep gives the figures that were kept, so that a change which
+costs something is seen.
 
-Runs are functions of scenario and seed, so counts of bytes are equal to the last one; measures that take logarithms may differ by their
-rounding from machine to machine.
+Runs are functions of scenario and seed, so counts of bytes are equal to the last one; measures that
+take logarithms may differ by their rounding from machine to machine.
 """
 
 from __future__ import annotations
@@ -25,7 +26,9 @@ Row = dict[str, str]
 
 
 def rows(path: Path) -> dict[tuple[str, str], Row]:
-    return {(row["point"], row["measure"]): row for row in csv.DictReader(path.read_text().splitlines())}
+    return {
+        (row["point"], row["measure"]): row for row in csv.DictReader(path.read_text().splitlines())
+    }
 
 
 def test_the_cost_of_the_protocol_is_what_it_was(tmp_path: Path) -> None:
@@ -42,4 +45,6 @@ def test_the_cost_of_the_protocol_is_what_it_was(tmp_path: Path) -> None:
             if key[1] in COUNTED or not row[name]:
                 assert now[key][name] == row[name], f"{key}: {ADVICE}"
             else:
-                assert float(now[key][name]) == pytest.approx(float(row[name]), rel=1e-6, abs=1e-9), f"{key}: {ADVICE}"
+                assert float(now[key][name]) == pytest.approx(
+                    float(row[name]), rel=1e-6, abs=1e-9
+                ), f"{key}: {ADVICE}"

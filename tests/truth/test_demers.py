@@ -1,8 +1,11 @@
-"""Rumour mongering as in Demers et al. (1987), tables 1 and 3: what the rule "feedback, counter" leaves, costs and takes.
+"""Rumour mongering as in Demers et al. (1987), tables 1 and 3: what the rule "feedback, counter"
+leaves, costs and takes.
 
-Every node starts a rumour of its own, so a run gives as many samples as it has nodes; they share their contacts, so the standard error is
-taken over runs. Contacts are judged on the state at the start of their cycle, as in the paper; the strategy itself judges on what it finds.
-Repair by comparison rests. The paper does not say over how many rumours its figures are means; they are taken for a hundred.
+Every node starts a rumour of its own, so a run gives as many samples as it has nodes; they share
+their contacts, so the standard error is taken over runs. Contacts are judged on the state at the
+start of their cycle, as in the paper; the strategy itself judges on what it finds. Repair by
+comparison rests. The paper does not say over how many rumours its figures are means; they are taken
+for a hundred.
 """
 
 from __future__ import annotations
@@ -20,9 +23,9 @@ from priomon_core.messages import Feedback, Push, Summary
 from priomon_core.metrics import Priority
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
-from priomon_core.table import Row, row_of, snapshot
-from priomon_sim.driver import Driver
-from priomon_sim.strategies.rumor import Rumor, start_count
+from priomon_core.table import Row, copy_versions, row_of
+from priomon_sim.engine.driver import Driver
+from priomon_sim.strategies.rumor import Rumor, reset_counters
 
 NODES = 1000
 RUNS = 3
@@ -31,7 +34,10 @@ MOST_CYCLES = 60
 
 
 class Pushing(Rumor):
-    """Rumour mongering, with every contact judged on the state at the start of its cycle. `told_of` counts the updates in its pushes."""
+    """Rumour mongering, with every contact judged on the state at the start of its cycle.
+
+    `told_of` counts the updates in its pushes.
+    """
 
     state: Row
     entries = 0
@@ -43,7 +49,7 @@ class Pushing(Rumor):
 
     def _begin_cycle(self) -> None:
         self.state = Row(len(self.replica.versions))
-        snapshot(self.replica.versions, self.state)
+        copy_versions(self.replica.versions, self.state)
 
     def _state(self) -> Row:
         return self.state
@@ -51,13 +57,19 @@ class Pushing(Rumor):
     def _push(self, worst: Priority, peers: Sequence[Peer], now: int) -> None:
         before = len(self.outbox)
         super()._push(worst, peers, now)
-        self.entries += sum(message.told.count for _, message in self.outbox[before:] if isinstance(message, Push))
+        self.entries += sum(
+            message.entries.count
+            for _, message in self.outbox[before:]
+            if isinstance(message, Push)
+        )
 
 
 class Pulling(Pushing):
-    """The same rule for pull: each node asks another for what is hot there at the start of the cycle.
+    """The same rule for pull: each node asks another for what is hot there at the start of the
+    cycle.
 
-    Where several ask in one cycle, the counter of an update is reset if any of them needed it, else raised by one.
+    Where several ask in one cycle, the counter of an update is reset if any of them needed it, else
+    raised by one.
     """
 
     heard: list[Feedback]
@@ -89,13 +101,13 @@ class Pulling(Pushing):
 
     def _tell(self, peer: Peer) -> None:
         flow = self._flow
-        for push in flow.pushes(self.hot, -1, self.since):
+        for push in flow.build_pushes(self.hot, -1, self.since):
             self.asked += 1
             if self.before is None:
-                self.before = Row(push.told.count)
-                start_count(push.told, self._counters, self.before)
+                self.before = Row(push.entries.count)
+                reset_counters(push.entries, self._counters, self.before)
             self._awaiting[push.number] = push, self.before
-            self.entries += push.told.count
+            self.entries += push.entries.count
             self.outbox.append((peer, push))
 
     def _merged(self) -> list[tuple[int, tuple[tuple[Push, Row], Feedback]]]:
@@ -103,14 +115,20 @@ class Pulling(Pushing):
         if not self._awaiting:
             return []
         number, (push, before) = next(iter(self._awaiting.items()))
-        in_vain = np.full(push.told.count, len(self.heard) == self.asked, np.int32)
+        in_vain = np.full(push.entries.count, len(self.heard) == self.asked, np.int32)
         for feedback in self.heard:
             in_vain &= list(feedback.marks)
-        return [(number, ((push, before), Feedback(0, number, row_of(in_vain.tolist()), push.told.count)))]
+        return [
+            (
+                number,
+                ((push, before), Feedback(0, number, row_of(in_vain.tolist()), push.entries.count)),
+            )
+        ]
 
 
 def spread(cluster: Callable[..., Driver], rule: type[Pushing], hot: int, seed: int) -> list[float]:
-    """Residue, traffic (updates sent per node) and cycle of the last delivery: means over the rumours of a run.
+    """Residue, traffic (updates sent per node) and cycle of the last delivery: means over the
+    rumours of a run.
 
     Then the standard deviations of residue and last delivery over its rumours.
     """
@@ -119,7 +137,8 @@ def spread(cluster: Callable[..., Driver], rule: type[Pushing], hot: int, seed: 
         return rule(replica, replace(settings, hot=hot, flushes=1))
 
     driver = cluster(strategy, NODES, seed, together=True)
-    driver.introduce_all()  # version 1; the rumour is version 2, which all publish in the first cycle
+    # Version 1; the rumour is version 2, which all publish in the first cycle.
+    driver.introduce_all()
     last = np.zeros(NODES)
     held = driver.versions == 2
     for cycle in range(1, MOST_CYCLES):
@@ -135,7 +154,9 @@ def spread(cluster: Callable[..., Driver], rule: type[Pushing], hot: int, seed: 
 
 
 @pytest.mark.reference("demers_1987.csv", sample=0)
-def test_the_rule_does_what_the_paper_says(row: dict[str, str], cluster: Callable[..., Driver]) -> None:
+def test_the_rule_does_what_the_paper_says(
+    row: dict[str, str], cluster: Callable[..., Driver]
+) -> None:
     rule = Pulling if row["variant"].startswith("pull") else Pushing
     runs = np.array([spread(cluster, rule, int(row["k"]), seed) for seed in range(RUNS)])
     deviations = {"residue": runs[:, 3].mean(), "traffic": 0.0, "t_last": runs[:, 4].mean()}
@@ -143,5 +164,11 @@ def test_the_rule_does_what_the_paper_says(row: dict[str, str], cluster: Callabl
         published = row[name]
         rounding = 0.5 * 10.0 ** -len(published.partition(".")[2])
         error = hypot(np.std(found, ddof=1) / sqrt(RUNS), deviations[name] / sqrt(THEIR_RUMOURS))
-        print(f"\n{row['variant']:22} k={row['k']} {name:8}: {found.mean():.6f} +-{error:.6f}, published {published}", end="")
+        print(
+            (
+                f"\n{row['variant']:22} k={row['k']} {name:8}: {found.mean():.6f} +-{error:.6f}, "
+                f"published {published}"
+            ),
+            end="",
+        )
         assert found.mean() == pytest.approx(float(published), abs=3 * error + rounding)

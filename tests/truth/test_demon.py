@@ -1,11 +1,13 @@
-"""The strategy `demon` sends the bytes that the prototype was measured to send, at its cluster sizes and fan-outs."""
+"""The strategy `demon` sends the bytes that the prototype was measured to send, at its cluster
+sizes and fan-outs.
+"""
 
 from pathlib import Path
 
 import pytest
 
+from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import load
-from priomon_sim.world import build
 
 SCENARIO = """
 nodes: {nodes}
@@ -22,8 +24,14 @@ def test_bytes_per_node_and_second(row: dict[str, str], tmp_path: Path) -> None:
     path = tmp_path / "demon.yaml"
     path.write_text(SCENARIO.format(**row))
     scenario = load(path)
-    driver = build(scenario).driver
+    driver = build_simulation(scenario).driver
     driver.clock.run_to(scenario.duration)
     sent = sum(driver.traffic.bytes_sent) / scenario.nodes / (scenario.duration / 1e9)
-    print(f"\n{row['nodes']} nodes: {sent:,.0f} B/s, measured {row['bytes_sent_per_node_per_second']}", end="")
+    print(
+        (
+            f"\n{row['nodes']} nodes: {sent:,.0f} B/s, measured "
+            f"{row['bytes_sent_per_node_per_second']}"
+        ),
+        end="",
+    )
     assert sent == pytest.approx(float(row["bytes_sent_per_node_per_second"]), rel=0.1)

@@ -1,4 +1,6 @@
-"""A run is a function of scenario and seed: everything that is delivered is the same in any process, however closely it is watched."""
+"""A run is a function of scenario and seed: everything that is delivered is the same in any
+process, however closely it is watched.
+"""
 
 import os
 import subprocess
@@ -8,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from priomon_results.store import Store
-from priomon_sim.experiment import execute
+from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 
 SCENARIO = """
@@ -26,7 +28,7 @@ HASH = """
 import sys
 from pathlib import Path
 from priomon_sim.scenario.document import load
-from priomon_sim.world import build
+from priomon_sim.runner.build import build
 scenario = load(Path(sys.argv[1]), [("seed", sys.argv[2])])
 driver = build(scenario).driver
 driver.clock.run_to(scenario.duration)
@@ -44,12 +46,21 @@ def scenario(tmp_path: Path) -> Path:
 def trace_hash(scenario: Path, seed: int, hash_seed: str) -> str:
     """The trace hash of a run in a process of its own."""
     command = [sys.executable, "-c", HASH, str(scenario), str(seed)]
-    environment = os.environ | {"PYTHONHASHSEED": hash_seed, "PYTHONPATH": os.pathsep.join(sys.path)}
-    return subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout.strip()
+    environment = os.environ | {
+        "PYTHONHASHSEED": hash_seed,
+        "PYTHONPATH": os.pathsep.join(sys.path),
+    }
+    return subprocess.run(
+        command, env=environment, capture_output=True, text=True, check=True
+    ).stdout.strip()
 
 
 def test_equal_in_two_processes_and_other_with_another_seed(scenario: Path) -> None:
-    first, again, other = trace_hash(scenario, 1, "1"), trace_hash(scenario, 1, "2"), trace_hash(scenario, 2, "1")
+    first, again, other = (
+        trace_hash(scenario, 1, "1"),
+        trace_hash(scenario, 1, "2"),
+        trace_hash(scenario, 2, "1"),
+    )
     assert len(first) == 32
     assert first == again
     assert first != other

@@ -1,4 +1,6 @@
-"""Experiments of an agent, asked for over its HTTP API in virtual time: who may begin them, and that they always end."""
+"""Experiments of an agent, asked for over its HTTP API in virtual time: who may begin them, and
+that they always end.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,7 @@ import pytest
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.identity import Address, Identity
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric
-from priomon_lab.experiment.api import UNASKED, ExperimentApi
+from priomon_lab.experiment.api import IDLE_TIMEOUT_SECONDS, ExperimentApi
 from priomon_lab.experiment.assignment import Assignment
 from priomon_lab.experiment.json_fields import to_json
 from priomon_lab.experiment.participant import Participant
@@ -23,11 +25,11 @@ from priomon_node.agent import Agent
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.peers import Peers
 from priomon_node.network.seal import Seal
+from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
-from priomon_node.web.tokens import Right, Tokens
-from priomon_sim.faults.actions import Freezes, Thaws
-from priomon_sim.links import LinkModel
+from priomon_sim.faults.actions import PauseNode, ResumeNode
+from priomon_sim.network.links import LinkModel
 from tests.delays import constant
 
 TOKEN = "s3cret"
@@ -52,7 +54,12 @@ class Socket(asyncio.DatagramTransport):
         self.sent.append(bytes(data))
 
 
-def document(duration: float = 1.0, patience: float = 30.0, metrics: tuple[Metric, ...] = METRICS, **changes: Any) -> Any:
+def document(
+    duration: float = 1.0,
+    patience: float = 30.0,
+    metrics: tuple[Metric, ...] = METRICS,
+    **changes: Any,
+) -> Any:
     """An experiment of two nodes that begins at once."""
     assignment = Assignment(
         run="test 1",
@@ -84,9 +91,17 @@ def document(duration: float = 1.0, patience: float = 30.0, metrics: tuple[Metri
 class Node:
     """An agent that takes part in experiments, in a loop whose time is virtual."""
 
-    def __init__(self, loop: Any, monkeypatch: pytest.MonkeyPatch, seal: Seal | None = None, once: bool = False) -> None:
+    def __init__(
+        self,
+        loop: Any,
+        monkeypatch: pytest.MonkeyPatch,
+        seal: Seal | None = None,
+        once: bool = False,
+    ) -> None:
         clocks = {"monotonic": loop.nanoseconds, "unix": loop.nanoseconds}
-        monkeypatch.setattr("priomon_lab.experiment.api.Participant", partial(Participant, **clocks))
+        monkeypatch.setattr(
+            "priomon_lab.experiment.api.Participant", partial(Participant, **clocks)
+        )
         self.loop = loop
         self.log: list[str] = []
         self.usual_log: list[str] = []
@@ -124,8 +139,17 @@ class Node:
     async def _start(self, once: bool) -> None:
         self.usual.connection_made(self.socket)
         tokens = Tokens()
-        tokens.rights, tokens.trusts_machine = {TOKEN: Right.COMMAND, "reader": Right.READ}, False
-        self.app = create_app(self.program, tokens, EventSource(), lambda: None, more=[ExperimentApi(self.program, once).route])
+        tokens.permissions, tokens.trusts_localhost = (
+            {TOKEN: Permission.COMMAND, "reader": Permission.READ},
+            False,
+        )
+        self.app = create_app(
+            self.program,
+            tokens,
+            EventSource(),
+            lambda: None,
+            more=[ExperimentApi(self.program, once).route],
+        )
 
     @property
     def at_work(self) -> bool:
@@ -138,7 +162,9 @@ class Node:
     def wait(self, seconds: float) -> None:
         self.run(asyncio.sleep(seconds))
 
-    def ask(self, method: str, query: str = "", body: Any = None, token: str = TOKEN) -> tuple[int, Any]:
+    def ask(
+        self, method: str, query: str = "", body: Any = None, token: str = TOKEN
+    ) -> tuple[int, Any]:
         """Status and answer of a request for the experiment."""
         sent: list[MutableMapping[str, Any]] = []
         content = body if isinstance(body, bytes) else json.dumps(body).encode()
@@ -150,7 +176,13 @@ class Node:
             sent.append(message)
 
         headers = [(b"host", b"localhost"), (b"authorization", f"Bearer {token}".encode())]
-        scope = {"type": "http", "method": method, "path": PATH, "query_string": query.encode(), "headers": headers}
+        scope = {
+            "type": "http",
+            "method": method,
+            "path": PATH,
+            "query_string": query.encode(),
+            "headers": headers,
+        }
         self.run(self.app(scope, receive, send))
         return sent[0]["status"], json.loads(sent[1]["body"])
 
@@ -184,7 +216,9 @@ def test_an_experiment_begins_is_read_and_ends(node: New) -> None:
     agent.wait(1.5)
     entries = agent.ask("POST")[1]["entries"]
     assert entries[0][:2] == ["born", 1]
-    assert [entry[1] for entry in entries if entry[0] == "look"] == [number * PERIOD for number in range(1, 11)]
+    assert [entry[1] for entry in entries if entry[0] == "look"] == [
+        number * PERIOD for number in range(1, 11)
+    ]
     assert entries[-1][0] == "ending"
     assert agent.ask("DELETE") == (200, {"run": "test 1"})
     assert agent.log == ["experiment begins", "experiment ends"]
@@ -195,7 +229,10 @@ def test_an_experiment_begins_is_read_and_ends(node: New) -> None:
 def test_there_is_one_experiment_at_a_time(node: New) -> None:
     agent = node()
     for method in ("POST", "DELETE"):
-        assert agent.ask(method) == (409, {"error": "no experiment is going on here; begin one with PUT"})
+        assert agent.ask(method) == (
+            409,
+            {"error": "no experiment is going on here; begin one with PUT"},
+        )
     assert agent.ask("PUT", body=document())[0] == 201
     first = agent.program.agent
     assert agent.ask("PUT", body=document(run="test 2")) == (
@@ -245,7 +282,8 @@ def test_a_trace_can_be_read_again_until_it_is_acknowledged(node: New) -> None:
     assert whole["first"] == 0
     rest = agent.ask("POST", "since=3")[1]
     assert (rest["first"], rest["entries"]) == (3, whole["entries"][3:])
-    assert agent.ask("POST", "since=3")[1] == agent.ask("POST", "since=0")[1] == rest  # those before are dropped
+    # Those before are dropped.
+    assert agent.ask("POST", "since=3")[1] == agent.ask("POST", "since=0")[1] == rest
     agent.wait(0.2)
     later = agent.ask("POST", "since=3")[1]["entries"]
     assert later[: len(rest["entries"])] == rest["entries"]
@@ -270,12 +308,25 @@ def test_a_wrong_place_in_the_trace_is_refused(node: New, since: str) -> None:
         (b" " * (17 << 20), 413, "expected at most 16384 KiB"),
         (b"{}", 400, "assignment: found [], expected the field run as well"),
         (document(duration=0), 400, "duration: found 0, expected more than 0 and at most 3600 s"),
-        (document(sealed=True), 400, "this agent has no key, and the assignment wants sealed datagrams; set gossip.sealed: false"),
-        (document(metrics=(CPU, STORAGE), samples=None), 400, "this agent does not measure storage; it has ['cpu', 'memory']"),
+        (
+            document(sealed=True),
+            400,
+            (
+                "this agent has no key, and the assignment wants sealed datagrams; "
+                "set gossip.sealed: false"
+            ),
+        ),
+        (
+            document(metrics=(CPU, STORAGE), samples=None),
+            400,
+            "this agent does not measure storage; it has ['cpu', 'memory']",
+        ),
     ],
     ids=["no JSON", "deep", "large", "empty", "no time", "sealed", "not measured"],
 )
-def test_what_cannot_be_done_is_refused_and_changes_nothing(node: New, body: Any, status: int, words: str) -> None:
+def test_what_cannot_be_done_is_refused_and_changes_nothing(
+    node: New, body: Any, status: int, words: str
+) -> None:
     agent = node()
     found, answer = agent.ask("PUT", body=body)
     assert found == status
@@ -288,7 +339,10 @@ def test_an_agent_with_a_key_refuses_a_plain_experiment(node: New) -> None:
     agent = node(Seal(Keyring((Key.generate(),)), "test"))
     status, answer = agent.ask("PUT", body=document())
     assert status == 400
-    assert answer["error"] == "this agent has a key, and the assignment wants plain datagrams; set gossip.sealed: true"
+    assert (
+        answer["error"]
+        == "this agent has a key, and the assignment wants plain datagrams; set gossip.sealed: true"
+    )
     assert agent.ask("PUT", body=document(sealed=True))[0] == 201
     agent.wait(1.5)
     assert {data[0] for data in agent.socket.sent} == {0xE1}  # the mark of a sealed datagram
@@ -317,7 +371,8 @@ def test_an_orchestrator_that_is_silent_loses_its_agent(node: New) -> None:
     agent.ask("PUT", body=document(duration=100, patience=3))
     agent.ask("DELETE")
     agent.wait(10)
-    assert agent.log[-2:] == ["experiment begins", "experiment ends"]  # who has ended it is not waited for
+    # Who has ended it is not waited for.
+    assert agent.log[-2:] == ["experiment begins", "experiment ends"]
 
 
 def test_an_orchestrator_that_never_ends_it_loses_its_agent_too(node: New) -> None:
@@ -331,7 +386,9 @@ def test_an_orchestrator_that_never_ends_it_loses_its_agent_too(node: New) -> No
     assert not agent.at_work
 
 
-@pytest.mark.parametrize("faults", [[(0.5, 3.5)], [(0.5, 3.5), (3.5, 6.5), (6.5, 9.5)]], ids=["once", "again and again"])
+@pytest.mark.parametrize(
+    "faults", [[(0.5, 3.5)], [(0.5, 3.5), (3.5, 6.5), (6.5, 9.5)]], ids=["once", "again and again"]
+)
 def test_an_agent_that_stands_still_leaves_as_soon_as_its_patience_is_over(
     node: New, monkeypatch: pytest.MonkeyPatch, faults: list[tuple[float, float]]
 ) -> None:
@@ -342,7 +399,11 @@ def test_an_agent_that_stands_still_leaves_as_soon_as_its_patience_is_over(
 
     clocks = {"monotonic": agent.loop.nanoseconds, "unix": agent.loop.nanoseconds, "sleep": sleep}
     monkeypatch.setattr("priomon_lab.experiment.api.Participant", partial(Participant, **clocks))
-    planned = tuple((round(when * SECOND), action) for span in faults for when, action in zip(span, (Freezes(0), Thaws(0)), strict=True))
+    planned = tuple(
+        (round(when * SECOND), action)
+        for span in faults
+        for when, action in zip(span, (PauseNode(0), ResumeNode(0)), strict=True)
+    )
     agent.ask("PUT", body=document(duration=100, patience=3, actions=to_json(planned)))
     agent.wait(0.6)
     assert agent.loop.now < 4
@@ -354,11 +415,11 @@ def test_an_agent_of_one_experiment_ends_after_it_or_if_none_comes(node: New, as
     agent = node(once=True)
     if asked:
         agent.ask("PUT", body=document(duration=1000, patience=200))
-        agent.wait(UNASKED + 1)
+        agent.wait(IDLE_TIMEOUT_SECONDS + 1)
         assert not agent.program.stop.is_set()
         agent.ask("DELETE")
     else:
-        agent.wait(UNASKED - 1)
+        agent.wait(IDLE_TIMEOUT_SECONDS - 1)
         assert not agent.program.stop.is_set()
         agent.wait(2)
     assert agent.program.stop.is_set()

@@ -1,4 +1,6 @@
-"""Assignments and events travel as JSON and arrive as they were; whatever is missing or wrong is refused by name."""
+"""Assignments and events travel as JSON and arrive as they were; whatever is missing or wrong is
+refused by name.
+"""
 
 from __future__ import annotations
 
@@ -10,28 +12,46 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.beliefs import Event
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.identity import Address
+from priomon_core.liveness import Event
 from priomon_core.metrics import CPU, Metric, Priority
-from priomon_lab.experiment.assignment import LONGEST_PATIENCE, LONGEST_RUN, SHORTEST_STEP, Assignment, read_assignment
+from priomon_lab.experiment.assignment import (
+    MAX_DURATION_NS,
+    MAX_TIMEOUT_NS,
+    MIN_INTERVAL_NS,
+    Assignment,
+    read_assignment,
+)
 from priomon_lab.experiment.json_fields import from_json, to_json
-from priomon_node.logs import KINDS, kind_of
-from priomon_sim.faults.actions import Action, Alters, Cuts, Freezes, Mends, Planned, Restores, Skews, Starts, Stops, Thaws
-from priomon_sim.latency import Row
-from priomon_sim.links import LinkModel, Loss
+from priomon_node.logs import EVENT_TYPES, event_type_name
+from priomon_sim.faults.actions import (
+    Action,
+    CutLinks,
+    DegradeLinks,
+    HealLinks,
+    PauseNode,
+    RestoreLinks,
+    ResumeNode,
+    SkewClock,
+    StartNode,
+    StopNode,
+    TimedAction,
+)
+from priomon_sim.network.latency import Distribution
+from priomon_sim.network.links import LinkModel, Loss
 from tests.delays import constant, empirical, lognormal, normal, uniform
-from tests.node.test_noticed import EVENTS
+from tests.node.test_log_events import EVENTS
 
 Json = dict[str, Any]
 
 NANOSECONDS = st.integers(1, 2**62)
-STEPS = st.integers(SHORTEST_STEP, 2**62)
+STEPS = st.integers(MIN_INTERVAL_NS, 2**62)
 SHARES = st.floats(0, 1)
 
 
-def latencies() -> st.SearchStrategy[Row]:
+def latencies() -> st.SearchStrategy[Distribution]:
     ns = st.integers(0, 2**40)
     return st.one_of(
         ns.map(constant),
@@ -44,10 +64,24 @@ def latencies() -> st.SearchStrategy[Row]:
 
 GROUPS = st.lists(st.frozensets(st.integers(0, 2**16)), max_size=3).map(tuple)
 LOSSES = st.builds(
-    Loss, SHARES, SHARES, st.integers(0, 2**50), st.integers(0, 2**50), st.sampled_from(("node", "link")), GROUPS, st.booleans()
+    Loss,
+    SHARES,
+    SHARES,
+    st.integers(0, 2**50),
+    st.integers(0, 2**50),
+    st.sampled_from(("node", "link")),
+    GROUPS,
+    st.booleans(),
 )
 MODELS = st.builds(
-    LinkModel, latencies(), LOSSES, st.none() | st.integers(1, 2**50), st.integers(0, 2**50), SHARES, SHARES, st.integers(1, 2**50)
+    LinkModel,
+    latencies(),
+    LOSSES,
+    st.none() | st.integers(1, 2**50),
+    st.integers(0, 2**50),
+    SHARES,
+    SHARES,
+    st.integers(1, 2**50),
 )
 PRINTABLE = st.characters(exclude_categories=("C", "Z"))
 
@@ -55,7 +89,12 @@ PRINTABLE = st.characters(exclude_categories=("C", "Z"))
 @st.composite
 def metrics(draw: st.DrawFn) -> tuple[Metric, ...]:
     names = draw(
-        st.lists(st.from_regex(r"[a-z_][a-z0-9_]{0,8}", fullmatch=True).filter(str.isidentifier), min_size=1, max_size=6, unique=True)
+        st.lists(
+            st.from_regex(r"[a-z_][a-z0-9_]{0,8}", fullmatch=True).filter(str.isidentifier),
+            min_size=1,
+            max_size=6,
+            unique=True,
+        )
     )
     declared = []
     for name in names:
@@ -78,20 +117,42 @@ def metrics(draw: st.DrawFn) -> tuple[Metric, ...]:
 
 
 @st.composite
-def actions(draw: st.DrawFn, node: int) -> tuple[Planned, ...]:
+def actions(draw: st.DrawFn, node: int) -> tuple[TimedAction, ...]:
     """Some of each kind; what begins also ends."""
     nodes = st.frozensets(st.integers(0, 9))
     made: list[Action] = []
     for number in range(draw(st.integers(0, 3))):
-        made += [Cuts(number, draw(nodes), draw(nodes)), Alters(number, draw(nodes), draw(MODELS)), Mends(number), Restores(number)]
-        made += [Freezes(node, draw(st.sampled_from(("pause", "starve")))), Thaws(node), Skews(node, draw(st.floats(0.5, 2)))]
-        made += [Stops(node, draw(st.booleans())), Starts(node, number + 2)]
-    return tuple(zip(sorted(draw(st.lists(NANOSECONDS, min_size=len(made), max_size=len(made)))), made, strict=True))
+        made += [
+            CutLinks(number, draw(nodes), draw(nodes)),
+            DegradeLinks(number, draw(nodes), draw(MODELS)),
+            HealLinks(number),
+            RestoreLinks(number),
+        ]
+        made += [
+            PauseNode(node, draw(st.sampled_from(("pause", "starve")))),
+            ResumeNode(node),
+            SkewClock(node, draw(st.floats(0.5, 2))),
+        ]
+        made += [StopNode(node, draw(st.booleans())), StartNode(node, number + 2)]
+    return tuple(
+        zip(
+            sorted(draw(st.lists(NANOSECONDS, min_size=len(made), max_size=len(made)))),
+            made,
+            strict=True,
+        )
+    )
 
 
 @st.composite
 def assignments(draw: st.DrawFn) -> Assignment:
-    addresses = draw(st.lists(st.builds(Address, st.ip_addresses().map(str), st.integers(1, 65535)), min_size=1, max_size=5, unique=True))
+    addresses = draw(
+        st.lists(
+            st.builds(Address, st.ip_addresses().map(str), st.integers(1, 65535)),
+            min_size=1,
+            max_size=5,
+            unique=True,
+        )
+    )
     own = draw(st.integers(0, len(addresses) - 1))
     others = [index for index in range(len(addresses)) if index != own]
     declared = draw(metrics())
@@ -100,8 +161,8 @@ def assignments(draw: st.DrawFn) -> Assignment:
     return Assignment(
         run=draw(st.text()),
         start=draw(NANOSECONDS),
-        duration=draw(st.integers(1, LONGEST_RUN)),
-        patience=draw(st.integers(1, LONGEST_PATIENCE)),
+        duration=draw(st.integers(1, MAX_DURATION_NS)),
+        patience=draw(st.integers(1, MAX_TIMEOUT_NS)),
         seed=draw(st.integers(0, 2**63 - 1)),
         name=draw(st.from_regex(r"[a-z0-9-]{1,63}", fullmatch=True)),
         node=own,
@@ -110,10 +171,17 @@ def assignments(draw: st.DrawFn) -> Assignment:
         metrics=declared,
         gossip=draw(
             st.builds(
-                GossipSettings, st.sampled_from([*STRATEGIES.built_in]), st.integers(SHORTEST_STEP, 2**50), *[st.integers(256, 2**50)] * 5
+                GossipSettings,
+                st.sampled_from([*STRATEGIES.built_in]),
+                st.integers(MIN_INTERVAL_NS, 2**50),
+                *[st.integers(256, 2**50)] * 5,
             )
         ),
-        detection=draw(st.builds(DetectionSettings, suspicion=st.integers(1, 9), phi_threshold=st.floats(0.5, 300))),
+        detection=draw(
+            st.builds(
+                DetectionSettings, suspicion=st.integers(1, 9), phi_threshold=st.floats(0.5, 300)
+            )
+        ),
         sealed=draw(st.booleans()),
         sample_every=draw(STEPS),
         samples=draw(st.none() | st.lists(row, min_size=1, max_size=4).map(tuple)),
@@ -129,20 +197,32 @@ def assignments(draw: st.DrawFn) -> Assignment:
 
 def comparable(assignment: Assignment) -> Json:
     """All that is said, with NaN as a text that equals itself."""
-    rows = assignment.samples and [["nan" if math.isnan(value) else value for value in row] for row in assignment.samples]
-    return {field: rows if field == "samples" else getattr(assignment, field) for field in Assignment.__slots__}
+    rows = assignment.samples and [
+        ["nan" if math.isnan(value) else value for value in row] for row in assignment.samples
+    ]
+    return {
+        field: rows if field == "samples" else getattr(assignment, field)
+        for field in Assignment.__slots__
+    }
 
 
 @given(assignments())
 def test_an_assignment_arrives_as_it_was(assignment: Assignment) -> None:
     arrived = read_assignment(json.loads(json.dumps(to_json(assignment), allow_nan=False)))
     assert comparable(arrived) == comparable(assignment)
-    assert [type(metric.priority) for metric in arrived.metrics] == [Priority] * len(arrived.metrics)
+    assert [type(metric.priority) for metric in arrived.metrics] == [Priority] * len(
+        arrived.metrics
+    )
 
 
 @pytest.mark.parametrize("event", [event for event, *_ in EVENTS])
 def test_an_event_arrives_as_it_was(event: Event) -> None:
-    assert from_json("event", json.loads(json.dumps(to_json(event))), KINDS[kind_of(event)]) == event
+    assert (
+        from_json(
+            "event", json.loads(json.dumps(to_json(event))), EVENT_TYPES[event_type_name(event)]
+        )
+        == event
+    )
 
 
 def document(**changes: Any) -> Json:
@@ -170,12 +250,12 @@ def document(**changes: Any) -> Json:
         lines={},
         hops=(1, 0, 3),
         actions=(
-            (3, Stops(1)),
-            (4, Starts(1, 2)),
-            (5, Cuts(1, frozenset({0, 2}), frozenset({1}))),
-            (7, Alters(2, frozenset({0}), LinkModel(constant(9)))),
-            (9, Mends(1)),
-            (9, Skews(1, 1.5)),
+            (3, StopNode(1)),
+            (4, StartNode(1, 2)),
+            (5, CutLinks(1, frozenset({0, 2}), frozenset({1}))),
+            (7, DegradeLinks(2, frozenset({0}), LinkModel(constant(9)))),
+            (9, HealLinks(1)),
+            (9, SkewClock(1, 1.5)),
         ),
     )
     made: Json = json.loads(json.dumps(to_json(assignment)))
@@ -231,15 +311,25 @@ def test_a_missing_or_wrong_field_is_named(field: str) -> None:
 @pytest.mark.parametrize("field", sorted(document()["metrics"][0].keys() - {"type"}))
 def test_a_missing_or_wrong_field_of_a_metric_is_named(field: str) -> None:
     metric = document()["metrics"][0]
-    refused(document(metrics=[{name: value for name, value in metric.items() if name != field}]), "metrics[0]: found [", f" {field} ")
+    refused(
+        document(metrics=[{name: value for name, value in metric.items() if name != field}]),
+        "metrics[0]: found [",
+        f" {field} ",
+    )
     refused(document(metrics=[metric | {field: []}]), f"metrics[0].{field}: found []")
 
 
 @pytest.mark.parametrize("field", sorted(document()["gossip"].keys() - {"type"}))
 def test_a_missing_or_wrong_field_of_the_gossip_is_named(field: str) -> None:
     gossip = document()["gossip"]
-    refused(document(gossip={name: value for name, value in gossip.items() if name != field}), "gossip: ", f" {field} ")
-    wrong, expected = (1, "found 1, expected str") if field == "strategy" else ("1", "found '1', expected int")
+    refused(
+        document(gossip={name: value for name, value in gossip.items() if name != field}),
+        "gossip: ",
+        f" {field} ",
+    )
+    wrong, expected = (
+        (1, "found 1, expected str") if field == "strategy" else ("1", "found '1', expected int")
+    )
     refused(document(gossip=gossip | {field: wrong}), f"gossip.{field}: {expected}")
 
 
@@ -252,43 +342,121 @@ def action(**fields: Any) -> Json:
     ("spoilt", "words"),
     [
         ([], "assignment: found [], expected an object"),
-        (document(colour="red"), "assignment: found ['colour'], expected no other fields than run, start,"),
+        (
+            document(colour="red"),
+            "assignment: found ['colour'], expected no other fields than run, start,",
+        ),
         (document(nodes=[["node1", 7947]]), "nodes: found 'node1', expected an IP address"),
         (document(nodes=[["10.0.0.1", 0]]), "nodes: found 0, expected a port from 1 to 65535"),
         (document(nodes=[]), "node: found 1, expected one of 0 nodes"),
-        (document(nodes=[["10.0.0.1", 7947]] * 3), "node: found 1, expected one of 3 nodes with different addresses"),
+        (
+            document(nodes=[["10.0.0.1", 7947]] * 3),
+            "node: found 1, expected one of 3 nodes with different addresses",
+        ),
         (document(peers=[1]), "peers: found (1,), expected numbers of other nodes"),
         (document(metrics=[]), "metrics: found [], expected 1 to 56 with different names"),
-        (document(metrics=document()["metrics"] * 2), "metrics: found ['cpu', 'cpu'], expected 1 to 56 with different names"),
-        (document(metrics=[{**document()["metrics"][0], "priority": 4}]), "metrics[0].priority: found 4"),
-        (document(metrics=[{**document()["metrics"][0], "bound": -1}]), "metric 'cpu': the bound must be above 0"),
+        (
+            document(metrics=document()["metrics"] * 2),
+            "metrics: found ['cpu', 'cpu'], expected 1 to 56 with different names",
+        ),
+        (
+            document(metrics=[{**document()["metrics"][0], "priority": 4}]),
+            "metrics[0].priority: found 4",
+        ),
+        (
+            document(metrics=[{**document()["metrics"][0], "bound": -1}]),
+            "metric 'cpu': the bound must be above 0",
+        ),
         (document(samples=[]), "samples: found (), expected at least one, each of 1 values"),
         (document(samples=[["high"]]), "assignment.samples[0][0]: found 'high', expected float"),
         (action(type="Starts", node=1, generation=0), "expected a generation from 1"),
-        (action(type="Mends", cut=1), "actions: found Mends(cut=1), expected the end of something that has begun"),
-        (action(type="Restores", change=1), "actions: found Restores(change=1), expected the end of something that has begun"),
-        (action(type=[]), "actions[0][1]: found {'type': []}, expected an object whose type is one of Stops, Starts"),
+        (
+            action(type="Mends", cut=1),
+            "actions: found Mends(cut=1), expected the end of something that has begun",
+        ),
+        (
+            action(type="Restores", change=1),
+            "actions: found Restores(change=1), expected the end of something that has begun",
+        ),
+        (
+            action(type=[]),
+            (
+                "actions[0][1]: found {'type': []}, expected an object whose type is one of "
+                "Stops, Starts"
+            ),
+        ),
         (action(type="Skews", node=1, rate=0.0), "expected a rate between 0.1 and 10"),
-        (document(duration=LONGEST_RUN + 1), "duration: found 3600000000001, expected more than 0 and at most 3600 s"),
-        (document(patience=LONGEST_PATIENCE + 1), "patience: found 300000000001, expected more than 0 and at most 300 s"),
-        (document(follow_every=SHORTEST_STEP - 1), "follow_every: found 999999, expected at least 1000000 ns"),
-        (document(gossip=document()["gossip"] | {"period": 1}), "gossip.period: found 1, expected at least 1000000 ns"),
-        (action(type="Freezes", kind="pause"), "actions[0][1]: found ['kind', 'type'], expected the field node as well"),
-        (action(type="Cuts", cut=1, sources=["a"], targets=[]), "actions[0][1].sources[0]: found 'a', expected int"),
-        (document(gossip=document()["gossip"] | {"strategy": "demon"}), "strategy: expected scuttlebutt, rumor, tree or MODULE:CLASS"),
-        (document(detection=document()["detection"] | {"detector": "claim"}), "detector: expected swim, phi, count, none or MODULE:CLASS"),
+        (
+            document(duration=MAX_DURATION_NS + 1),
+            "duration: found 3600000000001, expected more than 0 and at most 3600 s",
+        ),
+        (
+            document(patience=MAX_TIMEOUT_NS + 1),
+            "patience: found 300000000001, expected more than 0 and at most 300 s",
+        ),
+        (
+            document(follow_every=MIN_INTERVAL_NS - 1),
+            "follow_every: found 999999, expected at least 1000000 ns",
+        ),
+        (
+            document(gossip=document()["gossip"] | {"period": 1}),
+            "gossip.period: found 1, expected at least 1000000 ns",
+        ),
+        (
+            action(type="Freezes", kind="pause"),
+            "actions[0][1]: found ['kind', 'type'], expected the field node as well",
+        ),
+        (
+            action(type="Cuts", cut=1, sources=["a"], targets=[]),
+            "actions[0][1].sources[0]: found 'a', expected int",
+        ),
+        (
+            document(gossip=document()["gossip"] | {"strategy": "demon"}),
+            "strategy: expected scuttlebutt, rumor, tree or MODULE:CLASS",
+        ),
+        (
+            document(detection=document()["detection"] | {"detector": "claim"}),
+            "detector: expected swim, phi, count, none or MODULE:CLASS",
+        ),
         (document(gossip=document()["gossip"] | {"burst": 0}), "burst: expected at least 1"),
         (document(hops=[1, 0]), "hops: found (1, 0), expected 0 to 65535 to each of 3 nodes"),
         (document(hops=[1, 0, -1]), "hops: found (1, 0, -1), expected 0 to 65535"),
-        (document(link=document()["link"] | {"latency": [0, -1]}), "latency: found [0.0, -1.0], expected in ns [0, value]"),
-        (document(link=document()["link"] | {"latency": [0, "5"]}), "link.latency[1]: found '5', expected float"),
-        (document(link=document()["link"] | {"loss": 0.2}), "link.loss: found 0.2, expected an object"),
-        (document(link=document()["link"] | {"loss": {"good": 10**400}}), "link.loss: found ['good'], expected the field usual as well"),
-        (document(link=document()["link"] | {"bandwidth": 1.5}), "link.bandwidth: found 1.5, expected int"),
-        (document(link=document()["link"] | {"queue": None}), "link.queue: found None, expected int"),
-        (document(link=document()["link"] | {"duplicate": 2}), "duplicate is a share from 0 to 1, got 2"),
-        (document(link=document()["link"] | {"duplicate": True}), "link.duplicate: found True, expected float"),
-        (document(links=[[3, document()["link"]]]), "an override names the link 1 -> 3; expected nodes from 0 to 2"),
+        (
+            document(link=document()["link"] | {"latency": [0, -1]}),
+            "latency: found [0.0, -1.0], expected in ns [0, value]",
+        ),
+        (
+            document(link=document()["link"] | {"latency": [0, "5"]}),
+            "link.latency[1]: found '5', expected float",
+        ),
+        (
+            document(link=document()["link"] | {"loss": 0.2}),
+            "link.loss: found 0.2, expected an object",
+        ),
+        (
+            document(link=document()["link"] | {"loss": {"good": 10**400}}),
+            "link.loss: found ['good'], expected the field usual as well",
+        ),
+        (
+            document(link=document()["link"] | {"bandwidth": 1.5}),
+            "link.bandwidth: found 1.5, expected int",
+        ),
+        (
+            document(link=document()["link"] | {"queue": None}),
+            "link.queue: found None, expected int",
+        ),
+        (
+            document(link=document()["link"] | {"duplicate": 2}),
+            "duplicate is a share from 0 to 1, got 2",
+        ),
+        (
+            document(link=document()["link"] | {"duplicate": True}),
+            "link.duplicate: found True, expected float",
+        ),
+        (
+            document(links=[[3, document()["link"]]]),
+            "an override names the link 1 -> 3; expected nodes from 0 to 2",
+        ),
     ],
 )
 def test_parts_that_do_not_fit_are_refused_in_words(spoilt: object, words: str) -> None:
@@ -296,7 +464,9 @@ def test_parts_that_do_not_fit_are_refused_in_words(spoilt: object, words: str) 
 
 
 @pytest.mark.parametrize(("part", "setting"), [("gossip", "strategy"), ("detection", "detector")])
-def test_only_the_agents_of_an_orchestrator_s_own_import_what_it_names(part: str, setting: str) -> None:
+def test_only_the_agents_of_an_orchestrator_s_own_import_what_it_names(
+    part: str, setting: str
+) -> None:
     theirs = document(**{part: document()[part] | {setting: "their_module:Theirs"}})
     refused(theirs, "this agent imports no their_module:Theirs for an experiment")
     if setting == "strategy":

@@ -1,4 +1,6 @@
-"""Participants of experiments in virtual time, joined by wires without sockets: what they do is what the simulator does."""
+"""Participants of experiments in virtual time, joined by wires without sockets: what they do is
+what the simulator does.
+"""
 
 from __future__ import annotations
 
@@ -15,41 +17,56 @@ import numpy as np
 import pytest
 from pydantic import TypeAdapter
 
-from priomon_core.beliefs import Died, Left
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
 from priomon_core.identity import Address
+from priomon_core.liveness import Died, Left
 from priomon_core.messages import State
 from priomon_core.metrics import CPU, MEMORY, STORAGE, Metric, Priority
-from priomon_core.strategy import create
+from priomon_core.strategy import create_strategy
 from priomon_lab.experiment.assignment import Assignment
-from priomon_lab.experiment.participant import Participant, stand_still
+from priomon_lab.experiment.participant import Participant, block_process
 from priomon_node.agent import Agent
-from priomon_sim.clock import Clock
-from priomon_sim.driver import Driver
-from priomon_sim.faults.actions import Action, Freezes, Planned, Skews, Stops, Thaws
-from priomon_sim.faults.timeline import Timeline
-from priomon_sim.links import LinkModel, Links, Loss
-from priomon_sim.lives import Lives, identities
+from priomon_sim.engine.clock import Clock
+from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.generations import Generations, node_identities
+from priomon_sim.faults.actions import (
+    Action,
+    PauseNode,
+    ResumeNode,
+    SkewClock,
+    StopNode,
+    TimedAction,
+)
+from priomon_sim.network.links import LinkModel, Links, Loss
+from priomon_sim.runner.build import schedule_faults
 from priomon_sim.scenario.faults import Faults
-from priomon_sim.world import inject
+from priomon_sim.scenario.timeline import Timeline
 from tests.delays import constant, uniform
 
 METRICS = (CPU, MEMORY)
 PERIOD = SECOND // 10
 DURATION = 3 * SECOND
-START = 5 * SECOND  # Unix time of the run's start; the machine's monotonic clock has a zero of its own
+# Unix time of the run's start; the machine's monotonic clock has a zero of its own.
+START = 5 * SECOND
 MONOTONIC = 77 * SECOND
 NODES = 5
-PERFECT = LinkModel(uniform(1_000_000, 1_100_000))  # nearly equal, so that no two datagrams arrive in one nanosecond
+# Nearly equal, so that no two datagrams arrive in one nanosecond.
+PERFECT = LinkModel(uniform(1_000_000, 1_100_000))
 POOR = LinkModel(uniform(5_000_000, 50_000_000), Loss(0.2), duplicate=0.1)
-NARROW = LinkModel(uniform(5_000_000, 50_000_000), Loss(0.05, 0.2, SECOND, SECOND), bandwidth=40_000, queue=200)
+NARROW = LinkModel(
+    uniform(5_000_000, 50_000_000), Loss(0.05, 0.2, SECOND, SECOND), bandwidth=40_000, queue=200
+)
 
 
 def assignments(
-    nodes: int = NODES, model: LinkModel = PERFECT, metrics: tuple[Metric, ...] = METRICS, seed: int = 1, **changes: Any
+    nodes: int = NODES,
+    model: LinkModel = PERFECT,
+    metrics: tuple[Metric, ...] = METRICS,
+    seed: int = 1,
+    **changes: Any,
 ) -> list[Assignment]:
     """The assignments of all nodes, everybody gossiping with everybody."""
-    own = identities(nodes)
+    own = node_identities(nodes)
     random = np.random.default_rng(seed)
     made = [
         Assignment(
@@ -84,7 +101,9 @@ def assignments(
 class Wire(asyncio.DatagramTransport):
     """Carries what one node sends to the others, at once, and keeps count."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, source: Address, wires: dict[Address, Wire]) -> None:
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, source: Address, wires: dict[Address, Wire]
+    ) -> None:
         super().__init__()
         self.sent: list[bytes] = []
         self.protocol = asyncio.DatagramProtocol()
@@ -141,14 +160,25 @@ class Cluster:
     @property
     def agents(self) -> list[Agent]:
         """The present or last life of every node."""
-        return [participant.current.agent for participant in self.participants if participant.current is not None]
+        return [
+            participant.current.agent
+            for participant in self.participants
+            if participant.current is not None
+        ]
 
-    def run(self, seconds: float = 1 + DURATION / SECOND + 0.01, meanwhile: Callable[[], None] = lambda: None) -> Cluster:
+    def run(
+        self,
+        seconds: float = 1 + DURATION / SECOND + 0.01,
+        meanwhile: Callable[[], None] = lambda: None,
+    ) -> Cluster:
         """Let time pass; `meanwhile` is called in the middle of the run, 1.55 s after its start."""
 
         async def story() -> None:
             self.loop.call_later(2.55, meanwhile)
-            self.participants = [self._participant(one, wire) for one, wire in zip(self._assignments, self.wires, strict=True)]
+            self.participants = [
+                self._participant(one, wire)
+                for one, wire in zip(self._assignments, self.wires, strict=True)
+            ]
             await asyncio.sleep(seconds)
 
         self.loop.run_until_complete(story())
@@ -161,7 +191,17 @@ def simulated(assigned: Sequence[Assignment]) -> Driver:
     series = [np.array(one.samples) for one in assigned]
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     links = Links(count, first.seed, first.link)
-    twin = Driver(Clock(), first.metrics, first.gossip, create, peers, links, series, first.sample_every, 1)
+    twin = Driver(
+        Clock(),
+        first.metrics,
+        first.gossip,
+        create_strategy,
+        peers,
+        links,
+        series,
+        first.sample_every,
+        1,
+    )
     twin.clock.run_to(first.duration)
     return twin
 
@@ -177,77 +217,137 @@ def looks(participant: Participant) -> list[int]:
 
 def probes(participant: Participant) -> list[int]:
     """The same of the looks at which it also recorded what it had done."""
-    return [now // participant.assignment.probe_every for now, said in entries(participant, "look") if "truth" in said]
+    return [
+        now // participant.assignment.probe_every
+        for now, said in entries(participant, "look")
+        if "truth" in said
+    ]
 
 
 @pytest.mark.parametrize("model", [PERFECT, POOR], ids=["perfect", "poor"])
-@pytest.mark.parametrize("sample_every", [PERIOD, PERIOD // 3], ids=["sampling each round", "sampling more often"])
+@pytest.mark.parametrize(
+    "sample_every", [PERIOD, PERIOD // 3], ids=["sampling each round", "sampling more often"]
+)
 @pytest.mark.parametrize("metrics", [(CPU,), METRICS], ids=["one metric", "two metrics"])
-@pytest.mark.parametrize("strategy", ["scuttlebutt", "tree"])  # in rumor, feedback that comes while slots move is dropped by agents
+# In rumor, feedback that comes while slots move is dropped by agents.
+@pytest.mark.parametrize("strategy", ["scuttlebutt", "tree"])
 def test_agents_do_what_the_simulator_does(
-    virtual_loop: Any, model: LinkModel, sample_every: int, metrics: tuple[Metric, ...], strategy: str
+    virtual_loop: Any,
+    model: LinkModel,
+    sample_every: int,
+    metrics: tuple[Metric, ...],
+    strategy: str,
 ) -> None:
-    assigned = assignments(model=model, metrics=metrics, sample_every=sample_every, gossip=GossipSettings(strategy=strategy, period=PERIOD))
+    assigned = assignments(
+        model=model,
+        metrics=metrics,
+        sample_every=sample_every,
+        gossip=GossipSettings(strategy=strategy, period=PERIOD),
+    )
     twin, played = simulated(assigned), Cluster(virtual_loop, assigned).run().participants
     endings = [entries(participant, "ending")[0][1] for participant in played]
     assert [ending["datagrams_sent"] for ending in endings] == twin.traffic.datagrams_sent
-    # An agent knows of a relayed metric when it came, not when it changed, and so repeats one now and then.
-    for ending, sent, received in zip(endings, twin.traffic.bytes_sent, twin.traffic.bytes_received, strict=True):
+    # An agent knows of a relayed metric when it came, not when it changed, and so repeats one now
+    # and then.
+    for ending, sent, received in zip(
+        endings, twin.traffic.bytes_sent, twin.traffic.bytes_received, strict=True
+    ):
         assert sent <= ending["bytes_sent"] <= sent * (1.005 if len(metrics) > 1 else 1)
         assert received <= ending["bytes_received"] <= received * (1.005 if len(metrics) > 1 else 1)
     delivered = sum(ending["delivered"] for ending in endings)
     if strategy == "scuttlebutt":
-        assert delivered == twin.delivered() > 0
-    else:  # whoever introduces all it knows to a new neighbour also tells it of itself, which agents do not count
-        assert 0.99 * twin.delivered() <= delivered <= twin.delivered()
-    assert {cause: sum(ending["lost"][cause] for ending in endings) for cause in twin.links.lost} == twin.links.lost
+        assert delivered == twin.updates_delivered() > 0
+    else:
+        # Whoever introduces all it knows to a new neighbour also tells it of itself, which agents
+        # do not count.
+        assert 0.99 * twin.updates_delivered() <= delivered <= twin.updates_delivered()
+    assert {
+        cause: sum(ending["lost"][cause] for ending in endings) for cause in twin.links.lost
+    } == twin.links.lost
     assert (twin.links.lost["loss"] > 0) == (model is POOR)
-    assert [ending["truth"] for ending in endings] == twin.truth().tolist()
-    for node, (participant, ending, publisher) in enumerate(zip(played, endings, [node.publisher for node in twin.nodes], strict=True)):
+    assert [ending["truth"] for ending in endings] == twin.true_values().tolist()
+    for node, (participant, ending, publisher) in enumerate(
+        zip(played, endings, [node.publisher for node in twin.nodes], strict=True)
+    ):
         assert dict(zip(ending["held"][::2], ending["held"][1::2], strict=True)) == dict(
-            zip(twin.ledger.keys, twin.versions[node].tolist(), strict=True)
+            zip(twin.publications.keys, twin.versions[node].tolist(), strict=True)
         )
-        assert (ending["published"], ending["filtered"]) == (publisher.published, publisher.filtered)
+        assert (ending["published"], ending["filtered"]) == (
+            publisher.published,
+            publisher.filtered,
+        )
         told = entries(participant, "published")
-        assert [version for version, *_ in told] == list(range(1, twin.ledger.newest[node] + 1))
-        times = twin.ledger.times[node, 1 : len(told) + 1]
-        assert np.abs(np.array([now for _, now, _ in told]) - times).max() <= 2  # ns: the loop counts in seconds
+        assert [version for version, *_ in told] == list(
+            range(1, twin.publications.newest[node] + 1)
+        )
+        times = twin.publications.times[node, 1 : len(told) + 1]
+        # Ns: the loop counts in seconds.
+        assert np.abs(np.array([now for _, now, _ in told]) - times).max() <= 2
         assert [tuple(map(tuple, changes)) for *_, changes in told] == [
-            twin.ledger.changes(node, version - 1, version) for version, *_ in told
+            twin.publications.changes(node, version - 1, version) for version, *_ in told
         ]
 
 
-def test_datagrams_wait_for_the_lines_of_agents_as_they_do_in_the_simulator(virtual_loop: Any) -> None:
-    assigned = assignments(model=NARROW, metrics=(CPU,), gossip=GossipSettings(strategy="scuttlebutt", period=PERIOD))
+def test_datagrams_wait_for_the_lines_of_agents_as_they_do_in_the_simulator(
+    virtual_loop: Any,
+) -> None:
+    assigned = assignments(
+        model=NARROW, metrics=(CPU,), gossip=GossipSettings(strategy="scuttlebutt", period=PERIOD)
+    )
     twin, played = simulated(assigned), Cluster(virtual_loop, assigned).run().participants
     endings = [entries(participant, "ending")[0][1] for participant in played]
     for name in ("datagrams_sent", "bytes_sent", "bytes_received"):
         assert [ending[name] for ending in endings] == getattr(twin.traffic, name)
-    assert [ending["unsent"] for ending in endings] == [twin.links.unsent(node, DURATION) for node in range(NODES)]
-    assert {cause: sum(ending["lost"][cause] for ending in endings) for cause in twin.links.lost} == twin.links.lost
+    assert [ending["unsent"] for ending in endings] == [
+        twin.links.unsent_bytes(node, DURATION) for node in range(NODES)
+    ]
+    assert {
+        cause: sum(ending["lost"][cause] for ending in endings) for cause in twin.links.lost
+    } == twin.links.lost
     assert twin.links.lost["queue"] > 0 < twin.links.lost["loss"]
 
 
 @pytest.mark.parametrize(("strategy", "most"), [("tree", 0.003), ("scuttlebutt", 0.01)])
-def test_after_losses_agents_pass_on_little_more_than_has_changed(virtual_loop: Any, strategy: str, most: float) -> None:
+def test_after_losses_agents_pass_on_little_more_than_has_changed(
+    virtual_loop: Any, strategy: str, most: float
+) -> None:
     """Metrics that change now and then, so that most news tell of some of them only."""
-    metrics = tuple(replace(metric, priority=Priority.MEDIUM) for metric in (CPU, MEMORY, STORAGE))  # all leave at the same time
+    # All leave at the same time.
+    metrics = tuple(replace(metric, priority=Priority.MEDIUM) for metric in (CPU, MEMORY, STORAGE))
     nodes, seconds, gossip = 10, 60, GossipSettings(strategy=strategy)
-    walks = np.random.default_rng(1).normal(0, 0.4, (nodes, seconds, len(metrics))).cumsum(axis=1)  # in bounds
+    # In bounds.
+    walks = np.random.default_rng(1).normal(0, 0.4, (nodes, seconds, len(metrics))).cumsum(axis=1)
     values = 50 + walks * [metric.bound for metric in metrics]
-    assigned = assignments(nodes, POOR, metrics, gossip=gossip, sample_every=gossip.period, duration=seconds * SECOND, patience=99 * SECOND)
-    assigned = [replace(one, samples=tuple(map(tuple, rows))) for one, rows in zip(assigned, values.tolist(), strict=True)]
-    twin, played = simulated(assigned), Cluster(virtual_loop, assigned).run(seconds + 1.01).participants
+    assigned = assignments(
+        nodes,
+        POOR,
+        metrics,
+        gossip=gossip,
+        sample_every=gossip.period,
+        duration=seconds * SECOND,
+        patience=99 * SECOND,
+    )
+    assigned = [
+        replace(one, samples=tuple(map(tuple, rows)))
+        for one, rows in zip(assigned, values.tolist(), strict=True)
+    ]
+    twin, played = (
+        simulated(assigned),
+        Cluster(virtual_loop, assigned).run(seconds + 1.01).participants,
+    )
     endings = [entries(participant, "ending")[0][1] for participant in played]
     assert [ending["datagrams_sent"] for ending in endings] == twin.traffic.datagrams_sent
-    assert sum(ending["bytes_sent"] for ending in endings) == pytest.approx(sum(twin.traffic.bytes_sent), rel=most)
+    assert sum(ending["bytes_sent"] for ending in endings) == pytest.approx(
+        sum(twin.traffic.bytes_sent), rel=most
+    )
 
 
 def test_samples_are_the_given_rows_used_again_from_the_first(virtual_loop: Any) -> None:
     (one,) = assignments(1, samples=((10.0, 1.0), (math.nan, 2.0), (90.0, 3.0)), probe_every=PERIOD)
     (played,) = Cluster(virtual_loop, [one]).run(1.95).participants
     truths = [said["truth"] for _, said in entries(played, "look")]
-    assert truths[:7] == ([[10.0, 1.0], [None, 2.0], [90.0, 3.0]] * 3)[1:8]  # the first was measured and told at once
+    # The first was measured and told at once.
+    assert truths[:7] == ([[10.0, 1.0], [None, 2.0], [90.0, 3.0]] * 3)[1:8]
     assert entries(played, "sampled") == []
 
 
@@ -263,7 +363,10 @@ def test_without_samples_it_measures_its_machine_and_tells_what(virtual_loop: An
     (one,) = assignments(1, samples=None)
     cluster = Cluster(virtual_loop, [one], measure).run(1.5)
     (played,) = cluster.participants
-    assert entries(played, "sampled") == [[[None, 10.0]], *([[None, 10.0 * count]] for count in (3, 4, 5, 6))]
+    assert entries(played, "sampled") == [
+        [[None, 10.0]],
+        *([[None, 10.0 * count]] for count in (3, 4, 5, 6)),
+    ]
     assert cluster.reports == ["sample failed"]
     assert times[0] >= MONOTONIC + SECOND  # the machine's clock, which rates are measured by
     assert times[1] - times[0] <= PERIOD  # it measures at once, and then in the periods of its own
@@ -278,7 +381,10 @@ def test_the_trace_has_a_look_at_every_instant_and_the_end(virtual_loop: Any) ->
     assert probes(played) == [1, 2]
     assert [entry[0] for entry in played.trace].count("ending") == 1
     assert played.trace[-1][:2] == ["ending", one.duration + 1]
-    held = [dict(zip(said["held"][::2], said["held"][1::2], strict=True)) for _, said in entries(played, "look")]
+    held = [
+        dict(zip(said["held"][::2], said["held"][1::2], strict=True))
+        for _, said in entries(played, "look")
+    ]
     assert len(held[-1]) == NODES
     for before, after in pairwise(held):
         assert all(after[key] >= version for key, version in before.items())
@@ -291,11 +397,13 @@ def test_the_trace_has_a_look_at_every_instant_and_the_end(virtual_loop: Any) ->
 def test_after_its_end_it_rests(virtual_loop: Any) -> None:
     cluster = Cluster(virtual_loop, assignments(model=LinkModel(constant(PERIOD)), duration=SECOND))
     sent: list[int] = []
-    cluster.run(5, lambda: sent.extend(len(wire.sent) for wire in cluster.wires))  # the middle of DURATION is after their end
+    # The middle of DURATION is after their end.
+    cluster.run(5, lambda: sent.extend(len(wire.sent) for wire in cluster.wires))
     assert [len(wire.sent) for wire in cluster.wires] == sent
     for participant, count in zip(cluster.participants, sent, strict=True):
         ((_, ending),) = entries(participant, "ending")
-        assert 0 < count < ending["datagrams_sent"]  # what the links still held is not delivered to the next run
+        # What the links still held is not delivered to the next run.
+        assert 0 < count < ending["datagrams_sent"]
         assert participant.trace[-1][0] == "ending"
 
 
@@ -303,7 +411,9 @@ def test_after_its_end_it_rests(virtual_loop: Any) -> None:
     ("stall", "missed", "missed_probes"),
     [(0.04, set(), set()), (0.73, set(range(16, 22)), {2}), (1.2, set(range(16, 27)), {2})],
 )
-def test_looks_that_a_stall_made_late_are_left_out(virtual_loop: Any, stall: float, missed: set[int], missed_probes: set[int]) -> None:
+def test_looks_that_a_stall_made_late_are_left_out(
+    virtual_loop: Any, stall: float, missed: set[int], missed_probes: set[int]
+) -> None:
     def pause() -> None:
         virtual_loop.now += stall
 
@@ -311,7 +421,8 @@ def test_looks_that_a_stall_made_late_are_left_out(virtual_loop: Any, stall: flo
     ((participant,), (agent,)) = cluster.participants, cluster.agents
     assert set(looks(participant)) == set(range(1, 31)) - missed
     assert set(probes(participant)) == {1, 2, 3} - missed_probes
-    assert agent.counters["samples"] <= DURATION / PERIOD - math.floor(stall * SECOND / PERIOD) + 1  # the past is not made up for
+    # The past is not made up for.
+    assert agent.counters["samples"] <= DURATION / PERIOD - math.floor(stall * SECOND / PERIOD) + 1
 
 
 def test_a_wall_clock_that_jumps_does_not_matter(virtual_loop: Any) -> None:
@@ -354,7 +465,7 @@ def test_a_signal_ends_a_standstill() -> None:
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
     try:
         signal.raise_signal(signal.SIGTERM)  # it comes when somebody waits for it
-        stand_still(3600)
+        block_process(3600)
     finally:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
         signal.signal(signal.SIGTERM, usual)
@@ -371,22 +482,31 @@ FAULTS = TypeAdapter(Faults).validate_python(
         {"kind": "crash", "at": "8 s", "nodes": "node0, node2"},
     ]
 )
-WATCHFUL = DetectionSettings(probe_timeout=53_000_000)  # so that verdicts and rounds do not fall into one nanosecond
+# So that verdicts and rounds do not fall into one nanosecond.
+WATCHFUL = DetectionSettings(probe_timeout=53_000_000)
 
 
-def concerning(node: int, actions: Sequence[Planned]) -> tuple[Planned, ...]:
-    """What the orchestrator tells a node's agent: what happens to others, it learns as any node does."""
+def concerning(node: int, actions: Sequence[TimedAction]) -> tuple[TimedAction, ...]:
+    """What the orchestrator tells a node's agent: what happens to others, it learns as any node
+    does.
+    """
     return tuple(planned for planned in actions if getattr(planned[1], "node", node) == node)
 
 
 @pytest.mark.parametrize(
-    ("ends", "seconds"), [((2.0, Thaws(0)), 1.5), ((1.5, Stops(0)), 1.0), ((9.0, Thaws(0)), 2.0), ((1.0, Skews(0, 2.0)), 2.5)]
+    ("ends", "seconds"),
+    [
+        ((2.0, ResumeNode(0)), 1.5),
+        ((1.5, StopNode(0)), 1.0),
+        ((9.0, ResumeNode(0)), 2.0),
+        ((1.0, SkewClock(0, 2.0)), 2.5),
+    ],
 )
 def test_a_pause_lasts_until_the_node_goes_on_or_stops_or_the_run_ends(
     virtual_loop: Any, ends: tuple[float, Action], seconds: float
 ) -> None:
     slept: list[float] = []
-    actions = ((SECOND // 2, Freezes(0)), (round(ends[0] * SECOND), ends[1]))
+    actions = ((SECOND // 2, PauseNode(0)), (round(ends[0] * SECOND), ends[1]))
     (one,) = assignments(1, actions=actions, patience=2 * SECOND if seconds == 2.0 else 9 * SECOND)
     Cluster(virtual_loop, [one], sleep=slept.append).run()
     assert slept == [pytest.approx(seconds)]
@@ -394,18 +514,23 @@ def test_a_pause_lasts_until_the_node_goes_on_or_stops_or_the_run_ends(
 
 def test_faults_happen_to_agents_as_they_do_in_the_simulator(virtual_loop: Any) -> None:
     duration = 12 * SECOND
-    timeline = Timeline(FAULTS, [one.name for one in identities(NODES)], 1, duration, lambda conditions: POOR)
-    lives = Lives.of(timeline.generations)
-    # A tree depends on who of two was heard first, which no two clocks agree upon to the nanosecond.
+    timeline = Timeline(
+        FAULTS, [one.name for one in node_identities(NODES)], 1, duration, lambda conditions: POOR
+    )
+    lives = Generations.of(timeline.generations)
+    # A tree depends on who of two was heard first, which no two clocks agree upon to the
+    # nanosecond.
     gossip = GossipSettings(strategy="scuttlebutt", period=PERIOD)
-    plain = assignments(model=LinkModel(constant(3_000_000)), duration=duration, gossip=gossip, detection=WATCHFUL)
+    plain = assignments(
+        model=LinkModel(constant(3_000_000)), duration=duration, gossip=gossip, detection=WATCHFUL
+    )
     told = [replace(one, actions=concerning(one.node, timeline.actions)) for one in plain]
     peers = [[peer for peer in range(NODES) if peer != node] for node in range(NODES)]
     twin = Driver(
         Clock(),
         METRICS,
         plain[0].gossip,
-        create,
+        create_strategy,
         peers,
         Links(NODES, 1, plain[0].link),
         [np.array(one.samples) for one in plain],
@@ -414,30 +539,55 @@ def test_faults_happen_to_agents_as_they_do_in_the_simulator(virtual_loop: Any) 
         detection=WATCHFUL,
         generations=timeline.generations,
     )
-    inject(twin, timeline)
+    schedule_faults(twin, timeline)
     twin.clock.run_to(duration)
     participants = Cluster(virtual_loop, told).run(1 + duration / SECOND + 0.01).participants
     for node, participant in enumerate(participants):
-        assert [generation for generation, _ in entries(participant, "born")] == list(range(1, timeline.generations[node] + 1))
-        snapshots = [snapshot for _, snapshot in entries(participant, "over") + entries(participant, "ending") if snapshot is not None]
-        assert sum(snapshot["datagrams_sent"] for snapshot in snapshots) == pytest.approx(twin.traffic.datagrams_sent[node], rel=0.02)
-        assert sum(snapshot["bytes_sent"] for snapshot in snapshots) == pytest.approx(twin.traffic.bytes_sent[node], rel=0.02)
+        assert [generation for generation, _ in entries(participant, "born")] == list(
+            range(1, timeline.generations[node] + 1)
+        )
+        snapshots = [
+            snapshot
+            for _, snapshot in entries(participant, "over") + entries(participant, "ending")
+            if snapshot is not None
+        ]
+        assert sum(snapshot["datagrams_sent"] for snapshot in snapshots) == pytest.approx(
+            twin.traffic.datagrams_sent[node], rel=0.02
+        )
+        assert sum(snapshot["bytes_sent"] for snapshot in snapshots) == pytest.approx(
+            twin.traffic.bytes_sent[node], rel=0.02
+        )
         for snapshot in snapshots:
             assert all(claim == true for claim, true, _ in snapshot["sendings"])
             assert sum(count for *_, count in snapshot["sendings"]) == snapshot["datagrams_sent"]
-            assert sum((true + UDP_IPV4_HEADERS) * count for _, true, count in snapshot["sendings"]) == snapshot["bytes_sent"]
-    for node in (lives.names.index(name) for name in ("node1", "node3", "node4")):  # those that run at the end
+            assert (
+                sum((true + UDP_IPV4_HEADERS) * count for _, true, count in snapshot["sendings"])
+                == snapshot["bytes_sent"]
+            )
+    # Those that run at the end.
+    for node in (lives.names.index(name) for name in ("node1", "node3", "node4")):
         ((_, ending),) = entries(participants[node], "ending")
-        watch = twin.nodes[node].watch
+        watch = twin.nodes[node].detection
         assert watch is not None
         beliefs = dict(zip(ending["beliefs"][::2], ending["beliefs"][1::2], strict=True))
-        assert beliefs == {key: belief.state for key, belief in watch.membership.beliefs.items()}
+        assert beliefs == {
+            key: belief.state for key, belief in watch.membership.peer_states.items()
+        }
         assert {State.DEAD} <= {*beliefs.values()}
-        assert ending["kept"] == [watch.membership.claims.count, len(watch.membership.departed), len(watch.membership.refused)]
-    ends = {lives.names[node]: len(entries(participant, "over")) for node, participant in enumerate(participants)}
+        assert ending["kept"] == [
+            watch.membership.claims.count,
+            len(watch.membership.departed),
+            len(watch.membership.refused),
+        ]
+    ends = {
+        lives.names[node]: len(entries(participant, "over"))
+        for node, participant in enumerate(participants)
+    }
     assert ends == {"node0": 1, "node1": 1, "node2": 2, "node3": 0, "node4": 0}
     seen = sorted(
-        (at, type(event).__name__.lower(), event.name, observer) for at, observer, event in twin.noticed() if isinstance(event, Died | Left)
+        (at, type(event).__name__.lower(), event.name, observer)
+        for at, observer, event in twin.take_membership_events()
+        if isinstance(event, Died | Left)
     )
     found = sorted(
         (at, event["event"], event["name"], lives.slots[node][born - 1])
@@ -447,7 +597,9 @@ def test_faults_happen_to_agents_as_they_do_in_the_simulator(virtual_loop: Any) 
     )
     assert len(seen) > 10
     assert [one[1:] for one in found] == [one[1:] for one in seen]
-    assert np.abs(np.array([one[0] for one in found]) - [one[0] for one in seen]).max() < PERIOD / 10
+    assert (
+        np.abs(np.array([one[0] for one in found]) - [one[0] for one in seen]).max() < PERIOD / 10
+    )
 
 
 def noticed(participant: Participant) -> Iterator[tuple[int, int, Any]]:

@@ -16,7 +16,7 @@ from priomon_core.identity import Address
 from priomon_lab.orchestrator import agents as module
 from priomon_lab.orchestrator.agents import AgentError, find_agents
 from priomon_node.client import ClientError
-from priomon_sim.experiment import InterruptedRunError
+from priomon_sim.runner.experiment import InterruptedRunError
 
 TOKEN = "s3cret"
 Serve = Callable[..., Address]
@@ -29,7 +29,9 @@ def serving(status: dict[str, Any]) -> Iterator[Address]:
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             known = self.headers["Authorization"] == f"Bearer {TOKEN}" and self.path == "/v1/status"
-            body = json.dumps(status if known else {"error": "this is not the agent's token"}).encode()
+            body = json.dumps(
+                status if known else {"error": "this is not the agent's token"}
+            ).encode()
             self.send_response(200 if known else 401)
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
@@ -50,7 +52,9 @@ def serving(status: dict[str, Any]) -> Iterator[Address]:
 def agent() -> Iterator[Serve]:
     """Starts an agent of this name and gossip port; its HTTP address."""
     with ExitStack() as servers:
-        yield lambda name, port: servers.enter_context(serving({"name": name, "address": f"10.0.0.1:{port}"}))
+        yield lambda name, port: servers.enter_context(
+            serving({"name": name, "address": f"10.0.0.1:{port}"})
+        )
 
 
 def nobody() -> Address:
@@ -65,7 +69,9 @@ def test_all_who_are_needed_take_part_by_name(agent: Serve) -> None:
     places = [agent(name, port) for name, port in (("c", 3), ("a", 1), ("b", 2))]
     members = find_agents(places, TOKEN, 3, said.append, Event(), 0)
     assert [member.gossip.port for member in members] == [1, 2, 3]
-    assert [member.client.url for member in members] == [f"http://{places[number]}" for number in (1, 2, 0)]
+    assert [member.client.url for member in members] == [
+        f"http://{places[number]}" for number in (1, 2, 0)
+    ]
     assert said == ["3 of 3 agents take part, a to c"]
 
 
@@ -79,7 +85,10 @@ def test_of_more_the_first_by_name_take_part(agent: Serve) -> None:
 
 def test_an_agent_that_is_reached_two_ways_is_one(agent: Serve) -> None:
     places = [agent("a", 1), agent("a", 1)]
-    with pytest.raises(AgentError, match=r"^1 of 2 agents answered within 0 s, all that the given names lead to; .*set nodes=1"):
+    with pytest.raises(
+        AgentError,
+        match=r"^1 of 2 agents answered within 0 s, all that the given names lead to; .*set nodes=1",
+    ):
         find_agents(places, TOKEN, 2, print, Event(), 0)
 
 
@@ -101,11 +110,13 @@ def test_who_does_not_come_is_named(agent: Serve, monkeypatch: pytest.MonkeyPatc
     assert "the name of nowhere:7947 is not known (Name or service not known)" in told
 
 
-def test_a_name_stands_for_all_its_addresses_and_is_looked_up_again(agent: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_name_stands_for_all_its_addresses_and_is_looked_up_again(
+    agent: Serve, monkeypatch: pytest.MonkeyPatch
+) -> None:
     places = [agent("a", 1), agent("b", 2)]
     looks: list[list[Address]] = [[], places[:1], places]
     monkeypatch.setattr(module, "_look_up", lambda names: (looks.pop(0), []))
-    monkeypatch.setattr(module, "AGAIN", 0.001)
+    monkeypatch.setattr(module, "RETRY_INTERVAL_SECONDS", 0.001)
     members = find_agents([Address("node", 7947)], TOKEN, 2, print, Event())
     assert [member.gossip.port for member in members] == [1, 2]
     assert looks == []
@@ -113,15 +124,22 @@ def test_a_name_stands_for_all_its_addresses_and_is_looked_up_again(agent: Serve
 
 def test_an_agent_that_refuses_is_told_at_once(agent: Serve) -> None:
     place = agent("a", 1)
-    with pytest.raises(ClientError, match=f"http://127.0.0.1:{place.port}: this is not the agent's token"):
+    with pytest.raises(
+        ClientError, match=f"http://127.0.0.1:{place.port}: this is not the agent's token"
+    ):
         find_agents([place], "wrong", 1, print, Event())
 
 
-@pytest.mark.parametrize("status", [{"name": "a"}, {"name": "a", "address": "nowhere"}, {"name": "a", "address": 7}])
+@pytest.mark.parametrize(
+    "status", [{"name": "a"}, {"name": "a", "address": "nowhere"}, {"name": "a", "address": 7}]
+)
 def test_an_agent_of_another_version_is_told_at_once(status: dict[str, Any]) -> None:
     with (
         serving(status) as place,
-        pytest.raises(AgentError, match=f"{place.port} does not speak as this PrioMon does.*same version everywhere"),
+        pytest.raises(
+            AgentError,
+            match=f"{place.port} does not speak as this PrioMon does.*same version everywhere",
+        ),
     ):
         find_agents([place], TOKEN, 1, print, Event())
 
@@ -129,5 +147,8 @@ def test_an_agent_of_another_version_is_told_at_once(status: dict[str, Any]) -> 
 def test_waiting_can_be_stopped() -> None:
     stop = Event()
     stop.set()
-    with pytest.raises(InterruptedRunError, match="stopped while waiting for agents, 0 of 2 were there; nothing was run"):
+    with pytest.raises(
+        InterruptedRunError,
+        match="stopped while waiting for agents, 0 of 2 were there; nothing was run",
+    ):
         find_agents([nobody()], TOKEN, 2, print, stop)

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from priomon_lab.orchestrator.archive import AbsentError, Archive
+from priomon_lab.orchestrator.archive import Archive, NotFoundError
 from priomon_results.compare import Comparison
 from priomon_results.schema import RunHeader
 from priomon_results.store import Store
@@ -49,12 +49,20 @@ def leave_run(folder: Path, mode: Any, status: Any = "complete") -> None:
     )
     folder.mkdir(parents=True, exist_ok=True)
     with Store(folder / f"{folder.name}.db") as store, store.begin(header) as writer:
-        writer.finish(status, wall_seconds=1.0, virtual_seconds=10.0, trace_hash="", summary=summary(SUMMARY_OF[mode]))
+        writer.finish(
+            status,
+            wall_seconds=1.0,
+            virtual_seconds=10.0,
+            trace_hash="",
+            summary=summary(SUMMARY_OF[mode]),
+        )
 
 
 @pytest.fixture
 def results(tmp_path: Path) -> Path:
-    """Results of one scenario, live and simulated, with a report and a picture; and secrets beside the folder of results."""
+    """Results of one scenario, live and simulated, with a report and a picture; and secrets beside
+    the folder of results.
+    """
     folder = tmp_path / "results" / "three"
     leave_run(folder, "live")
     leave_run(folder, "sim")
@@ -128,7 +136,7 @@ def test_nothing_outside_of_the_results_is_served(results: Path, name: str, path
     (results / "three" / "linked.html").symlink_to(outside / "secret.html")
     (results / "three" / "folder").symlink_to(outside / "elsewhere")
     (results / "doorway").symlink_to(outside / "elsewhere")
-    with pytest.raises(AbsentError, match="there is no report or picture"):
+    with pytest.raises(NotFoundError, match="there is no report or picture"):
         Archive(results).file(name, path)
 
 
@@ -137,17 +145,21 @@ def test_a_link_that_stays_inside_is_followed(results: Path) -> None:
     assert Archive(results).file("three", "again.html")[0].read_text() == "<p>report</p>"
 
 
-@pytest.mark.parametrize("name", ["..", ".", "", "four", "doorway", "../other/outside", "x" * 5000, "\0"])
+@pytest.mark.parametrize(
+    "name", ["..", ".", "", "four", "doorway", "../other/outside", "x" * 5000, "\0"]
+)
 def test_a_folder_elsewhere_holds_no_results(results: Path, name: str) -> None:
     (results / "doorway").symlink_to(results.parent / "other" / "outside")
     archive = Archive(results)
-    with pytest.raises(AbsentError, match="there are no results called"):
+    with pytest.raises(NotFoundError, match="there are no results called"):
         archive.results(name)
     assert [found.name for found in archive.all()] == ["three"]
 
 
 def test_a_store_beside_the_results_that_is_linked_is_not_read(results: Path) -> None:
-    (results / "three" / "stranger.db").symlink_to(results.parent / "other" / "outside" / "outside.db")
+    (results / "three" / "stranger.db").symlink_to(
+        results.parent / "other" / "outside" / "outside.db"
+    )
     found = Archive(results).results("three")
     assert {run.scenario for run in found.runs} == {"three"}
 

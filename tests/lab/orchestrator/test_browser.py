@@ -1,4 +1,6 @@
-"""The pages in a real browser, with real agents: by mouse, by keyboard alone, on a phone, in the dark, and when something dies."""
+"""The pages in a real browser, with real agents: by mouse, by keyboard alone, on a phone, in the
+dark, and when something dies.
+"""
 
 from __future__ import annotations
 
@@ -57,13 +59,17 @@ def guest(visitor: Visitor, pages: Any) -> Visitor:
 @pytest.fixture(scope="module")
 def finished(pages: Any) -> None:
     """A run that is complete."""
-    order = Request(f"http://127.0.0.1:{pages.port}/start", json.dumps({"scenario": "four", "seed": 7}).encode())
+    order = Request(
+        f"http://127.0.0.1:{pages.port}/start", json.dumps({"scenario": "four", "seed": 7}).encode()
+    )
     order.add_header("Content-Type", "application/json")
     with urlopen(order):
         pages.until("live and simulated are compared")
 
 
-def test_a_run_from_its_start_to_its_report(orchestrating: Orchestrating, folder: Path, visitor: Visitor) -> None:
+def test_a_run_from_its_start_to_its_report(
+    orchestrating: Orchestrating, folder: Path, visitor: Visitor
+) -> None:
     with orchestrating(folder, "--results", "elsewhere") as process:
         visitor.site = f"http://127.0.0.1:{process.port}"
         visitor.open("/")
@@ -84,7 +90,10 @@ def test_a_run_from_its_start_to_its_report(orchestrating: Orchestrating, folder
         visitor.driver.switch_to.window(second)  # where the form is still as it was
         visitor.press("Start")
         visitor.until("h1", "Not now")
-        assert visitor.read("[role=alert]") == "four is running already; stop it first, or wait until it has ended"
+        assert (
+            visitor.read("[role=alert]")
+            == "four is running already; stop it first, or wait until it has ended"
+        )
         visitor.keep("start-again")
         (complaint,) = visitor.complaints()
         assert "status of 409" in complaint
@@ -142,7 +151,9 @@ def test_a_live_run_can_be_watched_and_its_page_reaches_nothing_else(guest: Visi
 
 @pytest.mark.usefixtures("finished")
 @pytest.mark.parametrize("colours", ["light", "dark"])
-@pytest.mark.parametrize("path", ["/", "/start", "/runs", "/runs/four", "/runs/four/report.html", "/runs/none"])
+@pytest.mark.parametrize(
+    "path", ["/", "/start", "/runs", "/runs/four", "/runs/four/report.html", "/runs/none"]
+)
 def test_pages_fit_a_phone_and_can_be_read(guest: Visitor, path: str, colours: str) -> None:
     guest.emulate(colours, **PHONE)
     guest.open(path)
@@ -150,15 +161,21 @@ def test_pages_fit_a_phone_and_can_be_read(guest: Visitor, path: str, colours: s
         guest.until("#phase", "Complete")
     guest.pictures()
     guest.keep(f"phone-{colours}-{path.strip('/').replace('/', '-') or 'live'}")
-    width, scrolled = guest.driver.execute_script("return [innerWidth, document.documentElement.scrollWidth]")
+    width, scrolled = guest.driver.execute_script(
+        "return [innerWidth, document.documentElement.scrollWidth]"
+    )
     assert (width, scrolled) == (PHONE["width"], PHONE["width"])
     guest.until_legible()
     paper = guest.driver.execute_script("return getComputedStyle(document.body).backgroundColor")
     assert (sum(map(int, re.findall(r"\d+", paper))) < 3 * 64) == (colours == "dark")
-    assert guest.complaints() == ([] if path != "/runs/none" else [f"{guest.site}{path} - {NOT_FOUND}"])
+    assert guest.complaints() == (
+        [] if path != "/runs/none" else [f"{guest.site}{path} - {NOT_FOUND}"]
+    )
 
 
-def test_who_dies_in_mid_run_is_shown(orchestrating: Orchestrating, folder: Path, visitor: Visitor) -> None:
+def test_who_dies_in_mid_run_is_shown(
+    orchestrating: Orchestrating, folder: Path, visitor: Visitor
+) -> None:
     with orchestrating(folder, "--results", "deadly") as process:
         visitor.site = f"http://127.0.0.1:{process.port}"
         visitor.open("/start")

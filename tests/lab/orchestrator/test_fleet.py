@@ -26,17 +26,19 @@ def pretend(monkeypatch: pytest.MonkeyPatch, folder: Path, program: str) -> None
     monkeypatch.setattr(sys, "executable", str(script))
 
 
-def test_agents_are_up_together_and_gone_afterwards(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    end = AgentProcess.end
+def test_agents_are_up_together_and_gone_afterwards(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    end = AgentProcess.wait_or_kill
 
     def wait_for_all_but_one(process: AgentProcess, patience: float) -> None:
         end(process, 0.1 if process is fleet.processes[1] else PATIENCE)
 
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    monkeypatch.setattr(AgentProcess, "end", wait_for_all_but_one)
+    monkeypatch.setattr(AgentProcess, "wait_or_kill", wait_for_all_but_one)
     with Fleet(3, sealed=True) as fleet:
         assert [*tmp_path.iterdir()] == []  # key and token are on the disk no longer
-        found = [member.client.ask("GET", "/v1/status", "name") for member in fleet.members]
+        found = [member.client.request("GET", "/v1/status", "name") for member in fleet.members]
         assert [one["name"] for one in found] == ["agent0", "agent1", "agent2"]
         assert [one["address"] for one in found] == [str(member.gossip) for member in fleet.members]
         processes = [psutil.Process(process.popen.pid) for process in fleet.processes]
@@ -44,28 +46,44 @@ def test_agents_are_up_together_and_gone_afterwards(monkeypatch: pytest.MonkeyPa
         processes[1].send_signal(signal.SIGSTOP)  # which no polite signal ends
         processes[2].kill()
     assert not any(process.is_running() for process in processes)
-    assert [process.popen.returncode for process in fleet.processes] == [0, -signal.SIGKILL, -signal.SIGKILL]
+    assert [process.popen.returncode for process in fleet.processes] == [
+        0,
+        -signal.SIGKILL,
+        -signal.SIGKILL,
+    ]
 
 
 @pytest.mark.parametrize(
     ("program", "words"),
     [
-        ("echo 'no port is free' >&2; exit 3", "agent0 ended with code 3 before it was up: no port is free"),
+        (
+            "echo 'no port is free' >&2; exit 3",
+            "agent0 ended with code 3 before it was up: no port is free",
+        ),
         ("exit 1", "agent0 ended with code 1 before it was up: it said nothing"),
-        ("echo 12 >&2; echo '{\"message\": 5}' >&2; exec sleep 100", 'agent0 was not up in time: {"message": 5}'),
+        (
+            "echo 12 >&2; echo '{\"message\": 5}' >&2; exec sleep 100",
+            'agent0 was not up in time: {"message": 5}',
+        ),
     ],
 )
 def test_an_agent_that_does_not_come_up_is_told_with_its_last_words(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, program: str, words: str
 ) -> None:
     pretend(monkeypatch, tmp_path, program)
-    fleet, later = Fleet(2, sealed=False), count(0.0, fleet_module.START)
+    fleet, later = Fleet(2, sealed=False), count(0.0, fleet_module.START_TIMEOUT_SECONDS)
 
     def monotonic() -> float:
         """Time flies as soon as the agents that never come up have said all."""
-        return next(later) if all('{"message": 5}' in process.log for process in fleet.processes) else 0.0
+        return (
+            next(later)
+            if all('{"message": 5}' in process.log for process in fleet.processes)
+            else 0.0
+        )
 
-    monkeypatch.setattr(fleet_module, "time", SimpleNamespace(monotonic=monotonic, sleep=time.sleep))
+    monkeypatch.setattr(
+        fleet_module, "time", SimpleNamespace(monotonic=monotonic, sleep=time.sleep)
+    )
     with pytest.raises(StartError) as caught, fleet:
         pass
     assert str(caught.value) == words
@@ -75,11 +93,18 @@ def test_an_agent_that_does_not_come_up_is_told_with_its_last_words(
 
 def test_a_program_that_cannot_be_started_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "executable", "/nowhere/python")
-    with pytest.raises(StartError, match=r"agent0 cannot be started .No such file.*; set nodes to fewer"), Fleet(2, False):
+    with (
+        pytest.raises(
+            StartError, match=r"agent0 cannot be started .No such file.*; set nodes to fewer"
+        ),
+        Fleet(2, False),
+    ):
         pass
 
 
-def test_an_interruption_while_agents_start_leaves_none(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_an_interruption_while_agents_start_leaves_none(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     pretend(monkeypatch, tmp_path, "exec sleep 100")
     fleet = Fleet(3, sealed=False)
 

@@ -1,4 +1,5 @@
-"""Scenarios run by real agents on loopback: undisturbed, and with agents that are killed or suspended in mid-run.
+"""Scenarios run by real agents on loopback: undisturbed, and with agents that are killed or
+suspended in mid-run.
 
 What compares them with a simulation has rounds of half a second, which a busy machine can keep up.
 """
@@ -21,14 +22,14 @@ from priomon_core.identity import Address
 from priomon_lab.orchestrator import live
 from priomon_lab.orchestrator.agents import Member
 from priomon_lab.orchestrator.fleet import Fleet, start_agents
-from priomon_lab.orchestrator.live import LiveError, LiveRun, check
+from priomon_lab.orchestrator.live import LiveError, LiveRun, check_live_scenario
 from priomon_lab.orchestrator.validation import execute_live, validate
-from priomon_node.client import Client, SilentError
+from priomon_node.client import Client, UnreachableError
 from priomon_results.schema import RunRows
 from priomon_results.store import Store
-from priomon_sim.experiment import InterruptedRunError
+from priomon_sim.runner.build import plan_cluster
+from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario, load
-from priomon_sim.world import draft
 from tests.until import PATIENCE
 
 TRACE = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"
@@ -50,9 +51,11 @@ def scenario(folder: Path, text: str = SCENARIO, **settings: str) -> Scenario:
 
 @pytest.fixture(autouse=True)
 def brisk(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Look more often than once a second, at runs of a few seconds; and wait for agents that a busy machine or a test holds up."""
-    monkeypatch.setattr(live, "POLL", 0.2)
-    monkeypatch.setattr(live, "SILENCE", 15.0)
+    """Look more often than once a second, at runs of a few seconds; and wait for agents that a busy
+    machine or a test holds up.
+    """
+    monkeypatch.setattr(live, "POLL_INTERVAL_SECONDS", 0.2)
+    monkeypatch.setattr(live, "AGENT_TIMEOUT_SECONDS", 15.0)
 
 
 def undisturbed(now: int) -> None:
@@ -64,9 +67,18 @@ def watch(one: Scenario, mode: str) -> Iterator[Callable[[int], None]]:
     yield undisturbed
 
 
-def run_live(one: Scenario, fleet: Fleet, store: Store, progress: Callable[[int], None], stop: Event | None = None) -> RunRows:
+def run_live(
+    one: Scenario,
+    fleet: Fleet,
+    store: Store,
+    progress: Callable[[int], None],
+    stop: Event | None = None,
+) -> RunRows:
     number, _, _ = execute_live(one, fleet.members, store, progress, stop or Event())
-    return RunRows(store.run(number), {table: store.rows(number, table) for table in ("sample", "node_sample")}.__getitem__)
+    return RunRows(
+        store.run(number),
+        {table: store.rows(number, table) for table in ("sample", "node_sample")}.__getitem__,
+    )
 
 
 def living(rows: RunRows) -> dict[float, int]:
@@ -80,7 +92,8 @@ def test_what_machines_measure_is_replayed_by_the_twin(tmp_path: Path) -> None:
     one = scenario(
         tmp_path,
         SCENARIO.replace(f"workload: {{kind: trace, path: {TRACE}}}", ""),
-        **{"gossip.sealed": "true", "metrics.cpu.filter": "none", "metrics.memory.bound": "0.01"},  # idle machines have news, too
+        # Idle machines have news, too.
+        **{"gossip.sealed": "true", "metrics.cpu.filter": "none", "metrics.memory.bound": "0.01"},
         **{"gossip.strategy": "scuttlebutt"},  # a tree depends on who of two is heard first
     )
 
@@ -89,31 +102,45 @@ def test_what_machines_measure_is_replayed_by_the_twin(tmp_path: Path) -> None:
         with Fleet(one.nodes, one.gossip.sealed) as fleet:
             yield fleet.members
             for process in fleet.processes:
-                assert process.popen.wait(PATIENCE) == 0  # each takes part once, and nobody has to end it
+                # Each takes part once, and nobody has to end it.
+                assert process.popen.wait(PATIENCE) == 0
 
     ((lived, twin),), _ = validate([one], agents, tmp_path, watch, Event(), ["cluster"])
     with Store(tmp_path / "brief.db", readonly=True) as store:
-        assert [(run.mode, run.status) for run in store.runs()] == [("live", "complete"), ("sim", "complete")]
+        assert [(run.mode, run.status) for run in store.runs()] == [
+            ("live", "complete"),
+            ("sim", "complete"),
+        ]
         real, simulated = (store.load(run.id) for run in store.runs())
         assert "replay what live nodes measured" in simulated.run.notes[0]
-        # Each node took its samples at the same phases, so it published the same ones; the last may fall on either side of the end.
-        difference = np.abs(real.rows("metric_count")["published"] - simulated.rows("metric_count")["published"])
+        # Each node took its samples at the same phases, so it published the same ones; the last may
+        # fall on either side of the end.
+        difference = np.abs(
+            real.rows("metric_count")["published"] - simulated.rows("metric_count")["published"]
+        )
         assert difference.max() <= 1
         assert living(real).keys() == living(simulated).keys()
         assert np.median([*living(real).values()]) == 3
-        sent, received = (real.rows("node_sample")[name][-3:].sum() for name in ("bytes_sent", "bytes_received"))
+        sent, received = (
+            real.rows("node_sample")[name][-3:].sum() for name in ("bytes_sent", "bytes_received")
+        )
     assert lived["coverage_final"] == twin["coverage_final"] == 1
-    assert lived["bytes_per_node_per_second"] == pytest.approx(twin["bytes_per_node_per_second"], rel=0.1)
+    assert lived["bytes_per_node_per_second"] == pytest.approx(
+        twin["bytes_per_node_per_second"], rel=0.1
+    )
     assert lived["convergence_rounds"] == pytest.approx(twin["convergence_rounds"], abs=2)
     assert lived["published"]["cpu"] > 0
     assert lived["examination"]["finding"] is None and lived["examination"]["converged_after"] < 10
-    # Nothing is lost here: what the nodes count as sent, the others count as received, but for what was on its way at the last look.
+    # Nothing is lost here: what the nodes count as sent, the others count as received, but for what
+    # was on its way at the last look.
     assert 0.97 * sent < received < 1.03 * sent
 
 
 @pytest.mark.verify
-def test_an_agent_that_is_killed_is_missing_and_the_run_completes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(live, "SILENCE", 5.0)
+def test_an_agent_that_is_killed_is_missing_and_the_run_completes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(live, "AGENT_TIMEOUT_SECONDS", 5.0)
     one = scenario(tmp_path)
     with Store(tmp_path / "test.db") as store, Fleet(one.nodes, sealed=False) as fleet:
 
@@ -166,7 +193,10 @@ faults:
 
 @pytest.mark.verify
 def test_faults_happen_to_agents_as_to_their_twin(tmp_path: Path) -> None:
-    seeds = [scenario(tmp_path, SCENARIO + FAULTS, nodes="5", duration="45 s", seed=str(seed)) for seed in (1, 2, 3)]
+    seeds = [
+        scenario(tmp_path, SCENARIO + FAULTS, nodes="5", duration="45 s", seed=str(seed))
+        for seed in (1, 2, 3)
+    ]
     pairs, _ = validate(seeds, start_agents, tmp_path, watch, Event(), ["cluster"])
     lived, twin = pairs[0]
     with Store(tmp_path / "brief.db", readonly=True) as store:
@@ -176,13 +206,25 @@ def test_faults_happen_to_agents_as_to_their_twin(tmp_path: Path) -> None:
         differing = [t for t, number in real_living.items() if number != simulated_living[t]]
         assert len(differing) <= 5  # where a node comes or goes about the time of a look
         for rows in (real, simulated):
-            assert [*rows.rows("fault")["kind"]] == ["skew", "crash", "pause", "partition", "partition", "leave"]
-        assert (real.rows("belief")["low"][-1], real.rows("belief")["high"][-1]) == (5, 5)  # all trust each other again
+            assert [*rows.rows("fault")["kind"]] == [
+                "skew",
+                "crash",
+                "pause",
+                "partition",
+                "partition",
+                "leave",
+            ]
+        # All trust each other again.
+        assert (real.rows("belief")["low"][-1], real.rows("belief")["high"][-1]) == (5, 5)
     assert lived["coverage_final"] == twin["coverage_final"] == 1
     assert lived["examination"]["finding"] is None, lived["examination"]["verdict"]
-    assert lived["examination"]["converged_after"] < 12.5  # of the 12.5 s after the last node is back
-    # The traffic of recovering from faults varies by about 6% from run to run on each side, so a single pair cannot show agreement.
-    live_bytes, simulated_bytes = np.mean([[summary["bytes_per_node_per_second"] for summary in pair] for pair in pairs], axis=0)
+    # Of the 12.5 s after the last node is back.
+    assert lived["examination"]["converged_after"] < 12.5
+    # The traffic of recovering from faults varies by about 6% from run to run on each side, so a
+    # single pair cannot show agreement.
+    live_bytes, simulated_bytes = np.mean(
+        [[summary["bytes_per_node_per_second"] for summary in pair] for pair in pairs], axis=0
+    )
     assert live_bytes == pytest.approx(simulated_bytes, rel=0.15)
     for found in (lived["detection"], twin["detection"]):
         assert (found["crashes"], found["leaves"], found["unnoticed"]) == (1, 1, 0)
@@ -190,7 +232,9 @@ def test_faults_happen_to_agents_as_to_their_twin(tmp_path: Path) -> None:
         assert found["false_deaths"]["healthy"] == 0
 
 
-def test_agents_of_a_busy_machine_start_later_but_together(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_agents_of_a_busy_machine_start_later_but_together(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     clock = 0.0
     starts: list[int] = []
     runs: set[str] = set()
@@ -209,19 +253,30 @@ def test_agents_of_a_busy_machine_start_later_but_together(tmp_path: Path, monke
         def close(self) -> None:
             pass
 
-    monkeypatch.setattr(live, "time", SimpleNamespace(monotonic=lambda: clock, time_ns=lambda: round(clock * 1e9)))
+    monkeypatch.setattr(
+        live, "time", SimpleNamespace(monotonic=lambda: clock, time_ns=lambda: round(clock * 1e9))
+    )
     one = scenario(tmp_path, nodes="2")
     client: Any = Busy()
     writer: Any = None
     stop = Event()
     stop.set()
-    LiveRun(one, draft(one), [Member("agent", Address("127.0.0.1", port), client) for port in (1, 2)], writer, undisturbed).run(stop)
-    assert [round(start / 1e9, 2) for start in starts] == [1.04, 1.04, 10, 10]  # two assignments took two seconds, which was too late
+    LiveRun(
+        one,
+        plan_cluster(one),
+        [Member("agent", Address("127.0.0.1", port), client) for port in (1, 2)],
+        writer,
+        undisturbed,
+    ).run(stop)
+    # Two assignments took two seconds, which was too late.
+    assert [round(start / 1e9, 2) for start in starts] == [1.04, 1.04, 10, 10]
     assert len(runs) == 1
 
 
-def test_a_run_without_agents_fails_and_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(live, "SILENCE", 0.5)
+def test_a_run_without_agents_fails_and_says_so(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(live, "AGENT_TIMEOUT_SECONDS", 0.5)
     one = scenario(tmp_path, nodes="2", duration="60 s")
     with Store(tmp_path / "test.db") as store, Fleet(one.nodes, sealed=False) as fleet:
 
@@ -229,7 +284,9 @@ def test_a_run_without_agents_fails_and_says_so(tmp_path: Path, monkeypatch: pyt
             for process in fleet.processes:
                 process.popen.kill()
 
-        with pytest.raises(LiveError, match=r"brief: no agent has answered for 0.5 s; did somebody end them all\?"):
+        with pytest.raises(
+            LiveError, match=r"brief: no agent has answered for 0.5 s; did somebody end them all\?"
+        ):
             run_live(one, fleet, store, kill_all)
         assert [run.status for run in store.runs()] == ["failed"]
 
@@ -244,7 +301,8 @@ def test_a_run_that_is_stopped_keeps_what_it_saw_and_lets_its_agents_go(tmp_path
 
     with Store(tmp_path / "test.db") as store, Fleet(one.nodes, sealed=False) as fleet:
         with pytest.raises(
-            InterruptedRunError, match=r"brief: interrupted at .* of 60 s; what was observed is kept in .*/test.db as run 1"
+            InterruptedRunError,
+            match=r"brief: interrupted at .* of 60 s; what was observed is kept in .*/test.db as run 1",
         ):
             run_live(one, fleet, store, soon, stop)
         (run,) = store.runs()
@@ -259,17 +317,37 @@ def test_a_run_that_is_stopped_keeps_what_it_saw_and_lets_its_agents_go(tmp_path
     [
         (
             {"gossip.strategy": "demon"},
-            "gossip.strategy: found demon, which agents do not speak; expected another, such as tree",
+            (
+                "gossip.strategy: found demon, which agents do not speak; expected another, "
+                "such as tree"
+            ),
         ),
-        ({"start": "known"}, "start: found known, but real agents begin knowing nothing; expected cold"),
-        ({"older": "1"}, "older: found 1, but real agents run the release that is installed; expected none"),
-        ({"network.routers": "[1]"}, "network.routers: found some, but real agents run without routers between them; expected none"),
-        ({"duration": "3601 s"}, "duration: found 3601 s, expected at most 3600 s with real agents"),
+        (
+            {"start": "known"},
+            "start: found known, but real agents begin knowing nothing; expected cold",
+        ),
+        (
+            {"older": "1"},
+            "older: found 1, but real agents run the release that is installed; expected none",
+        ),
+        (
+            {"network.routers": "[1]"},
+            (
+                "network.routers: found some, but real agents run without routers between them; "
+                "expected none"
+            ),
+        ),
+        (
+            {"duration": "3601 s"},
+            "duration: found 3601 s, expected at most 3600 s with real agents",
+        ),
     ],
 )
-def test_what_only_a_simulator_can_run_is_refused(tmp_path: Path, settings: dict[str, str], words: str) -> None:
+def test_what_only_a_simulator_can_run_is_refused(
+    tmp_path: Path, settings: dict[str, str], words: str
+) -> None:
     with pytest.raises(SettingError) as caught:
-        check(scenario(tmp_path, **settings))
+        check_live_scenario(scenario(tmp_path, **settings))
     assert str(caught.value) == words
 
 
@@ -278,7 +356,11 @@ def test_a_run_needs_as_many_agents_as_nodes_and_all_must_answer(tmp_path: Path)
     gone = Member("gone", Address("127.0.0.1", 1), Client("http://127.0.0.1:1"))
     other = Member("other", Address("127.0.0.1", 2), Client("http://127.0.0.1:2"))
     writer: Any = None
-    with pytest.raises(LiveError, match="brief needs 2 agents, found 1; set nodes, or start as many"):
-        LiveRun(one, draft(one), [gone], writer, undisturbed)
-    with pytest.raises(SilentError, match=r"no agent answers at http://127.0.0.1:[12] .*refused"):
-        LiveRun(one, draft(one), [gone, other], writer, undisturbed).run(Event())
+    with pytest.raises(
+        LiveError, match="brief needs 2 agents, found 1; set nodes, or start as many"
+    ):
+        LiveRun(one, plan_cluster(one), [gone], writer, undisturbed)
+    with pytest.raises(
+        UnreachableError, match=r"no agent answers at http://127.0.0.1:[12] .*refused"
+    ):
+        LiveRun(one, plan_cluster(one), [gone, other], writer, undisturbed).run(Event())

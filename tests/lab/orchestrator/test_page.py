@@ -20,12 +20,17 @@ def test_the_script_speaks_of_elements_that_are_there() -> None:
 
 def test_columns_of_the_table_are_those_of_the_script() -> None:
     heads = re.findall(r'\("(\w+)", "[A-Z][\w ]+"\)', (PAGE / "live.html").read_text("utf-8"))
-    assert heads == re.findall(r'^  \["(\w+)", ', (STATIC / "table.js").read_text("utf-8"), re.MULTILINE)
+    assert heads == re.findall(
+        r'^  \["(\w+)", ', (STATIC / "table.js").read_text("utf-8"), re.MULTILINE
+    )
 
 
 def test_the_style_that_cytoscape_would_add_is_in_ours() -> None:
     """Its own style element would be refused, so the page has one under the same id."""
-    added = re.search(r'"(_+cytoscape_stylesheet)",\w="(_+cytoscape_container)"', (VENDOR / "cytoscape.esm.min.mjs").read_text("utf-8"))
+    added = re.search(
+        r'"(_+cytoscape_stylesheet)",\w="(_+cytoscape_container)"',
+        (VENDOR / "cytoscape.esm.min.mjs").read_text("utf-8"),
+    )
     assert added
     assert f'id="{added[1]}"' in (PAGE / "base.html").read_text("utf-8")
     assert f".{added[2]} {{ position: relative; }}" in (STATIC / "style.css").read_text("utf-8")

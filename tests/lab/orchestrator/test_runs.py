@@ -13,14 +13,14 @@ import pytest
 
 from priomon_core.errors import SettingError
 from priomon_lab.orchestrator import runs as runs_module
-from priomon_lab.orchestrator.agents import AgentError, Member, Say
+from priomon_lab.orchestrator.agents import AgentError, LogLine, Member
 from priomon_lab.orchestrator.fleet import start_agents
-from priomon_lab.orchestrator.runs import ConflictError, Runs
+from priomon_lab.orchestrator.runs import ConflictError, RunManager
 from priomon_results.files import OutputError
 from priomon_results.store import Store
-from priomon_sim.experiment import InterruptedRunError
+from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario
-from priomon_sim.scenario.problems import ScenarioError
+from priomon_sim.scenario.errors import ScenarioError
 from tests.until import PATIENCE
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
@@ -36,14 +36,16 @@ measure: {{every: 200 ms, spread_every: 50 ms}}
 
 
 @contextmanager
-def never(scenario: Scenario, say: Say, stop: Event) -> Iterator[Sequence[Member]]:
+def never(scenario: Scenario, say: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
     """Agents that do not come, until somebody stops to wait for them."""
     stop.wait()
     raise InterruptedRunError("stopped while waiting for agents")
     yield []
 
 
-def local(scenario: Scenario, say: Say, stop: Event) -> AbstractContextManager[Sequence[Member]]:
+def local(
+    scenario: Scenario, say: LogLine, stop: Event
+) -> AbstractContextManager[Sequence[Member]]:
     return start_agents(scenario)
 
 
@@ -55,15 +57,15 @@ def scenario(tmp_path: Path) -> Path:
 
 
 @contextmanager
-def running(agents: Any, tmp_path: Path) -> Iterator[Runs]:
-    runs = Runs(tmp_path / "results", agents)
+def running(agents: Any, tmp_path: Path) -> Iterator[RunManager]:
+    runs = RunManager(tmp_path / "results", agents)
     try:
         yield runs
     finally:
         runs.close()
 
 
-def ended(runs: Runs) -> Runs:
+def ended(runs: RunManager) -> RunManager:
     assert runs._thread is not None
     runs._thread.join()
     return runs
@@ -72,49 +74,74 @@ def ended(runs: Runs) -> Runs:
 @pytest.mark.verify
 def test_a_run_is_live_then_simulated_then_compared(scenario: Path, tmp_path: Path) -> None:
     with running(local, tmp_path) as runs:
-        runs.start(scenario, [("gossip.period", "500 ms"), ("duration", "10 s")])  # a busy machine can keep up such rounds
+        # A busy machine can keep up such rounds.
+        runs.start(scenario, [("gossip.period", "500 ms"), ("duration", "10 s")])
         progress = ended(runs).progress
     assert progress.phase == "complete", progress.log
     assert progress.inside is not None
     assert progress.points[-1][1] == 1.0
     assert [node["known"] for node in progress.nodes] == [3, 3, 3]
-    assert progress.picture is not None and sorted(progress.picture["names"]) == ["node0", "node1", "node2"]
+    assert progress.picture is not None and sorted(progress.picture["names"]) == [
+        "node0",
+        "node1",
+        "node2",
+    ]
     lines = [entry["line"] for entry in progress.log]
     assert lines[:2] == ["waiting for 3 agents", "the agents begin"]
     assert any(line.startswith("every node knows every other, at ") for line in lines)
     assert any(line.startswith("checkers: ok: ") for line in lines)
     folder = tmp_path / "results" / "three"
     with Store(folder / "three.db", readonly=True) as store:
-        assert [(run.mode, run.status) for run in store.runs()] == [("live", "complete"), ("sim", "complete")]
+        assert [(run.mode, run.status) for run in store.runs()] == [
+            ("live", "complete"),
+            ("sim", "complete"),
+        ]
     assert "cluster" in (folder / "report.html").read_text("utf-8")
     assert list((folder / "compare").glob("*.svg"))
 
 
 @pytest.mark.parametrize(("settings", "seeds"), [([], [1, 2, 3, 4, 5, 6]), ([("seed", "9")], [9])])
-def test_the_default_protocol_is_validated_over_several_seeds_and_ends_with_a_link(tmp_path, monkeypatch, settings, seeds):
+def test_the_default_protocol_is_validated_over_several_seeds_and_ends_with_a_link(
+    tmp_path, monkeypatch, settings, seeds
+):
     validated, lines = [], []
 
     def validate(scenarios, *arguments):
         validated.extend(scenarios)
-        return [], SimpleNamespace(inside=True, inconclusive="the host was overloaded", verdict="inconclusive")
+        return [], SimpleNamespace(
+            inside=True, inconclusive="the host was overloaded", verdict="inconclusive"
+        )
 
     monkeypatch.setattr(runs_module, "validate", validate)
-    runs = Runs(tmp_path, never, lines.append)
+    runs = RunManager(tmp_path, never, lines.append)
     runs.url = "http://localhost:4000"
     runs.start(TRACE.parents[1] / "live10-loss20.yaml", settings)
     assert ended(runs).progress.inconclusive == "the host was overloaded"
-    assert [(one.gossip.strategy, one.seed) for one in validated] == [("tree", seed) for seed in seeds]
+    assert [(one.gossip.strategy, one.seed) for one in validated] == [
+        ("tree", seed) for seed in seeds
+    ]
     assert lines[-1] == "see the comparison at http://localhost:4000/runs/live10-loss20"
 
 
-def test_a_run_to_which_a_checker_objects_has_failed(scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    examination = {"finding": {"checker": "VersionsGrow"}, "verdict": "VersionsGrow at 3 s: a version went back"}
+def test_a_run_to_which_a_checker_objects_has_failed(
+    scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    examination = {
+        "finding": {"checker": "VersionsGrow"},
+        "verdict": "VersionsGrow at 3 s: a version went back",
+    }
     found = SimpleNamespace(inside=True, inconclusive=None, verdict="all is inside")
-    monkeypatch.setattr(runs_module, "validate", lambda *arguments: ([({"examination": examination}, {})], found))
+    monkeypatch.setattr(
+        runs_module, "validate", lambda *arguments: ([({"examination": examination}, {})], found)
+    )
     with running(never, tmp_path) as runs:
         runs.start(scenario)
         progress = ended(runs).progress
-    assert (progress.phase, progress.inside, progress.problem) == ("complete", True, examination["verdict"])
+    assert (progress.phase, progress.inside, progress.problem) == (
+        "complete",
+        True,
+        examination["verdict"],
+    )
 
 
 def test_a_run_that_is_stopped_is_kept_as_interrupted(scenario: Path, tmp_path: Path) -> None:
@@ -161,7 +188,7 @@ def test_stop_without_a_run(scenario: Path, tmp_path: Path) -> None:
 
 def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> None:
     @contextmanager
-    def too_few(scenario: Scenario, say: Say, stop: Event) -> Iterator[Sequence[Member]]:
+    def too_few(scenario: Scenario, say: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
         raise AgentError("2 of 3 agents answered within 60 s; missing: node:7947 (refused)")
         yield []
 
@@ -169,7 +196,11 @@ def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> Non
         runs.start(scenario)
         progress = ended(runs).progress
     assert progress.phase == "failed"
-    assert progress.problem == progress.log[-1]["line"] == "2 of 3 agents answered within 60 s; missing: node:7947 (refused)"
+    assert (
+        progress.problem
+        == progress.log[-1]["line"]
+        == "2 of 3 agents answered within 60 s; missing: node:7947 (refused)"
+    )
     assert not progress.running
 
 
@@ -178,12 +209,20 @@ def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> Non
     [
         ([("nodes", "many")], ScenarioError, "--set nodes"),
         ([("gosip.period", "1 s")], ScenarioError, "gossip"),
-        ([("gossip.strategy", "demon")], SettingError, "which agents do not speak; expected another, such as tree"),
+        (
+            [("gossip.strategy", "demon")],
+            SettingError,
+            "which agents do not speak; expected another, such as tree",
+        ),
         ([("start", "known")], SettingError, "real agents begin knowing nothing"),
     ],
 )
 def test_a_scenario_that_cannot_be_run_starts_nothing(
-    scenario: Path, tmp_path: Path, overrides: list[tuple[str, str]], error: type[Exception], told: str
+    scenario: Path,
+    tmp_path: Path,
+    overrides: list[tuple[str, str]],
+    error: type[Exception],
+    told: str,
 ) -> None:
     with running(never, tmp_path) as runs:
         with pytest.raises(error, match=told):
@@ -195,7 +234,9 @@ def test_a_scenario_that_cannot_be_run_starts_nothing(
 def test_results_that_cannot_be_kept_start_nothing(scenario: Path, tmp_path: Path) -> None:
     (tmp_path / "results").write_text("a file where the folder should be")
     with running(never, tmp_path) as runs:
-        with pytest.raises(OutputError, match=r"results/three: results cannot be written here \(.*--results"):
+        with pytest.raises(
+            OutputError, match=r"results/three: results cannot be written here \(.*--results"
+        ):
             runs.start(scenario)
         assert runs.progress.number == 0
 
@@ -210,11 +251,14 @@ def test_settings_and_seed_reach_the_run(scenario: Path, tmp_path: Path) -> None
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
 def test_a_fault_of_the_program_is_told_as_one(scenario: Path, tmp_path: Path) -> None:
     @contextmanager
-    def broken(scenario: Scenario, say: Say, stop: Event) -> Iterator[Sequence[Member]]:
+    def broken(scenario: Scenario, say: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
         raise ZeroDivisionError("by zero")
         yield []
 
     with running(broken, tmp_path) as runs:
         runs.start(scenario)
         progress = ended(runs).progress
-    assert (progress.phase, progress.problem) == ("failed", "a fault of the orchestrator: ZeroDivisionError: by zero")
+    assert (progress.phase, progress.problem) == (
+        "failed",
+        "a fault of the orchestrator: ZeroDivisionError: by zero",
+    )

@@ -58,5 +58,9 @@ def retry_after() -> list[str]:
 @pytest.fixture
 def hook(heard: list[Any], retry_after: list[str]) -> Iterator[str]:
     """Where a web server listens that notes what it `heard`."""
-    with serving(ThreadingHTTPServer(("127.0.0.1", 0), type("Noting", (Hook,), {"heard": heard, "retry_after": retry_after}))) as port:
+    with serving(
+        ThreadingHTTPServer(
+            ("127.0.0.1", 0), type("Noting", (Hook,), {"heard": heard, "retry_after": retry_after})
+        )
+    ) as port:
         yield f"127.0.0.1:{port}"

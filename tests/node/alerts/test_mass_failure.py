@@ -5,7 +5,7 @@ from __future__ import annotations
 import runpy
 from pathlib import Path
 
-from tests.core.test_notifier import settled
+from tests.core.cluster.test_notifier import settled
 
 BENCHMARK = Path(__file__).parents[3] / "benchmarks" / "mass_failure.py"
 
@@ -24,4 +24,6 @@ def test_machines_that_boot_at_different_speeds_share_one_resolution():
         people.cluster.start(name, 2)
         people.run(15)
     people.run(80)
-    assert [sorted(changes) for _, _, changes in people.heard] == [[(f"down {name}", False) for name in names]]
+    assert [sorted(changes) for _, _, changes in people.heard] == [
+        [(f"down {name}", False) for name in names]
+    ]

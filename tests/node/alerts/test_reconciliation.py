@@ -1,4 +1,7 @@
-"""Notifications follow the current state, whatever happened to the agents in between. Clusters run in virtual time."""
+"""Notifications follow the current state, whatever happened to the agents in between.
+
+Clusters run in virtual time.
+"""
 
 from __future__ import annotations
 
@@ -8,22 +11,22 @@ import time
 
 import pytest
 
-from priomon_core.cluster.filesystems import FileSystem, publish_filesystems
+from priomon_core.cluster.incidents import FILESYSTEM, Incident, Subject
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import THIS
-from priomon_core.incidents import FILESYSTEM, Incident, Subject
+from priomon_core.identity import THIS_RELEASE
 from priomon_core.metrics import BUILT_IN, Metric
+from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.message import test as trial_part
-from priomon_node.alerts.outlet import BACKOFF
-from priomon_node.alerts.rules import read_rules
+from priomon_node.alerts.channel_sender import BACKOFF_NS
+from priomon_node.alerts.message import make_test_part as trial_part
 from priomon_node.alerts.service import ALERTS_FILE, Alerting
-from priomon_node.alerts.silences import silence
+from priomon_node.alerts.silences import start_silence
 from priomon_node.logs import Log
-from priomon_node.settings.values import Written
-from priomon_node.web.view import overview
-from tests.node.alerts.test_messenger import Phone
-from tests.node.virtual_cluster import Cluster, each_second
+from priomon_node.machines import build_overview
+from priomon_node.settings.rules import read_rules
+from priomon_node.settings.values import RawValue
+from tests.node.alerts.test_dispatcher import Phone
+from tests.support.virtual_cluster import VirtualCluster, call_each_second
 
 NAMES = ("n0", "n1", "n2")
 QUICK = {"disk_full": {"for": "5s"}, "memory_full": {"for": "5s"}}
@@ -31,11 +34,11 @@ QUICK = {"disk_full": {"for": "5s"}, "memory_full": {"for": "5s"}}
 
 def written(value):
     if isinstance(value, dict):
-        return Written({key: written(each) for key, each in value.items()}, "test")
-    return Written([written(each) for each in value] if isinstance(value, list) else value, "test")
+        return RawValue({key: written(each) for key, each in value.items()}, "test")
+    return RawValue([written(each) for each in value] if isinstance(value, list) else value, "test")
 
 
-class Site(Cluster):
+class Site(VirtualCluster):
     """Agents with alerting, whose saved state survives a restart."""
 
     def __init__(self, loop):
@@ -55,23 +58,32 @@ class Site(Cluster):
         super().start(*names, generation=self._generation, **more)
         for name in names:
             agent, log = self.agents[name], Log("text", "error", self.log)
-            self.alerting[name] = alerting = Alerting(agent, read_rules(written(self.rules[name])), self.phones, log, lambda: None, str)
+            self.alerting[name] = alerting = Alerting(
+                agent, read_rules(written(self.rules[name])), self.phones, log, lambda: None, str
+            )
             if name in self._saved:
                 text, stores, members = self._saved[name]
                 agent.node.stores.restore(stores, agent.now_ns(), 0)
-                agent.roll.members |= members
+                agent.registry.members |= members
                 alerting.restore(ALERTS_FILE.read(text.encode()))
 
             def see_members(agent=agent):
-                agent.roll.look(agent.now_ns(), int(time.time()))
+                agent.registry.update(agent.now_ns(), int(time.time()))
 
-            work = each_second(see_members, alerting.alerts.evaluate), alerting.messenger.run()
+            work = (
+                call_each_second(see_members, alerting.evaluator.evaluate),
+                alerting.dispatcher.run(),
+            )
             self._tasks[name] = [self.loop.create_task(each) for each in work]
 
     def crash(self, name):
         agent = self.agents[name]
-        text = ALERTS_FILE.write(self.alerting[name].kept.content())
-        self._saved[name] = text, agent.node.stores.snapshot(agent.now_ns()), {**agent.roll.members}
+        text = ALERTS_FILE.write(self.alerting[name].state_file.content())
+        self._saved[name] = (
+            text,
+            agent.node.stores.snapshot(agent.now_ns()),
+            {**agent.registry.members},
+        )
         super().crash(name)
         for task in self._tasks.pop(name):
             assert not task.done(), task.exception()
@@ -91,7 +103,10 @@ class Site(Cluster):
     def set_disks(self, **percents):
         self.values["n1"] = (12.0, 40.0, 2e5, max(percents.values()))
         agent = self.agents["n1"]
-        disks = [FileSystem(f"/{name}", 100 * 10**9, percent * 10**9, percent, None, "") for name, percent in percents.items()]
+        disks = [
+            FileSystem(f"/{name}", 100 * 10**9, percent * 10**9, percent, None, "")
+            for name, percent in percents.items()
+        ]
         publish_filesystems(agent.node.stores.status, disks, agent.now_ns())
         agent.flush()
 
@@ -114,7 +129,9 @@ FULL, FREED = "memory on n1 is 99 % full", "Resolved: memory on n1 is no longer 
 
 
 @pytest.mark.parametrize(("forget_alerts", "seconds"), [(False, 90), (True, 330)])
-def test_an_incident_that_clears_while_all_agents_restart_is_resolved_and_can_fire_again(site, forget_alerts, seconds):
+def test_an_incident_that_clears_while_all_agents_restart_is_resolved_and_can_fire_again(
+    site, forget_alerts, seconds
+):
     site.set_memory(99)
     site.wait(20)
     site.set_memory(40)
@@ -162,10 +179,13 @@ def test_removing_a_machine_resolves_all_its_incidents(site):
     site.crash("n1")
     site.wait(100)
     assert site.titles == [FULL, "n1 is down"]
-    site.agents["n0"].roll.remove("n1", site.agents["n0"].now_ns())
+    site.agents["n0"].registry.remove("n1", site.agents["n0"].now_ns())
     site.wait(90)
     assert site.titles[2:] == ["Resolved: n1 was removed from the cluster (and 1 more)"]
-    assert {(part["rule"], part["reason"]) for part in site.phones[0].alerts} == {("down", "removed"), ("memory_full", "removed")}
+    assert {(part["rule"], part["reason"]) for part in site.phones[0].alerts} == {
+        ("down", "removed"),
+        ("memory_full", "removed"),
+    }
 
 
 def test_a_value_that_is_missing_while_a_metric_is_discovered_resolves_nothing(site):
@@ -180,7 +200,12 @@ def test_a_value_that_is_missing_while_a_metric_is_discovered_resolves_nothing(s
 
 
 def test_each_file_system_is_its_own_incident(site):
-    for disks in ({"films": 96, "photos": 50}, {"films": 96, "photos": 99}, {"films": 96, "photos": 50}, {"photos": 50}):
+    for disks in (
+        {"films": 96, "photos": 50},
+        {"films": 96, "photos": 99},
+        {"films": 96, "photos": 50},
+        {"photos": 50},
+    ):
         site.set_disks(**disks)
         site.wait(90)
     assert site.titles == [
@@ -195,21 +220,23 @@ def test_each_file_system_is_its_own_incident(site):
 def test_one_file_system_can_be_excluded_or_silenced(site):
     site.use_rules({"disk_full": [{"subjects": "/boot/", "severity": "off"}, {"for": "5s"}]})
     agent = site.agents["n0"]
-    silence(agent.node, "n1", 3600, "", agent.now_ns(), subject="/films")
+    start_silence(agent.node, "n1", 3600, "", agent.now_ns(), subject="/films")
     site.set_disks(boot=100, films=99, photos=96)
     site.wait(30)
     assert site.titles == ["/photos on n1 is 96 % full"]
 
 
 def test_with_an_older_agent_the_first_full_disk_uses_the_incident_of_the_machine(site):
-    site.start("n3", release=THIS._replace(version="0.2.0"))
+    site.start("n3", release=THIS_RELEASE._replace(version="0.2.0"))
     site.wait(15)
     site.set_disks(films=96, photos=50)
     site.wait(30)
     site.set_disks(films=96, photos=99)
     site.wait(30)
     agent = site.agents["n0"]
-    assert [entry.key for entry in agent.node.stores.incidents.find("told ", agent.now_ns())] == ["told disk_full n1"]
+    assert [entry.key for entry in agent.node.stores.incidents.find("told ", agent.now_ns())] == [
+        "told disk_full n1"
+    ]
     site.crash("n3")
     site.start("n3")
     site.wait(100)
@@ -225,14 +252,19 @@ def test_a_sleeping_laptop_is_neither_reported_nor_counted(site):
     site.wait(40)
     alerts = site.alerting["n0"].alerts
     assert site.titles == []
-    assert overview(site.agents["n0"], alerts.notices(), alerts.exempt)["headline"] == "Both machines are fine"
+    assert (
+        build_overview(site.agents["n0"], alerts.notices(), alerts.exempt)["headline"]
+        == "Both machines are fine"
+    )
 
 
 def test_a_written_severity_also_applies_when_only_the_agent_died(site):
     site.use_rules({"down": [{"nodes": "n2", "severity": "critical"}]})
     site.kill("n2")
     site.wait(30)
-    assert [(part["reason"], part["severity"]) for part in site.phones[0].alerts] == [("agent_dead", "critical")]
+    assert [(part["reason"], part["severity"]) for part in site.phones[0].alerts] == [
+        ("agent_dead", "critical")
+    ]
 
 
 def test_a_rule_of_your_own_may_be_called_away(site):
@@ -266,7 +298,7 @@ def test_a_notification_that_was_never_delivered_is_logged_as_lost(site):
 
 
 def test_a_success_resets_the_backoff(site):
-    (phone,), messenger = site.phones, site.alerting["n0"].messenger
+    (phone,), messenger = site.phones, site.alerting["n0"].dispatcher
     outlet = messenger._outlets[phone]
     for task in site._tasks["n0"]:
         task.cancel()
@@ -277,7 +309,7 @@ def test_a_success_resets_the_backoff(site):
         except ChannelError:
             assert not works
     assert not outlet.start_retry()
-    site.wait(BACKOFF[0] / SECOND + 1)
+    site.wait(BACKOFF_NS[0] / SECOND + 1)
     assert outlet.start_retry()
 
 

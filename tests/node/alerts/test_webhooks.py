@@ -10,15 +10,30 @@ from priomon_node.alerts.channel import Channel
 from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
 from priomon_node.measure.custom import read_metrics
 from priomon_node.redaction import redact
-from priomon_node.settings.values import SettingsError, Written
+from priomon_node.settings.values import RawValue, SettingsError
 from tests.node.alerts.conftest import Hook
 
 
 def message_about(count):
-    part = {"rule": "down", "node": "m", "severity": "critical", "state": "firing", "since_unix_seconds": 1.7e9}
-    alerts = [part | {"text": f"größe-{number} is down. {'Call the data center. ' * 12}"} for number in range(count)]
+    part = {
+        "rule": "down",
+        "node": "m",
+        "severity": "critical",
+        "state": "firing",
+        "since_unix_seconds": 1.7e9,
+    }
+    alerts = [
+        part | {"text": f"größe-{number} is down. {'Call the data center. ' * 12}"}
+        for number in range(count)
+    ]
     text = "\n".join(alert["text"] for alert in alerts)
-    keys = {"title": "down", "severity": "critical", "state": "firing", "cluster": "lab", "sender": "web-1"}
+    keys = {
+        "title": "down",
+        "severity": "critical",
+        "state": "firing",
+        "cluster": "lab",
+        "sender": "web-1",
+    }
     return keys | {"text": text, "url": "http://10.0.0.1:7947", "alerts": alerts}
 
 
@@ -30,7 +45,11 @@ def card_text(body):
     ("path", "shown", "limit"),
     [
         ("/api/webhooks/1/abc", lambda body: body["content"], 2000),
-        ("/v1/spaces/abc/messages?key=k&token=t", lambda body: body.pop("text") if len(body) == 1 else "", 4000),
+        (
+            "/v1/spaces/abc/messages?key=k&token=t",
+            lambda body: body.pop("text") if len(body) == 1 else "",
+            4000,
+        ),
         ("/gotify/message?token=abc", lambda body: body["message"], 20_000),
         ("/workflows/abc/triggers/manual/paths/invoke?sig=s", card_text, 4000),
         ("/services/T0/B0/abc", lambda body: body["text"], 4000),
@@ -67,13 +86,18 @@ def test_mail_has_no_escape_codes(monkeypatch):
     server = MagicMock()
     server.return_value.send_message.return_value = {}
     monkeypatch.setattr("priomon_node.alerts.send._SecureServer", server)
-    mail("smtps://mail.example/?to=a@example.org", message_about(1) | {"text": "\x1b[31mred\x1b[0m\x07\nnext", "url": ""})
+    mail(
+        "smtps://mail.example/?to=a@example.org",
+        message_about(1) | {"text": "\x1b[31mred\x1b[0m\x07\nnext", "url": ""},
+    )
     assert server.return_value.send_message.call_args.args[0].get_content() == "red\nnext\n"
 
 
 @pytest.fixture
 def echoing(monkeypatch):
-    """Make the test server repeat the request: in a redirect for webhooks, and in JSON as ntfy does."""
+    """Make the test server repeat the request: in a redirect for webhooks, and in JSON as ntfy
+    does.
+    """
 
     def echo(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
@@ -100,7 +124,12 @@ def test_failing_metric_does_not_reveal_its_url(hook, url, monkeypatch):
 
     monkeypatch.setattr("priomon_node.measure.custom._answer", refuse)
     keys = {"unit": "jobs", "bound": "1", "field": "length", "http": url.format(hook)}
-    source = read_metrics(Written({"queue": Written({key: Written(value, "x") for key, value in keys.items()}, "x")}, "x"))[-1]
+    source = read_metrics(
+        RawValue(
+            {"queue": RawValue({key: RawValue(value, "x") for key, value in keys.items()}, "x")},
+            "x",
+        )
+    )[-1]
     shown = f"{source} {asyncio.run(source.read())}"
     assert hook in shown
     assert "SECRET" not in shown
@@ -122,5 +151,9 @@ def test_urls_are_cut_after_the_host(text, expected):
 
 def test_malformed_check_url_is_a_settings_error_without_its_password():
     with pytest.raises(SettingsError, match="expected an address") as caught:
-        read_metrics(Written({"shop": Written({"check": Written("http://me:SECRET@[host/", "x")}, "x")}, "x"))
+        read_metrics(
+            RawValue(
+                {"shop": RawValue({"check": RawValue("http://me:SECRET@[host/", "x")}, "x")}, "x"
+            )
+        )
     assert "SECRET" not in str(caught.value)

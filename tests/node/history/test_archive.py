@@ -1,4 +1,6 @@
-"""The file: how long it keeps what, its size, and what becomes of it if it is damaged, foreign or in use."""
+"""The file: how long it keeps what, its size, and what becomes of it if it is damaged, foreign or
+in use.
+"""
 
 from __future__ import annotations
 
@@ -13,20 +15,31 @@ import pytest
 from priomon_core.metrics import BUILT_IN
 from priomon_node.history import archive as archive_module
 from priomon_node.history.archive import Archive, ArchiveError, RepairedError
-from priomon_node.history.blocks import EXACT, TICKS, TIERS, Block, Happening, TrackWriter, chart, declare
+from priomon_node.history.blocks import (
+    EXACT,
+    TICKS_PER_SECOND,
+    TIERS,
+    Block,
+    HistoryEvent,
+    TrackWriter,
+    build_chart,
+    encode_metrics,
+)
 
-METRICS = declare(BUILT_IN)
+METRICS = encode_metrics(BUILT_IN)
 DAY = 86_400
 BEGIN = 20_000 * DAY
 SOUND = 4 * 4096  # bytes that `spoil` leaves alone
 
 
-def block(start: int, node: str = "a", since: float = 0, level: int = 100, until: float = 300) -> Block:
+def block(
+    start: int, node: str = "a", since: float = 0, level: int = 100, until: float = 300
+) -> Block:
     """A block in which the cpu has a level for some seconds."""
     track = TrackWriter(len(BUILT_IN))
-    track.put(round(since * TICKS), 0, level)
+    track.put(round(since * TICKS_PER_SECOND), 0, level)
     if until < EXACT.span:
-        track.put(round(until * TICKS), 0, None)
+        track.put(round(until * TICKS_PER_SECOND), 0, None)
     return Block(EXACT, start, node, METRICS, bytes(track.data))
 
 
@@ -44,7 +57,7 @@ def archive(tmp_path: Path) -> Iterator[Archive]:
 
 def cpu(archive: Archive, since: int, until: int, step: int) -> list[float | None]:
     blocks, _ = archive.read("a", since, until)
-    found = chart(blocks, since, until, (until - since) // step)["metrics"]
+    found = build_chart(blocks, since, until, (until - since) // step)["metrics"]
     return found["cpu"]["mean"] if found else []
 
 
@@ -60,7 +73,9 @@ def test_a_spoilt_block_is_replaced(archive: Archive) -> None:
     assert cpu(archive, BEGIN, BEGIN + 300, 300) == [50]
 
 
-def test_a_block_whose_time_the_disk_spoilt_hides_no_other_and_goes_with_them(archive: Archive) -> None:
+def test_a_block_whose_time_the_disk_spoilt_hides_no_other_and_goes_with_them(
+    archive: Archive,
+) -> None:
     archive.save([block(BEGIN - 301), *(block(BEGIN + i * 300) for i in range(12))], [], BEGIN)
     assert cpu(archive, BEGIN - 3600, BEGIN + 300, 300) == [None] * 12 + [50]
     for hours in (26, 27, 28):
@@ -86,12 +101,21 @@ def test_the_oldest_goes_if_there_is_no_room(tmp_path: Path) -> None:
     archive = Archive(file, 1_000_000)
     starts = [*range(BEGIN, BEGIN + 8 * 3600, 300)]
     for start in starts:
-        archive.save([busy(start, f"node-{i}", random) for i in range(50)], [Happening(start, "node-7", "died", "")], start + 300)
+        archive.save(
+            [busy(start, f"node-{i}", random) for i in range(50)],
+            [HistoryEvent(start, "node-7", "died", "")],
+            start + 300,
+        )
         assert archive.size <= 1_000_000
     blocks, events = archive.read("node-7", 0, BEGIN + DAY)
-    assert [each.start for each in blocks] == [event.at for event in events] == starts[-len(blocks) :]
+    assert (
+        [each.start for each in blocks] == [event.at for event in events] == starts[-len(blocks) :]
+    )
     assert 10 < len(blocks) < 60
-    assert {each.name: each.stat().st_size < 1_300_000 for each in tmp_path.iterdir()} == {"history.db": True, "history.db-wal": True}
+    assert {each.name: each.stat().st_size < 1_300_000 for each in tmp_path.iterdir()} == {
+        "history.db": True,
+        "history.db-wal": True,
+    }
     archive.close()
     smaller = Archive(file, 300_000)
     smaller.save([], [], starts[-1])
@@ -102,7 +126,9 @@ def test_the_oldest_goes_if_there_is_no_room(tmp_path: Path) -> None:
 def test_events_alone_also_make_room(tmp_path: Path) -> None:
     archive = Archive(tmp_path / "history.db", 100_000)
     for at in range(20):
-        archive.save([], [Happening(at + i / 1000, "a", "joined", "x" * 50) for i in range(1000)], at)
+        archive.save(
+            [], [HistoryEvent(at + i / 1000, "a", "joined", "x" * 50) for i in range(1000)], at
+        )
         assert archive.size <= 100_000
 
 
@@ -112,8 +138,10 @@ def spoil(file: Path) -> None:
     file.write_bytes(data[:SOUND] + Random(3).randbytes(len(data) - SOUND))
 
 
-def test_what_was_put_aside_is_never_overwritten(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("priomon_node.history.archive.MOST_ASIDE", 3)
+def test_what_was_put_aside_is_never_overwritten(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("priomon_node.history.archive.MAX_DAMAGED_FILES", 3)
     file, spoilt = tmp_path / "history.db", []
     for day in range(4):
         archive = Archive(file, 10_000_000)
@@ -142,27 +170,38 @@ def test_a_foreign_file_is_put_aside(tmp_path: Path) -> None:
     assert Path(f"{file}.damaged").read_bytes() == before
 
 
-def test_an_earlier_version_is_migrated_and_a_later_one_left_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_earlier_version_is_migrated_and_a_later_one_left_alone(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     file = tmp_path / "history.db"
     archive = Archive(file, 10_000_000)
     archive.save([block(BEGIN)], [], BEGIN)
     archive.close()
     with monkeypatch.context() as later:
-        later.setattr(archive_module, "MIGRATIONS", (*archive_module.MIGRATIONS, ("ALTER TABLE event ADD COLUMN more TEXT",)))
+        later.setattr(
+            archive_module,
+            "MIGRATIONS",
+            (*archive_module.MIGRATIONS, ("ALTER TABLE event ADD COLUMN more TEXT",)),
+        )
         assert cpu(archive, BEGIN, BEGIN + 300, 300) == [50]
         archive.close()
     before = file.read_bytes()
     for _ in range(2):
-        with pytest.raises(ArchiveError, match="a later release of PrioMon wrote it: version 2, and this one knows 1"):
+        with pytest.raises(
+            ArchiveError,
+            match="a later release of PrioMon wrote it: version 2, and this one knows 1",
+        ):
             archive.save([block(BEGIN)], [], BEGIN)
     assert [(each, each.read_bytes()) for each in tmp_path.iterdir()] == [(file, before)]
 
 
 @pytest.mark.parametrize("instead", ["nothing", "a backup"])
-def test_a_file_that_is_deleted_or_replaced_while_open_loses_nothing(tmp_path: Path, instead: str) -> None:
+def test_a_file_that_is_deleted_or_replaced_while_open_loses_nothing(
+    tmp_path: Path, instead: str
+) -> None:
     file, backup = tmp_path / "state" / "history.db", tmp_path / "backup.db"
     archive = Archive(file, 10_000_000)
-    archive.save([block(BEGIN, level=20)], [Happening(BEGIN, "a", "joined", "")], BEGIN)
+    archive.save([block(BEGIN, level=20)], [HistoryEvent(BEGIN, "a", "joined", "")], BEGIN)
     archive.close()
     shutil.copy(file, backup)
     archive.save([block(BEGIN + 300)], [], BEGIN + 300)
@@ -171,8 +210,8 @@ def test_a_file_that_is_deleted_or_replaced_while_open_loses_nothing(tmp_path: P
     else:
         backup.replace(file)
     with pytest.raises(RepairedError, match="deleted or replaced"):
-        archive.look()
-    archive.look()
+        archive.check()
+    archive.check()
     archive.save([block(BEGIN + 600, level=60)], [], BEGIN + 600)
     archive.close()
     assert cpu(archive, BEGIN, BEGIN + 900, 300) == [10, 50, 30]
@@ -185,7 +224,7 @@ def test_a_clock_that_was_ahead_does_not_hide_the_newest_block(archive: Archive)
 
 
 def test_two_agents_do_not_write_one_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("priomon_node.history.archive.BUSY", 0.01)
+    monkeypatch.setattr("priomon_node.history.archive.LOCK_TIMEOUT_SECONDS", 0.01)
     first, second = (Archive(tmp_path / "history.db", 10_000_000) for _ in range(2))
     first.save([block(BEGIN)], [], BEGIN)
     with pytest.raises(sqlite3.OperationalError, match="locked"):

@@ -1,4 +1,6 @@
-"""What an agent notes of all nodes: publications at their times, in blocks of five minutes, and nothing of nodes that fell silent."""
+"""What an agent notes of all nodes: publications at their times, in blocks of five minutes, and
+nothing of nodes that fell silent.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +10,12 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity, describe
+from priomon_core.identity import Address, Identity, format_description
 from priomon_core.metrics import ABSENT, BUILT_IN, Metric
 from priomon_node.history import recorder
-from priomon_node.history.blocks import TIERS, condense, stretches
+from priomon_node.history.blocks import TIERS, downsample, read_segments
 from priomon_node.history.recorder import Recorder
-from tests.node.virtual_cluster import Cluster, VirtualLoop
+from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
 START = 300 * 5_000_000
 OTHER = Identity("b", 1, Address("10.0.0.2", 7946))
@@ -34,12 +36,14 @@ class Noting:
 
     def wait(self, seconds: float) -> None:
         self.agent.now += round(seconds * SECOND)
-        self.recorder.turn()
+        self.recorder.rotate()
 
     def known(self, metric: str = "cpu") -> list[tuple[float, float, float]]:
         """(begin, end, value) of what is noted of b, in seconds after the start."""
-        blocks = [block for block in self.recorder.finished if block.node == "b"] + self.recorder.open("b")
-        found = [stretch for block in blocks for stretch in stretches(block).get(metric, ())]
+        blocks = [
+            block for block in self.recorder.finished if block.node == "b"
+        ] + self.recorder.open_blocks("b")
+        found = [stretch for block in blocks for stretch in read_segments(block).get(metric, ())]
         return [(begin - START, end - START, mean) for begin, end, _, mean, _ in found]
 
 
@@ -67,7 +71,9 @@ def test_a_value_counts_from_its_sample_on(noting: Noting) -> None:
     assert 50 < begin < 58
 
 
-def test_nothing_is_known_of_a_metric_that_is_not_measured_and_of_nodes_that_ended(noting: Noting) -> None:
+def test_nothing_is_known_of_a_metric_that_is_not_measured_and_of_nodes_that_ended(
+    noting: Noting,
+) -> None:
     noting.hear((0, 10), (1, 20))
     noting.wait(10)
     noting.hear((0, ABSENT + 5))
@@ -80,8 +86,10 @@ def test_nothing_is_known_of_a_metric_that_is_not_measured_and_of_nodes_that_end
 
 def declare_metric(noting: Noting, generation: int, name: str) -> None:
     """Let b declare one more metric than the built-in ones, and publish cpu and that metric."""
-    about = describe((*BUILT_IN, Metric(name, "jobs", 1.0)))
-    noting.agent.hear(Identity("b", generation, OTHER.address, about), 1, ((0, 10), (len(BUILT_IN), 3)))
+    about = format_description((*BUILT_IN, Metric(name, "jobs", 1.0)))
+    noting.agent.hear(
+        Identity("b", generation, OTHER.address, about), 1, ((0, 10), (len(BUILT_IN), 3))
+    )
 
 
 def test_metric_declared_during_a_block_is_recorded_at_once(noting: Noting) -> None:
@@ -93,14 +101,14 @@ def test_metric_declared_during_a_block_is_recorded_at_once(noting: Noting) -> N
     assert [(begin, end) for begin, end, _ in noting.known("queue")] == [(20, 40)]
     assert [(begin, end) for begin, end, _ in noting.known("backlog")] == [(40, 300)]
     assert noting.known() == [(0, 20, 5), (20, 40, 5), (40, 300, 5)]
-    older = stretches(condense(noting.recorder.open("b"), TIERS[1]))
+    older = read_segments(downsample(noting.recorder.open_blocks("b"), TIERS[1]))
     assert older["queue"] and older["backlog"]
 
 
 def test_node_that_keeps_declaring_metrics_gets_a_limited_number_of_tracks(noting: Noting) -> None:
     for generation in range(1, 20):
         declare_metric(noting, generation, f"queue_{generation}")
-    assert len(noting.recorder.open("b")) == recorder.MAX_TRACKS_PER_NODE
+    assert len(noting.recorder.open_blocks("b")) == recorder.MAX_TRACKS_PER_NODE
 
 
 def test_a_node_that_fell_silent_is_not_carried_on(noting: Noting) -> None:
@@ -135,27 +143,32 @@ def test_what_moves_with_the_clock_may_fall_into_two_blocks(noting: Noting) -> N
     assert noting.known() == [(3595, 3600, 5), (3600, 3610, 5), (3610, 3900, 15)]
 
 
-def test_what_a_node_can_make_an_agent_keep_is_limited(noting: Noting, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_a_node_can_make_an_agent_keep_is_limited(
+    noting: Noting, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(recorder, "MAX_TRACK_BYTES", 100)
     for i in range(100):
         noting.hear((0, i % 2 * 1000))
-    (block,) = noting.recorder.open("b")
+    (block,) = noting.recorder.open_blocks("b")
     assert 100 <= len(block.track) < 120
 
 
 def test_all_of_a_cluster_is_noted_by_each(virtual_loop: VirtualLoop) -> None:
-    cluster = Cluster(virtual_loop)
+    cluster = VirtualCluster(virtual_loop)
     cluster.values["n1"] = [10.0, 50.0, 0.0, 20.0]
     cluster.start("n0", "n1", "n2")
-    recorders = {name: Recorder(agent, lambda: START * SECOND + virtual_loop.nanoseconds()) for name, agent in cluster.agents.items()}
+    recorders = {
+        name: Recorder(agent, lambda: START * SECOND + virtual_loop.nanoseconds())
+        for name, agent in cluster.agents.items()
+    }
     for value in (80.0, 30.0):
         cluster.wait(10)
         cluster.values["n1"] = [value, 50.0, 0.0, 20.0]
     cluster.wait(10)
     cluster.crash("n1")
     for name in ("n0", "n2"):
-        (block,) = recorders[name].open("n1")
-        found = stretches(block)
+        (block,) = recorders[name].open_blocks("n1")
+        found = read_segments(block)
         assert [mean for *_, mean, _ in found["cpu"]] == [10, 80, 30]
         assert [end - begin for begin, end, *_ in found["cpu"][1:2]] == [pytest.approx(10, abs=0.3)]
         assert [mean for *_, mean, _ in found["memory"]] == [50]

@@ -13,8 +13,8 @@ import pytest
 
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_node.history.archive import Archive, RepairedError
-from priomon_node.history.blocks import TIERS, Block, Happening, declare
-from priomon_node.history.salvage import PAGE, Pages
+from priomon_node.history.blocks import TIERS, Block, HistoryEvent, encode_metrics
+from priomon_node.history.salvage import PAGE_BYTES, PageReader
 
 DAY = 86_400
 BEGIN = 20_000 * DAY
@@ -28,15 +28,28 @@ def past(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A history with blocks of all tiers and free pages between them."""
     file, random = tmp_path_factory.mktemp("past") / "history.db", Random(1)
     archive = Archive(file, 1_500_000)
-    many = declare([*BUILT_IN, *(Metric(f"metric_{i}", "jobs", 5.0) for i in range(50))])
+    many = encode_metrics([*BUILT_IN, *(Metric(f"metric_{i}", "jobs", 5.0) for i in range(50))])
     for day in range(30):
         for tier in TIERS:
-            start = tier.begin(BEGIN + day * DAY)
+            start = tier.span_start(BEGIN + day * DAY)
             blocks = [
-                Block(tier, start, f"node-{i}", many if i == 7 else declare(BUILT_IN), random.randbytes(random.choice(LENGTHS)))
+                Block(
+                    tier,
+                    start,
+                    f"node-{i}",
+                    many if i == 7 else encode_metrics(BUILT_IN),
+                    random.randbytes(random.choice(LENGTHS)),
+                )
                 for i in range(12)
             ]
-            archive.save(blocks, [Happening(start + 0.5, "a", "died", "a is down."), Happening(start, "b", "left", "left")], start)
+            archive.save(
+                blocks,
+                [
+                    HistoryEvent(start + 0.5, "a", "died", "a is down."),
+                    HistoryEvent(start, "b", "left", "left"),
+                ],
+                start,
+            )
     archive.close()
     return file
 
@@ -52,25 +65,42 @@ def rows(file: Path) -> Rows:
 def stood_on(page: bytes, row: tuple[Any, ...]) -> bool:
     """Whether a part of a row was on a page."""
     at, node, *_, content = row
-    if isinstance(content, bytes) and any(content[begin : begin + 9] in page for begin in range(0, len(content), 300)):
+    if isinstance(content, bytes) and any(
+        content[begin : begin + 9] in page for begin in range(0, len(content), 300)
+    ):
         return True
-    return node.encode() in page and (struct.pack(">d", at) in page or int(at).to_bytes(4, "big") in page)
+    return node.encode() in page and (
+        struct.pack(">d", at) in page or int(at).to_bytes(4, "big") in page
+    )
 
 
 def test_every_row_of_a_sound_file_is_found(past: Path) -> None:
     with closing(sqlite3.connect(past)) as database:
         trees = dict(database.execute("SELECT rootpage, name FROM sqlite_master"))
         for table in ("exact", "minutes", "hours", "event"):
-            with Pages(past, trees) as pages:
-                assert sorted(pages.rows(table)) == sorted(database.execute(f"SELECT * FROM {table}")), table
+            with PageReader(past, trees) as pages:
+                assert sorted(pages.rows(table)) == sorted(
+                    database.execute(f"SELECT * FROM {table}")
+                ), table
 
 
-@pytest.mark.parametrize(("first", "length"), [*((number, 1) for number in range(1, 10)), (3, 4), ("some", 1), ("some", 4)])
-def test_bad_pages_cost_what_stood_on_them(past: Path, tmp_path: Path, first: int | str, length: int) -> None:
+@pytest.mark.parametrize(
+    ("first", "length"),
+    [*((number, 1) for number in range(1, 10)), (3, 4), ("some", 1), ("some", 4)],
+)
+def test_bad_pages_cost_what_stood_on_them(
+    past: Path, tmp_path: Path, first: int | str, length: int
+) -> None:
     """Whichever they are: the first, one of the pointer map, a root, or any other."""
     random, sound, everything = Random(2), past.read_bytes(), rows(past)
-    for page in random.sample(range(10, len(sound) // PAGE + 1), 10) if first == "some" else [first]:
-        file, begin, end = tmp_path / f"{page}" / "history.db", (page - 1) * PAGE, (page - 1 + length) * PAGE
+    for page in (
+        random.sample(range(10, len(sound) // PAGE_BYTES + 1), 10) if first == "some" else [first]
+    ):
+        file, begin, end = (
+            tmp_path / f"{page}" / "history.db",
+            (page - 1) * PAGE_BYTES,
+            (page - 1 + length) * PAGE_BYTES,
+        )
         file.parent.mkdir()
         file.write_bytes(sound[:begin] + random.randbytes(end - begin) + sound[end:])
         archive = Archive(file, 10_000_000)

@@ -1,4 +1,6 @@
-"""Tracks: what is written is read, hostile bytes are refused, and what one lacks is taken from another."""
+"""Tracks: what is written is read, hostile bytes are refused, and what one lacks is taken from
+another.
+"""
 
 from __future__ import annotations
 
@@ -6,14 +8,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.metrics import LARGEST_LEVEL
-from priomon_node.history.blocks import Track, TrackError, TrackWriter, fill, read_track
+from priomon_core.metrics import MAX_LEVEL
+from priomon_node.history.blocks import Track, TrackError, TrackWriter, merge_tracks, read_track
 
 CHANNELS, TICKS = 3, 3000
-LEVELS = st.none() | st.integers(-20, 20) | st.integers(-LARGEST_LEVEL, LARGEST_LEVEL)
-CHANGES = st.lists(st.tuples(st.integers(0, TICKS), st.integers(0, CHANNELS - 1), LEVELS), max_size=30).map(
-    lambda found: sorted(found, key=lambda change: change[0])
-)
+LEVELS = st.none() | st.integers(-20, 20) | st.integers(-MAX_LEVEL, MAX_LEVEL)
+CHANGES = st.lists(
+    st.tuples(st.integers(0, TICKS), st.integers(0, CHANNELS - 1), LEVELS), max_size=30
+).map(lambda found: sorted(found, key=lambda change: change[0]))
 
 
 def written(track: Track) -> bytes:
@@ -42,20 +44,26 @@ def test_what_is_written_is_read(changes: Track) -> None:
 
 @given(CHANGES, CHANGES)
 def test_what_one_lacks_is_taken_from_the_other(ours: Track, theirs: Track) -> None:
-    filled = read_track(fill(ours, theirs, CHANNELS), CHANNELS, TICKS)
+    filled = read_track(merge_tracks(ours, theirs, CHANNELS), CHANNELS, TICKS)
     for at in {0, TICKS, *(at for at, *_ in ours + theirs)}:
-        expected = [known if known is not None else other for known, other in zip(levels(ours, at), levels(theirs, at), strict=True)]
+        expected = [
+            known if known is not None else other
+            for known, other in zip(levels(ours, at), levels(theirs, at), strict=True)
+        ]
         assert levels(filled, at) == expected
 
 
-@given(st.binary(max_size=60) | st.lists(st.sampled_from([0, 1, 127, 128, 255]), max_size=60).map(bytes))
+@given(
+    st.binary(max_size=60)
+    | st.lists(st.sampled_from([0, 1, 127, 128, 255]), max_size=60).map(bytes)
+)
 def test_any_bytes_are_a_track_or_refused(data: bytes) -> None:
     try:
         track = read_track(data, CHANNELS, TICKS)
     except TrackError:
         return
     assert all(0 <= at <= TICKS and 0 <= channel < CHANNELS for at, channel, _ in track)
-    assert all(level is None or abs(level) <= LARGEST_LEVEL for *_, level in track)
+    assert all(level is None or abs(level) <= MAX_LEVEL for *_, level in track)
 
 
 @pytest.mark.parametrize(

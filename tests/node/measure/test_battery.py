@@ -10,22 +10,45 @@ SUPPLIES = "sys/class/power_supply"
 
 
 def test_the_emptiest_battery_of_the_machine_counts(machine: Put) -> None:
-    root = machine({f"{SUPPLIES}/AC/type": "Mains", f"{SUPPLIES}/mouse/type": "Battery", f"{SUPPLIES}/mouse/scope": "Device"})
+    root = machine(
+        {
+            f"{SUPPLIES}/AC/type": "Mains",
+            f"{SUPPLIES}/mouse/type": "Battery",
+            f"{SUPPLIES}/mouse/scope": "Device",
+        }
+    )
     machine({f"{SUPPLIES}/mouse/capacity": 3})
     assert Battery(root).metrics() == []
-    machine({f"{SUPPLIES}/BAT{i}/{name}": value for i in (0, 1) for name, value in (("type", "Battery"), ("capacity", 90 - 50 * i))})
+    machine(
+        {
+            f"{SUPPLIES}/BAT{i}/{name}": value
+            for i in (0, 1)
+            for name, value in (("type", "Battery"), ("capacity", 90 - 50 * i))
+        }
+    )
     battery = Battery(root)
     assert battery.metrics() == [BATTERY]
     assert battery.read(0) == {"battery": 40}
 
 
 def test_an_empty_bay_and_one_that_counts_on_while_it_is_full(machine: Put) -> None:
-    bays = {"BAT0": {"type": "Battery", "present": 0, "capacity": 0}, "BAT1": {"type": "Battery", "present": 1, "capacity": 102}}
-    root = machine({f"{SUPPLIES}/{bay}/{name}": value for bay, files in bays.items() for name, value in files.items()})
+    bays = {
+        "BAT0": {"type": "Battery", "present": 0, "capacity": 0},
+        "BAT1": {"type": "Battery", "present": 1, "capacity": 102},
+    }
+    root = machine(
+        {
+            f"{SUPPLIES}/{bay}/{name}": value
+            for bay, files in bays.items()
+            for name, value in files.items()
+        }
+    )
     assert Battery(root).read(0) == {"battery": 100}
 
 
 def test_one_that_is_taken_out_is_not_measured(machine: Put) -> None:
-    battery = Battery(root := machine({f"{SUPPLIES}/BAT0/type": "Battery", f"{SUPPLIES}/BAT0/capacity": 70}))
+    battery = Battery(
+        root := machine({f"{SUPPLIES}/BAT0/type": "Battery", f"{SUPPLIES}/BAT0/capacity": 70})
+    )
     (root / SUPPLIES / "BAT0/capacity").unlink()
     assert math.isnan(battery.read(0)["battery"])

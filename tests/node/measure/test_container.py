@@ -6,7 +6,7 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_node.measure.samples import Machine
-from priomon_node.measure.system import Container, Cpu, Memory, Room, Use
+from priomon_node.measure.system import CgroupUsage, Container, Cpu, Memory, MemoryUsage
 
 GIB = 1 << 30
 
@@ -17,10 +17,21 @@ def put(folder: Path, **files: str) -> None:
         (folder / name.replace("__", ".")).write_text(text + "\n")
 
 
-def group(folder: Path, cpu: str = "max 100000", usage: int = 0, memory: str = "max", current: int = 0, cache: int = 0) -> None:
+def group(
+    folder: Path,
+    cpu: str = "max 100000",
+    usage: int = 0,
+    memory: str = "max",
+    current: int = 0,
+    cache: int = 0,
+) -> None:
     """A group of version 2; `usage` in microseconds."""
     put(folder, cpu__max=cpu, cpu__stat=f"usage_usec {usage}\nuser_usec 0", memory__max=memory)
-    put(folder, memory__current=str(current), memory__stat=f"anon 1\ninactive_file {cache // 2}\nactive_file {cache - cache // 2}")
+    put(
+        folder,
+        memory__current=str(current),
+        memory__stat=f"anon 1\ninactive_file {cache // 2}\nactive_file {cache - cache // 2}",
+    )
 
 
 @pytest.fixture
@@ -28,7 +39,11 @@ def root(tmp_path: Path) -> Path:
     """The folder of the control groups of a machine with four cores and 8 GiB."""
     put(tmp_path / "sys/fs/cgroup", cgroup__controllers="cpu memory")
     put(tmp_path / "proc/self", cgroup="an odd line\n0::/pod/agent")
-    put(tmp_path / "proc", stat="cpu 1 0 0 1\ncpu0\ncpu1\ncpu2\ncpu3", meminfo=f"MemTotal: {8 * GIB // 1024} kB\nMemAvailable: 1024 kB")
+    put(
+        tmp_path / "proc",
+        stat="cpu 1 0 0 1\ncpu0\ncpu1\ncpu2\ncpu3",
+        meminfo=f"MemTotal: {8 * GIB // 1024} kB\nMemAvailable: 1024 kB",
+    )
     return tmp_path / "sys/fs/cgroup"
 
 
@@ -42,19 +57,20 @@ def of(root: Path) -> Container:
 
 def test_version_2(root: Path) -> None:
     group(root / "pod" / "agent", "150000 100000", 2_500_000, str(GIB), 700, 200)
-    assert of(root).cpu() == Use(2.5, 1.5)
-    assert of(root).memory() == Use(500, GIB)
+    assert of(root).cpu() == CgroupUsage(2.5, 1.5)
+    assert of(root).memory() == CgroupUsage(500, GIB)
 
 
 def test_the_smallest_limit_counts_and_use_is_of_its_group(root: Path) -> None:
     group(root / "pod", "100000 100000", 9_000_000, "max", 5000)
     group(root / "pod" / "agent", "200000 100000", 1_000_000, str(GIB), 700)
-    assert of(root).cpu() == Use(9.0, 1.0)
-    assert of(root).memory() == Use(700, GIB)
+    assert of(root).cpu() == CgroupUsage(9.0, 1.0)
+    assert of(root).memory() == CgroupUsage(700, GIB)
 
 
 @pytest.mark.parametrize(
-    ("quota", "cpus", "cores"), [("max 100000", "0-1,5", 3.0), ("150000 100000", "7", 1.0), ("50000 100000", "0-3", 0.5)]
+    ("quota", "cpus", "cores"),
+    [("max 100000", "0-1,5", 3.0), ("150000 100000", "7", 1.0), ("50000 100000", "0-3", 0.5)],
 )
 def test_a_set_of_cores_is_a_limit_too(root: Path, quota: str, cpus: str, cores: float) -> None:
     own = root / "pod" / "agent"
@@ -62,41 +78,50 @@ def test_a_set_of_cores_is_a_limit_too(root: Path, quota: str, cpus: str, cores:
     group(own, quota, usage=1_000_000)
     put(own, cpuset__cpus=cpus)
     put(root / "pod", cpuset__cpus="")  # not pinned
-    assert of(root).cpu() == Use(1.0, cores)
+    assert of(root).cpu() == CgroupUsage(1.0, cores)
 
 
 def test_inside_a_container_the_root_is_the_group(root: Path) -> None:
     """The path in /proc is the host's, and only the container's own group is mounted."""
     group(root, "50000 100000", 1_000_000, "4096", 1024)
-    assert of(root).cpu() == Use(1.0, 0.5)
-    assert of(root).memory() == Use(1024, 4096)
+    assert of(root).cpu() == CgroupUsage(1.0, 0.5)
+    assert of(root).memory() == CgroupUsage(1024, 4096)
 
 
 def version_1(root: Path, quota: int, usage: int, limit: int, used: int, cache: int) -> None:
     (root / "cgroup.controllers").unlink()
     put(root / "cpu" / "agent", cpu__cfs_quota_us=str(quota), cpu__cfs_period_us="100000")
     put(root / "cpuacct" / "agent", cpuacct__usage=str(usage))
-    put(root / "memory" / "agent", memory__limit_in_bytes=str(limit), memory__usage_in_bytes=str(used))
-    put(root / "memory" / "agent", memory__stat=f"cache 9\ntotal_inactive_file {cache}\ntotal_active_file {cache}\nactive_file 7")
+    put(
+        root / "memory" / "agent",
+        memory__limit_in_bytes=str(limit),
+        memory__usage_in_bytes=str(used),
+    )
+    put(
+        root / "memory" / "agent",
+        memory__stat=(
+            f"cache 9\ntotal_inactive_file {cache}\ntotal_active_file {cache}\nactive_file 7"
+        ),
+    )
     put(machine(root) / "proc/self", cgroup="4:memory:/agent\n3:cpu,cpuacct:/agent\n0::/")
 
 
 def test_version_1(root: Path) -> None:
     version_1(root, 25_000, 3 * SECOND, GIB, 700, 200)
-    assert of(root).cpu() == Use(3.0, 0.25)
-    assert of(root).memory() == Use(300, GIB)
+    assert of(root).cpu() == CgroupUsage(3.0, 0.25)
+    assert of(root).memory() == CgroupUsage(300, GIB)
 
 
 def test_version_1_with_a_set_of_cores(root: Path) -> None:
     version_1(root, -1, 3 * SECOND, GIB, 700, 200)
     put(root / "cpuset" / "agent", cpuset__cpus="2-3")
-    assert of(root).cpu() == Use(3.0, 2.0)
+    assert of(root).cpu() == CgroupUsage(3.0, 2.0)
 
 
 def test_version_1_without_limits(root: Path) -> None:
     version_1(root, -1, 3 * SECOND, 9223372036854771712, 700, 200)
-    assert of(root).cpu() == Use(3.0, 4)
-    assert of(root).memory() == Use(300, 8 * GIB)
+    assert of(root).cpu() == CgroupUsage(3.0, 4)
+    assert of(root).memory() == CgroupUsage(300, 8 * GIB)
     assert not of(root)
 
 
@@ -114,7 +139,8 @@ def test_a_limit_that_changes_counts_from_then_on(root: Path) -> None:
     group(own, "200000 100000", 1_000_000)
     assert cpu.read(2 * SECOND) == {"cpu": pytest.approx(50)}
     group(own, "max 100000", 3_000_000)
-    assert cpu.read(3 * SECOND) == {"cpu": pytest.approx(50)}  # without a limit: of the machine's four cores
+    # Without a limit: of the machine's four cores.
+    assert cpu.read(3 * SECOND) == {"cpu": pytest.approx(50)}
     (own / "cpu.stat").unlink()
     with pytest.raises(OSError, match="no longer reports"):
         cpu.read(4 * SECOND)
@@ -129,13 +155,15 @@ def test_only_what_is_limited_below_the_machine_is_that_of_the_container(root: P
     assert (limits.limits_cpu, limits.limits_memory) == (False, True)
     memory = Memory(machine(root), limits)
     assert memory.read(0) == {"memory": 25}
-    assert memory.room == Room(GIB, 4 * GIB)
+    assert memory.usage == MemoryUsage(GIB, 4 * GIB)
 
 
 @pytest.mark.parametrize(("current", "cache", "used"), [(5000, 0, 4096), (5, 9, 0)])
-def test_no_more_memory_is_used_than_there_is(root: Path, current: int, cache: int, used: int) -> None:
+def test_no_more_memory_is_used_than_there_is(
+    root: Path, current: int, cache: int, used: int
+) -> None:
     group(root / "pod" / "agent", memory="4096", current=current, cache=cache)
-    assert of(root).memory() == Use(used, 4096)
+    assert of(root).memory() == CgroupUsage(used, 4096)
 
 
 def test_the_scope_chooses(root: Path) -> None:

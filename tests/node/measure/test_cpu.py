@@ -24,7 +24,9 @@ def test_it_is_the_share_since_the_last_reading(machine: Put) -> None:
 
 
 @pytest.mark.parametrize(("user", "idle", "percent"), [(99, 1000, 0), (210, 890, 100)])
-def test_it_stays_a_share_when_a_counter_steps_back(machine: Put, user: int, idle: int, percent: float) -> None:
+def test_it_stays_a_share_when_a_counter_steps_back(
+    machine: Put, user: int, idle: int, percent: float
+) -> None:
     cpu = Cpu(machine(stat(100, 900)))
     cpu.read(SECOND)
     machine(stat(user, idle))

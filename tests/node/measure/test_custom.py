@@ -19,7 +19,7 @@ import pytest
 
 from priomon_core.metrics import Metric
 from priomon_node.measure import custom
-from priomon_node.measure.custom import LARGEST_ANSWER, MetricSource
+from priomon_node.measure.custom import MAX_OUTPUT_BYTES, MetricSource
 from tests.until import PATIENCE, until
 
 METRIC = Metric("jobs", "jobs", 1.0)
@@ -56,8 +56,8 @@ def test_a_command_prints_the_value() -> None:
         ("true", "expected a number, found nothing"),
         ("echo twelve", "expected a number, found 'twelve'"),
         ("echo inf", "expected a finite number, found inf"),
-        ("yes", f"more than {LARGEST_ANSWER} bytes"),
-        ("yes >&2", f"more than {LARGEST_ANSWER} bytes"),
+        ("yes", f"more than {MAX_OUTPUT_BYTES} bytes"),
+        ("yes >&2", f"more than {MAX_OUTPUT_BYTES} bytes"),
     ],
 )
 def test_a_command_that_gives_no_number_says_why(script: str, why: str) -> None:
@@ -73,7 +73,9 @@ def test_a_command_that_hangs_is_given_up() -> None:
 
 
 @pytest.mark.parametrize("starting", [False, True], ids=["while it runs", "while it starts"])
-def test_a_command_is_killed_with_its_children(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, starting: bool) -> None:
+def test_a_command_is_killed_with_its_children(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, starting: bool
+) -> None:
     """Both hold the other end of a pipe; its end of file proves that they are gone."""
     pipe = tmp_path / "alive"
     os.mkfifo(pipe)
@@ -112,7 +114,8 @@ def test_a_command_is_killed_with_its_children(tmp_path: Path, monkeypatch: pyte
 def test_a_check_says_whether_something_fails_and_does_not_ask_all_the_time(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(logging.getLogger("priomon_node"), "propagate", True)  # an agent that ran in this process has a log of its own
+    # An agent that ran in this process has a log of its own.
+    monkeypatch.setattr(logging.getLogger("priomon_node"), "propagate", True)
     caplog.set_level(logging.INFO, "priomon_node")
 
     def check(*target: str) -> MetricSource:
@@ -123,7 +126,7 @@ def test_a_check_says_whether_something_fails_and_does_not_ask_all_the_time(
     assert value(failing) == 1
     assert caplog.messages == ["check jobs fails: /bin/sh: exit code 3 is inactive"]
     for status, found in ((200, 0), (404, 1)):
-        with served(b"x" * 2 * LARGEST_ANSWER, status) as url:
+        with served(b"x" * 2 * MAX_OUTPUT_BYTES, status) as url:
             assert value(check(url)) == found
 
     async def twice() -> float:
@@ -133,11 +136,11 @@ def test_a_check_says_whether_something_fails_and_does_not_ask_all_the_time(
         await asyncio.sleep(0)
         assert not again.done()
         began, now = loop.time(), loop.time
-        loop.time = lambda: now() + custom.EVERY  # type: ignore[method-assign]
+        loop.time = lambda: now() + custom.CHECK_INTERVAL_SECONDS  # type: ignore[method-assign]
         await again
         return now() - began
 
-    assert asyncio.run(twice()) < custom.EVERY
+    assert asyncio.run(twice()) < custom.CHECK_INTERVAL_SECONDS
 
 
 def test_a_command_is_not_told_the_keys(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -156,12 +159,16 @@ def test_a_file_holds_the_value(tmp_path: Path) -> None:
 @pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc")
 def test_a_child_that_escapes_does_not_keep_the_agents_pipes(tmp_path: Path) -> None:
     file = tmp_path / "child"
-    source = shell(f"setsid sh -c 'echo $$ > {file}; exec sleep 1000' & sleep 1000", timeout=2 * PATIENCE)
+    source = shell(
+        f"setsid sh -c 'echo $$ > {file}; exec sleep 1000' & sleep 1000", timeout=2 * PATIENCE
+    )
 
     async def story() -> None:
         loop, before = asyncio.get_running_loop(), open_files()
         measuring = asyncio.ensure_future(source.read())
-        child = int(await asyncio.to_thread(until, lambda: file.exists() and file.read_text().strip()))
+        child = int(
+            await asyncio.to_thread(until, lambda: file.exists() and file.read_text().strip())
+        )
         now = loop.time
         loop.time = lambda: now() + source.timeout  # type: ignore[method-assign]
         try:
@@ -181,10 +188,18 @@ def open_files() -> int:
 
 def test_files_without_a_number(tmp_path: Path) -> None:
     (tmp_path / "empty").touch()
-    (tmp_path / "large").write_bytes(b"1" * (LARGEST_ANSWER + 1))
+    (tmp_path / "large").write_bytes(b"1" * (MAX_OUTPUT_BYTES + 1))
     os.mkfifo(tmp_path / "pipe")
-    for name, why in (("empty", "nothing"), ("large", "more than"), ("pipe", "nothing"), ("none", "No such file"), (".", "directory")):
-        assert why in problem(MetricSource(METRIC, "file", (str(tmp_path / name),), timeout=PATIENCE))
+    for name, why in (
+        ("empty", "nothing"),
+        ("large", "more than"),
+        ("pipe", "nothing"),
+        ("none", "No such file"),
+        (".", "directory"),
+    ):
+        assert why in problem(
+            MetricSource(METRIC, "file", (str(tmp_path / name),), timeout=PATIENCE)
+        )
 
 
 def test_a_read_that_hangs_holds_one_thread_and_not_more(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -232,7 +247,11 @@ def served(body: bytes, status: int = 200) -> Iterator[str]:
 
 @pytest.mark.parametrize(
     ("body", "field", "found"),
-    [(b'{"queue": {"length": 7}}', "queue.length", 7.0), (b'{"disks": [{"used": 1.5}]}', "disks.0.used", 1.5), (b"[1, 2]", "1", 2.0)],
+    [
+        (b'{"queue": {"length": 7}}', "queue.length", 7.0),
+        (b'{"disks": [{"used": 1.5}]}', "disks.0.used", 1.5),
+        (b"[1, 2]", "1", 2.0),
+    ],
 )
 def test_a_field_of_json_holds_the_value(body: bytes, field: str, found: float) -> None:
     with served(body) as url:
@@ -248,7 +267,7 @@ def test_a_field_of_json_holds_the_value(body: bytes, field: str, found: float) 
         (b'{"a": {"b": NaN}}', 200, "expected a finite number"),
         (b"<html>", 200, "Expecting value"),
         (b'{"a": {"b": 1}}', 503, "expected status 200, found 503"),
-        (b" " * (LARGEST_ANSWER + 1), 200, "more than"),
+        (b" " * (MAX_OUTPUT_BYTES + 1), 200, "more than"),
     ],
 )
 def test_an_answer_without_the_value_says_why(body: bytes, status: int, why: str) -> None:
@@ -260,7 +279,10 @@ def test_nobody_answers() -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # bound and not listening, so that nobody else can be
         url = f"http://127.0.0.1:{taken.getsockname()[1]}/"
-        assert problem(MetricSource(METRIC, "http", (url,), field="a", timeout=PATIENCE)) == f"{url[:-1]}: [Errno 111] Connection refused"
+        assert (
+            problem(MetricSource(METRIC, "http", (url,), field="a", timeout=PATIENCE))
+            == f"{url[:-1]}: [Errno 111] Connection refused"
+        )
 
 
 def test_process_1_of_a_container_leaves_no_dead_children() -> None:
@@ -268,7 +290,7 @@ def test_process_1_of_a_container_leaves_no_dead_children() -> None:
 import asyncio, ctypes
 from contextlib import suppress
 from pathlib import Path
-from priomon_node.waiting import output
+from priomon_node.concurrency import output
 
 ctypes.CDLL(None).prctl(36, 1)  # PR_SET_CHILD_SUBREAPER: it inherits orphans, as process 1 does
 

@@ -19,8 +19,17 @@ LINES = """\
 
 
 def test_real_disks_count_from_one_reading_to_the_next(machine: Put) -> None:
-    counters = {"proc/diskstats": LINES.format(100, 200, 50), "sys/block/dm-0/size": 1, "sys/block/loop0/size": 1}
-    disks = Disks(machine(counters | {"sys/block/nvme0n1/device/model": "x", "sys/block/cciss!c0d0/device/model": "y"}))
+    counters = {
+        "proc/diskstats": LINES.format(100, 200, 50),
+        "sys/block/dm-0/size": 1,
+        "sys/block/loop0/size": 1,
+    }
+    disks = Disks(
+        machine(
+            counters
+            | {"sys/block/nvme0n1/device/model": "x", "sys/block/cciss!c0d0/device/model": "y"}
+        )
+    )
     assert [*disks.metrics()] == [DISK]
     disks.read(1 * SECOND)
     machine({"proc/diskstats": LINES.format(110, 230, 60)})
@@ -30,7 +39,9 @@ def test_real_disks_count_from_one_reading_to_the_next(machine: Put) -> None:
 
 @pytest.mark.parametrize("of_disk", [0, 30])  # older kernels count the paths only
 def test_a_disk_with_two_paths_counts_once(machine: Put, of_disk: int) -> None:
-    lines = "0 0 nvme0c0n1 1 0 {} 0 0 0 0\n0 0 nvme0c1n1 1 0 {} 0 0 0 0\n259 0 nvme0n1 1 0 {} 0 0 0 0"
+    lines = (
+        "0 0 nvme0c0n1 1 0 {} 0 0 0 0\n0 0 nvme0c1n1 1 0 {} 0 0 0 0\n259 0 nvme0n1 1 0 {} 0 0 0 0"
+    )
     for name, hidden in (("nvme0c0n1", 1), ("nvme0c1n1", 1), ("nvme0n1", 0)):
         machine({f"sys/block/{name}/device/model": "x", f"sys/block/{name}/hidden": hidden})
     disks = Disks(machine({"proc/diskstats": lines.format(0, 0, 0)}))

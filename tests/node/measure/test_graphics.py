@@ -26,20 +26,33 @@ def amd(card: int, busy: int, memory: int, used: int, degrees: int = 50) -> dict
 
 
 def test_all_cards_are_one_but_for_the_graphics_of_the_processor(machine: Put) -> None:
-    cards = Graphics(machine(amd(0, 90, 16 * GB, 8 * GB) | amd(1, 30, 16 * GB, 4 * GB, 70) | amd(2, 5, GB // 2, GB // 2, 80)))
+    cards = Graphics(
+        machine(
+            amd(0, 90, 16 * GB, 8 * GB)
+            | amd(1, 30, 16 * GB, 4 * GB, 70)
+            | amd(2, 5, GB // 2, GB // 2, 80)
+        )
+    )
     first, second, third = cards.metrics()
     assert (first, second, third.name, third.alarm) == (GPU, GPU_MEMORY, "gpu_temperature", 98)
     assert cards.read(0) == {"gpu": 60, "gpu_memory": 37.5, "gpu_temperature": 70}
 
 
 def test_a_card_that_sleeps_has_no_load_and_is_not_woken(machine: Put) -> None:
-    cards = Graphics(machine(amd(0, 90, 16 * GB, 8 * GB) | {"sys/class/drm/card0/device/power/runtime_status": "suspended"}))
+    cards = Graphics(
+        machine(
+            amd(0, 90, 16 * GB, 8 * GB)
+            | {"sys/class/drm/card0/device/power/runtime_status": "suspended"}
+        )
+    )
     found = cards.read(0)
     assert found["gpu"] == 0
     assert math.isnan(found["gpu_memory"]) and math.isnan(found["gpu_temperature"])
 
 
-@pytest.mark.parametrize("place", ["gt/gt0/rc6_residency_ms", "device/tile0/gt0/gtidle/idle_residency_ms"])
+@pytest.mark.parametrize(
+    "place", ["gt/gt0/rc6_residency_ms", "device/tile0/gt0/gtidle/idle_residency_ms"]
+)
 def test_a_card_of_intel_works_while_it_is_awake(machine: Put, place: str) -> None:
     cards = Graphics(machine({f"sys/class/drm/card0/{place}": 1000}))
     assert cards.metrics() == [GPU]

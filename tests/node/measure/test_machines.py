@@ -1,4 +1,6 @@
-"""All collectors on real kinds of machines, see machines/README.md; and on the same machines with one thing broken after the other."""
+"""All collectors on real kinds of machines, see machines/README.md; and on the same machines with
+one thing broken after the other.
+"""
 
 from __future__ import annotations
 
@@ -13,11 +15,11 @@ import yaml
 
 from priomon_core.config import SECOND
 from priomon_node.measure import storage
-from priomon_node.measure.samples import Machine, kinds
+from priomon_node.measure.samples import Machine, collector_classes
 from priomon_node.measure.storage import FileSystem
 
 FOLDER = Path(__file__).parent / "machines"
-NAMES = {metric.name for kind in kinds() for metric in kind.measures}
+NAMES = {metric.name for kind in collector_classes() for metric in kind.measures}
 LATER = 11 * SECOND
 
 
@@ -42,7 +44,7 @@ def described(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -
             raise OSError(getattr(errno, use), os.strerror(getattr(errno, use)), path)
         return FileSystem(path, use, 100, use)
 
-    monkeypatch.setattr(storage, "ask", ask)
+    monkeypatch.setattr(storage, "stat_filesystem", ask)
     return found
 
 
@@ -56,25 +58,47 @@ def measured(root: Path, described: dict[str, Any]) -> Machine:
     return machine
 
 
-def test_each_machine_has_the_values_that_its_file_names(described: dict[str, Any], tmp_path: Path) -> None:
+def test_each_machine_has_the_values_that_its_file_names(
+    described: dict[str, Any], tmp_path: Path
+) -> None:
     machine = measured(tmp_path, described)
-    values = {name: value for name, value in machine.values.items() if not name.startswith("storage_")}
+    values = {
+        name: value for name, value in machine.values.items() if not name.startswith("storage_")
+    }
     assert values == pytest.approx(described["values"])
     assert machine.missing == described.get("missing", {})
 
 
-@pytest.mark.parametrize("odd", ["", "-1", "99999999999999999999999", "ÿ\0 : x", "a b c d e f g h i j k l\n" * 3])
-def test_one_odd_file_costs_one_collector(described: dict[str, Any], tmp_path: Path, odd: str) -> None:
-    """Whatever a file says, at most the metrics of one collector are missing, and no value is one that cannot be."""
+@pytest.mark.parametrize(
+    "odd", ["", "-1", "99999999999999999999999", "ÿ\0 : x", "a b c d e f g h i j k l\n" * 3]
+)
+def test_one_odd_file_costs_one_collector(
+    described: dict[str, Any], tmp_path: Path, odd: str
+) -> None:
+    """Whatever a file says, at most the metrics of one collector are missing, and no value is one
+    that cannot be.
+    """
     whole = measured(tmp_path / "whole", described).values
     random = Random(len(odd))
-    files = [name for name in {**described["files"], **described["later"]} if not name.endswith("/")]
+    files = [
+        name for name in {**described["files"], **described["later"]} if not name.endswith("/")
+    ]
     for number, name in enumerate(random.sample(files, min(len(files), 5))):
         changed = {part: {**described[part]} for part in ("files", "later")}
         changed["files"][name] = changed["later"][name] = odd
         machine = measured(tmp_path / str(number), {**described, **changed})
-        lost = {metric for metric in whole if metric not in machine.values and not metric.startswith("storage_")}
-        together = [{metric.name for metric in kind.measures} for kind in kinds()]
+        lost = {
+            metric
+            for metric in whole
+            if metric not in machine.values and not metric.startswith("storage_")
+        }
+        together = [{metric.name for metric in kind.measures} for kind in collector_classes()]
         assert any(lost <= names for names in together), (name, lost)
-        assert all(value >= 0 or metric == "temperature" for metric, value in machine.values.items())
-        assert all(value <= 100 for metric, value in machine.values.items() if metric in ("cpu", "memory", "swap", "battery", "gpu"))
+        assert all(
+            value >= 0 or metric == "temperature" for metric, value in machine.values.items()
+        )
+        assert all(
+            value <= 100
+            for metric, value in machine.values.items()
+            if metric in ("cpu", "memory", "swap", "battery", "gpu")
+        )

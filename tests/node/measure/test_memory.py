@@ -5,7 +5,7 @@ import math
 import pytest
 
 from priomon_core.metrics import LOAD, MEMORY, SWAP
-from priomon_node.measure.system import Load, Memory, Room
+from priomon_node.measure.system import Load, Memory, MemoryUsage
 from tests.node.measure.conftest import Put
 
 
@@ -14,19 +14,28 @@ def meminfo(**sizes: int) -> dict[str, object]:
 
 
 def test_load_is_told_for_each_core(machine: Put) -> None:
-    load = Load(machine({"proc/loadavg": "6.00 4.64 3.82 3/245 12699", "proc/stat": "cpu 1\n" + "".join(f"cpu{i} 1\n" for i in range(4))}))
+    load = Load(
+        machine(
+            {
+                "proc/loadavg": "6.00 4.64 3.82 3/245 12699",
+                "proc/stat": "cpu 1\n" + "".join(f"cpu{i} 1\n" for i in range(4)),
+            }
+        )
+    )
     assert load.metrics() == [LOAD]
     assert load.read(0) == {"load": 1.5}
 
 
 def test_swap_that_is_turned_off_is_not_measured_until_it_is_back(machine: Put) -> None:
-    memory = Memory(machine(meminfo(MemTotal=100, MemAvailable=40, SwapTotal=0, SwapFree=18446744073709346016)))
+    memory = Memory(
+        machine(meminfo(MemTotal=100, MemAvailable=40, SwapTotal=0, SwapFree=18446744073709346016))
+    )
     assert memory.metrics() == [MEMORY]
     assert math.isnan(memory.read(0)["swap"])  # type: ignore[arg-type]
     machine(meminfo(MemTotal=100, MemAvailable=40, SwapTotal=8000, SwapFree=2000))
     assert memory.metrics() == [MEMORY, SWAP]
     assert memory.read(0) == {"memory": 60, "swap": 75}
-    assert memory.room == Room(60 * 1024, 100 * 1024)
+    assert memory.usage == MemoryUsage(60 * 1024, 100 * 1024)
 
 
 @pytest.mark.parametrize(
@@ -43,6 +52,11 @@ def test_memory_of_odd_kernels(machine: Put, sizes: dict[str, int], percent: flo
 
 
 def test_an_odd_line_about_zfs_costs_only_that_line(machine: Put) -> None:
-    arcstats = "13 1 0x01 147 39984 1 1\nname type data\nnote 7 two words\nsize 4 61440\nratio 4 n/a\nc_min 4 10240"
-    root = machine(meminfo(MemTotal=100, MemAvailable=10) | {"proc/spl/kstat/zfs/arcstats": arcstats})
+    arcstats = (
+        "13 1 0x01 147 39984 1 1\nname type data\nnote 7 two words\nsize 4 61440\nratio 4 n/a\n"
+        "c_min 4 10240"
+    )
+    root = machine(
+        meminfo(MemTotal=100, MemAvailable=10) | {"proc/spl/kstat/zfs/arcstats": arcstats}
+    )
     assert Memory(root).read(0)["memory"] == 40

@@ -8,15 +8,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.config import SECOND
-from priomon_node.measure import Counters
-from priomon_node.measure.network import FASTEST, Network, counted
+from priomon_node.measure import RateCounter
+from priomon_node.measure.network import MAX_BYTES_PER_SECOND, Network, select_interfaces
 from tests.node.measure.conftest import Put
 
 HEADER = "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\n"
 
 
 class Interfaces:
-    """A network as sysfs and procfs tell of it: interface -> whether it is a card, and the one that it is a port of."""
+    """A network as sysfs and procfs tell of it: interface -> whether it is a card, and the one that
+    it is a port of.
+    """
 
     def __init__(self, folder: Path, **interfaces: tuple[bool, str]) -> None:
         self.sys, self.proc = folder / "sys", folder / "proc"
@@ -31,12 +33,18 @@ class Interfaces:
                 (self.sys / name / "master").symlink_to(self.sys / master)
 
     def counted(self) -> set[str]:
-        return set(counted(self.names, self.sys, self.proc))
+        return set(select_interfaces(self.names, self.sys, self.proc))
 
 
 def test_cards_count_and_what_is_built_on_them_does_not(tmp_path: Path) -> None:
     network = Interfaces(
-        tmp_path, eth0=(True, "bond0"), eth1=(True, "bond0"), bond0=(False, "br0"), br0=(False, ""), vlan7=(False, ""), veth1=(False, "br0")
+        tmp_path,
+        eth0=(True, "bond0"),
+        eth1=(True, "bond0"),
+        bond0=(False, "br0"),
+        br0=(False, ""),
+        vlan7=(False, ""),
+        veth1=(False, "br0"),
     )
     assert network.counted() == {"eth0", "eth1"}
 
@@ -52,7 +60,8 @@ def test_without_cards_the_default_routes_count(tmp_path: Path) -> None:
         "eth0 000011AC 00000000 0001 0 0 0 0000FFFF 0 0 0",
         "a line that makes no sense",
         "eth1 00000000 010011AC 0003 0 0 0 00000000 0 0 0",
-        "eth1 000012AC 00000000 0001 0 0 0 0000FFFF 0 0 0",  # the kernel lists the default route first
+        # The kernel lists the default route first.
+        "eth1 000012AC 00000000 0001 0 0 0 0000FFFF 0 0 0",
     ]
     (network.proc / "route").write_text(HEADER + "\n".join(routes))
     nowhere = "0" * 32
@@ -76,7 +85,10 @@ def test_without_any_route_all_but_loopback_count(tmp_path: Path) -> None:
 
 
 def dev(**octets: int) -> dict[str, object]:
-    return {"proc/self/net/dev": "\n\n" + "\n".join(f"{name}:{count} 1 0 0 0 0 0 0 {count} 1" for name, count in octets.items())}
+    return {
+        "proc/self/net/dev": "\n\n"
+        + "\n".join(f"{name}:{count} 1 0 0 0 0 0 0 {count} 1" for name, count in octets.items())
+    }
 
 
 def test_interfaces_can_be_named_and_are_missing_while_none_exists(machine: Put) -> None:
@@ -101,15 +113,19 @@ def test_interfaces_can_be_named_and_are_missing_while_none_exists(machine: Put)
         ({}, {}, 0),
     ],
 )
-def test_a_rate_is_what_moved_since_the_last_reading(before: dict[str, int], after: dict[str, int], moved: int) -> None:
-    counters = Counters(FASTEST)
+def test_a_rate_is_what_moved_since_the_last_reading(
+    before: dict[str, int], after: dict[str, int], moved: int
+) -> None:
+    counters = RateCounter(MAX_BYTES_PER_SECOND)
     assert math.isnan(counters.rate(before, SECOND))
     assert counters.rate(after, 2 * SECOND) == moved
     assert math.isnan(counters.rate(after, 2 * SECOND))  # no time has passed
 
 
-@given(st.lists(st.dictionaries(st.sampled_from(["a", "b", "c"]), st.integers(0, 2**64)), min_size=2))
+@given(
+    st.lists(st.dictionaries(st.sampled_from(["a", "b", "c"]), st.integers(0, 2**64)), min_size=2)
+)
 def test_a_rate_is_never_negative_nor_impossible(readings: list[dict[str, int]]) -> None:
-    counters = Counters(FASTEST)
+    counters = RateCounter(MAX_BYTES_PER_SECOND)
     rates = [counters.rate(row, k * SECOND) for k, row in enumerate(readings, start=1)]
-    assert all(0 <= rate <= 3 * FASTEST for rate in rates[1:])
+    assert all(0 <= rate <= 3 * MAX_BYTES_PER_SECOND for rate in rates[1:])

@@ -21,7 +21,9 @@ class Library:
         self.lost: int | None = None
         """The number of a GPU that has fallen off its bus."""
         self.unreachable: set[int] = set()
-        """The numbers of GPUs for which there is no handle, because they were lost before the library was opened."""
+        """The numbers of GPUs for which there is no handle, because they were lost before the
+        library was opened.
+        """
         self.opened = 0
 
     def __getattr__(self, name: str) -> Any:
@@ -62,7 +64,7 @@ class Library:
 @pytest.fixture
 def library(monkeypatch: pytest.MonkeyPatch) -> Library:
     found = Library()
-    monkeypatch.setattr(nvidia, "library", lambda: found)
+    monkeypatch.setattr(nvidia, "load_nvml", lambda: found)
     return found
 
 
@@ -76,20 +78,33 @@ def test_all_gpus_are_one(library: Library) -> None:
 
 def test_one_that_is_lost_is_named_and_hides_no_other(library: Library) -> None:
     library.lost = 0
-    assert Nvidia().read(0) == {"gpu": 50, "gpu_memory": 50, "gpu_temperature": 61, "GPU 0": "it does not answer"}
+    assert Nvidia().read(0) == {
+        "gpu": 50,
+        "gpu_memory": 50,
+        "gpu_temperature": 61,
+        "GPU 0": "it does not answer",
+    }
 
 
 def test_one_that_was_lost_before_the_start_hides_no_other(library: Library) -> None:
     library.unreachable = {0}
     cards = Nvidia()
-    assert cards.read(0) == {"gpu": 50, "gpu_memory": 50, "gpu_temperature": 61, "GPU 0": "it does not answer"}
+    assert cards.read(0) == {
+        "gpu": 50,
+        "gpu_memory": 50,
+        "gpu_temperature": 61,
+        "GPU 0": "it does not answer",
+    }
     library.unreachable = set()
     assert cards.read(0) == {"gpu": 75, "gpu_memory": 37.5, "gpu_temperature": 61}
     assert library.opened == 1
 
 
 def test_what_a_gpu_does_not_tell_is_no_metric(library: Library) -> None:
-    library.failing = {"nvmlDeviceGetUtilizationRates": NOT_SUPPORTED, "nvmlDeviceGetTemperatureThreshold": NOT_SUPPORTED}
+    library.failing = {
+        "nvmlDeviceGetUtilizationRates": NOT_SUPPORTED,
+        "nvmlDeviceGetTemperatureThreshold": NOT_SUPPORTED,
+    }
     found = Nvidia().metrics()
     assert [(metric.name, metric.alarm) for metric in found] == [
         ("gpu_memory", None),
@@ -100,17 +115,24 @@ def test_what_a_gpu_does_not_tell_is_no_metric(library: Library) -> None:
 def test_gpus_that_are_lost_are_measured_again_when_they_are_back(library: Library) -> None:
     cards = Nvidia()
     cards.read(0)
-    library.failing = dict.fromkeys(("nvmlDeviceGetUtilizationRates", "nvmlDeviceGetMemoryInfo", "nvmlDeviceGetTemperature"), LOST)
+    library.failing = dict.fromkeys(
+        ("nvmlDeviceGetUtilizationRates", "nvmlDeviceGetMemoryInfo", "nvmlDeviceGetTemperature"),
+        LOST,
+    )
     assert cards.read(0) == {"gpu": "no NVIDIA GPU answers"}
     assert library.opened == 0
     library.failing = {"nvmlInit_v2": LOST}
-    assert cards.read(0) == {"gpu": "the NVIDIA driver does not work: nvmlInit_v2 failed with code 15"}
+    assert cards.read(0) == {
+        "gpu": "the NVIDIA driver does not work: nvmlInit_v2 failed with code 15"
+    }
     library.failing = {}
     assert cards.read(0)["gpu"] == 75
 
 
 def test_a_driver_without_its_library_is_told_of(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(nvidia, "LIBRARY", "libno-such-library.so.1")
+    monkeypatch.setattr(nvidia, "NVML_LIBRARY", "libno-such-library.so.1")
     cards = Nvidia()
     assert cards.metrics() == [GPU]
-    assert "the NVIDIA driver does not work: libno-such-library.so.1: cannot open" in str(cards.read(0)["gpu"])
+    assert "the NVIDIA driver does not work: libno-such-library.so.1: cannot open" in str(
+        cards.read(0)["gpu"]
+    )

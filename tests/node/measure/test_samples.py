@@ -14,15 +14,22 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, GPU, LOAD, STORAGE, Metric
-from priomon_node.measure import EVERY, Closed, Value, samples
+from priomon_node.measure import SLOW_INTERVAL_NS, AccessDenied, Value, samples
 from priomon_node.measure.custom import MetricSource
-from priomon_node.measure.samples import Samples
+from priomon_node.measure.samples import Sampler
 from priomon_node.settings.agent import AgentSettings
 from tests.node.measure.conftest import Put
 
 DISK = replace(STORAGE, name="storage_srv_data")
 QUEUE = Metric("queue", "jobs", 1.0)
-USUAL: Mapping[str, Value] = {"cpu": 1.0, "memory": 2.0, "network": 3.0, "storage": 80.0, "storage_srv_data": 80.0, "load": 1.5}
+USUAL: Mapping[str, Value] = {
+    "cpu": 1.0,
+    "memory": 2.0,
+    "network": 3.0,
+    "storage": 80.0,
+    "storage_srv_data": 80.0,
+    "load": 1.5,
+}
 
 
 class Machine:
@@ -47,11 +54,13 @@ class Machine:
 class Story:
     """Takes samples with these metrics, and notes what is logged."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, *metrics: Any, disable: tuple[str, ...] = ()) -> None:
+    def __init__(
+        self, monkeypatch: pytest.MonkeyPatch, *metrics: Any, disable: tuple[str, ...] = ()
+    ) -> None:
         self.machine, self.told = Machine(), list[tuple[str, ...]]()
         monkeypatch.setattr(samples, "this_machine", lambda *_: self.machine)
         log: Any = SimpleNamespace(info=self.note, warning=self.note)
-        self.samples = Samples(AgentSettings(metrics=(*BUILT_IN, *metrics), disable=disable), log)
+        self.samples = Sampler(AgentSettings(metrics=(*BUILT_IN, *metrics), disable=disable), log)
         self.now = 0
 
     def note(self, kind: str, **fields: str) -> None:
@@ -64,7 +73,9 @@ class Story:
         return found
 
 
-def test_what_is_found_is_measured_and_told_when_it_vanishes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_is_found_is_measured_and_told_when_it_vanishes(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     story = Story(monkeypatch, DISK, LOAD)
 
     async def scenario() -> None:
@@ -86,20 +97,37 @@ def test_what_takes_long_is_read_now_and_then(monkeypatch: pytest.MonkeyPatch) -
             await story.take()
 
     asyncio.run(scenario())
-    assert story.machine.read_at[1:] == [SECOND, SECOND + EVERY, SECOND + 2 * EVERY]
+    assert story.machine.read_at[1:] == [
+        SECOND,
+        SECOND + SLOW_INTERVAL_NS,
+        SECOND + 2 * SLOW_INTERVAL_NS,
+    ]
 
 
-def test_a_failure_is_told_with_its_reason_and_so_is_its_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failure_is_told_with_its_reason_and_so_is_its_end(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     story = Story(monkeypatch, DISK, LOAD, disable=("cpu",))
 
     async def scenario() -> None:
-        closed = Closed("this user may not enter the folder above it")
-        story.machine.said |= {"cpu": "broken", "load": "the kernel is odd", "memory": "the kernel is odd", "/srv/x": closed}
+        closed = AccessDenied("this user may not enter the folder above it")
+        story.machine.said |= {
+            "cpu": "broken",
+            "load": "the kernel is odd",
+            "memory": "the kernel is odd",
+            "/srv/x": closed,
+        }
         found = await story.take()
         assert math.isnan(found[0])
         assert found[1:] == [math.inf, 3, 80, 80, math.inf]
-        assert [*story.samples.complaints()] == ["This agent cannot measure memory and load: the kernel is odd."]
-        assert story.samples.missing == {"load": "the kernel is odd", "memory": "the kernel is odd", "/srv/x": closed}
+        assert [*story.samples.warnings()] == [
+            "This agent cannot measure memory and load: the kernel is odd."
+        ]
+        assert story.samples.missing == {
+            "load": "the kernel is odd",
+            "memory": "the kernel is odd",
+            "/srv/x": closed,
+        }
         await story.take()
         story.machine.said |= USUAL
         await story.take()
@@ -112,9 +140,15 @@ def test_a_failure_is_told_with_its_reason_and_so_is_its_end(monkeypatch: pytest
     ]
 
 
-@pytest.mark.parametrize(("answer", "why"), [("-3", "declare it with `signed: true`"), ("1e300", "too many bounds")])
-def test_a_value_that_no_level_expresses_costs_only_itself(monkeypatch: pytest.MonkeyPatch, answer: str, why: str) -> None:
-    story = Story(monkeypatch, MetricSource(QUEUE, "command", ("/bin/echo", answer), timeout=60), LOAD)
+@pytest.mark.parametrize(
+    ("answer", "why"), [("-3", "declare it with `signed: true`"), ("1e300", "too many bounds")]
+)
+def test_a_value_that_no_level_expresses_costs_only_itself(
+    monkeypatch: pytest.MonkeyPatch, answer: str, why: str
+) -> None:
+    story = Story(
+        monkeypatch, MetricSource(QUEUE, "command", ("/bin/echo", answer), timeout=60), LOAD
+    )
 
     async def scenario() -> None:
         await story.take()  # begins to ask
@@ -125,15 +159,17 @@ def test_a_value_that_no_level_expresses_costs_only_itself(monkeypatch: pytest.M
     asyncio.run(scenario())
 
 
-def test_a_device_that_comes_after_the_agent_is_measured(monkeypatch: pytest.MonkeyPatch, machine: Put) -> None:
+def test_a_device_that_comes_after_the_agent_is_measured(
+    monkeypatch: pytest.MonkeyPatch, machine: Put
+) -> None:
     place = machine({"proc/meminfo": "MemTotal: 9 kB"})
     samples.this_machine.cache_clear()
     monkeypatch.setattr(samples, "Machine", partial(samples.Machine, root=place))
-    taken = Samples(AgentSettings(), SimpleNamespace())  # type: ignore[arg-type]
-    assert asyncio.run(taken.look()) is None
+    taken = Sampler(AgentSettings(), SimpleNamespace())  # type: ignore[arg-type]
+    assert asyncio.run(taken.rescan()) is None
     machine({"sys/class/drm/card0/device/gpu_busy_percent": 7})
-    grown = asyncio.run(taken.look())
+    grown = asyncio.run(taken.rescan())
     assert grown is not None and GPU in grown.declared
-    taken.use(grown)
-    assert asyncio.run(taken.look()) is None
+    taken.configure(grown)
+    assert asyncio.run(taken.rescan()) is None
     samples.this_machine.cache_clear()

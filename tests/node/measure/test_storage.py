@@ -13,15 +13,18 @@ from types import SimpleNamespace
 
 import pytest
 
+from priomon_node.concurrency import TimedWorker
 from priomon_node.logs import Log
-from priomon_node.measure import Closed, samples, storage
-from priomon_node.measure.storage import FileSystem, Storage, mounted, parse_mounts
+from priomon_node.measure import AccessDenied, samples, storage
+from priomon_node.measure.storage import FileSystem, Storage, group_mount_points, parse_mounts
 from priomon_node.settings.agent import AgentSettings
-from priomon_node.waiting import TimedWorker
 from tests.node.measure.conftest import Put
 from tests.until import until
 
-KINDS = "nodev\tsysfs\nnodev\ttmpfs\nnodev\toverlay\nnodev\tnfs4\nnodev\tfuse\n\text4\n\txfs\n\tbtrfs\n\tsquashfs\n\tvfat\n\tfuseblk\n"
+KINDS = (
+    "nodev\tsysfs\nnodev\ttmpfs\nnodev\toverlay\nnodev\tnfs4\nnodev\tfuse\n\text4\n\txfs\n"
+    "\tbtrfs\n\tsquashfs\n\tvfat\n\tfuseblk\n"
+)
 
 SERVER = """\
 22 28 0:21 / /proc rw,relatime - proc proc rw
@@ -53,14 +56,15 @@ DISKLESS = """\
 @pytest.mark.parametrize(
     ("mounts", "places"),
     [
-        (SERVER, [["/"], ["/var", "/srv/bound"], ["/media/my disk"]]),  # none on a server that may be gone
+        # None on a server that may be gone.
+        (SERVER, [["/"], ["/var", "/srv/bound"], ["/media/my disk"]]),
         (HARDENED, [["/"], ["/var"]]),
         (SUBVOLUMES, [["/", "/home"]]),
         (DISKLESS, []),
     ],
 )
 def test_each_device_counts_once_if_it_can_fill_up(mounts: str, places: list[list[str]]) -> None:
-    assert mounted(parse_mounts(mounts), KINDS) == places
+    assert group_mount_points(parse_mounts(mounts), KINDS) == places
 
 
 @pytest.mark.parametrize(
@@ -75,15 +79,29 @@ def test_each_device_counts_once_if_it_can_fill_up(mounts: str, places: list[lis
     ],
 )
 def test_a_disk_is_not_measured_once_an_error_made_it_read_only(
-    machine: Put, monkeypatch: pytest.MonkeyPatch, of_mount: str, kind: str, of_system: str, is_broken: bool
+    machine: Put,
+    monkeypatch: pytest.MonkeyPatch,
+    of_mount: str,
+    kind: str,
+    of_system: str,
+    is_broken: bool,
 ) -> None:
-    mounts = f"22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 8:2 / /srv/my\\040data {of_mount} - {kind} /dev/sdb1 {of_system}\n"
-    found = Disks(monkeypatch, machine, mounts, {"/": 30, "/srv/my data": 40}).storage.read(0).get("storage_srv_my_data")
+    mounts = (
+        f"22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 8:2 / /srv/my\\040data {of_mount} - {kind} "
+        f"/dev/sdb1 {of_system}\n"
+    )
+    found = (
+        Disks(monkeypatch, machine, mounts, {"/": 30, "/srv/my data": 40})
+        .storage.read(0)
+        .get("storage_srv_my_data")
+    )
     assert isinstance(found, str) == is_broken
     assert not is_broken or str(found).startswith("/srv/my data has been read-only since an error")
 
 
-@pytest.mark.parametrize(("path", "name"), [("/", "storage_rootfs"), ("/media/usb", "storage_media_usb")])
+@pytest.mark.parametrize(
+    ("path", "name"), [("/", "storage_rootfs"), ("/media/usb", "storage_media_usb")]
+)
 @pytest.mark.parametrize("options", ["ro", "rw,emergency_ro"])
 def test_a_read_only_disk_gets_a_metric_and_hides_no_full_one(
     machine: Put, monkeypatch: pytest.MonkeyPatch, path: str, name: str, options: str
@@ -92,24 +110,30 @@ def test_a_read_only_disk_gets_a_metric_and_hides_no_full_one(
     Disks(monkeypatch, machine, mounts + "rw", {"/boot": 99, path: 40})
     measured = samples.Machine(root=machine({}))
     monkeypatch.setattr(samples, "this_machine", lambda *_: measured)
-    taking = samples.Samples(samples.equip(AgentSettings()), Log("text", "error"))
+    taking = samples.Sampler(samples.add_detected_metrics(AgentSettings()), Log("text", "error"))
 
     async def after(options: str) -> dict[str, float]:
         machine({"proc/self/mountinfo": mounts + options})
         measured.read(0, ["storage"])
-        assert measured.found["storage"] == 99
-        settings = await taking.look()
+        assert measured.readings["storage"] == 99
+        settings = await taking.rescan()
         assert settings is not None
-        taking.use(settings)
+        taking.configure(settings)
         found = dict(zip(settings.declared, taking(0), strict=True))
         await asyncio.gather(*taking._tasks.values())
-        return {metric.name: value for metric, value in found.items() if metric.name.startswith("storage")}
+        return {
+            metric.name: value
+            for metric, value in found.items()
+            if metric.name.startswith("storage")
+        }
 
     assert asyncio.run(after(options)) == {"storage": 99, name: math.inf}
     assert asyncio.run(after("rw")) == {"storage": 99}
 
 
-def test_a_read_only_disk_that_gets_no_metric_is_told_by_storage(machine: Put, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_read_only_disk_that_gets_no_metric_is_told_by_storage(
+    machine: Put, monkeypatch: pytest.MonkeyPatch
+) -> None:
     mounts = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 8:2 / /srv rw - ext4 /dev/sdb1 ro\n"
     disks = Disks(monkeypatch, machine, mounts, {"/": 30}).storage
     disks.read(0)
@@ -117,27 +141,44 @@ def test_a_read_only_disk_that_gets_no_metric_is_told_by_storage(machine: Put, m
     assert str(disks.read(0)["storage"]).startswith("/srv has been read-only")
 
 
-def volume(blocks: int, free: int, available: int, files: int = 0, free_files: int = 0) -> SimpleNamespace:
+def volume(
+    blocks: int, free: int, available: int, files: int = 0, free_files: int = 0
+) -> SimpleNamespace:
     return SimpleNamespace(
-        f_frsize=4096, f_blocks=blocks, f_bfree=free, f_bavail=available, f_files=files, f_ffree=free_files, f_favail=free_files
+        f_frsize=4096,
+        f_blocks=blocks,
+        f_bfree=free,
+        f_bavail=available,
+        f_files=files,
+        f_ffree=free_files,
+        f_favail=free_files,
     )
 
 
 def test_how_full_one_is(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(os, "statvfs", lambda path: volume(100, 70, 60))
-    assert storage.ask("/") == FileSystem("/", 30 * 4096, 90 * 4096, pytest.approx(100 / 3))  # as df: blocks reserved for root are nobody's
+    # As df: blocks reserved for root are nobody's.
+    assert storage.stat_filesystem("/") == FileSystem(
+        "/", 30 * 4096, 90 * 4096, pytest.approx(100 / 3)
+    )
     monkeypatch.setattr(os, "statvfs", lambda path: volume(10, 9, 9, files=50, free_files=1))
-    assert storage.ask("/").percent == 98  # almost out of inodes
+    assert storage.stat_filesystem("/").percent == 98  # almost out of inodes
     (tmp_path / "hosts").touch()
     with pytest.raises(NotADirectoryError):
-        storage.ask(str(tmp_path / "hosts"))
+        storage.stat_filesystem(str(tmp_path / "hosts"))
 
 
 class Disks:
     """File systems that answer with a share in use, or with an error."""
 
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, put: Put, mounts: str, answers: Mapping[str, float | int | OSError]) -> None:
-        monkeypatch.setattr(storage, "ask", self.ask)
+    def __init__(
+        self,
+        monkeypatch: pytest.MonkeyPatch,
+        put: Put,
+        mounts: str,
+        answers: Mapping[str, float | int | OSError],
+    ) -> None:
+        monkeypatch.setattr(storage, "stat_filesystem", self.ask)
         self.answers = answers
         self.storage = Storage(put({"proc/self/mountinfo": mounts, "proc/filesystems": KINDS}))
 
@@ -148,34 +189,52 @@ class Disks:
         return FileSystem(path, 1, 2, answer)
 
 
-def test_a_dead_disk_is_named_and_hides_no_other(monkeypatch: pytest.MonkeyPatch, machine: Put) -> None:
+def test_a_dead_disk_is_named_and_hides_no_other(
+    monkeypatch: pytest.MonkeyPatch, machine: Put
+) -> None:
     dead = OSError(errno.EIO, "Input/output error")
     disks = Disks(monkeypatch, machine, SERVER, {"/": 20.0, "/var": dead, "/media/my disk": 98.0})
-    assert disks.storage.read(0) == {"storage_rootfs": 20, "/var": "Input/output error", "storage_media_my_disk": 98, "storage": 98}
-    assert [each.path for each in disks.storage.systems] == ["/", "/media/my disk"]
+    assert disks.storage.read(0) == {
+        "storage_rootfs": 20,
+        "/var": "Input/output error",
+        "storage_media_my_disk": 98,
+        "storage": 98,
+    }
+    assert [each.path for each in disks.storage.filesystems] == ["/", "/media/my disk"]
 
 
-def test_one_in_a_closed_folder_is_measured_elsewhere_or_told(monkeypatch: pytest.MonkeyPatch, machine: Put) -> None:
+def test_one_in_a_closed_folder_is_measured_elsewhere_or_told(
+    monkeypatch: pytest.MonkeyPatch, machine: Put
+) -> None:
     closed = PermissionError(errno.EACCES, "Permission denied")
-    disks = Disks(monkeypatch, machine, SERVER, {"/": 20.0, "/var": closed, "/srv/bound": 30.0, "/media/my disk": closed})
+    disks = Disks(
+        monkeypatch,
+        machine,
+        SERVER,
+        {"/": 20.0, "/var": closed, "/srv/bound": 30.0, "/media/my disk": closed},
+    )
     found = disks.storage.read(0)
     assert (found["storage"], found["storage_srv_bound"]) == (30, 30)
     assert "/var" not in found
-    assert isinstance(found["/media/my disk"], Closed)
+    assert isinstance(found["/media/my disk"], AccessDenied)
 
 
 def test_a_folder_whose_name_is_no_utf_8_is_measured_too(tmp_path: Path) -> None:
     folder = os.fsencode(tmp_path) + b"/caf\xe9"
     os.mkdir(folder)  # noqa: PTH102
     (tmp_path / "proc/self").mkdir(parents=True)
-    (tmp_path / "proc/self/mountinfo").write_bytes(b"1 1 254:1 / " + folder + b" rw - ext4 /dev/vda rw\n")
+    (tmp_path / "proc/self/mountinfo").write_bytes(
+        b"1 1 254:1 / " + folder + b" rw - ext4 /dev/vda rw\n"
+    )
     (tmp_path / "proc/filesystems").write_text(KINDS)
     found = Storage(tmp_path)
     assert found.read(0)["storage"]
-    assert [each.path for each in found.systems] == [f"{tmp_path}/caf\N{REPLACEMENT CHARACTER}"]
+    assert [each.path for each in found.filesystems] == [f"{tmp_path}/caf\N{REPLACEMENT CHARACTER}"]
 
 
-def test_without_a_list_of_mounts_the_root_counts(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_without_a_list_of_mounts_the_root_counts(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.setattr(os, "statvfs", lambda path: volume(0, 0, 0))  # in memory, without a size
     root = Storage(tmp_path)
     assert root.read(0) == {"storage": 0}
@@ -193,9 +252,13 @@ def test_one_that_hangs_is_waited_for_once(monkeypatch: pytest.MonkeyPatch, mach
             repaired.wait()
         return disks.ask(path)
 
-    monkeypatch.setattr(storage, "ask", ask)
+    monkeypatch.setattr(storage, "stat_filesystem", ask)
     monkeypatch.setattr(disks.storage, "_worker", TimedWorker(0.2))
-    assert disks.storage.read(0) == {"/": "it does not answer within 0.2 s", "storage_var": 30, "storage": 30}
+    assert disks.storage.read(0) == {
+        "/": "it does not answer within 0.2 s",
+        "storage_var": 30,
+        "storage": 30,
+    }
     assert disks.storage.read(0) == {"/": "it does not answer", "storage_var": 30, "storage": 30}
     assert asked == ["/", "/var", "/var"]
     repaired.set()

@@ -15,7 +15,10 @@ Make = Callable[..., Json]
 
 @pytest.fixture
 def make_overview() -> Make:
-    """Makes an overview of so many machines. Of three or more, web-2 is down and web-3 is short of storage."""
+    """Makes an overview of so many machines.
+
+    Of three or more, web-2 is down and web-3 is short of storage.
+    """
 
     def node(number: int, severity: str) -> Json:
         share = float(number % 100)
@@ -28,11 +31,22 @@ def make_overview() -> Make:
             "age_seconds": 3.0,
             "self": number == 1,
             "severity": severity,
-            "values": [[share, max(share - 5, 0.0), share + 5], None, [2e6, 1e6, 4e6], [93.0 if severity == "warn" else 20.0, None, None]],
+            "values": [
+                [share, max(share - 5, 0.0), share + 5],
+                None,
+                [2e6, 1e6, 4e6],
+                [93.0 if severity == "warn" else 20.0, None, None],
+            ],
         }
 
     def notice(number: int, severity: str, text: str, metric: str | None) -> Json:
-        return {"node": f"web-{number}", "severity": severity, "text": text, "since_seconds": 372.0, "metric": metric}
+        return {
+            "node": f"web-{number}",
+            "severity": severity,
+            "text": text,
+            "since_seconds": 372.0,
+            "metric": metric,
+        }
 
     def make(count: int) -> Json:
         worst = [node(2, "bad"), node(3, "warn")] if count > 2 else []
@@ -46,7 +60,12 @@ def make_overview() -> Make:
             "headline": f"{count - len(worst)} of {count} machines are fine",
             "notices": notices[: len(worst)],
             "metrics": [{"name": metric.name, "unit": metric.unit} for metric in BUILT_IN],
-            "nodes": worst + [node(number, "fine") for number in range(1, count + 1) if not worst or number not in (2, 3)],
+            "nodes": worst
+            + [
+                node(number, "fine")
+                for number in range(1, count + 1)
+                if not worst or number not in (2, 3)
+            ],
         }
 
     return make

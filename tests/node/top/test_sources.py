@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import Any, cast
 
 from priomon_node.client import Client
-from priomon_node.top.screen import picture
-from priomon_node.top.sources import Agent, News
-from priomon_node.top.table import View
-from priomon_node.top.terminal import plain
+from priomon_node.display.table import View
+from priomon_node.display.text import plain_text
+from priomon_node.top.screen import render_frame
+from priomon_node.top.sources import AgentSource, Snapshot
 
 
 class Answers:
@@ -18,11 +18,23 @@ class Answers:
     def ask(self, verb: str, path: str, field: str) -> dict[str, Any]:
         if not path.startswith("/v1/history/"):
             return {"nodes": [{"metrics": {}, "self": False}]}
-        return {"times": [0, 100, 200], "metrics": {"cpu": {"mean": [10, None, 33], "low": [0, None, 0], "high": [20, None, 97]}}}
+        return {
+            "times": [0, 100, 200],
+            "metrics": {
+                "cpu": {"mean": [10, None, 33], "low": [0, None, 0], "high": [20, None, 97]}
+            },
+        }
 
 
-def test_the_highest_value_of_a_curve_is_no_mean(make_overview: Callable[[int], dict[str, Any]]) -> None:
-    details = Agent(cast(Client, Answers())).details("web-1", 3)
-    page = picture(News(make_overview(12), details), View(opened=True, chosen=("web-1", "10.0.0.1:7946")), 80, 24)
-    (line,) = [line for line in map(plain, page.lines) if "at most" in line]
+def test_the_highest_value_of_a_curve_is_no_mean(
+    make_overview: Callable[[int], dict[str, Any]],
+) -> None:
+    details = AgentSource(cast(Client, Answers())).details("web-1", 3)
+    page = render_frame(
+        Snapshot(make_overview(12), details),
+        View(opened=True, selected=("web-1", "10.0.0.1:7946")),
+        80,
+        24,
+    )
+    (line,) = [line for line in map(plain_text, page.lines) if "at most" in line]
     assert "at most 97 %" in line

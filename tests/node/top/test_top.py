@@ -1,4 +1,6 @@
-"""`priomon top` as people use it: in a terminal, with an agent that goes and comes back; and without a terminal."""
+"""`priomon top` as people use it: in a terminal, with an agent that goes and comes back; and
+without a terminal.
+"""
 
 from __future__ import annotations
 
@@ -23,14 +25,20 @@ import pytest
 from click.testing import CliRunner
 
 from priomon.command import main
-from priomon_node.client import Client, SilentError
-from priomon_node.top.sources import Agent, Nearest
-from tests.node.test_cli_ask import Service, run
+from priomon_node.client import Client, UnreachableError
+from priomon_node.top.sources import AgentOrThisMachine, AgentSource
+from tests.node.cli.test_client_commands import Service, run
 from tests.until import PATIENCE, until
 
-IN_TERMINAL = "import fcntl, os, sys, termios; os.setsid(); fcntl.ioctl(0, termios.TIOCSCTTY, 0); os.execvp(sys.argv[1], sys.argv[1:])"
+IN_TERMINAL = (
+    "import fcntl, os, sys, termios; os.setsid(); fcntl.ioctl(0, termios.TIOCSCTTY, 0); "
+    "os.execvp(sys.argv[1], sys.argv[1:])"
+)
 TOP = [sys.executable, "-m", "priomon", "top"]
-CRASH = "import sys; from priomon_node.top.terminal import taken\nwith taken(0, 1) as screen: screen.wait(); raise ValueError('a bug')"
+CRASH = (
+    "import sys; from priomon_node.display.text import taken\nwith taken(0, 1) as screen: "
+    "screen.wait(); raise ValueError('a bug')"
+)
 Make = Callable[[int], dict[str, Any]]
 
 
@@ -61,7 +69,10 @@ class Terminal:
     @property
     def text(self) -> list[str]:
         while select.select([self._master], [], [], 0)[0]:
-            self._stream.feed(os.read(self._master, 65536).replace(b"\x1b[?1049l", b"\x1b[2J\x1b[H"))  # pyte has only one screen
+            # Pyte has only one screen.
+            self._stream.feed(
+                os.read(self._master, 65536).replace(b"\x1b[?1049l", b"\x1b[2J\x1b[H")
+            )
         return [line.rstrip() for line in self._screen.display]
 
     def shows(self, text: str) -> list[str]:
@@ -100,7 +111,11 @@ def agent(overview: dict[str, Any], port: int = 0) -> Iterator[int]:
         def do_GET(self) -> None:
             self.send_response(200 if self.path == "/v1/overview" else 404)
             self.end_headers()
-            self.wfile.write(json.dumps(overview if self.path == "/v1/overview" else {"error": "Not Found"}).encode())
+            self.wfile.write(
+                json.dumps(
+                    overview if self.path == "/v1/overview" else {"error": "Not Found"}
+                ).encode()
+            )
 
         def log_message(self, *_: object) -> None:
             pass
@@ -116,7 +131,10 @@ def agent(overview: dict[str, Any], port: int = 0) -> Iterator[int]:
 def test_the_screen_lives_with_its_shell_and_its_agent(terminal: Open, make_overview: Make) -> None:
     overview = make_overview(200)
     with agent(overview) as port:
-        shell = 'set -m; "$@"; echo stopped; read typed; test "$typed" = "a line" && fg; echo "ended $?"'
+        shell = (
+            'set -m; "$@"; echo stopped; read typed; test "$typed" = "a line" && fg; '
+            'echo "ended $?"'
+        )
         screen = terminal("sh", "-c", shell, "sh", *TOP, PRIOMON_URL=f"http://127.0.0.1:{port}")
         screen.shows("198 of 200 machines are fine")
         assert screen.text[-1].endswith("1 to 17 of 200")
@@ -139,7 +157,9 @@ def test_the_screen_lives_with_its_shell_and_its_agent(terminal: Open, make_over
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, None])
-def test_whatever_ends_the_program_leaves_the_terminal_as_it_was(terminal: Open, number: signal.Signals | None) -> None:
+def test_whatever_ends_the_program_leaves_the_terminal_as_it_was(
+    terminal: Open, number: signal.Signals | None
+) -> None:
     screen = terminal(sys.executable, "-c", CRASH)
     until(lambda: termios.tcgetattr(screen.end) != screen.modes)
     if number is None:
@@ -169,15 +189,15 @@ def test_priomon_alone_shows_this_machine_where_no_agent_runs() -> None:
 def test_priomon_alone_goes_on_with_the_agent_that_answers_first() -> None:
     answers: list[dict[str, Any] | None] = [None, {"headline": "All is well"}, None]
 
-    class Asked(Agent):
+    class Asked(AgentSource):
         def overview(self) -> dict[str, Any]:
             if (answer := answers.pop(0)) is None:
-                raise SilentError("no agent answers")
+                raise UnreachableError("no agent answers")
             return answer
 
-    source = Nearest(Asked(Client("http://127.0.0.1:1")))
+    source = AgentOrThisMachine(Asked(Client("http://127.0.0.1:1")))
     assert source.overview()["headline"].startswith("This machine")
     assert source.details("here", 10).disks
     assert source.overview()["headline"] == "All is well"
-    with pytest.raises(SilentError):
+    with pytest.raises(UnreachableError):
         source.overview()

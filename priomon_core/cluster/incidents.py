@@ -1,0 +1,324 @@
+"""Incidents, and the cluster's shared record of the notifications that were sent about them.
+
+An *incident* is a rule and a subject, such as disk_full on the file system /srv of the machine
+db-1. Its `key` names it on all nodes.
+
+An *audience* is a group of channels: those configured on single machines, or those of the whole
+cluster. Each audience has its own record of each incident. The record says whether the audience was
+told that the incident fires, how often it has fired lately, and the severity and start time of the
+first notification. Later notifications repeat these, whichever node sends them.
+
+Before a node sends a resolution, it announces that in a second entry and leaves the record
+unchanged. So a node that turns out to be cut off has written nothing that contradicts the others
+when it returns.
+
+notifier.py decides which node sends a notification, and outages.py decides which nodes are down.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from enum import StrEnum
+from functools import lru_cache
+from hashlib import blake2b
+from typing import NamedTuple, Protocol
+
+from priomon_core.config import SECOND
+from priomon_core.identity import truncate_utf8
+from priomon_core.messages import State
+from priomon_core.node import GossipNode
+from priomon_core.shared.entry import Entry
+from priomon_core.shared.stores import Stores
+
+DOWN = "down"  # the rule for a node that is dead or does not come back
+CUT_OFF = "cut-off"  # the incident of a node that sees no majority; its key names no node
+MACHINES, CLUSTER = "", "cluster "  # the audiences
+MACHINE, FILESYSTEM = "machine", "filesystem"  # kinds of subjects
+
+MAX_SUBJECT_BYTES = 80  # of a subject's name in a key
+# Lifetime of a resolved incident's record; that of an open one is permanent.
+RESOLVED_TTL_NS = 7 * 24 * 3600 * SECOND
+ANNOUNCEMENT_TTL_NS = 60 * SECOND  # lifetime of the announcement of a resolution
+# An incident that stays resolved for this long no longer counts as flapping.
+FLAP_WINDOW_NS = 24 * 3600 * SECOND
+# A node that has been suspected for this long is no longer shown as fine.
+SUSPECT_GRACE_NS = 5 * SECOND
+
+
+class HasStores(Protocol):
+    """A node, or anything else that gives access to its stores."""
+
+    @property
+    def stores(self) -> Stores: ...
+
+
+class Subject(NamedTuple):
+    """The thing that an incident is about: the machine `node` itself, or the part of it that has
+    this `kind` and `name`.
+    """
+
+    node: str
+    kind: str = MACHINE
+    name: str = ""
+
+    @classmethod
+    def part(cls, node: str, kind: str, name: str) -> Subject:
+        """Return a part of a machine.
+
+        A name that cannot be used in a key is shortened and made unique with a hash.
+        """
+        if name.isprintable() and len(_escape(name).encode()) <= MAX_SUBJECT_BYTES:
+            return cls(node, kind, name)
+        suffix = "~" + blake2b(name.encode(errors="backslashreplace"), digest_size=4).hexdigest()
+        prefix = truncate_utf8(
+            "".join(character if character.isprintable() else "?" for character in name),
+            MAX_SUBJECT_BYTES,
+        )
+        while len(_escape(prefix + suffix).encode()) > MAX_SUBJECT_BYTES:
+            prefix = prefix[:-1]
+        return cls(node, kind, prefix + suffix)
+
+
+class Incident(NamedTuple):
+    """A rule, by its name, and a subject."""
+
+    rule: str
+    subject: Subject
+
+    @property
+    def key(self) -> str:
+        """The name of the incident: "RULE NODE" for a machine, as in all releases, and
+        "RULE:KIND:NAME NODE" for a part of one.
+        """
+        node, kind, name = self.subject
+        if kind == MACHINE:
+            return f"{self.rule} {node}".removesuffix(" ")
+        return f"{self.rule}:{kind}:{_escape(name)} {node}"
+
+    @classmethod
+    def parse(cls, key: str) -> Incident:
+        """Return the incident that has this key."""
+        head, _, node = key.partition(" ")
+        rule, _, part = head.partition(":")
+        if not part:
+            return cls(rule, Subject(node))
+        kind, _, name = part.partition(":")
+        return cls(rule, Subject(node, kind, name.replace("%20", " ").replace("%25", "%")))
+
+
+def _escape(name: str) -> str:
+    return name.replace("%", "%25").replace(" ", "%20")
+
+
+def rule_of(incident: str) -> str:
+    """Return the rule in an incident's key."""
+    return incident.partition(" ")[0].partition(":")[0]
+
+
+class RecordState(StrEnum):
+    """What an audience knows about an incident."""
+
+    FIRING = "firing"  # it fires, and the writer of the record will send the resolution
+    UNOWNED = "handed-on"  # it fires, and any node may send the resolution
+    RESOLVED = "over"  # it was resolved, or never sent
+    # The writer of the record is sending a notification, or died while doing so.
+    UNCERTAIN = "unsure"
+
+    @classmethod
+    def _missing_(cls, value: object) -> RecordState:
+        return cls.UNCERTAIN  # a later release may write other states
+
+    @property
+    def is_firing(self) -> bool:
+        """Whether the audience certainly believes that the incident fires."""
+        return self in (RecordState.FIRING, RecordState.UNOWNED)
+
+
+class AlertDetails(NamedTuple):
+    """The severity and start time (Unix seconds) in an incident's first notification, and the node
+    if the key does not name one.
+    """
+
+    severity: str
+    since: int
+    node: str = ""
+
+
+class IncidentRecord(NamedTuple):
+    """The content of a record: its state, how many `times` the incident has fired lately, and what
+    the first notification `said`.
+    """
+
+    state: RecordState = RecordState.RESOLVED
+    times: int = 0
+    details: AlertDetails | None = None
+
+
+def parse_record(note: Entry | None) -> IncidentRecord:
+    """Return the content of a record."""
+    if note is None:
+        return IncidentRecord()
+    return _parse(note.text)
+
+
+@lru_cache(maxsize=4096)  # the same records are read every second
+def _parse(text: str) -> IncidentRecord:
+    state, times, severity, since, node = [*text.split(" ", 4), "", "", "", ""][:5]
+    said = AlertDetails(severity, int(since), node) if severity and since.isdecimal() else None
+    return IncidentRecord(RecordState(state), int(times) if times.isdecimal() else 0, said)
+
+
+def record_age(note: Entry) -> int:
+    """Return the time since a record was written (ns)."""
+    return note.age * SECOND
+
+
+def open_incidents(node: HasStores, now: int) -> dict[str, Entry]:
+    """Return the records of the incidents that are open for either audience, by incident."""
+    return NotificationLog(node, CLUSTER).open(now) | NotificationLog(node, MACHINES).open(now)
+
+
+class NotificationLog:
+    """The records of one audience. Incidents are given by their keys."""
+
+    def __init__(self, node: HasStores, audience: str = MACHINES) -> None:
+        self._store = node.stores.incidents
+        self._record_prefix = audience + "told"
+        self._ending_prefix = audience + "ending"
+
+    def open(self, now: int) -> dict[str, Entry]:
+        """Return the records of the incidents that the audience may believe to fire."""
+        start = len(self._record_prefix) + 1
+        return {
+            note.key[start:]: note
+            for note in self._store.find(self._record_prefix, now)
+            if parse_record(note).state != RecordState.RESOLVED
+        }
+
+    def get(self, incident: str, now: int) -> IncidentRecord:
+        """Return what the audience knows about an incident."""
+        return parse_record(self._record(incident, now))
+
+    def record(
+        self,
+        incidents: Mapping[str, RecordState],
+        now: int,
+        said: Mapping[str, AlertDetails] | None = None,
+    ) -> None:
+        """Record the new states of some incidents, and what the notifications about them `said`."""
+        open_texts: dict[str, str] = {}
+        resolved_texts: dict[str, str] = {}
+        for incident, known in incidents.items():
+            record = self._record(incident, now)
+            before = parse_record(record)
+            times = before.times
+            if (
+                record is not None
+                and before.state == RecordState.RESOLVED
+                and record_age(record) >= FLAP_WINDOW_NS
+            ):
+                times = 0
+            if known == RecordState.FIRING and not before.state.is_firing:
+                times += 1
+            first = (said or {}).get(incident, before.details)
+            if known == RecordState.RESOLVED:
+                first = None
+            elif first is not None and before.details is not None:
+                # Only the severity can change later.
+                first = before.details._replace(severity=first.severity)
+            texts = resolved_texts if known == RecordState.RESOLVED else open_texts
+            texts[_entry_key(self._record_prefix, incident)] = " ".join(
+                [known, str(times), *map(str, first or ())]
+            ).rstrip()
+        self._store.put(resolved_texts, now, RESOLVED_TTL_NS)
+        self._store.put(open_texts, now, None)
+
+    def take_over(self, incidents: Iterable[str], known: RecordState, now: int) -> None:
+        """Change the state of some records and become their writer.
+
+        Their age stays the same, because nothing was sent.
+        """
+        texts_by_age: dict[int, dict[str, str]] = {}
+        for incident in incidents:
+            if (record := self._record(incident, now)) is not None:
+                texts_by_age.setdefault(record.age, {})[record.key] = (
+                    f"{known} {record.text.partition(' ')[2]}".rstrip()
+                )
+        for seconds, texts in texts_by_age.items():
+            self._store.put(
+                texts, now, RESOLVED_TTL_NS if known == RecordState.RESOLVED else None, age=seconds
+            )
+
+    def announce_resolution(self, incidents: Iterable[str], now: int) -> None:
+        """Announce that this node is about to send the resolutions of some incidents."""
+        self._store.put(
+            {_entry_key(self._ending_prefix, incident): "soon" for incident in incidents},
+            now,
+            ANNOUNCEMENT_TTL_NS,
+        )
+
+    def announcer_of(self, incident: str, now: int) -> int | None:
+        """Return the key of the node that announced an incident's resolution, or None if none did
+        since the record was written.
+        """
+        ending = self._store.get(_entry_key(self._ending_prefix, incident), now)
+        if ending is None:
+            return None
+        record = self._record(incident, now)
+        if record is not None and record.counter > ending.counter:
+            return None
+        return ending.writer
+
+    def withdraw(self, incidents: str | Iterable[str], now: int) -> None:
+        """Take back the announced resolution of one incident or several."""
+        if isinstance(incidents, str):
+            incidents = [incidents]
+        self._store.remove(
+            [_entry_key(self._ending_prefix, incident) for incident in incidents], now
+        )
+
+    def last_sender(self, now: int) -> int | None:
+        """Return the key of the node that sent the latest notification, or None if there was none."""
+        records = self._store.find(self._record_prefix, now)
+        sent = [
+            (note.counter, note.writer)
+            for note in records
+            if parse_record(note).state in (RecordState.FIRING, RecordState.RESOLVED)
+        ]
+        return max(sent)[1] if sent else None
+
+    def _record(self, incident: str, now: int) -> Entry | None:
+        return self._store.get(_entry_key(self._record_prefix, incident), now)
+
+
+def _entry_key(prefix: str, incident: str) -> str:
+    """Return the key of an incident's entry.
+
+    Releases before 0.3 read every entry that begins with the prefix and a space, and they know only
+    incidents of whole machines. A colon instead of the space hides the other incidents from them.
+    """
+    is_whole_machine = ":" not in incident.partition(" ")[0]
+    separator = " " if is_whole_machine else ":"
+    return prefix + separator + incident
+
+
+def live_keys(node: GossipNode) -> list[int]:
+    """Return the keys of the nodes that `node` neither suspects nor considers gone, including its
+    own.
+    """
+    replica, watch = node.replica, node.detection
+    keys = [
+        key
+        for key, version in zip(replica.values.keys, replica.present(), strict=True)
+        if version or key == replica.key
+    ]
+    if watch is None or not watch.membership.has_unhealthy:
+        return keys
+    return [key for key in keys if watch.membership.state(key) == State.ALIVE]
+
+
+def is_missed(state: State, since: int, now: int) -> bool:
+    """Return whether a member that has been in `state` since `since` (ns) should no longer be shown
+    as fine.
+    """
+    return state >= State.DEAD or (state == State.SUSPECT and now - since >= SUSPECT_GRACE_NS)

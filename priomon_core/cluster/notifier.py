@@ -1,0 +1,500 @@
+"""Decides which node sends which notification, by comparing what is true now with what was sent.
+
+Every node has an *opinion* of each incident: it fires, it does not, or the node cannot tell. If the
+opinion differs from the incident's record (incidents.py), one node has to send a notification, and
+another one if that fails. No step depends on a node having seen the change happen.
+
+1. *Rank.* The node that sent the last notification comes first, because its channels work. The
+   others follow by the distance of their keys from a hash of the rule. The first acts at once, the
+   second after one `RANK_STEP_NS`, the next two after two, the next four after three. A node that
+   doubts its own health waits longer.
+2. *Lease.* The node takes a lease on the rule, which expires within seconds unless it is renewed.
+   All others wait. If two nodes take the lease at once, the newer entry wins, and after
+   `SETTLE_TIME_NS` both know the winner.
+3. *Send.* The node records that it is sending, sends, and records the result. If sending fails, it
+   gives up the lease, and if it dies, the lease expires. Either way the next node follows. While it
+   lives, the others leave these incidents to it, even if they missed its lease.
+
+So a notification is sent twice only if its sender dies or is cut off after sending and before
+another node has the record. Before a node reports that nodes are down or back, a majority must
+confirm that it is not cut off itself (outages.py).
+
+*Resolutions.* A resolution is sent after the condition has been clear for `RESOLVE_DELAY_NS`. The
+delay doubles each time the incident comes back, which prevents storms. The sender announces a
+resolution before the roll call. If it then disappears and the incident fires again, the others know
+that users may believe it resolved, and notify them again.
+
+*Owners.* The node that sent a notification owns the incident and sends its resolution. This keeps
+nodes with different rules from contradicting each other. If the owner disappears, as in every
+restart, a node that still sees the condition adopts the incident. If none does within a grace
+period, any node may resolve it.
+
+*Batching.* All changes of one rule go out in one message, so a failed switch causes one list
+instead of twenty messages. Resolutions wait for each other without a lease, which would keep other
+nodes from reporting new incidents.
+
+*Reminders.* A node that is down is reported again once a day, and once when the outage gets worse:
+first its agent died, now the machine.
+
+There is no elected leader, because consensus needs fixed members and stored votes. Nor does each
+rank simply wait a fixed time, as in Alertmanager: a message that takes longer than that would be
+sent twice.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Container, Mapping, Sequence
+from hashlib import blake2b
+from typing import NamedTuple
+
+from priomon_core.cluster.incidents import (
+    CUT_OFF,
+    DOWN,
+    MACHINES,
+    AlertDetails,
+    NotificationLog,
+    RecordState,
+    live_keys,
+    parse_record,
+    record_age,
+    rule_of,
+)
+from priomon_core.cluster.outages import MAX_PINGED, Outages
+from priomon_core.config import SECOND
+from priomon_core.identity import KEY_BYTES
+from priomon_core.node import GossipNode
+from priomon_core.shared.entry import Entry
+
+Change = tuple[str, bool]  # an incident's key, and whether it fires
+
+STARTUP_DELAY_NS = 10 * SECOND  # a node that has just started may not have the latest records
+RANK_STEP_NS = 2 * SECOND  # longer than a lease takes to reach all nodes
+LEASE_PREFIX = "telling "
+LEASE_TIME_NS = 4 * SECOND
+LEASE_RENEWAL_SECONDS = 2  # before it expires
+SETTLE_TIME_NS = SECOND // 2  # minimum age of a lease and of an opinion
+PING_TIME_NS = 3 * SETTLE_TIME_NS  # how long a node must ignore pings before it is reported as down
+PING_TIMEOUT_NS = 6 * SECOND  # how long resolutions wait for all returned nodes to answer
+SEND_TIMEOUT_NS = 60 * SECOND
+RETRY_DELAY_NS = 30 * SECOND  # after this node failed to send
+REMINDER_INTERVAL_NS = 24 * 3600 * SECOND
+
+BATCH_WAIT_NS = 3 * SECOND  # how long a new incident waits for undecided ones of its rule
+# The same for a resolution, and for new incidents in a mass failure.
+MAX_BATCH_WAIT_NS = 20 * SECOND
+MASS_FAILURE = 10  # new and undecided incidents of one rule
+
+RESOLVE_DELAY_NS = 60 * SECOND
+MAX_DOUBLINGS = 5  # of RESOLVE_DELAY: 32 minutes
+RESOLVE_WINDOW_NS = 60 * SECOND  # resolutions that fall due within this time share a message
+
+# After the owner disappeared; long enough for a minority to notice that it is one.
+ADOPTION_DELAY_NS = 15 * SECOND
+GRACE_PERIOD_NS = 60 * SECOND  # for adoption, before an incident without an owner is resolved
+# The same for a node that never saw the incident fire, and so may lack the owner's rule.
+LONG_GRACE_PERIOD_NS = 300 * SECOND
+
+
+class Difference(NamedTuple):
+    """A notification that is due at `at` (ns): the incident fires, or it is resolved.
+
+    `is_own` means that this node owns the incident. `is_noted` is False for a resolution that this
+    node has not announced yet.
+    """
+
+    incident: str
+    firing: bool
+    at: int
+    is_own: bool
+    is_announced: bool
+
+
+class RuleState:
+    """A node's progress in sending the notifications of one rule. All times are in ns."""
+
+    def __init__(self) -> None:
+        self.other_lease_at = 0  # when another node last held the lease
+        self.other_holder = 0  # that node's key
+        self.held_back_at = 0  # when resolutions last waited for each other
+        self.leased_at = 0
+        self.announced_at = 0  # when this node last announced a resolution
+        self.failed_at = -RETRY_DELAY_NS
+        self.sending_since = 0
+        self.sending: dict[str, bool] = {}
+
+
+class Notifier:
+    """Decides what `node` has to send to an `audience`.
+
+    Call `due` and `adopt` about once a second, also while a message is being sent.
+    """
+
+    def __init__(self, node: GossipNode, outages: Outages, audience: str = MACHINES) -> None:
+        self._node = node
+        self._leases = node.stores.leases
+        self._lease_prefix = audience + LEASE_PREFIX
+        self.log = NotificationLog(node, audience)
+        self._outages = outages
+        self._started: int | None = None
+        self._rules: dict[str, RuleState] = {}
+        # When this node's opinion began to differ from the record.
+        self._differs_since: dict[Change, int] = {}
+        self._ownerless_since: dict[str, int] = {}  # by incident
+        self._adoptable_since: int | None = None
+
+    def due_changes(
+        self,
+        opinions: Mapping[str, bool | None],
+        now: int,
+        worse: Container[str] = (),
+        unwitnessed: Container[str] = (),
+    ) -> list[Change]:
+        """Return the changes that this node has to send now. The caller must report each of them to
+        `mark_sent` or `mark_failed`.
+
+        An opinion is True if the incident fires and False if it does not. It is None or missing if
+        the node cannot tell. `worse` has the incidents that are more severe than reported, and
+        `unwitnessed` those that this node never saw fire. Raises `SettingError` if an incident's
+        key is too long to record.
+        """
+        if self._started is None:
+            self._started = now
+        if now - self._started < STARTUP_DELAY_NS:
+            return []
+        for state in self._rules.values():
+            if state.sending and now - state.sending_since > SEND_TIMEOUT_NS:
+                self.mark_failed(list(state.sending.items()), now)
+
+        by_rule: dict[str, list[Difference]] = {
+            rule: [] for rule, state in self._rules.items() if state.sending
+        }
+        for difference in self._differences(opinions, now, worse, unwitnessed):
+            by_rule.setdefault(rule_of(difference.incident), []).append(difference)
+        if not by_rule:
+            return []
+        undecided = Counter(
+            rule_of(incident) for incident, opinion in opinions.items() if opinion is None
+        )
+        changes: list[Change] = []
+        for rule, differences in by_rule.items():
+            changes += self._advance(rule, differences, undecided[rule], now)
+        return changes
+
+    def mark_sent(
+        self, changes: Collection[Change], now: int, said: Mapping[str, AlertDetails] | None = None
+    ) -> None:
+        """Record that these changes were sent, and what the message `said` about each incident."""
+        self._finish(changes, now)
+        self.log.record(
+            {
+                incident: RecordState.FIRING if firing else RecordState.RESOLVED
+                for incident, firing in changes
+            },
+            now,
+            said,
+        )
+
+    def mark_failed(self, changes: Collection[Change], now: int) -> None:
+        """Record that these changes could not be sent, and let another node try."""
+        self._finish(changes, now)
+        reminders = {
+            incident for incident, firing in changes if firing and self._was_sent(incident, now)
+        }
+        self.log.take_over(reminders, RecordState.UNOWNED, now)
+        others = {
+            incident: RecordState.RESOLVED if firing else RecordState.UNOWNED
+            for incident, firing in changes
+            if incident not in reminders
+        }
+        self.log.record(others, now)
+        rules = {rule_of(incident) for incident, _ in changes}
+        for rule in rules:
+            self._rules[rule].failed_at = now
+        self._leases.remove([self._lease_prefix + rule for rule in rules], now)
+
+    def adopt(self, active: Container[str], now: int) -> None:
+        """Become the owner of the `active` incidents whose owner has disappeared, unless a node of
+        a higher rank does so first.
+        """
+        records = {
+            incident: note for incident, note in self.log.open(now).items() if incident in active
+        }
+        alive = set(live_keys(self._node)) if records else set()
+        orphans = [
+            incident
+            for incident, note in records.items()
+            # Adoption would hide the announcement.
+            if _is_orphan(note, alive) and self.log.announcer_of(incident, now) is None
+        ]
+        if not orphans or self._outages.lacks_majority:
+            self._adoptable_since = None
+        elif self._adoptable_since is None:
+            self._adoptable_since = now
+        elif (
+            now - self._adoptable_since
+            >= ADOPTION_DELAY_NS
+            + RANK_STEP_NS * self._rank(rule_of(orphans[0]), None, now).bit_length()
+        ):
+            self.log.take_over(orphans, RecordState.FIRING, now)
+            self._adoptable_since = None
+
+    def owned(self, now: int) -> list[str]:
+        """Return the open incidents that this node owns."""
+        own = self._node.replica.key
+        records = self.log.open(now).items()
+        return [
+            incident
+            for incident, note in records
+            if note.writer == own and parse_record(note).state == RecordState.FIRING
+        ]
+
+    def release(self, now: int) -> None:
+        """Give up all incidents that this node owns, because it has no channel to send their
+        resolutions through.
+        """
+        self.log.take_over(self.owned(now), RecordState.UNOWNED, now)
+
+    def adopt_all(self, now: int) -> list[str]:
+        """Adopt all incidents without an owner, whether they fire or not, and return those that
+        this node owns.
+        """
+        self.adopt(self.log.open(now), now)
+        return self.owned(now)
+
+    def _was_sent(self, incident: str, now: int) -> bool:
+        return self.log.get(incident, now).state.is_firing
+
+    def _finish(self, changes: Collection[Change], now: int) -> None:
+        for incident, _ in changes:
+            state = self._rules[rule_of(incident)]
+            state.sending.pop(incident, None)
+            # The lease is still valid for the next message, but that needs its own roll call.
+            state.leased_at = now
+
+    def _differences(
+        self,
+        opinions: Mapping[str, bool | None],
+        now: int,
+        worse: Container[str],
+        unwitnessed: Container[str],
+    ) -> list[Difference]:
+        """Return the notifications that are due now or later, except those that another node is
+        responsible for.
+        """
+        own, records = self._node.replica.key, self.log.open(now)
+        alive = set(live_keys(self._node)) if records else set()
+        self._ownerless_since = {
+            incident: self._ownerless_since.get(incident, now)
+            for incident, note in records.items()
+            if note.writer not in alive
+        }
+        differs_since: dict[Change, int] = {}
+        differences, withdrawn = [], []
+        for incident, firing in opinions.items():
+            record = records.get(incident)
+            known, times, _ = parse_record(record)
+            if firing is None or (known == RecordState.RESOLVED and not firing):
+                continue
+            announcer = self.log.announcer_of(incident, now)
+            if firing and announcer == own:
+                withdrawn.append(incident)
+            elif firing and announcer is not None and announcer not in alive:
+                # It may have sent the resolution before it disappeared.
+                known = RecordState.UNCERTAIN
+            if firing and known.is_firing and not _needs_reminder(incident, record, worse):
+                continue
+
+            at = differs_since[incident, firing] = self._differs_since.get((incident, firing), now)
+            if not firing:
+                at += RESOLVE_DELAY_NS << min(max(times - 1, 0), MAX_DOUBLINGS)
+                at = max(at, self._end_of_grace(incident, known, unwitnessed))
+            owner = _owner(record, known)
+            if owner is None or owner == own or owner not in alive:
+                differences.append(
+                    Difference(incident, firing, at, owner == own, firing or announcer == own)
+                )
+        self._differs_since = differs_since
+        if withdrawn:
+            self.log.withdraw(withdrawn, now)
+        return differences
+
+    def _end_of_grace(self, incident: str, known: RecordState, unwitnessed: Container[str]) -> int:
+        """Return the time (ns) until which another node may still adopt an incident that this node
+        considers resolved.
+        """
+        since = self._ownerless_since.get(incident)
+        if since is None or known != RecordState.FIRING:
+            return 0
+        if incident in unwitnessed:
+            return since + LONG_GRACE_PERIOD_NS
+        if rule_of(incident) in (DOWN, CUT_OFF):  # no threshold is involved, so the nodes agree
+            return 0
+        return since + GRACE_PERIOD_NS
+
+    def _advance(
+        self, rule: str, differences: Sequence[Difference], undecided: int, now: int
+    ) -> list[Change]:
+        """Take the next step towards sending the notifications of one rule.
+
+        Return the changes once they can be sent.
+        """
+        state = self._rules.setdefault(rule, RuleState())
+        due = [each for each in differences if each.at <= now]
+        if _resolutions_wait([each for each in differences if not each.firing], undecided, now):
+            # An announcement that is not followed by its resolution would only cause doubt.
+            due = [each for each in due if each.firing]
+            if not due:
+                state.held_back_at = now
+        if not due and not state.sending:
+            return []
+        if not self._hold_lease(rule, state, due, now) or state.sending:
+            return []
+
+        if unannounced := [each.incident for each in due if not each.is_announced]:
+            interrupted = [
+                incident
+                for incident in unannounced
+                if self.log.announcer_of(incident, now) is not None
+            ]
+            # A node that has gone began to resolve these.
+            self.log.record(dict.fromkeys(interrupted, RecordState.UNCERTAIN), now)
+            self.log.announce_resolution(unannounced, now)
+            state.announced_at = now
+
+        is_ready = self._is_ready(rule, state, due, now) and not _new_incidents_wait(
+            due, undecided, now
+        )
+        # Nodes that are back are pinged ahead of time, so that all their answers are in when the
+        # message is ready.
+        pinged = [each for each in due if is_ready or not each.firing]
+        # Hundreds of nodes are pinged in turns.
+        extra_time = 2 * SECOND * (len(pinged) // MAX_PINGED)
+        oldest_answer = max(state.leased_at, now - BATCH_WAIT_NS - extra_time)
+        verified = self._outages.verify(
+            {each.incident: (each.firing, max(oldest_answer, each.at)) for each in pinged}
+        )
+        if not is_ready:
+            return []
+        settled = [each for each in due if each.is_announced and now - each.at >= SETTLE_TIME_NS]
+        changes = {each.incident: each.firing for each in settled if each.incident in verified}
+        only_resolutions = not any(each.firing for each in due)
+        if (
+            only_resolutions
+            and len(changes) < len(due)
+            and now < state.leased_at + PING_TIMEOUT_NS + extra_time
+        ):
+            return []
+
+        news = [
+            incident
+            for incident, firing in changes.items()
+            if not (firing and self._was_sent(incident, now))
+        ]
+        self.log.record(dict.fromkeys(news, RecordState.UNCERTAIN), now)
+        state.sending, state.sending_since = changes, now
+        return list(changes.items())
+
+    def _hold_lease(self, rule: str, state: RuleState, due: Sequence[Difference], now: int) -> bool:
+        """Take or renew the lease on a rule if it is this node's turn.
+
+        Return whether this node holds it.
+        """
+        lease = self._leases.get(self._lease_prefix + rule, now)
+        if lease is not None and lease.writer != self._node.replica.key:
+            state.other_lease_at, state.other_holder = now, lease.writer
+            return False
+        if lease is None and not state.sending:
+            first = min(each.at for each in due)
+            failed_holder = state.other_holder if state.other_lease_at > first else None
+            rank = 0 if any(each.is_own for each in due) else self._rank(rule, failed_holder, now)
+            waiting_since = max(
+                first, state.held_back_at, state.other_lease_at, state.failed_at + RETRY_DELAY_NS
+            )
+            if now - waiting_since < RANK_STEP_NS * (rank.bit_length() + self._self_doubt()):
+                return False
+            state.leased_at = now
+        if lease is None or lease.life <= LEASE_RENEWAL_SECONDS:
+            self._leases.put({self._lease_prefix + rule: "claimed"}, now, LEASE_TIME_NS)
+        return True
+
+    def _is_ready(self, rule: str, state: RuleState, due: Sequence[Difference], now: int) -> bool:
+        """Return whether the lease has settled, pings had time to return and, for outages, a
+        majority has answered the roll call.
+        """
+        first, last = min(each.at for each in due), max(each.at for each in due)
+        roll_call_began = max(
+            state.leased_at, state.announced_at, min(last, state.leased_at + BATCH_WAIT_NS)
+        )
+        if rule == DOWN and not self._outages.confirm_majority(roll_call_began, now):
+            return False
+        return now >= max(
+            min(last + PING_TIME_NS, first + BATCH_WAIT_NS), state.leased_at + SETTLE_TIME_NS
+        )
+
+    def _rank(self, rule: str, skipped: int | None, now: int) -> int:
+        """Return how many living nodes, apart from `skipped`, come before this one."""
+        position = int.from_bytes(blake2b(rule.encode(), digest_size=KEY_BYTES).digest(), "big")
+        last_sender, own = self.log.last_sender(now), self._node.replica.key
+        own_order = own != last_sender, own ^ position
+        return sum(
+            (key != last_sender, key ^ position) < own_order
+            for key in live_keys(self._node)
+            if key != skipped
+        )
+
+    def _self_doubt(self) -> int:
+        """Return the failure detector's score for this node's own health, which rises when the node
+        is cut off.
+        """
+        return 0 if self._node.detection is None else self._node.detection.awareness.score
+
+
+def _is_orphan(record: Entry, alive: Container[int]) -> bool:
+    known = parse_record(record).state
+    return known == RecordState.UNOWNED or (
+        known == RecordState.FIRING and record.writer not in alive
+    )
+
+
+def _owner(record: Entry | None, known: RecordState) -> int | None:
+    """Return the key of the node that will send an incident's resolution, or that is sending a
+    notification about it now.
+    """
+    if record is not None and (
+        known == RecordState.FIRING
+        or (known == RecordState.UNCERTAIN and record_age(record) <= SEND_TIMEOUT_NS)
+    ):
+        return record.writer
+    return None
+
+
+def _needs_reminder(incident: str, record: Entry | None, worse: Container[str]) -> bool:
+    return (
+        record is not None
+        and rule_of(incident) == DOWN
+        and (record_age(record) >= REMINDER_INTERVAL_NS or incident in worse)
+    )
+
+
+def _resolutions_wait(resolutions: Sequence[Difference], undecided: int, now: int) -> bool:
+    """Return whether resolutions are due but should wait, because more of their rule may follow
+    soon.
+    """
+    first = min((each.at for each in resolutions), default=None)
+    if first is None or first > now:
+        return False
+    if undecided and now < first + MAX_BATCH_WAIT_NS:
+        return True
+    return any(now < each.at <= first + RESOLVE_WINDOW_NS for each in resolutions)
+
+
+def _new_incidents_wait(due: Sequence[Difference], undecided: int, now: int) -> bool:
+    """Return whether new incidents should wait, because more of their rule are likely to follow."""
+    times = [each.at for each in due if each.firing]
+    if not times:
+        return False
+    if len(times) + undecided >= MASS_FAILURE:
+        is_growing = undecided > 0 or now < max(times) + BATCH_WAIT_NS
+        return is_growing and now < min(times) + MAX_BATCH_WAIT_NS
+    return undecided > 0 and now < min(times) + BATCH_WAIT_NS

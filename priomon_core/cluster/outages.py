@@ -1,0 +1,268 @@
+"""Decides which nodes are down, and whether this node is in a position to say so.
+
+A node that is cut off sees all others as dead. So only a node that sees a majority reports others
+as down; any other node reports that it is cut off. Nodes that left cleanly do not count towards the
+majority. A dead node counts for `SETTLED_PERIODS`, and longer while this node sees no majority. A
+cluster can therefore lose more than half of its nodes one after the other.
+
+Suspected nodes count as not seen. But a node that has just been cut off declares some nodes dead
+before it suspects all the others, so the failure detector alone is not enough: in 1 of 40 simulated
+clusters the minority raised an alert. Before a notification is sent, a majority has to answer a
+*roll call* (`Outages.confirm_majority`). The nodes that the notification is about are pinged too
+(`Outages.verify`): a node that answers is not down, and a node that has come back may just have
+died again.
+
+Members that have not returned since this node started count like dead ones; see members.py. Until
+they count as down, no node reports being cut off, because machines take different times to start
+after a power cut.
+
+When a node sees a majority again, it stays quiet for as long as it saw none, at most
+`MAX_QUIET_PERIODS`, so that the others can return.
+
+Of two equal halves, the one with the smallest key is the majority. In a cluster of two, each node
+reports the other as down: if the network failed, users hear from both, and if a machine failed,
+they must hear from the one that is left.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import TYPE_CHECKING, NamedTuple
+
+from priomon_core.cluster.incidents import (
+    CUT_OFF,
+    DOWN,
+    Incident,
+    is_missed,
+    live_keys,
+    open_incidents,
+    rule_of,
+)
+from priomon_core.config import SECOND
+from priomon_core.identity import KEY_BITS, origin_key
+from priomon_core.messages import State
+from priomon_core.node import GossipNode
+
+if TYPE_CHECKING:
+    from priomon_core.cluster.members import MemberRegistry
+
+MAX_QUIET_PERIODS = 10  # after a node sees a majority again
+CUT_OFF_PERIODS = 15  # without a majority, before a node reports that it is cut off
+# Until a dead node stops counting; long enough for a minority to notice that it is one.
+SETTLED_PERIODS = 30
+MAX_AWAY_NS = 600 * SECOND  # until a node that left cleanly counts as down
+MAX_ROLL_CALL = 64  # nodes: all of a small cluster, and a sample of a large one
+# Nodes per call of `verify`; with the roll call, fewer than the contacts that the failure detector
+# remembers.
+MAX_PINGED = 100
+PINGS = 2  # per node and attempt, because datagrams get lost
+
+
+class Missing(NamedTuple):
+    """A member that is not alive, with its state and since when (ns) it has been in that state."""
+
+    name: str
+    state: State
+    since: int
+
+
+class Outages:
+    """The outages that `node` sees.
+
+    `roll` adds the members that it has not heard from. Without a failure detector it sees none.
+    """
+
+    def __init__(self, node: GossipNode, roll: MemberRegistry | None = None) -> None:
+        self._node = node
+        self._roll = roll
+        self.lacks_majority = False
+        """Whether this node saw no majority at the last call of `opinions`."""
+        self._lost_since = 0
+        self._quiet_until = 0
+        self._settled: set[int] = set()  # dead nodes that no longer count
+        # When each node that is being verified last answered (ns).
+        self._answers: dict[int, int] = {}
+        # The number of the call of `verify` that last pinged it.
+        self._pinged_in: dict[int, int] = {}
+
+    def evaluate(self, now: int) -> dict[str, bool | None]:
+        """Return whether nodes are down ("down NAME") and whether this node is "cut-off". None
+        means that it cannot tell.
+
+        The result covers the nodes that are not alive and those with an open incident.
+        """
+        if self._node.detection is None:
+            return {}
+        membership, missing = self._node.detection.membership, self._missing(now)
+        self._settled &= missing.keys()
+        opinions: dict[str, bool | None] = {}
+        for name, state, since in missing.values():
+            is_down = state == State.DEAD or (state == State.LEFT and now - since >= MAX_AWAY_NS)
+            opinions[f"{DOWN} {name}"] = True if is_down else None
+        reported = {
+            incident for incident in open_incidents(self._node, now) if rule_of(incident) == DOWN
+        }
+        alive = live_keys(self._node) if missing or reported else []
+        if not opinions.keys() >= reported:
+            back = {f"{DOWN} {membership.name(key)}" for key in alive}
+            opinions |= dict.fromkeys(reported & back, False)
+
+        lost = bool(missing) and not _is_majority(alive, self._counted(alive, missing, now))
+        if lost and not self.lacks_majority and now >= self._quiet_until:
+            self._lost_since = now
+        if self.lacks_majority and not lost:
+            self._quiet_until = now + min(
+                now - self._lost_since, MAX_QUIET_PERIODS * membership.period
+            )
+        self.lacks_majority = lost
+        if lost or now < self._quiet_until:
+            others_may_be_booting = any(
+                each.state == State.SUSPECT and key not in membership.peer_states
+                for key, each in missing.items()
+            )
+            is_cut_off = (
+                lost
+                and not others_may_be_booting
+                and now - self._lost_since >= CUT_OFF_PERIODS * membership.period
+            )
+            return dict.fromkeys(opinions) | {CUT_OFF: True if is_cut_off else None}
+
+        settled_before = now - SETTLED_PERIODS * membership.period
+        self._settled = {
+            key
+            for key, each in missing.items()
+            if each.state == State.DEAD and each.since <= settled_before
+        }
+        if self._roll is not None:
+            opinions |= {
+                incident: False
+                for incident in reported
+                if self._roll.is_removed(Incident.parse(incident).subject.node, now)
+            }
+        return opinions | {CUT_OFF: False}
+
+    def sees_all(self, now: int) -> bool:
+        """Return whether all members are present, as far as this node can tell."""
+        return not any(
+            is_missed(each.state, each.since, now) for each in self._missing(now).values()
+        )
+
+    def confirm_majority(self, since: int, now: int) -> bool:
+        """Return whether a majority has answered since `since` (ns).
+
+        Ping the rest, so that a later call can succeed.
+        """
+        watch = self._node.detection
+        if watch is None:
+            return True
+        alive = set(live_keys(self._node))
+        counted = self._counted(alive, self._missing(now), now)
+        called = sorted(counted, key=lambda key: key ^ since % (1 << KEY_BITS))[:MAX_ROLL_CALL]
+        heard = [
+            key
+            for key in called
+            if key == self._node.replica.key or watch.direct.get(key, -1) >= since
+        ]
+        for key in PINGS * [key for key in called if key not in heard]:
+            watch.ping(key)
+        if len(called) == len(counted):
+            return _is_majority(heard, called)
+        # With nearly half of the nodes dead, a majority of the sample would be a matter of luck. So
+        # the sample only estimates what share of the nodes that seem alive really answers.
+        called_alive = alive.intersection(called)
+        answering_share = len(called_alive.intersection(heard)) / max(len(called_alive), 1)
+        if answering_share == 1:
+            return _is_majority(alive, counted)
+        return 2 * answering_share * len(alive) > len(counted)
+
+    def verify(self, changes: Mapping[str, tuple[bool, int]]) -> set[str]:
+        """Return the incidents that pings confirm, and ping up to `MAX_PINGED` of their nodes for
+        the next call.
+
+        `changes` maps each incident to whether it fires and a time (ns). A node that is down must
+        have been silent since that time, and a node that is back must have answered. Incidents of
+        other rules need no confirmation.
+        """
+        watch = self._node.detection
+        if watch is None or not any(rule_of(incident) == DOWN for incident in changes):
+            return set(changes)
+        alive = set(live_keys(self._node))
+        keys_by_incident: dict[str, list[int]] = {}
+        for key in sorted((alive | watch.membership.peer_states.keys()) - {self._node.replica.key}):
+            keys_by_incident.setdefault(f"{DOWN} {watch.membership.name(key)}", []).append(key)
+
+        confirmed, answers, candidates = set(), {}, []
+        for incident, (firing, since) in changes.items():
+            keys = [key for key in keys_by_incident.get(incident, ()) if firing or key in alive]
+            for key in keys:
+                answers[key] = max(watch.direct.get(key, -1), self._answers.get(key, -1))
+                candidates.append((answers[key] >= since, self._pinged_in.get(key, 0), key))
+            answered = [answers[key] >= since for key in keys]
+            is_contradicted = any(answered) if firing else not all(answered)
+            if not is_contradicted:
+                confirmed.add(incident)
+
+        self._answers = answers
+        self._pinged_in = {key: call for _, call, key in candidates}
+        this_call = 1 + max(self._pinged_in.values(), default=0)
+        # Those that have not answered come first, and take turns.
+        for _, _, key in sorted(candidates)[:MAX_PINGED]:
+            self._pinged_in[key] = this_call
+            for _ in range(PINGS):
+                watch.ping(key)
+        return confirmed
+
+    def verify_one(self, incident: str, firing: bool, since: int) -> bool:
+        """Return whether pings confirm a single change; see `verify`."""
+        return bool(self.verify({incident: (firing, since)}))
+
+    def _missing(self, now: int) -> dict[int, Missing]:
+        """Return the members that are not alive, by key."""
+        assert self._node.detection is not None
+        membership, roll = self._node.detection.membership, self._roll
+        beliefs = [
+            (key, belief)
+            for key, belief in membership.peer_states.items()
+            if belief.state != State.ALIVE
+        ]
+        found = {
+            key: Missing(membership.name(key), belief.state, belief.since)
+            for key, belief in beliefs
+        }
+        if roll is None:
+            return found
+        for each in roll.absent():
+            found[origin_key(each.name, each.generation)] = Missing(
+                each.name, roll.state(each, now), roll.last_seen(each)
+            )
+        return {key: each for key, each in found.items() if not roll.is_removed(each.name, now)}
+
+    def _counted(
+        self, alive: Collection[int], missing: Mapping[int, Missing], now: int
+    ) -> list[int]:
+        """Return the keys of the nodes of which this node has to see a majority.
+
+        A member that has not been heard since this node started is left out once the others have
+        missed it for a long time.
+        """
+        assert self._node.detection is not None
+        recent = [
+            (key, each.name)
+            for key, each in missing.items()
+            if each.state != State.LEFT and key not in self._settled
+        ]
+        heard, roll = self._node.detection.membership.peer_states, self._roll
+        return [
+            *alive,
+            *(
+                key
+                for key, name in recent
+                if key in heard or roll is None or not roll.is_missed(name, now)
+            ),
+        ]
+
+
+def _is_majority(seen: Collection[int], counted: Collection[int]) -> bool:
+    if 2 * len(seen) != len(counted):
+        return 2 * len(seen) > len(counted)
+    return len(counted) == 2 or min(counted) in seen

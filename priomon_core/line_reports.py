@@ -1,0 +1,192 @@
+"""What a node knows about the slow lines in its cluster.
+
+A *line* is a machine's connection to the network. A node that has to limit its rate (see
+congestion.py) publishes a `LineReport`. The reports spread by gossip, on the echoes of echoes.py.
+Other nodes use them to send less to that node and to wait longer for its answers. A cluster without
+slow lines has no reports, and spends nothing on them.
+"""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import NamedTuple
+
+from priomon_core.config import SECOND
+from priomon_core.encoding import Reader, put_bits, put_integer, put_varint
+from priomon_core.errors import WireError
+from priomon_core.identity import KEY_BYTES
+from priomon_core.messages import decode_age
+from priomon_core.table import varint_size
+
+REFRESH_NS = 120 * SECOND  # a node with a limit publishes a report at least this often
+REPORT_TTL_NS = 3 * REFRESH_NS
+# The number of a report that another node has guessed; any report of the node itself replaces it.
+HEARSAY = 0
+HEARSAY_TTL_NS = 40 * SECOND
+# Echoes on which each node passes a report on; this reaches all but about 1% of the nodes.
+FORWARDS = 5
+MAX_RATE = (1 << 35) - 1  # bytes per second
+MIN_REPORT_BYTES = KEY_BYTES + 6  # bytes
+
+
+class LineStatus(NamedTuple):
+    """The condition of one machine's line, as it is shown to people.
+
+    `rate` is the limit that the node has set itself in each direction, in bytes per second with
+    headers, or 0 if there is none. The line `is_bottleneck` while it holds updates back, and
+    `is_overloaded` while not even the critical ones fit. `behind` is how long the oldest update has
+    been waiting for the line (ns).
+    """
+
+    rate: int = 0
+    is_bottleneck: bool = False
+    is_overloaded: bool = False
+    behind: int = 0
+
+
+class LineReport(NamedTuple):
+    """What the node `key` says about its line. A report with a higher `number` replaces a lower
+    one, and a `rate` of 0 ends the limit.
+
+    `links` is the number of neighbours that share the rate. `round_trip` and `behind` are codes,
+    see `messages.encode_age`.
+    """
+
+    key: int
+    number: int
+    rate: int
+    links: int
+    round_trip: int
+    behind: int
+    is_bottleneck: bool
+    is_overloaded: bool
+
+    @property
+    def size(self) -> int:
+        """Bytes on the wire."""
+        return KEY_BYTES + varint_size(self.number) + varint_size(self.rate) + 4
+
+    @property
+    def status(self) -> LineStatus:
+        """The report as it is shown to people."""
+        behind = decode_age(self.behind) if self.behind else 0
+        return LineStatus(self.rate, self.is_bottleneck, self.is_overloaded, behind)
+
+    def differs_visibly(self, other: LineReport) -> bool:
+        """Return whether the difference to another report of the same node matters to the whole
+        cluster.
+        """
+        if (self.is_bottleneck, self.is_overloaded) != (other.is_bottleneck, other.is_overloaded):
+            return True
+        return max(self.rate, other.rate) > 2 * min(self.rate, other.rate)
+
+
+def put_report(out: bytearray, report: LineReport) -> None:
+    """Append a report to a datagram."""
+    put_integer(out, report.key)
+    put_varint(out, report.number)
+    put_varint(out, report.rate)
+    out += bytes((report.links, report.round_trip, report.behind))
+    put_bits(out, (report.is_bottleneck, report.is_overloaded))
+
+
+def read_report(reader: Reader, previous_key: int) -> LineReport:
+    """Read a report whose key is above the previous one. Raises `WireError`."""
+    key, number, rate = (
+        reader.key_after(previous_key),
+        reader.varint("number of a report"),
+        reader.varint("rate"),
+    )
+    if rate > MAX_RATE:
+        raise WireError(f"expected a rate up to {MAX_RATE} B/s, found {rate}")
+    links, round_trip, behind = (
+        reader.byte("links"),
+        reader.byte("round trip"),
+        reader.byte("backlog"),
+    )
+    is_bottleneck, is_overloaded = reader.bits(2, "flags of a report")
+    return LineReport(key, number, rate, links, round_trip, behind, is_bottleneck, is_overloaded)
+
+
+class _Entry(NamedTuple):
+    newest: LineReport
+    received_at: int
+    forwarded: LineReport  # the last one that was worth passing on
+    forwarded_at: int
+
+
+class LineReports:
+    """The newest report of each node.
+
+    `limited` has those of the nodes that have a limit now, by key. All times are in ns.
+    """
+
+    def __init__(self) -> None:
+        self.limited: dict[int, LineReport] = {}
+        self._entries: dict[int, _Entry] = {}
+        self._forwards_left: dict[int, int] = {}
+
+    def __bool__(self) -> bool:
+        return bool(self._entries)
+
+    @property
+    def has_news(self) -> bool:
+        """Whether any report still has to be passed on."""
+        return bool(self._forwards_left)
+
+    def add(self, report: LineReport, now: int) -> bool:
+        """Store a report, and return whether it is newer than the known one.
+
+        Small changes of the rate are not passed on.
+        """
+        known = self._entries.get(report.key)
+        if known is not None and known.newest.number >= report.number:
+            return False
+        if (
+            known is None
+            or report.differs_visibly(known.forwarded)
+            or now - known.forwarded_at > REFRESH_NS * 3 // 4
+        ):
+            self._entries[report.key] = _Entry(report, now, report, now)
+            self._forwards_left[report.key] = FORWARDS
+        else:
+            self._entries[report.key] = known._replace(newest=report, received_at=now)
+        if report.rate:
+            self.limited[report.key] = report
+        else:
+            self.limited.pop(report.key, None)
+        return True
+
+    def take_news(self, count: int) -> list[LineReport]:
+        """Return up to `count` reports for one echo, first those that were passed on least often."""
+        keys = sorted(self._forwards_left, key=self._forwards_left.__getitem__, reverse=True)[
+            :count
+        ]
+        for key in keys:
+            self._forwards_left[key] -= 1
+            if not self._forwards_left[key]:
+                del self._forwards_left[key]
+        return [self._entries[key].newest for key in keys]
+
+    def take_in_turn(self, count: int) -> list[LineReport]:
+        """Return up to `count` reports of nodes that have a limit.
+
+        The next call continues with the others.
+        """
+        reports = list(islice(self.limited.values(), count))
+        for report in reports:
+            self.limited[report.key] = self.limited.pop(report.key)
+        return reports
+
+    def expire(self, now: int) -> None:
+        """Forget the reports that were not refreshed, such as those of nodes that have died or
+        restarted.
+        """
+        for key, entry in list(self._entries.items()):
+            age = now - entry.received_at
+            if age > (HEARSAY_TTL_NS if entry.newest.number == HEARSAY else REPORT_TTL_NS):
+                self.limited.pop(key, None)
+                self._forwards_left.pop(key, None)
+            # Until then the entry keeps other nodes from bringing the report back.
+            if age > 2 * REPORT_TTL_NS:
+                del self._entries[key]

@@ -1,0 +1,72 @@
+"""An entry: one version of one key in a store."""
+
+from __future__ import annotations
+
+from hashlib import blake2b
+from typing import NamedTuple
+
+MAX_KEY_BYTES = 255
+# Key and text together, so that an entry fits in a datagram of the default size.
+MAX_ENTRY_BYTES = 800
+MAX_COUNTER = (1 << 35) - 1
+MAX_LIFE_SECONDS = 366 * 24 * 3600
+FOREVER = 1 << 40  # the life of a permanent entry
+MAX_AGE_SECONDS = (1 << 32) - 1
+
+
+class Entry(NamedTuple):
+    """The `text` of a `key`, as the node with the key `writer` wrote it. An entry without text is a
+    tombstone: the key was removed.
+
+    `counter` is the writer's hybrid logical clock. `life` is the number of seconds until the entry
+    expires, or `FOREVER`, and `age` the number of seconds since it was written. Both are durations,
+    so they hold on machines whose clocks disagree.
+    """
+
+    key: str
+    text: str
+    counter: int
+    writer: int
+    life: int
+    age: int = 0
+
+    @property
+    def version(self) -> tuple[int, int]:
+        """Of two entries with the same key, the one with the higher version wins."""
+        return self.counter, self.writer
+
+    @property
+    def fingerprint(self) -> int:
+        """A 64-bit hash of key and version."""
+        text = f"{self.key} {self.counter} {self.writer}"
+        return int.from_bytes(blake2b(text.encode(), digest_size=8).digest(), "big")
+
+
+def validation_error(entry: Entry) -> str | None:
+    """Return why an entry is invalid, or None.
+
+    Users read these messages when their input ends up in an entry.
+    """
+    if not entry.key:
+        return "expected a name, found none"
+    for text in (entry.key.replace("\t", " "), entry.text):  # tabs separate the parts of a key
+        if not text.isprintable():
+            return f"expected one line of printable text, found {text!r}"
+    key_bytes = len(entry.key.encode())
+    if key_bytes > MAX_KEY_BYTES:
+        return f"the name is too long; shorten it by {key_bytes - MAX_KEY_BYTES} bytes"
+    total_bytes = key_bytes + len(entry.text.encode())
+    if total_bytes > MAX_ENTRY_BYTES:
+        return f"the text is too long; shorten it by {total_bytes - MAX_ENTRY_BYTES} bytes"
+    if entry.life != FOREVER and not 0 < entry.life <= MAX_LIFE_SECONDS:
+        return (
+            f"expected a duration from 1 s to {MAX_LIFE_SECONDS // 86_400} days, "
+            f"found {entry.life} s"
+        )
+    if not 0 < entry.counter <= MAX_COUNTER:
+        return f"expected a counter from 1 to {MAX_COUNTER}, found {entry.counter}"
+    if not 0 <= entry.age <= MAX_AGE_SECONDS:
+        return f"expected an age from 0 to {MAX_AGE_SECONDS} s, found {entry.age}"
+    if not 0 <= entry.writer < 1 << 32:
+        return f"expected the key of a node as the writer, found {entry.writer}"
+    return None

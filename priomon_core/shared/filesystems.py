@@ -1,0 +1,125 @@
+"""The file systems of each machine, as a topic of the status store.
+
+A file system is published again only when its use has moved by more than `ERROR_BOUND`, so an idle
+cluster sends nothing.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable
+from functools import lru_cache
+from hashlib import blake2b
+from typing import NamedTuple
+
+from priomon_core.identity import truncate_utf8
+from priomon_core.shared.status import StatusItem, StatusStore
+
+TOPIC = "fs"
+ERROR_BOUND = 0.5  # percentage points
+MAX_MOUNT_BYTES = 180  # what is left of a key after the longest machine name
+
+
+class FileSystem(NamedTuple):
+    """A mounted file system. `size` and `used` are bytes, without the blocks that are reserved for
+    root.
+
+    `percent` is the share of bytes or of inodes in use, whichever is higher, as in the `storage`
+    metric. `inodes_percent` is None if the file system has no fixed number of inodes. `metric`
+    names its own metric, such as storage_home, and is empty if it has none.
+    """
+
+    mount: str
+    size: int
+    used: int
+    percent: float
+    inodes_percent: float | None = None
+    metric: str = ""
+
+
+def read_filesystems(status: StatusStore, machine: str) -> list[FileSystem]:
+    """Return the file systems of a machine, sorted by mount point.
+
+    Agents before 0.3.0 publish none.
+    """
+    decoded = (_decode(mount, text) for mount, text in status.get(machine, TOPIC).items())
+    return [filesystem for filesystem in decoded if filesystem is not None]
+
+
+def publish_filesystems(status: StatusStore, filesystems: Iterable[FileSystem], now: int) -> None:
+    """Publish the file systems of the local machine.
+
+    If there are too many, the fullest ones are kept.
+    """
+    published = {
+        filesystem.mount: filesystem for filesystem in read_filesystems(status, status.own_name())
+    }
+    items = {}
+    for measured in filesystems:
+        mount = _printable(measured.mount)
+        shown = published.get(mount)
+        if shown is None or _differs(shown, measured):
+            shown = measured
+        items[mount] = StatusItem(_encode(shown), importance=shown.percent)
+    status.publish(TOPIC, items, now)
+
+
+def _differs(published: FileSystem, measured: FileSystem) -> bool:
+    """Return whether the published figures are out of their error bound."""
+    # For the size too: that of a ZFS dataset changes with every write to its pool.
+    tolerated_bytes = measured.size * ERROR_BOUND / 100
+    return (
+        published.metric != measured.metric
+        or abs(published.size - measured.size) > tolerated_bytes
+        or abs(published.used - measured.used) > tolerated_bytes
+        or abs(published.percent - measured.percent) > ERROR_BOUND
+        or abs((published.inodes_percent or 0) - (measured.inodes_percent or 0)) > ERROR_BOUND
+    )
+
+
+def _printable(mount: str) -> str:
+    """Return a mount point as a valid key.
+
+    One that had to be changed ends in a hash, so that it stays unique.
+    """
+    if mount.isprintable() and len(mount.encode()) <= MAX_MOUNT_BYTES:
+        return mount
+    suffix = "~" + blake2b(mount.encode(errors="replace"), digest_size=4).hexdigest()
+    readable = "".join(character if character.isprintable() else "?" for character in mount)
+    return truncate_utf8(readable, MAX_MOUNT_BYTES - len(suffix)) + suffix
+
+
+def _encode(filesystem: FileSystem) -> str:
+    inodes = None if filesystem.inodes_percent is None else round(filesystem.inodes_percent, 2)
+    fields = [
+        filesystem.size,
+        filesystem.used,
+        round(filesystem.percent, 2),
+        inodes,
+        filesystem.metric,
+    ]
+    return json.dumps(fields, separators=(",", ":"), ensure_ascii=False)
+
+
+@lru_cache(maxsize=8192)  # alert rules read all file systems every second
+def _decode(mount: str, text: str) -> FileSystem | None:
+    """Parse a published text, or return None if it is invalid. Later releases may append fields."""
+    try:
+        size, used, percent, inodes, metric, *_ = json.loads(text)
+        filesystem = FileSystem(
+            mount,
+            int(size),
+            int(used),
+            float(percent),
+            None if inodes is None else float(inodes),
+            str(metric),
+        )
+    except (ValueError, TypeError, OverflowError, RecursionError):
+        return None
+    has_valid_bytes = 0 <= filesystem.used < 1 << 80 and 0 <= filesystem.size < 1 << 80
+    has_valid_shares = (
+        0 <= filesystem.percent <= 100 and 0 <= (filesystem.inodes_percent or 0) <= 100
+    )
+    if has_valid_bytes and has_valid_shares and filesystem.metric.isprintable():
+        return filesystem
+    return None

@@ -1,0 +1,69 @@
+"""Chooses the peers with which a node replicates its stores."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from random import Random
+from typing import NamedTuple
+
+from priomon_core.replica import Replica
+from priomon_core.shared.sync import FORMAT
+from priomon_core.strategy import Peer
+
+
+class PeerGroups(NamedTuple):
+    """The keys of the other nodes that have not departed."""
+
+    current: list[int]
+    """Nodes that understand `Sync` messages."""
+    unmetered: list[int]
+    """Those of them that need not be spared because of a data budget."""
+    legacy: list[int]
+    """Nodes of releases before 0.3.0."""
+
+
+class PeerSampler:
+    """Picks live peers at random.
+
+    `locate` returns where the node with a key is, or None if it is not known to be alive.
+    """
+
+    def __init__(
+        self, replica: Replica, locate: Callable[[int], Peer | None], random: Random
+    ) -> None:
+        self._replica = replica
+        self._locate = locate
+        self._random = random
+        self._roster: tuple[int, int] | None = None  # for which `_groups` holds
+        self._groups = PeerGroups([], [], [])
+
+    @property
+    def groups(self) -> PeerGroups:
+        """The other nodes, by what they can be sent."""
+        replica = self._replica
+        if self._roster != replica.roster:
+            self._roster = replica.roster
+            self._groups = PeerGroups([], [], [])
+            for key, version in zip(replica.values.keys, replica.present(), strict=True):
+                if not version or key == replica.key:
+                    continue
+                if replica.format_with(key) < FORMAT:
+                    self._groups.legacy.append(key)
+                    continue
+                self._groups.current.append(key)
+                if not replica.is_spared(key):
+                    self._groups.unmetered.append(key)
+        return self._groups
+
+    def sample(self, keys: Sequence[int], count: int, exclude: Peer | None = None) -> list[Peer]:
+        """Return up to `count` live peers from a group."""
+        # In a mass failure, most may be suspects.
+        candidates = self._random.sample(keys, min(len(keys), 4 * count + 4))
+        peers: list[Peer] = []
+        for key in candidates:
+            peer = self._locate(key)
+            if peer is not None and peer != exclude:
+                peers.append(peer)
+                if len(peers) == count:
+                    break
+        return peers

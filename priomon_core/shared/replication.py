@@ -1,0 +1,348 @@
+"""Keeps the stores of all nodes equal, by rumor mongering and anti-entropy (Demers et al., 1987).
+
+*Pushing.* A node that writes or learns an urgent entry sends it at once to `URGENT_FANOUT` random
+peers. Other entries wait for the next round and go together to `BULK_FANOUT` peers.
+
+*Comparing* repairs what the pushes missed. A node sends one peer the hash of each store: in every
+round just after a change, and then less and less often. Where hashes differ, the two nodes split
+the range until it is small, list its entries, and send each other the ones that are missing. The
+cost grows with the difference, not with the store.
+
+*Data budgets.* A node with a budget gets urgent entries like any other node, but is spared the
+rest: it fetches that by comparing, as far as its budget allows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Sequence
+from contextlib import contextmanager
+from itertools import islice
+from random import Random
+
+from priomon_core.config import GossipSettings
+from priomon_core.data_budget import MONTH, PACKET_OVERHEAD_BYTES
+from priomon_core.replica import Replica
+from priomon_core.shared.entry import Entry
+from priomon_core.shared.peers import PeerSampler
+from priomon_core.shared.ranges import MAX_DEPTH, Range, RangeIndex, short_hash
+from priomon_core.shared.store import Store
+from priomon_core.shared.sync import EntryItem, RangeItem, Step, Sync, pack
+from priomon_core.strategy import Outbox, Peer
+
+URGENT_FANOUT = 6  # reaches 99% of the nodes with 20% packet loss
+BULK_FANOUT = 3  # reaches 94% without loss
+EMPTY_HASH = RangeIndex().hash(Range())
+MAX_LISTED = 32  # a range with more entries is split
+MAX_BURSTS_PER_ROUND = 4  # limits the answers to comparisons, in units of the setting `burst`
+MAX_ENTRIES_PER_ANSWER = 1024
+
+# The rounds from one comparison to the next. A change moves a node back to an earlier position, and
+# the last interval repeats. A node that missed an urgent push depends on being picked: with 20%
+# packet loss, eight comparisons by every node miss it 0.2% of the time.
+COMPARE_INTERVALS = (1, 1, 1, 1, 1, 1, 1, 1, 4, 16, 64, 128)
+AFTER_URGENT_CHANGE, AFTER_OTHER_CHANGE = 0, 6
+BULK_SPREAD_ROUNDS = 8  # by then a bulk push has died out, and a comparison shows what it missed
+STARTUP_COMPARISONS = 8
+
+# Shares of a data budget
+OWN_SHARE = 0.03  # for pushing the node's own bulk entries
+REPAIR_SHARE = 0.05  # for comparing after a change, and for the status of other machines
+ROUTINE_SHARE = 0.01  # for comparing when nothing has changed
+COMPARISON_BYTES = PACKET_OVERHEAD_BYTES + 55
+
+
+class Allowance:
+    """A token bucket for a `share` of the node's monthly data budget.
+
+    It holds three days' worth, and may be overdrawn once.
+    """
+
+    def __init__(self, share: float) -> None:
+        self._share = share
+        self._repaid_at = 0
+
+    def is_available(self, now: int) -> bool:
+        """Return whether anything is left."""
+        return self._repaid_at <= now + MONTH // 10
+
+    def spend(self, size: int, budget: int, now: int) -> None:
+        """Account for a datagram with a payload of `size` bytes. Without a budget it is free."""
+        if budget:
+            self._repaid_at = max(self._repaid_at, now) + round(
+                MONTH * (size + PACKET_OVERHEAD_BYTES) / (self._share * budget)
+            )
+
+
+class Replicator:
+    """Replicates `stores`, whose positions are their numbers on the wire. Comparisons go through
+    them in that order.
+
+    `transient` stores are never compared. `optional` stores are compared only while the data budget
+    allows it.
+    """
+
+    def __init__(
+        self,
+        stores: Sequence[Store],
+        transient: Container[Store],
+        optional: Container[Store],
+        replica: Replica,
+        outbox: Outbox,
+        peers: PeerSampler,
+        settings: GossipSettings,
+        random: Random,
+    ) -> None:
+        self.startup_comparisons = 0
+        """For how many more rounds the node compares even with empty stores.
+
+        A new agent starts with `STARTUP_COMPARISONS`.
+        """
+        self._stores = stores
+        self._transient = transient
+        self._optional = optional
+        self._replica = replica
+        self._outbox = outbox
+        self._peers = peers
+        self._settings = settings
+        self._random = random
+        self._roster = replica.roster
+        self._position = AFTER_OTHER_CHANGE  # in COMPARE_INTERVALS
+        self._countdown = 1  # rounds until the next comparison
+        self._routine_at = 0  # when a node with a data budget compares in any case (ns)
+        self._answers_left = MAX_BURSTS_PER_ROUND * settings.burst  # datagrams in this round
+        self._bulk_queue: set[tuple[int, str]] = set()  # stores and keys
+        self._batch: list[EntryItem] | None = None
+        self._own_allowance = Allowance(OWN_SHARE)
+        self._repair_allowance = Allowance(REPAIR_SHARE)
+
+    @property
+    def _budget(self) -> int:
+        """The node's data budget in bytes per month, or 0."""
+        if not self._replica.metered:
+            return 0
+        return self._replica.values.identity(self._replica.own).budget
+
+    # Pushing
+
+    def push(self, store: Store, entries: Sequence[Entry]) -> None:
+        """Spread entries that did not come from a `Sync` message."""
+        number = self._stores.index(store)
+        self._spread([EntryItem(number, entry) for entry in entries])
+
+    @contextmanager
+    def batch(self) -> Iterator[None]:
+        """Hold back urgent entries until the end of the block, and send them together."""
+        items: list[EntryItem] = []
+        self._batch = items
+        try:
+            yield
+        finally:
+            self._batch = None
+            self._push_urgent(items)
+
+    def _spread(self, items: Sequence[EntryItem], source: Peer | None = None) -> None:
+        urgent = []
+        for item in items:
+            store = self._stores[item.store]
+            if store.is_urgent(item.entry):
+                urgent.append(item)
+                if store not in self._transient:
+                    self._compare_soon(AFTER_URGENT_CHANGE)
+            elif source is None or not self._budget:
+                self._bulk_queue.add((item.store, item.entry.key))
+                self._countdown = min(self._countdown, BULK_SPREAD_ROUNDS)
+        if self._batch is None:
+            self._push_urgent(urgent, source)
+        else:
+            self._batch += urgent
+
+    def _push_urgent(self, items: Sequence[EntryItem], source: Peer | None = None) -> None:
+        if not items:
+            return
+        peers = self._peers.sample(self._peers.groups.current, URGENT_FANOUT, exclude=source)
+        messages = pack(
+            self._replica.key,
+            (),
+            sorted(items),
+            self._settings.datagram_limit,
+            push=True,
+            urgent=True,
+        )
+        # Comparisons deliver the rest.
+        for message in islice(messages, MAX_BURSTS_PER_ROUND * self._settings.burst):
+            self._outbox += [(peer, message) for peer in peers]
+
+    def _push_bulk(self, now: int) -> None:
+        if not self._bulk_queue or not self._own_allowance.is_available(now):
+            return
+        queued, self._bulk_queue = sorted(self._bulk_queue), set()
+        items = [
+            item for number, key in queued if (item := self._item(number, key, now)) is not None
+        ]
+        peers = self._peers.sample(self._peers.groups.unmetered, BULK_FANOUT)
+        messages = pack(self._replica.key, (), items, self._settings.datagram_limit, push=True)
+        for message in islice(messages, self._settings.burst):
+            for peer in peers:
+                self._outbox.append((peer, message))
+                self._own_allowance.spend(message.size, self._budget, now)
+
+    def _item(self, number: int, key: str, now: int) -> EntryItem | None:
+        """Return the current entry of a key for sending, or None if it is gone or about to expire."""
+        entry = self._stores[number].get_raw(key, now)
+        if entry is None or entry.life == 0:
+            return None
+        return EntryItem(number, entry)
+
+    # Starting comparisons
+
+    def round(self, now: int) -> None:
+        """Push the bulk entries that have waited, and start a comparison if one is due."""
+        self._answers_left = MAX_BURSTS_PER_ROUND * self._settings.burst
+        self._push_bulk(now)
+        if self._roster != self._replica.roster:  # a node has joined, or a partition has healed
+            self._roster = self._replica.roster
+            self._compare_soon(AFTER_OTHER_CHANGE)
+        self._countdown -= 1
+        if not self._is_comparison_due(now):
+            return
+        groups = self._peers.groups
+        for peer in self._peers.sample(groups.unmetered or groups.current, 1):
+            hashes = [
+                RangeItem(number, Step.HASH, Range(), (store.index.hash(Range()),))
+                for number, store in enumerate(self._stores)
+                if self._may_compare(store, now)
+            ]
+            self._send_repair(Sync(self._replica.key, tuple(hashes)), peer, now)
+            self.startup_comparisons = max(0, self.startup_comparisons - 1)
+            self._schedule_comparison(now)
+
+    def _is_comparison_due(self, now: int) -> bool:
+        if self.startup_comparisons:
+            return True
+        if self._budget and now >= self._routine_at:
+            return True
+        return self._countdown <= 0 and self._repair_allowance.is_available(now)
+
+    def _schedule_comparison(self, now: int) -> None:
+        self._position = min(self._position + 1, len(COMPARE_INTERVALS) - 1)
+        self._countdown = COMPARE_INTERVALS[self._position]
+        if budget := self._budget:
+            # A node with a budget compares once after a change, and otherwise as often as
+            # ROUTINE_SHARE pays for.
+            interval = round(MONTH * COMPARISON_BYTES / (ROUTINE_SHARE * budget))
+            self._countdown = max(COMPARE_INTERVALS[-1], interval // self._settings.period)
+            self._routine_at = now + self._countdown * self._settings.period
+
+    def _compare_soon(self, position: int) -> None:
+        self._position = min(self._position, position)
+        self._countdown = min(self._countdown, COMPARE_INTERVALS[position])
+
+    def _may_compare(self, store: Store, now: int) -> bool:
+        if store in self._optional:
+            return self._repair_allowance.is_available(now)
+        return store not in self._transient
+
+    def _send_repair(self, message: Sync, peer: Peer, now: int) -> None:
+        self._outbox.append((peer, message))
+        self._repair_allowance.spend(message.size, self._budget, now)
+
+    # Receiving
+
+    def receive(self, message: Sync, source: Peer, now: int) -> None:
+        """Merge the entries of a message, and answer its part of a comparison.
+
+        Stores of later releases are ignored.
+        """
+        if not message.urgent:
+            self._repair_allowance.spend(message.size, self._budget, now)
+        items = [item for item in message.entries if item.store < len(self._stores)]
+        merged = [item for item in items if self._stores[item.store].merge(item.entry, now)]
+        if message.push:
+            self._spread(merged, source)
+            if message.urgent:
+                self._correct(items, source, now)
+        elif merged:  # there may be more, and other nodes may lack it too
+            self._compare_soon(AFTER_OTHER_CHANGE)
+        if message.ranges and self._answers_left > 0:
+            self._answer(message.ranges, source, now)
+
+    def _correct(self, items: Sequence[EntryItem], source: Peer, now: int) -> None:
+        """Send the newer version of each outdated entry back, so that a node quickly learns that it
+        has lost a lease.
+        """
+        newer = []
+        for number, entry in items:
+            held = self._item(number, entry.key, now)
+            if held is not None and held.entry.version > entry.version:
+                newer.append(held)
+        messages = pack(
+            self._replica.key, (), newer, self._settings.datagram_limit, push=True, urgent=True
+        )
+        self._outbox += [(source, message) for message in islice(messages, self._settings.burst)]
+
+    def _answer(self, items: Sequence[RangeItem], source: Peer, now: int) -> None:
+        ranges: list[RangeItem] = []
+        entries: list[EntryItem] = []
+        for item in items:
+            if item.store >= len(self._stores) or not self._may_compare(
+                self._stores[item.store], now
+            ):
+                continue
+            self._stores[item.store].expire(now)
+            if item.step == Step.HASH and item.values == (EMPTY_HASH,):
+                # The peer lacks everything. Sending it at once saves two datagrams, each of which
+                # could be lost.
+                has_nothing = RangeItem(item.store, Step.HAVE, item.span, ())
+                entries += self._entries_for(
+                    has_nothing, MAX_ENTRIES_PER_ANSWER - len(entries), now
+                )
+            elif item.step in (Step.HASH, Step.SPLIT):
+                ranges += self._narrow(item)
+            else:
+                ranges += self._request_missing(item)
+                entries += self._entries_for(item, MAX_ENTRIES_PER_ANSWER - len(entries), now)
+        messages = pack(self._replica.key, ranges, sorted(entries), self._settings.datagram_limit)
+        for message in islice(messages, min(self._settings.burst, self._answers_left)):
+            self._answers_left -= 1
+            self._send_repair(message, source, now)
+
+    def _narrow(self, item: RangeItem) -> Iterator[RangeItem]:
+        """Yield the next step for each range whose hash differs."""
+        index = self._stores[item.store].index
+        spans = item.span.split() if item.step == Step.SPLIT else [item.span]
+        for span, their_hash in zip(spans, item.values, strict=True):
+            if index.hash(span) == their_hash:
+                continue
+            fingerprints = index.fingerprints(span)
+            if len(fingerprints) <= MAX_LISTED or span.depth == MAX_DEPTH:
+                yield RangeItem(
+                    item.store, Step.HAVE, span, tuple(map(short_hash, fingerprints[:MAX_LISTED]))
+                )
+            else:
+                yield RangeItem(item.store, Step.SPLIT, span, tuple(map(index.hash, span.split())))
+
+    def _request_missing(self, item: RangeItem) -> Iterator[RangeItem]:
+        """Yield a request for the listed entries that this node lacks."""
+        if item.step == Step.HAVE and item.values:
+            held = set(map(short_hash, self._stores[item.store].index.fingerprints(item.span)))
+            if missing := [value for value in item.values if value not in held]:
+                yield RangeItem(item.store, Step.WANT, item.span, tuple(missing[:MAX_LISTED]))
+
+    def _entries_for(self, item: RangeItem, limit: int, now: int) -> list[EntryItem]:
+        """Return up to `limit` entries that the peer lacks or has asked for."""
+        index, listed = self._stores[item.store].index, set(item.values)
+        if item.step == Step.WANT:
+            fingerprints = [
+                each for each in index.fingerprints(item.span) if short_hash(each) in listed
+            ]
+        else:
+            fingerprints = [
+                each for each in index.fingerprints(item.span) if short_hash(each) not in listed
+            ]
+        # Choose at random, so that entries which the peer rejects do not block the others.
+        if len(fingerprints) > limit:
+            fingerprints = self._random.sample(fingerprints, limit)
+        found = (
+            self._item(item.store, index.key(fingerprint), now) for fingerprint in fingerprints
+        )
+        return [each for each in found if each is not None]

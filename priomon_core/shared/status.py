@@ -1,0 +1,217 @@
+"""The status store, in which each machine describes itself: its file systems, for example.
+
+A machine is the only writer of its entries. They are grouped in topics, and the part of the agent
+that owns a topic always publishes all of it. Only the differences are written. If a peer still has
+an entry that the machine no longer publishes, the machine removes it again.
+
+Entries are filed under the machine's name, so they survive its restarts and stay readable after it
+has died. Every node drops them when the machine stops being a member.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Set
+from typing import NamedTuple
+
+from priomon_core.config import SECOND
+from priomon_core.shared.entry import FOREVER, Entry, validation_error
+from priomon_core.shared.store import Change, Store, Writer
+
+MAX_ITEMS = 100  # per machine
+MAX_BYTES = 16_000  # of keys and texts, per machine
+MAX_ENTRIES_PER_MACHINE = 256  # with tombstones
+# So that two machines that have the same name by mistake do not overwrite each other in every
+# round.
+REASSERT_INTERVAL_NS = 10 * SECOND
+_OWN_TOPIC, _DROPPED = "status", "dropped"
+
+
+class StatusItem(NamedTuple):
+    """A text that a machine publishes.
+
+    Over the quota, the items with the lowest `importance` are dropped; use 0 to 100.
+    """
+
+    text: str
+    importance: float = 0.0
+
+
+def machine_of(key: str) -> str:
+    """Return the machine that a key belongs to.
+
+    A key is machine, topic and item, separated by tabs.
+    """
+    return key.partition("\t")[0]
+
+
+class StatusTable(Store):
+    """The entries of all machines.
+
+    The limit applies to each machine, so one machine cannot displace another.
+    """
+
+    name = "status"
+    # Never reached: a cluster has at most 20,000 members.
+    quota = capacity = 20_000 * MAX_ENTRIES_PER_MACHINE
+    max_tombstone_seconds = 24 * 3600
+    orders_all_keys = False
+
+    def __init__(self, writer: Writer) -> None:
+        super().__init__(writer)
+        self.members: Set[str] | None = None
+        """The machines whose entries are accepted. None accepts all."""
+
+    def can_evict(self, entry: Entry) -> bool:
+        """Only tombstones are evicted."""
+        return not entry.text
+
+    def is_urgent(self, entry: Entry) -> bool:
+        """Status always waits for the next round."""
+        return False
+
+    def merge(self, entry: Entry, now: int) -> bool:
+        """See `Store.merge`. Entries of machines that are not members are ignored."""
+        if self.members is not None and machine_of(entry.key) not in self.members:
+            return False
+        return super().merge(entry, now)
+
+    def machines(self) -> set[str]:
+        """Return the machines that have entries."""
+        return {machine_of(key) for key in self._records}
+
+    def retain(self, members: Set[str]) -> None:
+        """Drop the entries of all other machines, and ignore them from now on.
+
+        This needs no tombstones, because every node does it.
+        """
+        if members == self.members:
+            return
+        self.members = frozenset(members)
+        for key in [key for key in self._records if machine_of(key) not in members]:
+            self._drop(key)
+
+    def _is_full_for(self, entry: Entry) -> bool:
+        return len(self._keys_with(machine_of(entry.key) + "\t")) >= MAX_ENTRIES_PER_MACHINE
+
+    def _victim_for(self, entry: Entry) -> Entry | None:
+        if not self._is_full_for(entry):
+            return None
+        entries = [
+            self._records[key].entry for key in self._keys_with(machine_of(entry.key) + "\t")
+        ]
+        return min(
+            filter(self.can_evict, entries),
+            key=lambda tombstone: (tombstone.version, tombstone.key),
+            default=None,
+        )
+
+
+class StatusStore:
+    """Publishes the status of the local machine, whose name `own_name` returns, and reads that of
+    all machines.
+    """
+
+    def __init__(self, writer: Writer, own_name: Callable[[], str]) -> None:
+        self.table = StatusTable(writer)
+        self.own_name = own_name
+        self._topics: dict[str, dict[str, StatusItem]] = {}
+        self._reconciled = ("", 0)  # the machine's name, and the table's `changes`
+        self._reassert_at = 0
+        # The page and the alerts read every machine every second.
+        self._cache: dict[tuple[str, str], dict[str, str]] = {}
+        self._cached_changes = 0
+
+    @property
+    def changes(self) -> int:
+        """Grows whenever the status of any machine changes."""
+        return self.table.changes
+
+    def get(self, machine: str, topic: str) -> Mapping[str, str]:
+        """Return the texts that a machine has published under a topic, sorted by key."""
+        if self._cached_changes != self.changes:
+            self._cache, self._cached_changes = {}, self.changes
+        if (machine, topic) not in self._cache:
+            prefix = f"{machine}\t{topic}\t"
+            # The time does not matter, because only tombstones expire.
+            entries = self.table.find(prefix, now=0)
+            self._cache[machine, topic] = {
+                entry.key.removeprefix(prefix): entry.text for entry in entries
+            }
+        return self._cache[machine, topic]
+
+    def machines(self) -> set[str]:
+        """Return the machines that have published anything."""
+        return self.table.machines()
+
+    def dropped(self, machine: str) -> int:
+        """Return how many items a machine leaves out because of its quota."""
+        count = self.get(machine, _OWN_TOPIC).get(_DROPPED, "")
+        return int(count) if count.isdecimal() else 0
+
+    def used_percent(self) -> float:
+        """Return how much of its quota the local machine uses."""
+        entries = self.table.find(f"{self.own_name()}\t", now=0)
+        size = sum(_size(entry.key, entry.text) for entry in entries)
+        return min(100.0, 100 * max(len(entries) / MAX_ITEMS, size / MAX_BYTES))
+
+    def publish(self, topic: str, items: Mapping[str, StatusItem], now: int) -> None:
+        """Replace the local machine's items of a topic.
+
+        Items that are invalid or over the quota are left out and counted.
+        """
+        self._topics[topic] = dict(items)
+        self._reconcile(now)
+
+    def reassert(self, now: int) -> None:
+        """Publish again if the machine was renamed, or if a peer brought back old entries.
+
+        Call this once a round.
+        """
+        if (
+            self._topics
+            and now >= self._reassert_at
+            and self._reconciled != (self.own_name(), self.changes)
+        ):
+            self._reassert_at = now + REASSERT_INTERVAL_NS
+            self._reconcile(now)
+
+    def _reconcile(self, now: int) -> None:
+        """Write the difference between what the machine publishes and what the table holds."""
+        name = self.own_name()
+        wanted = self._select(name)
+        # Topics that were not published since the start keep the entries of the previous run.
+        prefixes = [f"{name}\t{topic}\t" for topic in (*self._topics, _OWN_TOPIC)]
+        held = {
+            entry.key: entry.text for prefix in prefixes for entry in self.table.find(prefix, now)
+        }
+        changes = self.table.tombstones([key for key in held if key not in wanted], now)
+        changes += [
+            Change(key, text, FOREVER) for key, text in wanted.items() if held.get(key) != text
+        ]
+        self.table.write(changes, now)
+        self._reconciled = name, self.changes
+
+    def _select(self, name: str) -> dict[str, str]:
+        """Return the most important items that fit in the quota, and the number of the others."""
+        items = [
+            (f"{name}\t{topic}\t{key}", item)
+            for topic, by_key in self._topics.items()
+            for key, item in by_key.items()
+        ]
+        items.sort(key=lambda pair: (-pair[1].importance, pair[0]))
+        selected: dict[str, str] = {}
+        room = MAX_BYTES
+        for key, item in items:
+            if not item.text or validation_error(Entry(key, item.text, 1, 0, FOREVER)):
+                continue
+            room -= _size(key, item.text)
+            if room < 0 or len(selected) == MAX_ITEMS:
+                break
+            selected[key] = item.text
+        if dropped := len(items) - len(selected):
+            selected[f"{name}\t{_OWN_TOPIC}\t{_DROPPED}"] = str(dropped)
+        return selected
+
+
+def _size(key: str, text: str) -> int:
+    return len(key.encode()) + len(text.encode())

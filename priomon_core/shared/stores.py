@@ -1,0 +1,256 @@
+"""The stores of one node.
+
+Each kind of shared data has its own store and limits, so that none can displace another.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from random import Random
+from typing import NamedTuple
+
+from priomon_core.config import GossipSettings
+from priomon_core.messages import Message
+from priomon_core.replica import Replica
+from priomon_core.shared.entry import FOREVER, Entry, validation_error
+from priomon_core.shared.peers import PeerSampler
+from priomon_core.shared.replication import Replicator
+from priomon_core.shared.status import StatusStore
+from priomon_core.shared.store import Store, Writer
+from priomon_core.shared.sync import Sync
+from priomon_core.strategy import Outbox, Peer, Receiver
+
+MISSING, REMOVED = "missing ", "removed "  # the prefixes of keys in the member store
+# As long as the cluster remembers that an incident was resolved.
+MAX_INCIDENT_DOWNTIME_SECONDS = 7 * 24 * 3600
+
+
+class ConfigStore(Store):
+    """Rules, channels and silences. Nothing is evicted except tombstones."""
+
+    name = "config"
+    quota = 4096
+    capacity = 4 * quota
+    full_message = (
+        "the cluster has no room for more rules, channels and silences; "
+        "remove some that you no longer need"
+    )
+    # So a clock that is far ahead affects only the keys that its machine wrote.
+    orders_all_keys = False
+
+    def can_evict(self, entry: Entry) -> bool:
+        """Only tombstones are evicted."""
+        return not entry.text
+
+
+class LeaseStore(Store):
+    """Leases on sending a notification. They last seconds, and a new one always fits."""
+
+    name = "leases"
+    capacity = 1024
+
+
+class IncidentStore(Store):
+    """Notifications that were sent.
+
+    An open incident is a permanent entry, and a resolved one has a lifetime.
+    """
+
+    name = "incidents"
+    quota = 50_000
+    capacity = 60_000
+    full_message = (
+        f"the cluster cannot track more than {quota:,} open alerts; fix their causes, "
+        "or narrow the rules that fire"
+    )
+    max_tombstone_seconds = MAX_INCIDENT_DOWNTIME_SECONDS
+
+    def can_evict(self, entry: Entry) -> bool:
+        """Open incidents are never evicted."""
+        return entry.life != FOREVER
+
+
+class MemberStore(Store):
+    """Members that are missing or were removed; see cluster/members.py."""
+
+    name = "members"
+    quota = 20_000
+    capacity = 2 * quota
+    full_message = (
+        f"the cluster cannot track more than {quota:,} missing machines; "
+        "remove retired ones with `priomon forget`"
+    )
+    # A machine that is alive corrects an old entry that comes back later.
+    max_tombstone_seconds = 3600
+
+    def can_evict(self, entry: Entry) -> bool:
+        """Missing members are never evicted."""
+        return not (entry.text and entry.key.startswith(MISSING))
+
+    def is_urgent(self, entry: Entry) -> bool:
+        """Hundreds of machines may return at once, and each removes its own entry.
+
+        Those tombstones travel together.
+        """
+        return bool(entry.text) or not entry.key.startswith(MISSING)
+
+
+class CustomStore(Store):
+    """Entries that programs write through `node.notes` under keys of their own.
+
+    The oldest ones are evicted.
+    """
+
+    name = "custom"
+    capacity = 1024
+
+
+class Usage(NamedTuple):
+    """The fill level of a store.
+
+    `entries` counts tombstones too, and `rejected` counts entries from peers that did not fit.
+    """
+
+    store: str
+    entries: int
+    percent: float
+    rejected: int
+
+
+class Stores(Receiver):
+    """The stores of the node that owns `replica`.
+
+    `locate` returns where the node with a key is, or None unless it is alive.
+    """
+
+    def __init__(
+        self,
+        replica: Replica,
+        outbox: Outbox,
+        locate: Callable[[int], Peer | None],
+        settings: GossipSettings,
+        random: Random,
+    ) -> None:
+        self._writer = Writer(lambda: replica.key, self._on_write)
+        self.config = ConfigStore(self._writer)
+        self.leases = LeaseStore(self._writer)
+        self.incidents = IncidentStore(self._writer)
+        self.members = MemberStore(self._writer)
+        self.custom = CustomStore(self._writer)
+        self.status = StatusStore(self._writer, lambda: replica.values.identity(replica.own).name)
+        self.all = (
+            self.config,
+            self.leases,
+            self.incidents,
+            self.members,
+            self.custom,
+            self.status.table,
+        )
+        """Every store, at the position that is its number on the wire."""
+        self.peers = PeerSampler(replica, locate, random)
+        self.replicator = Replicator(
+            self.all,
+            (self.leases,),
+            (self.status.table,),
+            replica,
+            outbox,
+            self.peers,
+            settings,
+            random,
+        )
+        self.write_listeners: list[Callable[[Store, Sequence[Entry], int], None]] = []
+        self.is_active = False
+        """Whether `round` has to be called.
+
+        Most simulated nodes never use their stores, and pay nothing for them.
+        """
+
+    @property
+    def persistent(self) -> list[Store]:
+        """The stores that a driver saves."""
+        return [store for store in self.all if store is not self.leases]
+
+    def set_wall_clock(self, unix_ns: int, now: int) -> None:
+        """Record that the wall clock shows `unix_ns` at the node's time `now`.
+
+        It orders writes that did not see each other.
+        """
+        self._writer.set_wall_clock(unix_ns, now)
+
+    def start(self, comparisons: int) -> None:
+        """Compare with peers in so many rounds even if the stores are empty, as a node has to after
+        it starts.
+        """
+        self.replicator.startup_comparisons = comparisons
+        self.is_active = comparisons > 0 or any(self.all)
+
+    def round(self, now: int) -> None:
+        """Drop expired entries, and push and compare as needed."""
+        for store in self.all:
+            store.expire(now)
+        self.status.reassert(now)
+        self.replicator.round(now)
+        self.is_active = self.replicator.startup_comparisons > 0 or any(self.all)
+
+    def receive(self, message: Message, source: Peer, now: int) -> None:
+        """Handle a `Sync` message."""
+        assert isinstance(message, Sync)
+        self.replicator.receive(message, source, now)
+        self.is_active |= bool(message.entries)
+
+    def merge(self, store: Store, entries: Iterable[Entry], now: int) -> list[Entry]:
+        """Merge entries from another source than a `Sync` message, and return those that were
+        stored.
+
+        Invalid ones are skipped.
+        """
+        merged = [
+            entry
+            for entry in entries
+            if validation_error(entry) is None and store.merge(entry, now)
+        ]
+        self.is_active |= bool(merged)
+        return merged
+
+    def snapshot(self, now: int) -> dict[str, list[Entry]]:
+        """Return the entries of the persistent stores, by the name of the store."""
+        return {store.name: store.dump(now) for store in self.persistent}
+
+    def restore(
+        self, snapshot: Mapping[str, Iterable[Entry]], now: int, downtime_seconds: int
+    ) -> None:
+        """Merge a snapshot that was taken `downtime_seconds` ago."""
+        for store in self.persistent:
+            if store is self.incidents and downtime_seconds > MAX_INCIDENT_DOWNTIME_SECONDS:
+                # The others may have resolved and forgotten them; peers supply those that are still
+                # open.
+                continue
+            entries = (
+                _aged(Entry(*entry), downtime_seconds) for entry in snapshot.get(store.name, ())
+            )
+            self.merge(store, entries, now)
+
+    def usage(self) -> list[Usage]:
+        """Return how full the stores are that can fill up.
+
+        For status it is the local machine's quota.
+        """
+        limited = (self.config, self.members, self.incidents)
+        usage = [
+            Usage(store.name, len(store), 100 * store.pinned / store.quota, store.rejected)
+            for store in limited
+        ]
+        table = self.status.table
+        return [*usage, Usage(table.name, len(table), self.status.used_percent(), table.rejected)]
+
+    def _on_write(self, store: Store, entries: Sequence[Entry], now: int) -> None:
+        self.is_active = True
+        self.replicator.push(store, entries)
+        for listener in self.write_listeners:
+            listener(store, entries, now)
+
+
+def _aged(entry: Entry, seconds: int) -> Entry:
+    """Return an entry as it is some seconds later. One that has expired by then is invalid."""
+    life = FOREVER if entry.life == FOREVER else entry.life - seconds
+    return entry._replace(life=life, age=entry.age + seconds)

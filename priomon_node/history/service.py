@@ -1,0 +1,511 @@
+"""Keeps the history of all nodes beside a running agent, and answers queries about it.
+
+The newest minutes are in memory (recorder.py), and the rest is on disk (archive.py). If the disk is
+full or hangs, the agent warns and goes on, and unsaved data waits in memory for an hour.
+backfill.py fills gaps from peers, and timeline.py prepares events for display.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any, TypeVar
+
+from priomon_core.config import SECOND
+from priomon_core.formatting import format_duration
+from priomon_node.agent import Agent
+from priomon_node.concurrency import DiskWorker, sleep_until_tick
+from priomon_node.history.archive import ADVICE_BY_CODE, Archive, RepairedError
+from priomon_node.history.blocks import (
+    EXACT,
+    Block,
+    HistoryEvent,
+    Span,
+    Tier,
+    build_chart,
+    encode_metrics,
+    read_segments,
+)
+from priomon_node.history.last_run import LastRun, LastRunFile
+from priomon_node.history.recorder import MAX_CLOCK_SKEW_SECONDS, Recorder
+from priomon_node.history.timeline import (
+    INTERRUPTED,
+    OUTAGE,
+    build_timeline,
+    remove_duplicates,
+    shorten,
+)
+from priomon_node.history.transfer import encode_span
+from priomon_node.logs import EVENTS, UP, Log, format_event, style_for
+from priomon_node.machines import Json
+from priomon_node.network.peers import live_peers
+
+WRITE_SECONDS = 30.0  # between two checks for finished blocks
+WRITE_RETRY_SECONDS = 5.0  # the same while the disk fails
+DISK_TIMEOUT_SECONDS = 10.0
+MAX_UNSAVED_SECONDS = 3600  # how long data waits for a disk that fails
+# Events stay in memory this long, so that their times are corrected if the clock is set soon after
+# boot.
+EVENT_DELAY_SECONDS = 60.0
+MAX_UNSAVED_EVENTS = 10_000
+REPAIR_NOTICE_SECONDS = 600.0  # how long a repair of the file is reported
+MAX_EVENTS_PER_ANSWER = 2000
+# After meeting its first peer, the agent needs this long to meet all that were already running.
+DISCOVERY_NS = 60 * SECOND
+MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be a difference between clocks
+
+Result = TypeVar("Result")
+
+
+class History:
+    """The history in `folder`, of at most `megabytes`."""
+
+    def __init__(
+        self, folder: Path, megabytes: float, log: Log, clock: Callable[[], int] = time.time_ns
+    ) -> None:
+        self.problem: str | None = None
+        """Why the history cannot be written or read now, or why its file was just repaired."""
+        self.missing_since: float | None = None
+        """The start of a gap that no peer has filled yet (Unix seconds)."""
+        self.awaited_upgrades: list[str] = []
+        """Peers that may have the missing history, but run a release that will not send it."""
+        self.backfill_error: str | None = None
+        """Why the last request for the missing history failed."""
+        self._advice = ""
+        self._unreported_repairs: list[RepairedError] = []
+        self._repair_notice_until = 0.0  # Unix seconds
+        self._limit_bytes = round(megabytes * 1e6)
+        self._archive = Archive(folder / "history.db", self._limit_bytes)
+        self._last_run_file = LastRunFile(folder)
+        self._last_run: LastRun | None = None
+        self._has_read_last_run = False
+        self._log = log
+        self._clock = clock
+        self._worker = DiskWorker(DISK_TIMEOUT_SECONDS)
+        self._save_lock = asyncio.Lock()
+        # Their times are by the agent's monotonic clock, because the wall clock may still be set.
+        self._unsaved: list[HistoryEvent] = []
+        # When the agent met its first peer; its network may come up late.
+        self._first_peer_ns: int | None = None
+        self._recorder: Recorder
+        self._agent: Agent
+
+    def start(self, agent: Agent) -> None:
+        """Start recording the values and events of the nodes that `agent` knows."""
+        self._agent, self._recorder = agent, Recorder(agent, self._clock)
+        self._record_event(agent.identity.name, "started", UP.singular)
+        self._log.listeners.append(self._on_report)
+
+    async def run(self) -> None:
+        """Write to disk periodically."""
+        await self._mark_running()
+        while True:
+            await sleep_until_tick(WRITE_RETRY_SECONDS if self._is_failing() else WRITE_SECONDS)
+            # A write that has begun must also be removed from memory.
+            await asyncio.shield(self.write())
+
+    async def write(self) -> None:
+        """Write the finished blocks, and check that the file is still usable."""
+        self._recorder.rotate()
+        has_due_events = (
+            bool(self._unsaved)
+            and self._agent.now_ns() / SECOND - self._unsaved[0].at >= EVENT_DELAY_SECONDS
+        )
+        if self._recorder.finished or has_due_events or self._is_failing():
+            await self._save()
+        else:
+            await self._call(self._archive.check)
+        await self._mark_running()
+
+    async def close(self) -> None:
+        """Write everything, and release the file."""
+        self._recorder.close()
+        self._record_event(self._agent.identity.name, "left", EVENTS["node left"].singular)
+        await self._save()
+        await self._mark_running(has_shut_down=True)
+        with suppress(OSError, sqlite3.Error):
+            await self._worker.call(self._archive.close)
+
+    async def query_node(
+        self, node: str, since: float, until: float, points: int, only: str | None = None
+    ) -> Json:
+        """Return a node's history from `since` to `until` (Unix seconds), in at most `points`
+        steps, for `only` one metric or for all.
+
+        The result is {node, times, metrics, events, oldest_unix_seconds}. See `build_chart` for
+        `times` and `metrics`. Events are {unix_seconds, kind, text}.
+        """
+
+        def result(blocks: Iterable[Block], events: Iterable[HistoryEvent]) -> Json:
+            own_events = remove_duplicates(event for event in events if event.kind != OUTAGE)
+            shown = [
+                {"unix_seconds": event.at, "kind": event.kind, "text": event.text}
+                for event in own_events
+            ]
+            return {
+                "node": node,
+                **build_chart(blocks, since, until, points, only),
+                "events": shown,
+            }
+
+        unsaved_blocks = self._unsaved_blocks(node)
+        unsaved_events = [
+            event
+            for event in self._unsaved_events()
+            if event.node == node and since <= event.at < until
+        ]
+
+        def read() -> Json:
+            blocks, events = self._archive.read(node, since, until)
+            return result([*blocks, *unsaved_blocks], [*events, *unsaved_events])
+
+        found = await self._call(read) or result(unsaved_blocks, unsaved_events)
+        return found | {"oldest_unix_seconds": self._oldest()}
+
+    async def events(self, since: float, until: float) -> Json:
+        """Return the timeline of all nodes from `since` to `until` (Unix seconds), as {events,
+        since_unix_seconds, oldest_unix_seconds}.
+
+        `since_unix_seconds` is later than `since` if the history begins later, or if earlier events
+        did not fit into the answer.
+        """
+        unsaved = self._unsaved_events()
+        stored, begin = await self._call(
+            lambda: self._archive.events(since, until, MAX_EVENTS_PER_ANSWER)
+        ) or ([], None)
+        if begin is None:
+            begin = min([until, *(event.at for event in unsaved)])
+        timeline = build_timeline(
+            [*stored, *(event for event in unsaved if since <= event.at < until)]
+        )
+        return {
+            "events": timeline,
+            "since_unix_seconds": max(since, begin),
+            "oldest_unix_seconds": self._oldest(),
+        }
+
+    async def series(
+        self, node: str, metric: str, since: float, until: float
+    ) -> list[tuple[float, float]]:
+        """Return the values of a metric from `since` to `until` (Unix seconds), as (time from which
+        it holds, value).
+        """
+        unsaved = self._unsaved_blocks(node)
+
+        def read(blocks: Iterable[Block]) -> list[tuple[float, float]]:
+            found = [
+                stretch for block in blocks for stretch in read_segments(block).get(metric, ())
+            ]
+            return sorted(
+                (max(begin, since), mean)
+                for begin, end, _, mean, _ in found
+                if begin < until and end > since
+            )
+
+        return (
+            await self._call(lambda: read(self._archive.read(node, since, until)[0])) or []
+        ) + read(unsaved)
+
+    def now(self) -> float:
+        """Return Unix time in seconds."""
+        return self._clock() / SECOND
+
+    @property
+    def clock_jumps(self) -> int:
+        """How often the clock has been set while the agent ran."""
+        return self._recorder.clock_jumps
+
+    async def newest(self) -> int | None:
+        """Return the start of the newest blocks on disk."""
+        return await self._call(partial(self._archive.newest, self.now()))
+
+    async def span(self, tier: Tier, before: float) -> Span | None:
+        """Return the newest span that begins before a time, like `Archive.span`, including what is
+        not on disk yet.
+        """
+        unsaved_blocks = self._recorder.unsaved_blocks() if tier is EXACT else []
+        unsaved_events = self._unsaved_events()
+        stored = await self._call(lambda: self._archive.span(tier, before)) or Span(0, [], [])
+        start = max(
+            (block.start for block in (*stored.blocks, *unsaved_blocks) if block.start < before),
+            default=None,
+        )
+        if start is None:
+            return None
+        if stored.start != start:
+            stored = Span(start, [], [])
+        blocks = [block for block in unsaved_blocks if block.start == start]
+        events = [event for event in unsaved_events if start <= event.at < start + tier.span]
+        return Span(start, stored.blocks + blocks, stored.events + events)
+
+    async def export_span(self, tier: Tier, before: float) -> Json:
+        """Return that span as JSON, for a peer that has a gap."""
+        return encode_span(await self.span(tier, before), self.now())
+
+    async def add(self, blocks: Sequence[Block], events: Sequence[HistoryEvent]) -> bool:
+        """Store blocks and events from a peer. Return whether there is room for more."""
+
+        def save() -> bool:
+            self._archive.save(blocks, events, self.now())
+            return self._archive.has_room
+
+        return bool(await self._call(save))
+
+    async def open_gap(self, since: float) -> None:
+        """Record that the history is incomplete from `since` on (Unix seconds), or from the start
+        of an earlier gap that is still open.
+        """
+        await self._read_last_run()
+        self.missing_since = min(since, self.missing_since or since)
+
+    def close_gap(self) -> None:
+        """Record that peers have sent all they have of the missing history."""
+        self.missing_since, self.awaited_upgrades, self.backfill_error = None, [], None
+
+    async def record_outage(self) -> None:
+        """Record an outage if no machine was running at some time since this agent's previous run.
+
+        Call it after filling the gap.
+        """
+        last_run, self._last_run = self._last_run, None
+        # A generation is the start time in Unix ms.
+        peer_starts = [peer.generation / 1000 for peer in live_peers(self._agent)]
+        if last_run is None or not peer_starts:
+            return
+        first_start = min(self._started_at(), *peer_starts)
+        if first_start - last_run.seen_at < MIN_OUTAGE_SECONDS:
+            return
+        # Every live machine has started since then. After a rolling restart, the history has values
+        # until the first of these starts.
+        span = await self.span(EXACT, first_start)
+        last_sign_of_life = await self._call(
+            partial(_last_sign_of_life, span, first_start - MIN_OUTAGE_SECONDS)
+        )
+        if last_sign_of_life is None:
+            return
+        duration = first_start - max(last_run.seen_at, last_sign_of_life)
+        if duration >= MIN_OUTAGE_SECONDS:
+            text = f"were all off for about {format_duration(duration)}"
+            await self.add([], [HistoryEvent(first_start, self._agent.identity.name, OUTAGE, text)])
+
+    def status(self) -> Json:
+        """Return {bytes, limit_bytes, oldest_unix_seconds, problem, advice, gap}.
+
+        `gap` is None unless an attempt to fill one has failed. Then it is {since_unix_seconds,
+        awaited_upgrades, error}.
+        """
+        gap = None
+        if self.awaited_upgrades or self.backfill_error:
+            gap = {
+                "since_unix_seconds": self.missing_since,
+                "awaited_upgrades": self.awaited_upgrades,
+                "error": self.backfill_error,
+            }
+        return {
+            "bytes": self._archive.size,
+            "limit_bytes": self._limit_bytes,
+            "oldest_unix_seconds": self._oldest(),
+            "problem": self.problem,
+            "advice": self._advice,
+            "gap": gap,
+        }
+
+    def describe_problems(self) -> Iterator[str]:
+        """Yield a sentence about the current problem, if there is one."""
+        if self.problem is not None:
+            title = "The history was repaired" if self._repair_notice_until else "The history fails"
+            yield (
+                f"{title}: {self.problem} ({self._archive.file}). "
+                f"{self._advice[:1].upper()}{self._advice[1:]}."
+            )
+
+    def _started_at(self) -> float:
+        """Return the agent's start time (Unix seconds), by the wall clock as it is set now."""
+        return self.now() - (self._agent.now_ns() - self._agent.started_ns) / SECOND
+
+    def _oldest(self) -> float:
+        """Return the time to which the history reaches back (Unix seconds)."""
+        started_at = self._started_at()
+        return min(started_at, self._archive.oldest or started_at)
+
+    async def _read_last_run(self) -> None:
+        """Find out how the previous run ended, and record it if the agent did not shut down."""
+        async with self._save_lock:
+            if self._has_read_last_run:
+                return
+            self._has_read_last_run = True
+            self._last_run = last_run = await self._call(self._last_run_file.read)
+            if last_run is None:
+                return
+            self.missing_since = last_run.missing_since
+            if not last_run.has_shut_down:
+                own = self._agent.identity
+                # Peers receive events with the blocks of their span, so the span needs a block even
+                # though its values were lost.
+                empty_block = Block(
+                    EXACT,
+                    EXACT.span_start(last_run.seen_at),
+                    own.name,
+                    encode_metrics(own.metrics),
+                    b"",
+                )
+                await self.add(
+                    [empty_block],
+                    [
+                        HistoryEvent(
+                            last_run.seen_at, own.name, INTERRUPTED, "crashed or lost power"
+                        )
+                    ],
+                )
+
+    async def _mark_running(self, has_shut_down: bool = False) -> None:
+        await self._read_last_run()
+        with suppress(OSError):  # a failing disk is reported when the history itself is written
+            await self._worker.call(
+                partial(
+                    self._last_run_file.write,
+                    LastRun(self.now(), has_shut_down, self.missing_since),
+                )
+            )
+
+    def _on_report(self, kind: str, /, **fields: Any) -> None:
+        """Record an event that the agent reports, if it belongs in the history."""
+        if kind == "node joined" and self._was_already_running(fields["name"]):
+            return
+        if kind in ("node died", "node left"):
+            self._recorder.end(fields["name"])
+        style = style_for(kind, fields)
+        if not style.history_kind:
+            return
+        if not style.singular:
+            text = fields.get("summary") or format_event(kind, fields)
+        elif kind == "alert fires":  # a machine is down; the full text has its last load
+            text = format_event(kind, fields)
+        else:
+            text = style.singular
+        self._record_event(fields["name"], style.history_kind, text)
+
+    def _was_already_running(self, node: str) -> bool:
+        """Return whether a node that this agent has just met was running before this agent started.
+
+        A generation is the time of a start (Unix ms). One in the future only shows that a clock is
+        wrong.
+        """
+        now = self._agent.now_ns()
+        if self._first_peer_ns is None:
+            self._first_peer_ns = now
+        known = self._agent.replica.latest.current(node)
+        started_later = (
+            known is not None
+            and self._started_at() < known.generation / 1000 <= self.now() + MAX_CLOCK_SKEW_SECONDS
+        )
+        return now - self._first_peer_ns < DISCOVERY_NS and not started_later
+
+    def _record_event(self, node: str, kind: str, text: str) -> None:
+        if len(self._unsaved) >= MAX_UNSAVED_EVENTS:
+            self._log.warning(
+                "event not recorded in the history",
+                reason=f"{MAX_UNSAVED_EVENTS} events are waiting to be written",
+            )
+            return
+        at = self._agent.now_ns() / SECOND
+        # Time, node and kind are the key on disk, so alerts of one node that fire together are
+        # stored 2 ms apart.
+        for earlier in reversed(self._unsaved):
+            if earlier.at < at - 0.002:
+                break
+            if (earlier.node, earlier.kind) == (node, kind):
+                at = max(at, earlier.at + 0.002)
+                break
+        self._unsaved.append(HistoryEvent(at, node, kind, shorten(text)))
+
+    def _unsaved_blocks(self, node: str) -> list[Block]:
+        self._recorder.rotate()
+        return [
+            block for block in self._recorder.finished if block.node == node
+        ] + self._recorder.open_blocks(node)
+
+    def _unsaved_events(self) -> list[HistoryEvent]:
+        """Return the events that are not on disk, with times by the wall clock as it is set now."""
+        offset = self.now() - self._agent.now_ns() / SECOND
+        return [event._replace(at=round(event.at + offset, 3)) for event in self._unsaved]
+
+    async def _save(self) -> None:
+        """Write the finished blocks and the events.
+
+        Those that arrive during the write stay in memory for the next one.
+        """
+        async with self._save_lock:
+            # The recorder replaces this list if the clock is set meanwhile.
+            finished = self._recorder.finished
+            blocks, events, now = [*finished], self._unsaved_events(), self.now()
+
+            def save() -> bool:
+                self._archive.save(blocks, events, now)
+                return True
+
+            if await self._call(save):
+                del finished[: len(blocks)], self._unsaved[: len(events)]
+                if self._is_failing():
+                    self._log.info("history works again")
+                    self.problem = None
+            else:
+                expired = now - MAX_UNSAVED_SECONDS
+                finished[:] = [block for block in finished if block.start > expired]
+                del self._unsaved[: sum(event.at <= expired for event in events)]
+
+    def _is_failing(self) -> bool:
+        """Return whether there is a problem that the next successful write clears."""
+        return self.problem is not None and self.now() >= self._repair_notice_until
+
+    async def _call(self, work: Callable[[], Result]) -> Result | None:
+        """Run `work` in the disk thread and return its result, or None if the disk fails."""
+
+        def retry_after_repair() -> Result:
+            try:
+                return work()
+            except RepairedError as error:
+                # The repair may have taken so long that the caller no longer waits.
+                self._unreported_repairs.append(error)
+                return work()
+
+        try:
+            return await self._worker.call(retry_after_repair)
+        except Exception as error:  # whatever is wrong with the history, the agent goes on
+            self._report_problem(error)
+            self._repair_notice_until = 0.0
+            return None
+        finally:
+            while self._unreported_repairs:
+                self._report_problem(self._unreported_repairs.pop(0))
+                self._repair_notice_until = self.now() + REPAIR_NOTICE_SECONDS
+
+    def _report_problem(self, error: Exception) -> None:
+        reason = str(error) or f"no answer within {DISK_TIMEOUT_SECONDS:g} s"
+        if reason != self.problem:
+            advice = ADVICE_BY_CODE.get(
+                getattr(error, "sqlite_errorcode", 0), "trying again; everything else goes on"
+            )
+            self._advice = getattr(error, "advice", advice)
+            self._log.warning(
+                "history fails", file=self._archive.file, reason=reason, advice=self._advice
+            )
+        self.problem = reason
+
+
+def _last_sign_of_life(span: Span | None, before: float) -> float:
+    """Return the end of the last value or run in `span` that began before a time (Unix seconds), or
+    0 if there is none.
+    """
+    if span is None:
+        return 0.0
+    times = [event.at for event in span.events if event.kind == INTERRUPTED and event.at < before]
+    for block in span.blocks:
+        for values in read_segments(block).values():
+            times += [end for begin, end, *_ in values if begin < before]
+    return max(times, default=0.0)

@@ -1,0 +1,58 @@
+"""Finds out whether a line with limited bandwidth slowed a run down.
+
+Without congestion control a full line shows as datagrams that its queue drops. With congestion
+control little is dropped, and the line shows as nearly always busy. Either sign counts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from priomon_results.measure.warmup import Traffic
+
+# Senders leave headroom, so a line that limits them is busy for less than all of the time.
+BUSY_UTILIZATION = 0.6
+HEAVY_QUEUE_LOSS = 0.01
+
+
+class Bandwidth(NamedTuple):
+    """The speed of a node's line in each direction, in bit/s; None is unlimited."""
+
+    upload: int | None
+    download: int | None
+
+
+def find_bottleneck(
+    bandwidths: Sequence[Bandwidth], traffic: Traffic, seconds: float, names: Sequence[str]
+) -> dict[str, Any] | None:
+    """Describe the busiest line during `seconds` of `traffic`.
+
+    Return None if no line is limited and no queue dropped anything.
+    """
+    busiest: dict[str, Any] = {
+        "node": None,
+        "direction": None,
+        "bits_per_second": None,
+        "utilization": None,
+    }
+    for node, bandwidth in enumerate(bandwidths if seconds else ()):
+        carried = (traffic.bytes_sent[node], traffic.bytes_received[node])
+        for direction, speed, size in zip(Bandwidth._fields, bandwidth, carried, strict=True):
+            if speed is None:
+                continue
+            utilization = min(1.0, 8 * size / seconds / speed)
+            if busiest["utilization"] is None or utilization > busiest["utilization"]:
+                busiest = {
+                    "node": names[node],
+                    "direction": direction,
+                    "bits_per_second": speed,
+                    "utilization": utilization,
+                }
+    if busiest["node"] is None and not traffic.queue_drops:
+        return None
+    queue_loss = traffic.queue_drops / max(1, sum(traffic.datagrams_sent))
+    saturated = (
+        queue_loss >= HEAVY_QUEUE_LOSS or (busiest["utilization"] or 0.0) >= BUSY_UTILIZATION
+    )
+    return busiest | {"queue_loss": queue_loss, "saturated": saturated}

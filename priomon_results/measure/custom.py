@@ -1,0 +1,114 @@
+"""Custom measures: counters and values that a user's protocol or SimPy process records during a
+run.
+
+Only the count, sum, minimum and maximum are kept, for the whole run and for each interval between
+two probes. Memory therefore does not depend on how many values are recorded.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from numbers import Real
+from typing import Any, Literal
+
+from priomon_core.errors import SettingError
+from priomon_results.measure.catalog import built_in_identifiers, measure_identifier
+
+MAX_MEASURES = 100
+
+Kind = Literal["counter", "value"]
+SampleRow = tuple[float, str, int, float, float, float]  # a row of the table custom_sample
+
+
+@dataclass(slots=True)
+class Aggregate:
+    """The count, sum and range of some values."""
+
+    count: int = 0
+    total: float = 0.0
+    minimum: float = math.inf
+    maximum: float = -math.inf
+
+    def add(self, value: float) -> None:
+        """Include one more value."""
+        self.count += 1
+        self.total += value
+        self.minimum = min(self.minimum, value)
+        self.maximum = max(self.maximum, value)
+
+
+@dataclass(slots=True)
+class _Measure:
+    kind: Kind
+    unit: str
+    whole_run: Aggregate
+    since_probe: Aggregate
+
+
+class CustomMeasures:
+    """The custom measures of one run, shared by all of its nodes and processes."""
+
+    def __init__(self) -> None:
+        self._measures: dict[str, _Measure] = {}
+
+    def add(self, kind: Kind, name: str, value: float, unit: str) -> None:
+        """Add to a counter, or record a value. Raises `SettingError` for a bad name or value."""
+        if not isinstance(value, Real) or not math.isfinite(value):
+            raise SettingError(f"measure {name!r}: found {value!r}, expected a finite number")
+        if name not in self._measures:
+            self._check_new_name(name)
+            self._measures[name] = _Measure(kind, unit, Aggregate(), Aggregate())
+        measure = self._measures[name]
+        if (measure.kind, measure.unit) != (kind, unit):
+            raise SettingError(
+                f"measure {name!r}: use either count_event or record_value for one name, "
+                "and always the same unit"
+            )
+        measure.whole_run.add(float(value))
+        measure.since_probe.add(float(value))
+
+    def _check_new_name(self, name: str) -> None:
+        if not isinstance(name, str) or not name.strip():
+            raise SettingError(f"found the measure name {name!r}, expected text such as 'hops'")
+        if measure_identifier(name) in built_in_identifiers():
+            raise SettingError(
+                f"measure {name!r}: a built-in measure has this name; choose another"
+            )
+        if len(self._measures) == MAX_MEASURES:
+            raise SettingError(
+                f"measure {name!r}: a run can have at most {MAX_MEASURES} custom measures; "
+                "use one name for all nodes"
+            )
+
+    def take_rows(self, now: int) -> list[SampleRow]:
+        """Return a row for each measure that was recorded since the last call, and start a new
+        interval at `now` (ns).
+        """
+        rows = []
+        for name, measure in self._measures.items():
+            recent = measure.since_probe
+            if recent.count:
+                rows.append(
+                    (now / 1e9, name, recent.count, recent.total, recent.minimum, recent.maximum)
+                )
+                measure.since_probe = Aggregate()
+        return rows
+
+    def summary(self) -> dict[str, dict[str, Any]]:
+        """Return the entry `custom_measures` of a run's summary.
+
+        It covers the whole run, including the warm-up.
+        """
+        summary: dict[str, dict[str, Any]] = {}
+        for name, measure in sorted(self._measures.items()):
+            values = measure.whole_run
+            summary[name] = {"kind": measure.kind, "unit": measure.unit, "total": values.total}
+            if measure.kind == "value":
+                summary[name] |= {
+                    "count": values.count,
+                    "mean": values.total / values.count,
+                    "min": values.minimum,
+                    "max": values.maximum,
+                }
+        return summary

@@ -1,0 +1,106 @@
+"""The distribution of delivery latency, and the delivery rate: the share of deliveries that
+complete within a deadline.
+
+Some deliveries are still pending when their observation ends. Counting them as failures would
+punish the last updates of every run, and leaving them out would hide a backlog. They are
+right-censored observations, so the Kaplan-Meier estimator combines them with the completed ones.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from priomon_core.metrics import Priority
+from priomon_results.stats.histogram import Histogram
+
+Floats = NDArray[np.float64]
+EPSILON = 1e-9
+
+
+@dataclass(slots=True)
+class Latencies:
+    """Seconds that `complete` deliveries took, and seconds that `pending` ones had waited when
+    their observation ended.
+    """
+
+    complete: Histogram = field(default_factory=Histogram)
+    pending: Histogram = field(default_factory=Histogram)
+
+    def add(self, seconds: Floats, complete: bool) -> None:
+        """Count deliveries that are all complete or all pending."""
+        histogram = self.complete if complete else self.pending
+        histogram.add(seconds, np.ones(len(seconds), np.int64))
+
+    def merge(self, other: Latencies) -> None:
+        """Count all deliveries of `other`."""
+        self.complete.merge(other.complete)
+        self.pending.merge(other.pending)
+
+    def summary(self, deadline: float) -> dict[str, Any]:
+        """Return the number of deliveries, the share completed within `deadline` seconds, and
+        latency percentiles.
+
+        A percentile is None if too few deliveries completed; it then exceeds `longest`, the longest
+        time that was observed.
+        """
+        bins = [(high, count, True) for _, high, count in self.complete.bins()]
+        bins += [(high, count, False) for _, high, count in self.pending.bins()]
+        if not bins:
+            return {"count": 0, "rate": None, "p50": None, "p99": None, "longest": None}
+        longest = float(np.fmax(self.complete.maximum, self.pending.maximum))
+        seconds, shares = delivery_curve(*map(np.array, zip(*bins, strict=True)))
+        seconds = np.minimum(seconds, longest)
+
+        def percentile(share: float) -> float | None:
+            reached = seconds[shares >= share - EPSILON]
+            return float(reached[0]) if len(reached) else None
+
+        return {
+            "count": self.complete.total + self.pending.total,
+            "rate": float(shares[seconds <= deadline].max(initial=0.0)),
+            "p50": percentile(0.5),
+            "p99": percentile(0.99),
+            "longest": longest,
+        }
+
+
+LatenciesByPriority = dict[Priority, Latencies]
+
+
+def delivery_curve(
+    seconds: Floats, counts: NDArray[np.int64], complete: NDArray[np.bool_]
+) -> tuple[Floats, Floats]:
+    """Return rising times and the share of deliveries completed by each, from histogram bins of
+    complete and pending deliveries.
+    """
+    times, index = np.unique(seconds, return_inverse=True)
+    completed = np.bincount(index, counts * complete)
+    still_observed = np.cumsum(np.bincount(index, counts)[::-1])[::-1]
+    return times, 1 - np.cumprod(1 - completed / still_observed, dtype=np.float64)
+
+
+def combine_latencies(parts: Iterable[Latencies]) -> Latencies:
+    """Return all deliveries of several parts as one distribution."""
+    total = Latencies()
+    for part in parts:
+        total.merge(part)
+    return total
+
+
+def series_name(priority: Priority, complete: bool) -> str:
+    """Return the value of the column `metric` under which the table `distribution` stores these
+    latencies.
+    """
+    return f"{'complete' if complete else 'pending'} {priority.name.lower()}"
+
+
+def named_histograms(latencies: LatenciesByPriority) -> Iterator[tuple[str, Histogram]]:
+    """Yield every histogram with its `series_name`."""
+    for priority, of_priority in sorted(latencies.items()):
+        yield series_name(priority, True), of_priority.complete
+        yield series_name(priority, False), of_priority.pending

@@ -1,0 +1,354 @@
+"""The bandwidth saving of a run over the baseline, split into what the encoding, the protocol and
+the priority filter contribute.
+
+The baseline is the original prototype (the strategy `demon`): in every round, each node exchanges
+every node's record as JSON with three others, whether or not anything changed. Three steps lead
+from there to the run, and their factors multiply to the total:
+
+1. encoding: the same exchange in PrioMon's binary format;
+2. protocol: the run's strategy, with every sample published;
+3. filter: the run itself.
+
+The baseline and the first step are computed, assuming that all nodes run and nothing is
+retransmitted. Separating the other two takes a run without the filter, which the command `saving`
+makes. The factors depend on the order of the steps, so that command also measures a second order
+(the "rungs" of its JSON), in which the filter comes before the change from digests to pushing.
+
+Less traffic can cost accuracy, so every saving is reported with the lag and the share of values
+within their bound.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
+from typing import Any
+
+import numpy as np
+
+from priomon_core.metrics import Metric
+from priomon_results.formatting import (
+    PLACEHOLDER,
+    Findings,
+    Section,
+    format_bytes,
+    format_factor,
+    format_less_or_more,
+    format_number,
+    format_percent,
+    short_class_name,
+)
+from priomon_results.measure.catalog import BYTES_KEY, COMMON_ENTRIES, Summary
+from priomon_results.measure.every_update_once import (
+    AGE_BYTES,
+    WIRE_OVERHEAD_FACTOR,
+    level_sizes,
+    mask_size,
+    varint_sizes,
+)
+from priomon_results.measure.staleness import Publications
+from priomon_results.schema import Run
+from priomon_results.store import Store
+
+PROTOTYPE_STRATEGY, DIGEST_STRATEGY = "demon", "scuttlebutt"
+CODEC_IDEA, NO_RESEND_IDEA, FILTER_IDEA, NO_DIGEST_IDEA = (
+    "binary codec",
+    "nothing sent twice",
+    "filter",
+    "no digest",
+)
+# Of the metric in which it is largest.
+WORST_METRIC_ERROR = next(line for line in COMMON_ENTRIES if line.name == "error")
+BASELINE_DESCRIPTION = "which sends all state as JSON in every round"
+HEADINGS = ("step", "sent per node", "saving", "within bound", "lag p99 (s)", "error p99 (bounds)")
+TABLE_NOTE = """Each row adds one change to the row above, and the savings multiply. Within bound is the share of held values that are within
+their error bound; the error is that of the worst metric, in multiples of its bound. Computed rows assume no failures or retransmissions."""
+SAVING_RUNS = "saving_runs"  # the key under which `with_saving_runs` adds summaries to a run's own
+
+Variant = tuple[str, bool]
+"""A strategy, and whether samples are filtered."""
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """The traffic per node after one step from the baseline to the run.
+
+    `summary` is empty if the traffic was computed.
+    """
+
+    name: str
+    bytes_per_second: float
+    summary: Summary
+
+    @property
+    def within_bound(self) -> float | None:
+        """The share of held values that were within their error bound."""
+        return (self.summary.get("within_bound") or {}).get("share")
+
+
+@dataclass(frozen=True, slots=True)
+class Saving:
+    """The steps from the baseline to a run.
+
+    `by_filter` is None if no run without the filter was measured.
+    """
+
+    steps: Sequence[Step]
+    by_filter: float | None
+
+    @property
+    def total(self) -> float:
+        """The baseline's traffic divided by the run's."""
+        return self.steps[0].bytes_per_second / self.steps[-1].bytes_per_second
+
+    @property
+    def by_encoding(self) -> float:
+        """The part of the total that the binary format gives."""
+        return self.steps[0].bytes_per_second / self.steps[1].bytes_per_second
+
+    def breakdown(self) -> str:
+        """Name the factors, such as "180x from the encoding and the protocol, 2.2x from the
+        filter".
+        """
+        if self.by_filter is None:
+            return (
+                f"{format_factor(self.by_encoding)} from the encoding, "
+                f"{format_factor(self.total / self.by_encoding)} from the protocol and the filter"
+            )
+        return (
+            f"{format_factor(self.total / self.by_filter)} from the encoding and the protocol, "
+            f"{format_factor(self.by_filter)} from the filter"
+        )
+
+
+def find_saving(strategy: str, measured: Mapping[Variant, Summary]) -> Saving | None:
+    """Return the saving of the `load_saving_runs` run with this strategy; None for the baseline
+    itself and for a run that sent nothing.
+    """
+    filtered, unfiltered = measured.get((strategy, True)), measured.get((strategy, False))
+    summary = filtered or unfiltered or {}
+    computed = summary.get("prototype_bytes_per_node_per_second")
+    encoded = summary.get("prototype_in_our_codec_bytes_per_node_per_second")
+    if strategy == PROTOTYPE_STRATEGY or not computed or not encoded or not summary[BYTES_KEY]:
+        return None
+    if baseline := measured.get((PROTOTYPE_STRATEGY, False)):
+        steps = [Step("baseline: all state as JSON", baseline[BYTES_KEY], baseline)]
+    else:
+        steps = [Step("baseline: all state as JSON (computed)", computed, {})]
+    steps.append(Step("+ binary encoding (computed)", encoded, {}))
+    if not unfiltered:
+        return Saving(
+            [
+                *steps,
+                Step(
+                    f"+ {short_class_name(strategy)} protocol and priority filter",
+                    summary[BYTES_KEY],
+                    summary,
+                ),
+            ],
+            None,
+        )
+    steps.append(
+        Step(f"+ {short_class_name(strategy)} protocol", unfiltered[BYTES_KEY], unfiltered)
+    )
+    if filtered:
+        steps.append(Step("+ priority filter", filtered[BYTES_KEY], filtered))
+    return Saving(steps, unfiltered[BYTES_KEY] / summary[BYTES_KEY])
+
+
+def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findings | None:
+    """Return `find_saving` as a sentence, a table and a JSON document."""
+    saving = find_saving(strategy, measured)
+    if saving is None:
+        return None
+    within_bound = saving.steps[-1].within_bound
+    sentence = (
+        f"A node sends {format_less_or_more(saving.total)} than the baseline, "
+        f"{BASELINE_DESCRIPTION}: {saving.breakdown()}."
+    )
+    if within_bound is not None:
+        sentence += (
+            f" {format_percent(within_bound)} of the held values are within their error bound."
+        )
+    rows = [_cells(saving.steps[0], None)]
+    rows += [
+        _cells(step, before.bytes_per_second / step.bytes_per_second)
+        for before, step in pairwise(saving.steps)
+    ]
+    rows.append(_cells(replace(saving.steps[-1], name="total"), saving.total))
+    note = TABLE_NOTE
+    if saving.by_filter is None:
+        note += (
+            " To measure the protocol and the filter separately: "
+            "python -m priomon_sim saving SCENARIO"
+        )
+
+    both_measured = (strategy, True) in measured and (strategy, False) in measured
+    document = {
+        "total": saving.total,
+        "by_encoding": saving.by_encoding,
+        "by_encoding_and_protocol": None
+        if saving.by_filter is None
+        else saving.total / saving.by_filter,
+        "by_filter": saving.by_filter if both_measured else None,
+        "within_bound": within_bound,
+        "rungs": _rungs(strategy, measured),
+        "unfiltered": _rung(f"beside: {strategy}, every sample", measured[strategy, False])
+        if both_measured
+        else None,
+    }
+    return Findings([sentence], [Section("Saving", HEADINGS, rows, note)], document)
+
+
+def _cells(step: Step, saved: float | None) -> list[str]:
+    lag = step.summary.get("lag_seconds", {}).get("p99")
+    error = WORST_METRIC_ERROR.value(step.summary)["p99"] if step.summary else None
+    traffic = f"{format_bytes(step.bytes_per_second)}/s"
+    return [
+        step.name,
+        traffic,
+        PLACEHOLDER if saved is None else format_factor(saved),
+        format_percent(step.within_bound),
+        format_number(lag),
+        format_number(error),
+    ]
+
+
+def _rungs(strategy: str, measured: Mapping[Variant, Summary]) -> list[dict[str, Any]]:
+    """Return the steps in the second order: encoding, digests, filter, pushing.
+
+    An unmeasured step is merged into the next one.
+    """
+    own = (strategy, (strategy, True) in measured)
+    summary, prototype = measured[own], measured.get((PROTOTYPE_STRATEGY, False))
+    computed = {BYTES_KEY: summary["prototype_bytes_per_node_per_second"]}
+    rungs = [
+        _rung("the prototype", prototype)
+        if prototype
+        else _rung("the prototype (computed)", computed)
+    ]
+    rungs.append(
+        _rung(
+            "the same in our codec (computed)",
+            {BYTES_KEY: summary["prototype_in_our_codec_bytes_per_node_per_second"]},
+            CODEC_IDEA,
+        )
+    )
+    ideas: list[str] = []
+    before = ""
+    for protocol in dict.fromkeys([(DIGEST_STRATEGY, False), (DIGEST_STRATEGY, own[1]), own]):
+        ideas.append(
+            NO_RESEND_IDEA
+            if not before
+            else FILTER_IDEA
+            if protocol[0] == before
+            else NO_DIGEST_IDEA
+        )
+        before = protocol[0]
+        if found := measured.get(protocol):
+            name = (
+                f"{strategy} (this run)"
+                if protocol == own
+                else f"{DIGEST_STRATEGY}, {'filtered' if protocol[1] else 'every sample'}"
+            )
+            rungs.append(_rung(name, found, *ideas))
+            ideas = []
+    for one, other in pairwise(rungs):
+        other["factor"] = one[BYTES_KEY] / other[BYTES_KEY]
+    return rungs
+
+
+def _rung(name: str, summary: Summary, *ideas: str) -> dict[str, Any]:
+    """A protocol on the run's workload, and what it does that the rung before does not.
+
+    What is computed has bytes alone.
+    """
+    errors = WORST_METRIC_ERROR.value(summary) if "error_in_bounds" in summary else {}
+    figures = {"lag_seconds": summary.get("lag_seconds", {}), "error_in_bounds": errors}
+    return {
+        "name": name,
+        "ideas": ideas,
+        "computed": not errors,
+        BYTES_KEY: summary[BYTES_KEY],
+        "factor": None,
+        **figures,
+    }
+
+
+def load_saving_runs(
+    store: Store, scenario_hash: str, code_version: str, seed: int
+) -> dict[Variant, Summary]:
+    """What the verb `saving` has measured of a scenario, in its store."""
+    rows = store.query(
+        "SELECT summary FROM point JOIN sweep ON sweep.id = sweep"
+        " WHERE (scenario_hash, code_version, seed, status) = (?, ?, ?, "
+        "'complete') AND number IS NOT NULL",
+        *(scenario_hash, code_version, seed),
+    )
+    return {
+        (summary["strategy"], _filters(summary)): summary
+        for summary in (json.loads(text) for (text,) in rows)
+    }
+
+
+def with_saving_runs(run: Run, store: Store) -> Run:
+    """Return the run with what the command `saving` has measured of its scenario.
+
+    Live runs are not compared with simulated ones.
+    """
+    if not run.summary or run.mode != "sim":
+        return run
+    others = load_saving_runs(store, run.scenario_hash, run.code_version, run.seed)
+    return replace(run, summary={**run.summary, SAVING_RUNS: others})
+
+
+def variants_of(run: Run) -> dict[Variant, Summary]:
+    """Return the run's own summary and those that `with_saving_runs` has added."""
+    if not run.summary:
+        return {}
+    return {**run.summary.get(SAVING_RUNS, {}), (run.strategy, _filters(run.summary)): run.summary}
+
+
+def run_saving_findings(run: Run, store: Store) -> Findings | None:
+    """Return the saving of a stored run, using what the command `saving` has measured."""
+    return saving_findings(run.strategy, variants_of(with_saving_runs(run, store)))
+
+
+def _filters(summary: Summary) -> bool:
+    return any(summary["filtered"].values())
+
+
+PROTOTYPE_FANOUT = 3
+# Bytes of an exchange and of each node in it, as measured (results/reference/seed_traffic.csv).
+JSON_EXCHANGE_BYTES, JSON_RECORD_BYTES = 2780, 648
+KEY_BYTES = 4  # bytes that name an origin in a delta
+DIGEST_HEADER_BYTES = 12  # bytes of a digest beside its versions, and of its count
+COUNT_BYTES = 2
+
+
+def prototype_json_traffic(nodes: int, period: int) -> float:
+    """Bytes that a node of the prototype sends per second, with a round per `period` (ns)."""
+    return (
+        min(PROTOTYPE_FANOUT, nodes - 1)
+        * (JSON_EXCHANGE_BYTES + JSON_RECORD_BYTES * nodes)
+        * 1e9
+        / period
+    )
+
+
+def prototype_binary_traffic(
+    publications: Publications, metrics: Sequence[Metric], nodes: int, period: int
+) -> float:
+    """Bytes per node and second of the same exchanges in our codec, with the newest versions and
+    levels of `publications`.
+    """
+    newest = publications.newest
+    versions = varint_sizes(newest)
+    levels = publications.levels[np.arange(len(newest)), newest]
+    sizes = KEY_BYTES + versions + AGE_BYTES + mask_size(len(metrics))
+    for index in range(len(metrics)):
+        sizes = sizes + level_sizes(levels[:, index])
+    state = DIGEST_HEADER_BYTES + COUNT_BYTES + versions.mean() * nodes + sizes.mean() * nodes
+    return float(min(PROTOTYPE_FANOUT, nodes - 1) * state * WIRE_OVERHEAD_FACTOR * 1e9 / period)

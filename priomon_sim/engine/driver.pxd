@@ -1,0 +1,73 @@
+# Types for engine/driver.py, once it is compiled.
+
+cimport cython
+
+from priomon_core.filter cimport MetricGate
+from priomon_core.messages cimport Message
+from priomon_core.node cimport GossipNode
+from priomon_core.table cimport LongRow
+from priomon_sim.engine.clock cimport EventQueue, Scheduled
+from priomon_sim.engine.publications cimport PublicationLog
+from priomon_sim.network.links cimport Links
+from priomon_sim.engine.traffic cimport DeliveryLog, Traffic
+
+cdef class Driver
+cdef Message NO_MESSAGE
+
+cdef class Arrival(Scheduled):
+    cdef Driver driver
+    cdef int source, target
+    cdef Message message
+    cdef long long size
+
+cdef class Datagram(Arrival):
+    pass
+
+cdef class DirectArrival(Arrival):
+    pass
+
+cdef class RelayArrival(Arrival):
+    cdef int destination
+
+cdef class Crossing(Scheduled):
+    cdef Driver driver
+    cdef int source, target, position
+    cdef long long number
+    cdef Arrival arrival
+
+cdef class Timer(Scheduled):
+    cdef Driver driver
+    cdef int index
+    cdef GossipNode node
+    cdef object skew
+
+cdef class Driver:
+    cdef readonly object clock, clocks, settings, detection, series, generations, versions, measures
+    cdef readonly Links links
+    cdef readonly PublicationLog publications
+    cdef readonly Traffic traffic
+    cdef readonly long long sample_every
+    cdef public object on_send
+    cdef readonly list nodes, slots, running, samples, delivery_logs
+    cdef EventQueue _agenda
+    cdef object _metrics, _strategy, _reads, _peers, _seed, _sampled, _homes, _older, _true, _values
+    cdef list spare_datagrams, _indexes, _awake, _skews, _noticed
+    cdef LongRow _starts
+    cdef dict _frozen
+    cdef long long _delivered, _overhead
+    @cython.locals(index=int, node=GossipNode, local=cython.longlong, due=cython.longlong)
+    cpdef tick(self, Timer timer, long long now)
+    @cython.locals(node=GossipNode, taken=cython.longlong, start=cython.longlong, at=cython.Py_ssize_t, metric=int)
+    cdef _sample(self, int index, long long now)
+    @cython.locals(one=Datagram, message=Message, size=cython.longlong, arrival=cython.longlong)
+    cdef _send(self, int index, list outbox, long long now)
+    @cython.locals(source=cython.longlong, target=cython.longlong, size=cython.longlong)
+    cpdef deliver(self, Arrival arrival, long long now)
+    @cython.locals(node=GossipNode, log=DeliveryLog)
+    cdef _receive(self, int index, Message message, int source, long long now)
+    @cython.locals(gate=MetricGate, at=cython.Py_ssize_t)
+    cdef _count_samples(self, GossipNode node, int index, LongRow counts)
+    cdef _dispatch(self, int source, int target, Arrival arrival, long long now)
+    cpdef cross(self, Crossing crossing, long long now)
+    cpdef note_direct_contact(self, DirectArrival arrival, long long now)
+    cpdef relay_message(self, RelayArrival transit, long long now)

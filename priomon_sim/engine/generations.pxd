@@ -1,0 +1,18 @@
+# Types for engine/generations.py, once it is compiled.
+
+cimport cython
+
+from priomon_core.messages cimport Message
+from priomon_core.replica cimport Replica
+from priomon_core.strategy cimport Receiver
+from priomon_core.table cimport LongRow, Row
+
+cdef class Addresses:
+    cdef list _nodes, _slots
+    cdef LongRow _keys
+    cdef Replica _replica
+    cdef object _homes
+    @cython.locals(versions=Row, slots=list, i=cython.Py_ssize_t, slot=cython.Py_ssize_t)
+    cpdef key_at(self, Py_ssize_t peer)
+    cpdef peer_of(self, long long key)
+    cpdef home(self, long long key)

@@ -1,0 +1,27 @@
+# Types for engine/traffic.py, once it is compiled.
+
+cimport cython
+
+from priomon_core.table cimport LongRow, Row
+
+cdef int TRACE_BUFFER_WORDS, LOG_BUFFER_ROWS
+
+cdef class Traffic:
+    cdef readonly list budgets
+    cdef readonly long long streams
+    cdef LongRow _sent, _received, _datagrams, _frames, _trace
+    cdef object _trace_memory, _hash
+    cdef int _traced
+    cpdef count_datagram(self, int node, long long size)
+    cpdef count_stream(self, int node, long long size)
+    cpdef count_received(self, int node, long long size)
+    cpdef trace_delivery(self, long long now, long long source, long long target, long long size)
+    cdef _take_trace(self)
+
+cdef class DeliveryLog:
+    cdef object _take, _memory
+    cdef Row _tracks, _held
+    cdef LongRow _lines
+    cdef int _count
+    @cython.locals(first=cython.Py_ssize_t, track=cython.Py_ssize_t, at=cython.Py_ssize_t)
+    cdef record(self, long long now, int observer, int source, Row versions)

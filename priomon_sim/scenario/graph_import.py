@@ -1,0 +1,136 @@
+"""Turns a user's networkx graph into a topology: it numbers and names the vertices, and reads the
+attributes of the edges.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from priomon_core.errors import SettingError
+from priomon_sim.faults.targets import numbered_names
+from priomon_sim.network.topology import Edge, Graph, Positions, TopologyError
+from priomon_sim.scenario.units import DURATION, RATE, SHARE
+
+if TYPE_CHECKING:
+    import networkx as nx
+
+QUANTITIES = {"latency": DURATION, "loss": SHARE, "bandwidth": RATE}
+DEFAULT_ATTRIBUTES = {name: name for name in QUANTITIES}
+
+
+def import_graph(
+    source: nx.Graph, nodes: int, where: str, attributes: Mapping[str, str] | None
+) -> Graph:
+    """Return the topology of a networkx graph. `where` names it in messages. Raises
+    `TopologyError`.
+
+    `attributes` maps latency, loss and bandwidth to an edge attribute with an optional unit, such
+    as "delay ms". If it is None, attributes and directions are ignored, with a note.
+    """
+    vertices = list(source)
+    if {str(vertex) for vertex in vertices} == {str(number) for number in range(nodes)}:
+        vertices.sort(key=int)
+    places = _places(source, vertices, where)
+    if len(source) != nodes:
+        raise TopologyError(
+            f"{where}: found {len(source)} nodes, expected {nodes}; "
+            "make the scenario's number of nodes the same"
+        )
+    numbers = {vertex: number for number, vertex in enumerate(vertices)}
+    edges = [(numbers[a], numbers[b], data) for a, b, data in source.edges(data=True) if a != b]
+    graph = Graph.from_edges(nodes, ((a, b) for a, b, _ in edges), places)
+    names = _names(source, vertices)
+    notes = []
+    if loops := source.number_of_edges() - len(edges):
+        notes.append(f"self-loops in the topology were ignored: {loops:,}")
+    present = {str(name) for _, _, data in edges for name in data} - {"id", "key"}
+
+    if attributes is None:
+        if ignored := sorted(present) + ["direction"] * source.is_directed():
+            notes.append(
+                f"edge attributes were ignored: {', '.join(ignored)} (see topology.edge_attributes)"
+            )
+        return replace(graph, names=names, notes=notes)
+
+    used = {text.partition(" ")[0] for text in attributes.values()}
+    if missing := used - present - {*QUANTITIES}:
+        raise TopologyError(
+            f"{where}: no edge has the attribute {min(missing)!r}, "
+            "which topology.edge_attributes names"
+        )
+    if ignored := sorted(present - used):
+        notes.append(
+            f"edge attributes were ignored: {', '.join(ignored)} (see topology.edge_attributes)"
+        )
+    conditions: dict[Edge, dict[str, float]] = {}
+    for a, b, data in edges:
+        if (a, b) not in conditions:
+            conditions[a, b] = _conditions(
+                data, attributes, f"{where}: edge from {names[a]} to {names[b]}"
+            )
+    if parallel := len(edges) - len(conditions):
+        notes.append(
+            f"parallel edges were ignored, and the first of each pair was used: {parallel:,}"
+        )
+    if any(values.get("latency", 0) >= 1e9 for values in conditions.values()):
+        notes.append(
+            "some edges have a latency of 1 s or more; a number without a unit means seconds"
+        )
+    successors = None
+    if source.is_directed():
+        successors = [
+            [b for b in row if (a, b) in conditions] for a, row in enumerate(graph.neighbours)
+        ]
+    else:
+        conditions |= {(b, a): values for (a, b), values in conditions.items()}
+    conditions = {edge: values for edge, values in conditions.items() if values}
+    return replace(graph, names=names, notes=notes, conditions=conditions, successors=successors)
+
+
+def _conditions(
+    data: Mapping[str, Any], attributes: Mapping[str, str], where: str
+) -> dict[str, float]:
+    values = {}
+    for condition, text in attributes.items():
+        attribute, _, unit = text.partition(" ")
+        if attribute in data:
+            try:
+                values[condition] = QUANTITIES[condition].parse(f"{data[attribute]} {unit}")
+            except SettingError as error:
+                raise TopologyError(f"{where}: {attribute}: {error}") from None
+    return values
+
+
+def vertex_name(vertex: object) -> str:
+    """Return the node name of a vertex: node7 for 7, New_York for "New York", 2_3 for (2, 3)."""
+    text = str(vertex)
+    if text.isdecimal():
+        return f"node{text}"
+    return re.sub(r"[\s,%()'\"\[\]*?]+", "_", text).strip("_") or "unnamed"
+
+
+def _names(source: nx.Graph, vertices: Sequence[Any]) -> list[str]:
+    labels = source.graph.get("display_names", {})
+    names = [vertex_name(labels.get(vertex, vertex)) for vertex in vertices]
+    if names == [f"node{number}" for number in range(len(names))]:
+        return numbered_names(len(names))
+    counts = Counter([*names, "all", "down"])  # these two words select groups of nodes
+    return [name if counts[name] == 1 else f"{name}_{number}" for number, name in enumerate(names)]
+
+
+def _places(source: nx.Graph, vertices: Sequence[Any], where: str) -> Positions | None:
+    """Return the attributes x and y of the vertices, or None unless all have them."""
+    places = []
+    for number, vertex in enumerate(vertices, 1):
+        data = source.nodes[vertex]
+        try:
+            places.append([float(data[axis]) for axis in "xy" if axis in data])
+        except (ValueError, TypeError) as error:
+            raise TopologyError(f"{where}: node {number} has a place that is no number") from error
+    return np.array(places) if all(len(place) == 2 for place in places) else None

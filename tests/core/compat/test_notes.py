@@ -1,0 +1,199 @@
+"""Notes: all nodes come to share the newest, whatever is lost, and nothing is sent where there are
+none.
+"""
+
+from __future__ import annotations
+
+from itertools import permutations
+
+import pytest
+
+from priomon_core.compat.notes import (
+    EAGER_ROUNDS,
+    FANOUT,
+    IDLE_COMPARE_ROUNDS,
+    MAX_NOTES,
+    STARTUP_ROUNDS,
+    Note,
+    NoteTable,
+)
+from priomon_core.config import SECOND, GossipSettings
+from priomon_core.errors import SettingError
+from priomon_core.identity import Address, Identity
+from priomon_core.messages import Notes
+from priomon_core.metrics import BUILT_IN
+from priomon_core.replica import AgentReplica
+from priomon_core.strategy import Outbox
+from tests.support.core_cluster import CoreCluster
+
+HOUR = 3600 * SECOND
+ME = Identity("me", 1, Address("10.0.0.1", 7946))
+
+
+def notebook() -> tuple[NoteTable, Outbox]:
+    outbox: Outbox = []
+    return NoteTable(
+        AgentReplica(ME, BUILT_IN), outbox, lambda count: range(count), GossipSettings()
+    ), outbox
+
+
+def texts(cluster: CoreCluster, key: str, but: str = "") -> set[str | None]:
+    """What the nodes that run have under a key; one may be left out."""
+    found = (
+        cluster.members[name].node.notes.get(key, cluster.now)
+        for name in cluster.live()
+        if name != but
+    )
+    return {None if note is None else note.text for note in found}
+
+
+def test_a_note_reaches_all_though_its_writer_dies_and_datagrams_are_lost() -> None:
+    cluster = CoreCluster(20, loss=0.2)
+    cluster.until(cluster.well, 60)
+    writer = cluster.members["n3"].node.notes
+    writer.put({"k": "old"}, cluster.now, HOUR)
+    cluster.until(lambda: texts(cluster, "k") == {"old"}, 6)
+    writer.put({"k": "new"}, cluster.now, HOUR)
+    cluster.until(lambda: "new" in texts(cluster, "k", but="n3"), 1)
+    cluster.crash("n3")
+    cluster.until(lambda: texts(cluster, "k") == {"new"}, 6)
+    cluster.start("n20")
+    cluster.until(lambda: texts(cluster, "k") == {"new"}, 15)
+    cluster.members["n5"].node.notes.remove(["k"], cluster.now)
+    cluster.until(lambda: texts(cluster, "k") == {None}, 6)
+
+
+def test_both_sides_of_a_partition_agree_once_it_is_over() -> None:
+    cluster = CoreCluster(8, loss=0.1)
+    cluster.until(cluster.well, 60)
+    cluster.split(["n0", "n1", "n2"], ["n3", "n4", "n5", "n6", "n7"])
+    for name in ("n0", "n7"):
+        cluster.members[name].node.notes.put({"both": name, name: "alone"}, cluster.now, HOUR)
+    cluster.run(30)
+    assert texts(cluster, "n0") == texts(cluster, "n7") == {"alone", None}
+    cluster.heal()
+    cluster.until(lambda: texts(cluster, "n0") == texts(cluster, "n7") == {"alone"}, 30)
+    assert len(texts(cluster, "both")) == 1
+
+
+def test_without_notes_nothing_is_done_but_a_few_questions_at_the_start(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    cluster = CoreCluster(5)
+    cluster.run(STARTUP_ROUNDS + 2)
+    monkeypatch.setattr(NoteTable, "round", None)
+    monkeypatch.setattr(NoteTable, "receive", None)
+    cluster.run(60)
+
+
+@pytest.mark.parametrize("seed", range(8))
+def test_a_new_node_asks_for_the_notes_there_are(seed: int) -> None:
+    cluster = CoreCluster(20, seed=seed, loss=0.2)
+    cluster.until(cluster.well, 60)
+    cluster.members["n3"].node.notes.put({"k": "text"}, cluster.now, HOUR)
+    cluster.until(lambda: texts(cluster, "k") == {"text"}, 20)
+    cluster.run(EAGER_ROUNDS + 1)
+    cluster.start("n20")
+    cluster.until(lambda: texts(cluster, "k") == {"text"}, 10)
+
+
+def test_notes_that_rest_cost_a_hash_now_and_then() -> None:
+    book, outbox = notebook()
+    book.young = 0
+    book.put({"k": "text"}, 0, HOUR)
+    assert len(outbox) == FANOUT
+    rounds = 10 * IDLE_COMPARE_ROUNDS
+    for second in range(rounds):
+        book.round(["partner"], second * SECOND)
+    hashes = outbox[FANOUT:]
+    assert len(hashes) == 10 + EAGER_ROUNDS
+    assert {message.size for _, message in hashes} == {13}
+
+
+def test_the_newest_note_wins_in_any_order() -> None:
+    notes = [Note("k", "a", 1, 9, 60), Note("k", "b", 2, 1, 60), Note("k", "c", 2, 5, 60)]
+    for order in permutations(notes):
+        book, _ = notebook()
+        for note in order:
+            book.receive(Notes(1, (note,)), "peer", 0)
+        assert [note.text for note in book.find("", 0)] == ["c"]
+        book.put({"k": "mine"}, 0, HOUR)
+        book.receive(Notes(1, (order[0],)), "peer", 0)
+        assert [note.text for note in book.find("", 0)] == ["mine"]
+
+
+def test_whoever_has_an_old_note_is_told_the_new_one() -> None:
+    book, outbox = notebook()
+    book.put({"k": "old"}, 0, HOUR)
+    book.put({"k": "new"}, 0, HOUR)
+    outbox.clear()
+    book.receive(Notes(1, (Note("k", "older", 1, 1, 60),)), "peer", 10 * SECOND)
+    assert [
+        (peer, [note.text for note in message.notes])
+        for peer, message in outbox
+        if isinstance(message, Notes)
+    ] == [("peer", ["new"])]
+
+
+def test_a_note_ends_and_does_not_live_on_by_travelling() -> None:
+    cluster = CoreCluster(10, loss=0.1)
+    cluster.until(cluster.well, 60)
+    cluster.members["n0"].node.notes.put({"k": "text"}, cluster.now, 30 * SECOND)
+    cluster.run(20)
+    assert texts(cluster, "k") == {"text"}
+    cluster.run(11)
+    assert texts(cluster, "k") == {None}
+    cluster.run(5)
+    assert not any(member.node.notes for member in cluster.everybody)
+
+
+def test_peers_cannot_make_notes_grow_without_bound() -> None:
+    book, outbox = notebook()
+    for i in range(2 * MAX_NOTES):
+        book.receive(Notes(1, (Note(f"k{i:04}", "t" * 180, i + 1, 1, 1000 + i % 7),)), "peer", 0)
+    assert len(book) == MAX_NOTES
+    assert {note.life for note in book.find("", 0)} >= {1003, 1004, 1005, 1006} and book.get(
+        "k0000", 0
+    ) is None
+    learnt: set[str] = set()
+    for _ in range(40):  # a newcomer learns all, in bursts
+        outbox.clear()
+        book.receive(Notes(1, (), 7), "newcomer", 0)
+        messages = [message for _, message in outbox if isinstance(message, Notes)]
+        assert len(messages) <= GossipSettings().burst and all(
+            message.size <= GossipSettings().datagram_limit for message in messages
+        )
+        learnt |= {note.key for message in messages for note in message.notes}
+    assert len(learnt) == MAX_NOTES
+
+
+def test_a_long_text_is_read_as_a_whole_or_not_at_all() -> None:
+    cluster, old, new = CoreCluster(8, loss=0.3), "o" * 700, "n" * 400
+    cluster.until(cluster.well, 60)
+    seen: set[str | None] = set()
+
+    def read() -> set[str | None]:
+        found = set()
+        for name in cluster.live():
+            notes = cluster.members[name].node.notes.find_long("set ", cluster.now).values()
+            found |= {None if note is None else note.text for note in notes} or {""}
+        seen.update(found)
+        return found
+
+    cluster.members["n1"].node.notes.put_long("set a", old, cluster.now, HOUR)
+    cluster.until(lambda: read() == {old}, 10)
+    cluster.members["n2"].node.notes.put_long("set a", new, cluster.now, HOUR)
+    cluster.until(lambda: read() == {new}, 10)
+    cluster.members["n3"].node.notes.remove_long("set a", cluster.now)
+    cluster.until(lambda: read() == {""}, 10)
+    assert seen <= {old, new, None, ""}
+    with pytest.raises(SettingError, match="expected at most 2896 characters, found 9000"):
+        cluster.members["n1"].node.notes.put_long("set a", "x" * 9000, cluster.now, HOUR)
+
+
+@pytest.mark.parametrize(("key", "text"), [("", "text"), ("k" * 100, "t" * 100), ("k", "\n")])
+def test_what_is_no_note_is_refused_and_changes_nothing(key: str, text: str) -> None:
+    book, outbox = notebook()
+    with pytest.raises(SettingError, match="expected"):
+        book.put({"a": "fine", key: text}, 0, HOUR)
+    assert not book and not outbox

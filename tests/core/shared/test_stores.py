@@ -1,0 +1,294 @@
+"""The stores of shared state: their limits, their versions, and their replication."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+
+from priomon_core.compat.notes import STARTUP_ROUNDS, NoteTable
+from priomon_core.compat.notes_bridge import EXPORT_LIMITS
+from priomon_core.config import SECOND, GossipSettings
+from priomon_core.errors import SettingError
+from priomon_core.identity import Address, Identity, Release
+from priomon_core.messages import Notes
+from priomon_core.metrics import BUILT_IN
+from priomon_core.replica import AgentReplica
+from priomon_core.shared.entry import FOREVER, Entry
+from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
+from priomon_core.shared.status import MAX_ITEMS, StatusItem
+from priomon_core.shared.store import StoreFullError
+from priomon_core.shared.stores import MAX_INCIDENT_DOWNTIME_SECONDS, Stores
+from tests.support.core_cluster import CoreCluster
+
+HOUR = 3600 * SECOND
+YEAR = 365 * 24 * HOUR
+NOON = 1_800_000_000 * SECOND
+
+
+def lone_stores():
+    replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
+    return Stores(replica, [], lambda key: None, GossipSettings(), Random(1))
+
+
+def running(size, **settings):
+    cluster = CoreCluster(size, **settings)
+    cluster.until(cluster.well, 60)
+    return cluster
+
+
+def stores_of(cluster, name):
+    return cluster.members[name].node.stores
+
+
+def config_texts(cluster, key):
+    entries = [stores_of(cluster, name).config.get(key, cluster.now) for name in cluster.live()]
+    return {entry and entry.text for entry in entries}
+
+
+def test_full_config_store_refuses_new_keys_and_evicts_nothing():
+    config = lone_stores().config
+    config.put({f"rule {i}": "x" for i in range(config.quota - 1)}, 0, None)
+    with pytest.raises(StoreFullError, match="no room for more rules, channels and silences"):
+        config.put({"a": "x", "b": "x"}, 0, HOUR)
+    assert len(config.find("", 10 * YEAR)) == config.quota - 1 and config.get("a", 0) is None
+    config.put({"a": "x"}, 0, None)
+    config.put({"rule 1": "changed"}, 0, None)
+    config.remove(["rule 2"], 0)
+    config.put({"b": "x"}, 0, None)
+    assert len(config.find("", 0)) == config.quota
+
+
+def test_config_above_the_quota_is_accepted_from_peers():
+    config = lone_stores().config
+    config.put({f"rule {i}": "x" for i in range(config.quota)}, 0, None)
+    assert config.merge(Entry("from the other side", "x", 1, 1, FOREVER), 0)
+    config.put({"rule 1": "changed"}, 0, None)
+    assert config.pinned == config.quota + 1
+
+
+def test_full_incident_store_evicts_the_oldest_resolved_incident():
+    incidents = lone_stores().incidents
+    incidents.quota, incidents.capacity = 2, 4
+    incidents.put({"open": "firing"}, 0, None)
+    for i in range(10):
+        incidents.put({f"resolved {i}": "over"}, 0, HOUR)
+    incidents.put({"also open": "firing"}, 0, None)
+    assert [entry.key for entry in incidents.find("", 0)] == [
+        "also open",
+        "open",
+        "resolved 8",
+        "resolved 9",
+    ]
+    assert not incidents.merge(Entry("resolved 0", "over", 2, 1, 60), 0)
+    with pytest.raises(StoreFullError):
+        incidents.put({"one too many": "firing"}, 0, None)
+    assert [(entry.key, entry.age) for entry in incidents.find("", YEAR)] == [
+        ("also open", YEAR // SECOND),
+        ("open", YEAR // SECOND),
+    ]
+
+
+def test_lease_always_fits():
+    leases = lone_stores().leases
+    leases.put({f"telling {i}": "claimed" for i in range(leases.capacity)}, 0, YEAR)
+    leases.put({"telling down": "claimed"}, 0, 4 * SECOND)
+    assert leases.get("telling down", 0) is not None and len(leases) == leases.capacity
+
+
+@pytest.mark.parametrize(
+    ("key", "text", "message"),
+    [
+        ("k", "a\nb", "one line"),
+        ("k", "x" * 810, "shorten it by 11 bytes"),
+        ("", "x", "expected a name"),
+    ],
+)
+def test_invalid_write_changes_nothing(key, text, message):
+    config = lone_stores().config
+    with pytest.raises(SettingError, match=message):
+        config.put({"valid": "x", key: text}, 0, None)
+    assert not config
+
+
+def test_write_wins_over_an_entry_from_a_clock_that_is_ahead():
+    stores = lone_stores()
+    stores.set_wall_clock(NOON, 0)
+    stores.config.merge(Entry("rule", "theirs", 1 << 34, 2**32 - 1, FOREVER), 0)
+    stores.config.put({"rule": "mine"}, 0, None)
+    stores.config.put({"other": "mine"}, 0, None)
+    assert stores.config.get("other", 0).counter < 1 << 34 < stores.config.get("rule", 0).counter
+
+
+def test_restore_ages_entries_and_drops_incidents_after_a_long_downtime():
+    before = lone_stores()
+    before.config.put({"rule": "x"}, 0, None)
+    before.config.put({"silence": "x"}, 0, HOUR)
+    before.incidents.put({"open": "firing"}, 0, None)
+    soon, late = lone_stores(), lone_stores()
+    soon.restore(before.snapshot(0), 0, 600)
+    late.restore(before.snapshot(0), 0, MAX_INCIDENT_DOWNTIME_SECONDS + 1)
+    assert [entry.life for entry in soon.config.find("", 0)] == [
+        FOREVER,
+        3000,
+    ] and soon.incidents.get("open", 0).age == 600
+    assert [entry.key for entry in late.config.find("", 0)] == ["rule"] and not late.incidents
+
+
+@pytest.mark.parametrize(("earlier", "later"), [("n0", "n3"), ("n3", "n0")])
+def test_later_change_wins_after_a_partition(earlier, later):
+    cluster = running(4)
+    cluster.split(["n0", "n1"], ["n2", "n3"])
+    for name in cluster.live():
+        stores_of(cluster, name).set_wall_clock(NOON, cluster.now)
+    for _ in range(20):
+        stores_of(cluster, earlier).config.put({"rule": "earlier"}, cluster.now, None)
+    cluster.run(60)
+    stores_of(cluster, later).config.put({"rule": "later"}, cluster.now, None)
+    cluster.run(5)
+    cluster.heal()
+    cluster.until(lambda: config_texts(cluster, "rule") == {"later"}, 30)
+
+
+def test_comparison_sends_only_the_difference():
+    cluster = running(2)
+    common = [Entry(f"rule {i}", f"text {i}", i + 1, 1, FOREVER) for i in range(3000)]
+    for name in cluster.live():
+        stores = stores_of(cluster, name)
+        stores.merge(
+            stores.config, [*common, Entry(f"only {name}", "x", 1, 1, FOREVER)], cluster.now
+        )
+        cluster.members[name].sent.clear()
+    cluster.until(
+        lambda: config_texts(cluster, "only n0") == config_texts(cluster, "only n1") == {"x"}, 5
+    )
+    assert sum(size for member in cluster.everybody for _, size, _ in member.sent) < 2000
+
+
+def test_incidents_of_1000_machines_reach_all_nodes_and_a_newcomer():
+    cluster = running(6, loss=0.1)
+    stores_of(cluster, "n1").incidents.put(
+        {f"told down web-{i}": f"firing 1 critical {i}" for i in range(1000)}, cluster.now, None
+    )
+
+    def all_have_them():
+        return all(stores_of(cluster, name).incidents.pinned == 1000 for name in cluster.live())
+
+    cluster.until(all_have_them, 3)
+    cluster.start("n6")
+    cluster.until(all_have_them, 10)
+
+
+def test_status_over_the_quota_drops_the_least_important_items():
+    status = lone_stores().status
+    status.publish("checks", {"failing": StatusItem("x", 100)}, 0)
+    status.publish("many", {f"{i}": StatusItem("x", i / 10) for i in range(MAX_ITEMS + 4)}, 0)
+    assert status.get("me", "checks") == {"failing": "x"}
+    assert sorted(map(int, status.get("me", "many"))) == list(range(5, MAX_ITEMS + 4))
+    assert status.dropped("me") == 5
+    status.publish("many", {}, 0)
+    assert status.dropped("me") == 0 and not status.get("me", "many")
+
+
+def test_machine_overwrites_the_status_of_its_previous_run():
+    cluster = running(3)
+    for text in ("a", "b", "old"):
+        stores_of(cluster, "n1").status.publish(
+            "t", {"kept": StatusItem(text), "gone": StatusItem(text)}, cluster.now
+        )
+    cluster.run(5)
+    cluster.crash("n1")
+    cluster.start("n1", generation=2)
+    stores_of(cluster, "n1").status.publish("t", {"kept": StatusItem("new")}, cluster.now)
+    cluster.until(
+        lambda: all(
+            stores_of(cluster, name).status.get("n1", "t") == {"kept": "new"}
+            for name in cluster.live()
+        ),
+        30,
+    )
+
+
+def test_file_system_is_published_again_only_outside_its_error_bound():
+    status = lone_stores().status
+    for used, published in ((500, 500), (504, 500), (496, 500), (506, 506)):
+        publish_filesystems(status, [FileSystem("/", 1000, used, used / 10)], 0)
+        assert read_filesystems(status, "me") == [FileSystem("/", 1000, published, published / 10)]
+    assert status.table.get("me\tfs\t/", 0).counter == 2
+
+
+def test_unusual_mount_points_stay_distinct():
+    status = lone_stores().status
+    mounts = ["/a\nb", "/a\tb", "/" + "é" * 300 + "1", "/" + "é" * 300 + "2", "/my disk"]
+    publish_filesystems(status, [FileSystem(mount, 10, 1, 10.0) for mount in mounts], 0)
+    assert len(read_filesystems(status, "me")) == len(mounts)
+
+
+@pytest.mark.parametrize(
+    "text", ["{}", "[1,2]", '[1,1,NaN,null,""]', '[1e999,1,1,null,""]', "[" * 700]
+)
+def test_invalid_file_system_is_ignored(text):
+    status = lone_stores().status
+    status.publish("fs", {"/": StatusItem(text)}, 0)
+    assert read_filesystems(status, "me") == []
+
+
+def start_old_agent(cluster, name):
+    """Start a node that shares state as 0.2.0 does, and return its table."""
+    member = cluster.start(name, release=Release("0.2.0", 1, 2))
+    table = NoteTable(member.replica, member.node.outbox, member.detection.others, cluster.gossip)
+    table.young = STARTUP_ROUNDS
+    member.node.notes.receive, member.node.notes.round = table.receive, table.round
+    member.node.stores.receive = None  # fails the test if it is sent a Sync message
+    return table
+
+
+def test_old_and_new_agents_share_changes_both_ways():
+    cluster = running(3)
+    stores_of(cluster, "n0").config.put_long("alerting a", "x" * 400, cluster.now, None)
+    stores_of(cluster, "n0").incidents.put(
+        {"told down nas": "firing 1"}, cluster.now, None, age=100
+    )
+    table = start_old_agent(cluster, "n3")
+    cluster.until(lambda: table.get("told down nas", cluster.now) is not None, 10)
+    assert table.find_long("alerting ", cluster.now)["alerting a"].text == "x" * 400
+    assert 7 * 24 * 3600 - table.get("told down nas", cluster.now).life in range(100, 115)
+    table.put({"silence db-*": "upgrade", "alerting b 0": "1 y"}, cluster.now, HOUR)
+    cluster.until(
+        lambda: all(
+            stores_of(cluster, name).config.get("silence db-*", cluster.now)
+            for name in ("n0", "n1", "n2")
+        ),
+        3,
+    )
+    assert stores_of(cluster, "n2").config.get("alerting b 0", cluster.now).life == FOREVER
+    stores_of(cluster, "n1").config.remove(["silence db-*"], cluster.now)
+    cluster.until(lambda: table.get("silence db-*", cluster.now) is None, 3)
+
+
+def test_new_agents_do_not_fill_the_table_of_an_old_one():
+    cluster = running(3)
+    table = start_old_agent(cluster, "n3")
+    cluster.run(10)
+    stores_of(cluster, "n0").members.put(
+        {f"removed old-{i}": "1" for i in range(1100)}, cluster.now, YEAR
+    )
+    cluster.run(10)
+    stores_of(cluster, "n1").incidents.put(
+        {f"told down web-{i}": "firing 1" for i in range(1100)}, cluster.now, None
+    )
+    cluster.run(20)
+    stores_of(cluster, "n2").config.put({"silence db-*": "upgrade"}, cluster.now, HOUR)
+    table.put({"telling down": "claimed"}, cluster.now, 4 * SECOND)
+    cluster.run(2)
+    assert table.get("silence db-*", cluster.now) is not None
+    assert stores_of(cluster, "n0").leases.get("telling down", cluster.now) is not None
+    assert len(table) <= EXPORT_LIMITS["config"]
+    assert cluster.members["n0"].node.notes.bridge.withheld == 2200 - EXPORT_LIMITS["incidents"]
+
+
+def test_cluster_without_old_agents_sends_no_notes():
+    cluster = running(3)
+    node = cluster.members["n0"].node
+    node.stores.config.put({"silence db-*": "upgrade"}, cluster.now, HOUR)
+    assert node.outbox and not any(isinstance(message, Notes) for _, message in node.outbox)

@@ -1,0 +1,118 @@
+"""Strategies by name: each is made, known by what it says, and understood by the others."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import cycle
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from priomon_core.config import STRATEGIES, GossipSettings
+from priomon_core.errors import SettingError
+from priomon_core.messages import Digest, Feedback, Pulse, Push, Summary
+from priomon_core.metrics import BUILT_IN
+from priomon_core.replica import Replica
+from priomon_core.strategy import Strategy, create_strategy
+from priomon_core.strategy import strategies_that_send as sent_by
+from priomon_core.table import Row
+from priomon_core.update_log import Entries
+from tests.support.lossy_network import Factory, LossyNetwork, LossyNode
+
+
+def mixed(names: Sequence[str]) -> Factory:
+    """Makes strategies of these names in turn."""
+    turn = cycle(names)
+    return lambda replica, gossip: create_strategy(replica, replace(gossip, strategy=next(turn)))
+
+
+@pytest.mark.parametrize("name", STRATEGIES.built_in)
+def test_a_strategy_is_made_by_its_name(name: str) -> None:
+    made: list[Strategy] = []
+
+    def factory(replica: Replica, gossip: GossipSettings) -> Strategy:
+        made.append(create_strategy(replica, gossip))
+        return made[-1]
+
+    LossyNetwork(1, factory, GossipSettings(strategy=name))
+    assert [type(one).__name__.lower() for one in made] == [name]
+
+
+def test_an_unknown_name_is_refused() -> None:
+    with pytest.raises(
+        SettingError,
+        match="strategy: expected scuttlebutt, rumor, tree or MODULE:CLASS, found 'gossip'",
+    ):
+        GossipSettings(strategy="gossip")
+
+
+@settings(max_examples=40, deadline=None)
+@given(
+    st.lists(st.sampled_from([*STRATEGIES.built_in]), min_size=2, max_size=7),
+    st.integers(0, 2**32),
+    st.sampled_from([0.0, 0.2]),
+    st.booleans(),
+)
+def test_nodes_of_different_strategies_learn_all_of_each_other(
+    names: list[str], seed: int, loss: float, rough: bool
+) -> None:
+    flock = LossyNetwork(len(names), mixed(names), GossipSettings(), seed, loss, rough)
+    for _ in range(8):
+        flock.publish_some()
+        flock.run(0.7)
+    flock.seconds_to_converge(120)
+
+
+def test_a_lone_speaker_of_another_strategy_is_not_left_behind() -> None:
+    for lone, others in (
+        ("scuttlebutt", "tree"),
+        ("tree", "scuttlebutt"),
+        ("rumor", "tree"),
+        ("scuttlebutt", "rumor"),
+    ):
+        flock = LossyNetwork(8, mixed([lone, *[others] * 7]), GossipSettings())
+        flock.seconds_to_converge(30)
+        flock.publish(flock.living()[0], list(range(len(BUILT_IN))))
+        flock.publish(flock.living()[5], list(range(len(BUILT_IN))))
+        assert flock.seconds_to_converge(30) <= 6, (lone, others)
+
+
+class Overheard(LossyNetwork):
+    """A flock that notes which strategies send each message."""
+
+    def __init__(self, name: str) -> None:
+        self.senders: list[tuple[str, ...]] = []
+        super().__init__(6, create_strategy, GossipSettings(strategy=name), loss=0.2)
+
+    def _flush(self, bird: LossyNode) -> None:
+        self.senders += (sent_by(message) for _, message in bird.node.outbox)
+        super()._flush(bird)
+
+
+@pytest.mark.parametrize("name", STRATEGIES.built_in)
+def test_nobody_is_taken_for_another(name: str) -> None:
+    flock = Overheard(name)
+    for _ in range(8):
+        flock.publish_some()
+        flock.run(2)
+    assert all(name in one for one in flock.senders if one)
+    assert name == "scuttlebutt" or (name,) in flock.senders
+
+
+def test_messages_tell_which_strategies_send_them() -> None:
+    def push(got: int = 0, begin: bool = False) -> Push:
+        return Push(1, 2, 1, got, 0, False, Entries(0), 20, begin=begin)
+
+    assert sent_by(push()) == ("rumor", "tree")
+    assert (
+        sent_by(push(got=1))
+        == sent_by(push(begin=True))
+        == sent_by(Summary(1, None, Pulse(1, 2, 3)))
+        == ("tree",)
+    )
+    assert sent_by(Summary(1, None)) == sent_by(Feedback(1, 2, Row(0), 0)) == ("rumor",)
+    assert sent_by(Summary(1, 5)) == ("rumor", "tree")
+    digest = Digest(1, 0, 0, None, None, 9)
+    assert sent_by(digest) == ()
+    digest.probe = True
+    assert sent_by(digest) == ("scuttlebutt",)

@@ -1,0 +1,154 @@
+"""docs/wire.md says what the wire writes, for any message."""
+
+from __future__ import annotations
+
+import inspect
+import re
+from typing import Any
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from priomon_core import encoding, identity, messages, metrics, table, wire
+from priomon_core.compat import notes
+from priomon_core.compat.notes import NoteTable
+from priomon_core.config import SECOND, GossipSettings
+from priomon_core.identity import THIS_RELEASE
+from priomon_core.metrics import BUILT_IN
+from priomon_core.replica import AgentReplica
+from priomon_node.network import handshake, other_releases
+from priomon_node.network import nat as sightings
+from priomon_node.network import nat as ways
+from tests.core.test_wire import ME, RECORDED, Case, cases
+from tests.support.wire_layout import PAGE, Layout
+
+LAYOUT = Layout(PAGE.read_text("utf-8"))
+CALLED = {  # on the page, and in the code if it is called otherwise there
+    "digest": {"positional": "roster"},
+    "selection": {"positional": "roster", "exponent": "bits", "bit": "marks"},
+    "buckets": {"exponent": "bits"},
+    "summary": {"hash": "checksum", "hashed": "checksum"},
+    "notes": {"hash": "checksum", "hashed": "checksum"},
+    "push": {"roster": "checksum", "lost": "missing"},
+    "feedback": {"bit": "marks"},
+    "answer": {"read": "number"},
+    "query": {"read": "number"},
+}
+
+
+def test_it_has_every_kind_of_message_and_no_other() -> None:
+    kinds = {first + (call - messages.Ask.PING) for first in (0x43,) for call in messages.Ask}
+    assert LAYOUT.kinds.keys() == kinds | {first for first, _, _ in wire._FORMS.values()}
+    assert LAYOUT.formats == {*range(1, THIS_RELEASE.highest + 1)}
+
+
+@given(cases())
+def test_every_message_has_the_fields_and_flags_of_its_tables(case: Case) -> None:
+    found, message = LAYOUT.read(case.data), case.message
+    names, pulse = CALLED.get(found["message"], {}), getattr(message, "pulse", None)
+    assert (found["kind"], found["sender"], found["claims"]) == (
+        case.data[0] & ~8,
+        message.sender,
+        bool(message.claims),
+    )
+    if pulse is not None:
+        assert [found[name] for name in ("root", "beat", "hops", "busy", "lead")] == [*pulse._key()]
+    for name, value in found.items():
+        attribute = names.get(name, name)
+        if name in ("kind", "claims", "count") or not hasattr(message, attribute):
+            continue
+        held = getattr(message, attribute)
+        if isinstance(value, bool):
+            assert value == (
+                held > 0 if name == "missing" else held is not None and held is not False
+            ), name
+        else:
+            assert value == (
+                held[1] if isinstance(held, tuple) else [*held] if isinstance(value, list) else held
+            ), name
+
+
+def test_a_datagram_of_every_kind_with_every_flag_is_recorded() -> None:
+    """Add a line to tests/core/format_N.txt for what format N adds."""
+    found = [LAYOUT.read(bytes.fromhex(data)) for _, data in RECORDED]
+    assert {each["kind"] for each in found} == {*LAYOUT.kinds}
+    text = str(found)
+    assert [flag for flag in LAYOUT.flags.values() if f"'{flag}': True" not in text] == []
+
+
+@pytest.mark.parametrize(
+    ("what", "limit"),
+    [
+        ("name of a node", identity.MAX_NAME_BYTES),
+        ("generation", identity.MAX_GENERATION),
+        ("description", identity.MAX_DESCRIPTION_BYTES),
+        ("metrics of a node", metrics.MAX_METRICS),
+        ("version", table.MAX_VERSION),
+        ("level", encoding.NEGATIVE_FLAG - 1),
+        ("incarnation", messages.MAX_INCARNATION),
+        ("exponent", wire.MAX_BUCKET_BITS),
+        ("key and text of a note", notes.MAX_NOTE_BYTES),
+        ("counter of a note", notes.MAX_COUNTER),
+        ("life of a note", notes.MAX_NOTE_LIFE_SECONDS // 86_400),
+    ],
+)
+def test_the_limits_are_those_of_the_code(what: str, limit: int) -> None:
+    (said,) = re.findall(rf"^\| {what} \| ([\d^ -]*\d)", PAGE.read_text("utf-8"), re.MULTILINE)
+    assert eval(said.replace("^", "**")) == limit
+
+
+def test_the_first_bytes_of_other_datagrams() -> None:
+    firsts = [int(first, 16) for first in re.findall(r"`(0xE\d)`", PAGE.read_text("utf-8"))]
+    others = [
+        wire.SEALED_MARKER,
+        handshake.FORMAT,
+        *(
+            first[0]
+            for first in (sightings.FORMAT, other_releases.FORMAT, ways.TO_RELAY, ways.FROM_RELAY)
+        ),
+    ]
+    assert sorted({*firsts}) == sorted(others)
+    assert not {*others} & {kind | claims for kind in LAYOUT.kinds for claims in (0, 8)}
+
+
+def test_every_line_of_a_description_is_on_the_page() -> None:
+    read = re.findall(r'kind == "(.)"', inspect.getsource(identity))
+    rows = re.findall(r"^\| `(.)` \|", PAGE.read_text("utf-8"), re.MULTILINE)
+    assert read
+    assert sorted(read) == sorted(rows)
+
+
+@given(
+    st.dictionaries(st.integers(0, 2**32 - 1), st.integers(1, table.MAX_VERSION)), st.integers(1, 4)
+)
+def test_keys_and_hashes_are_those_of_the_code(versions: dict[int, int], exponent: int) -> None:
+    page: dict[str, Any] = {}
+    exec(
+        re.findall(r"^```python run\n(.*?)^```", PAGE.read_text("utf-8"), re.MULTILINE | re.DOTALL)[
+            0
+        ],
+        page,
+    )
+    versions = dict(sorted(versions.items()))
+    held, keys, sums = (
+        table.row_of(versions.values()),
+        table.long_row_of(versions),
+        table.Row(1 << exponent),
+    )
+    table.hash_buckets(held, keys, 32 - exponent, sums)
+    assert page["roster"]([*versions]) == table.compute_roster(held, keys, 0)[1]
+    assert page["hash_of_versions"](versions) == table.compute_checksum(held, keys)
+    assert [page["bucket"](versions, exponent, number) for number in range(1 << exponent)] == [
+        *sums
+    ]
+    assert (page["tag"]("é"), page["key"]("é", 7)) == (
+        wire.cluster_tag("é"),
+        identity.origin_key("é", 7),
+    )
+    notebook = NoteTable(AgentReplica(ME, BUILT_IN), [], lambda count: (), GossipSettings())
+    notebook.put({"b": "text", "a": "é"}, 0, 60 * SECOND)
+    assert page["hash_of_notes"](
+        [(note.key, note.counter, note.writer) for note in notebook.lasting(0)]
+    ) == notebook.checksum(0)
+    assert round(page["seconds"](exponent) * 1e9) == messages.decode_age(exponent)

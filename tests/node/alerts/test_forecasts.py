@@ -1,0 +1,154 @@
+"""Predictions of full disks: growth that goes on is seen in good time, steps and noise are not
+taken for it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+import pytest
+
+from priomon_node.alerts.forecasts import Series, find_trend, forecast
+
+NOW = 1_800_000_000.0
+HOUR = 3600.0
+
+
+def past(value: Callable[[float], float], hours: float = 7) -> list[tuple[float, float]]:
+    """What a disk looked like in the last hours, every five minutes and rounded as published;
+    `value` takes hours from now.
+    """
+    steps = range(-round(hours * 12), 1)
+    return [(NOW + 300 * step, round(value(step / 12), 1)) for step in steps]
+
+
+@pytest.mark.parametrize(
+    ("value", "hours"),
+    [
+        (lambda t: 90 + 1.0 * t, 10),
+        (lambda t: 80 + 30 * max(t, -0.5) + 15, 1 / 6),  # fast, and only for half an hour
+        (lambda t: 93 + 0.5 * t + (2.5 if -3 < t < -2.5 else 0), 14),  # a large file came and went
+        (lambda t: 92 + 0.5 * t + 0.3 * (round(12 * t) % 3), 16),  # temporary files
+    ],
+    ids=["steady", "fast", "with a peak", "noisy"],
+)
+def test_growth_that_goes_on_is_continued(value: Callable[[float], float], hours: float) -> None:
+    found = find_trend(past(value), 100, NOW)
+    assert found is not None
+    assert found.seconds / HOUR == pytest.approx(hours, rel=0.25)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        lambda t: 93,
+        lambda t: 95 - t / 4,
+        lambda t: 80 if t < -2 else 95,
+        lambda t: 97 + 2 * (round(12 * t) % 2),
+        lambda t: 90 + 2 * (t % 1),
+        lambda t: 5 + 40 * max(t + 1, 0),
+        lambda t: 90 + 0.1 * t,
+    ],
+    ids=[
+        "full and steady",
+        "shrinking",
+        "a copied file",
+        "temporary files",
+        "rotated logs",
+        "a new machine",
+        "full in four days",
+    ],
+)
+def test_nothing_else_is(value: Callable[[float], float]) -> None:
+    assert find_trend(past(value), 100, NOW) is None
+
+
+def test_a_trend_needs_a_past() -> None:
+    assert find_trend([], 100, NOW) is None
+    assert find_trend(past(lambda t: 95 + 5 * t, hours=0.4), 100, NOW) is None
+    assert find_trend(past(lambda t: 95 + 5 * t, hours=0.6), 100, NOW) is not None
+
+
+Disk = Callable[[float], float]  # % in use, by hours from now
+DAY, WEEK = 24, 7 * 24  # hours
+
+
+def dump(at: float, size: float = 15, kept: float = 0.75) -> Disk:
+    """A file that grows to `size` in the 45 minutes from the hour `at` on, and is deleted `kept`
+    hours after it began.
+    """
+    return lambda t: size * min((t - at) / 0.75, 1) if at < t < at + kept else 0
+
+
+def disk(base: float, *files: Disk) -> Disk:
+    return lambda t: base + sum(file(t) for file in files)
+
+
+def warns(value: Disk) -> bool:
+    """Whether a disk with a month of history is predicted to fill.
+
+    It must be one whose last hours alone say so.
+    """
+    history = past(value, hours=30 * DAY)
+    assert find_trend(history, 100, NOW) is not None
+
+    async def read(since: float, until: float) -> Series:
+        return [point for point in history if since <= point[0] <= until]
+
+    return asyncio.run(forecast(read, 100, NOW)) is not None
+
+
+TONIGHT = dump(-0.7)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        disk(60, TONIGHT, dump(-0.7 - DAY)),
+        disk(60, TONIGHT, dump(-0.7 - WEEK)),
+        disk(60, TONIGHT, dump(-0.7 - DAY + 1)),
+        disk(60, TONIGHT, dump(-0.7 - DAY - 1)),
+        disk(60, TONIGHT, dump(-0.7 - DAY, size=13.5)),
+        disk(60, TONIGHT, dump(-0.7 - DAY, kept=20)),
+        disk(60, TONIGHT, dump(-0.7 - DAY), lambda t: max(t, -2 * DAY) / DAY),
+        lambda t: 50 + 40 * ((t + 20) % DAY) / DAY,
+    ],
+    ids=[
+        "nightly",
+        "weekly",
+        "an hour earlier",
+        "an hour later",
+        "a little larger",
+        "kept for long",
+        "on a growing disk",
+        "daily logs",
+    ],
+)
+def test_a_rise_that_was_undone_last_time_is_no_reason_to_warn(value: Disk) -> None:
+    assert not warns(value)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        disk(60, TONIGHT),
+        disk(60, TONIGHT, dump(-0.7 - DAY / 2)),
+        disk(60, dump(-0.7, size=25), dump(-0.7 - DAY)),
+        disk(45, TONIGHT, dump(-0.7 - DAY, kept=WEEK)),
+        disk(60, TONIGHT, dump(-0.7 - DAY), lambda t: 25 if t > -10 else 0),
+        disk(60, TONIGHT, lambda t: 30 if t < -10 else 0),
+        lambda t: max(90 + t, 0),
+    ],
+    ids=[
+        "the first time",
+        "at another time",
+        "much larger",
+        "never deleted",
+        "no room any more",
+        "fuller yesterday",
+        "steady growth",
+    ],
+)
+def test_any_other_rise_is(value: Disk) -> None:
+    assert warns(value)

@@ -1,0 +1,243 @@
+"""Shared state in whole agents: years of use do not stop alerts, files survive, and the traffic
+stays small.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import json
+import time
+from types import SimpleNamespace
+
+import pytest
+
+from priomon_core.cluster.members import (
+    GUEST_TAG,
+    GUEST_TIMEOUT_SECONDS,
+    SHARE_DELAY_SECONDS,
+    SHARE_JITTER_SECONDS,
+    Member,
+)
+from priomon_core.compat.notes import MAX_NOTE_LIFE_SECONDS
+from priomon_core.config import SECOND, DetectionSettings, GossipSettings
+from priomon_core.shared.filesystems import read_filesystems
+from priomon_core.shared.sync import Sync
+from priomon_node import machines
+from priomon_node.agent import Tracer
+from priomon_node.logs import Log
+from priomon_node.measure.storage import FileSystem
+from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.shared_state import SharedState
+from priomon_node.state import StateDirectory, agent_files, restore_stores
+from priomon_node.web.api import create_app
+from priomon_node.web.streams import EventSource
+from tests.core.cluster.test_members import NOON, Members
+from tests.node.alerts.test_dispatcher import Phone, Watched
+from tests.node.conftest import FakeAgent, fake_program
+from tests.node.web.test_api import ask
+from tests.support.virtual_cluster import NatRouter, VirtualCluster
+
+LOG = Log("text", "error", io.StringIO())
+
+
+class SyncCounter(Tracer):
+    def __init__(self):
+        self.bytes = 0
+
+    def on_send(self, message, size):
+        if isinstance(message, Sync):
+            self.bytes += size
+
+
+def restarted(folder):
+    agent = FakeAgent()
+    asyncio.run(restore_stores(agent, StateDirectory(folder, LOG)))
+    return agent
+
+
+def publish(agent, percent):
+    SharedState(agent, StateDirectory(None, LOG)).publish(
+        [FileSystem("/srv", int(percent * 10), 1000, percent, 3.0)], ()
+    )
+
+
+def post_silence(agent, folder):
+    program, tokens = fake_program(agent), Tokens()
+    program.shared_state = SharedState(agent, StateDirectory(folder, LOG))
+    tokens.permissions = {"t": Permission.COMMAND}
+    app = create_app(program, tokens, EventSource(), lambda: None)
+    status, _, body = ask(
+        app, "/v1/silences", "POST", '{"nodes": "db-*", "seconds": 600}', authorization="Bearer t"
+    )
+    return status, body
+
+
+def test_alert_is_sent_after_many_removals_reboots_and_incidents(virtual_loop):
+    cluster = Watched(virtual_loop, phone := Phone())
+    cluster.start("n0", "n1", "n2", "n3")
+    cluster.wait(15)
+    first = cluster.agents["n0"]
+    first.node.stores.config.put({"rule": "kept"}, first.now_ns(), None)
+    for number in range(1030):
+        first.registry.members[f"old-{number}"] = Member(
+            f"old-{number}", 1, "10.9.9.9:7946", (), NOON, NOON
+        )
+    with first.node.stores.replicator.batch():
+        for name in list(first.registry.members):
+            first.registry.remove(name, first.now_ns())
+    first.node.notes.put(
+        {f"missing rebooted-{i}": "" for i in range(500)},
+        first.now_ns(),
+        MAX_NOTE_LIFE_SECONDS * SECOND,
+    )
+    first.node.notes.put(
+        {f"told memory_full web-{i}": "over 1" for i in range(530)},
+        first.now_ns(),
+        7 * 86_400 * SECOND,
+    )
+    cluster.wait(10)
+    cluster.crash("n2")
+    cluster.wait(40)
+    assert phone.titles == ["n2 is down"]
+    for agent in cluster.agents.values():
+        assert agent.node.stores.config.get("rule", agent.now_ns()).text == "kept"
+        assert len(agent.node.stores.members.find("removed ", agent.now_ns())) == 1030
+
+
+def test_guests_and_rebooted_machines_leave_nothing_behind():
+    it = Members(3)
+    it.run(10)
+    roll, store = it.rolls["n0"], it.cluster.members["n1"].node.stores.members
+    for name in ("vanished", "forgotten"):
+        roll.members[name] = Member(name, 1, "10.9.9.9:7946", (GUEST_TAG,), NOON, it.clock)
+    roll.remove("forgotten", it.cluster.now)
+    it.cluster.crash("n2")
+    it.run(SHARE_DELAY_SECONDS + SHARE_JITTER_SECONDS + 30)
+    assert [entry.key for entry in store.find("", it.cluster.now)] == [
+        "missing n2",
+        "missing vanished",
+        "removed forgotten",
+    ]
+    it.start("n2", generation=2)
+    it.run(20)
+    assert store.dump(it.cluster.now + GUEST_TIMEOUT_SECONDS * SECOND) == []
+
+
+@pytest.mark.parametrize(("generation", "is_member"), [(7, False), (8, True)])
+def test_late_missing_entry_revives_only_a_newer_generation_than_the_removed_one(
+    generation, is_member
+):
+    agent = FakeAgent()
+    agent.stores.members.put({"removed nas": "7"}, 0, 3600 * SECOND)
+    agent.stores.members.put(
+        {"missing nas": Member("nas", generation, "10.0.0.9:7946", (), NOON, NOON).to_text()},
+        0,
+        3600 * SECOND,
+    )
+    agent.registry.update(0, NOON)
+    assert ("nas" in agent.registry.members) == is_member
+
+
+def test_missing_members_are_announced_in_one_message():
+    it = Members(3)
+    it.run(10)
+    roll, node = it.rolls["n0"], it.cluster.members["n0"].node
+    roll.members |= {
+        f"web-{i}": Member(f"web-{i}", 1, "10.9.9.9:7946", (), NOON, NOON) for i in range(15)
+    }
+    it.start("n3")
+    it.run(10)
+    roll.update(it.cluster.now, it.clock + SHARE_DELAY_SECONDS + SHARE_JITTER_SECONDS)
+    assert [len(message.entries) for _, message in node.outbox] == [15] * 3
+
+
+def test_file_systems_cross_nat_outlive_their_machine_and_go_with_it(virtual_loop):
+    cluster = VirtualCluster(virtual_loop)
+    cluster.routers.append(NatRouter("10.0.0.200", "192.168.1."))
+    cluster.start("n0", "n1")
+    cluster.start("n2", network="192.168.1.")
+    cluster.wait(3)
+    publish(cluster.agents["n2"], 91.0)
+    publish(cluster.agents["n1"], 20.0)
+    observer = cluster.agents["n0"]
+    cluster.until(lambda: read_filesystems(cluster.agents["n2"].node.stores.status, "n1") != [], 10)
+    cluster.until(lambda: machines.describe_nodes(observer, "n2")[0]["filesystems"] != [], 10)
+    cluster.crash("n2")
+    cluster.until(lambda: cluster.all_see("n2", "dead"), 30)
+    observer.registry.update(observer.now_ns(), NOON)
+    expected = {
+        "path": "/srv",
+        "size_bytes": 1000,
+        "used_bytes": 910,
+        "percent": 91.0,
+        "inodes_percent": 3.0,
+        "metric": None,
+    }
+    assert machines.describe_nodes(observer, "n2")[0]["filesystems"] == [expected]
+    observer.registry.remove("n2", observer.now_ns())
+    observer.registry.update(observer.now_ns(), NOON)
+    cluster.wait(30)  # n1 still has the entries, and offers them
+    assert observer.node.stores.status.machines() == {"n1"}
+
+
+def test_metered_agent_sends_a_busy_disk_only_within_its_budget(virtual_loop):
+    cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
+    cluster.start("n0", "n1")
+    cluster.start("n2", budget=2_000_000)
+    cluster.wait(20)
+    metered = cluster.agents["n2"]
+    metered._tracer = counter = SyncCounter()
+    for step in range(200):
+        publish(metered, 10.0 + step % 50)
+        cluster.wait(2)
+    assert read_filesystems(cluster.agents["n0"].node.stores.status, "n2")
+    # Three days' worth of its shares; without a limit it would be 28 kB.
+    assert counter.bytes < 2_000_000 * 0.08 / 10
+
+
+def test_confirmed_silence_is_on_disk(tmp_path):
+    assert post_silence(FakeAgent(), tmp_path)[0] == 200
+    assert [entry.key for entry in restarted(tmp_path).stores.config.find("", 0)] == [
+        "silence db-*"
+    ]
+
+
+def test_silence_that_cannot_be_saved_is_not_confirmed(tmp_path):
+    (tmp_path / "file").touch()
+    status, body = post_silence(FakeAgent(), tmp_path / "file" / "state")
+    assert status == 507 and "could not save" in body["error"]
+
+
+def test_full_store_warns_first_and_then_refuses_through_the_api(tmp_path):
+    agent = FakeAgent()
+    warnings, config = SharedState(agent, StateDirectory(None, LOG)).warnings, agent.stores.config
+    config.put({f"rule {i}": "x" for i in range(3000)}, 0, None)
+    assert list(warnings()) == []
+    config.put({f"rule {i}": "x" for i in range(3500)}, 0, None)
+    assert "rules, channels and silences is 85% full" in next(warnings())
+    config.put({f"rule {i}": "x" for i in range(config.quota)}, 0, None)
+    assert post_silence(agent, tmp_path) == (409, {"error": config.full_message})
+
+
+def test_full_notes_file_is_imported_once(tmp_path):
+    notes = [
+        ["alerting a 0", "1 {}", 1, 1, 900],
+        ["silence db-*", "upgrade", 2, 1, 900],
+        ["told down nas", "firing 1", 3, 1, 900],
+    ]
+    notes += [[f"removed old-{i}", "1", 4, 1, MAX_NOTE_LIFE_SECONDS] for i in range(511)]
+    notes += [[f"missing old-{i}", "", 5, 1, MAX_NOTE_LIFE_SECONDS] for i in range(510)]
+    (tmp_path / "notes.json").write_text(
+        json.dumps({"version": 1, "unix_seconds": time.time() - 10, "notes": notes})
+    )
+    agent = restarted(tmp_path)
+    stores, next_year = agent.stores, MAX_NOTE_LIFE_SECONDS * SECOND
+    assert (len(stores.config), len(stores.members)) == (2, 511)
+    assert stores.config.get("alerting a 0", next_year) and stores.incidents.get(
+        "told down nas", next_year
+    )
+    stores.config.remove_long("alerting a", 0)
+    agent.now, agent.peers = 2 * next_year, SimpleNamespace(known=[])  # the tombstone has expired
+    asyncio.run(StateDirectory(tmp_path, LOG).save(agent_files(agent)))
+    assert not restarted(tmp_path).stores.config

@@ -1,0 +1,185 @@
+"""The verb `alerts`, against a real server: what fires, silences, rules, and tests of channels."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import Result
+
+from priomon_core.config import SECOND
+from priomon_core.identity import Address, Identity, format_description
+from priomon_core.metrics import BUILT_IN
+from priomon_node.alerts.channel import SEND_TIMEOUT_SECONDS
+from priomon_node.cli.alerts import TEST_TIMEOUT_SECONDS
+from tests.node.cli.test_client_commands import Service, run
+
+STORAGE = BUILT_IN[3]
+
+
+@pytest.fixture
+def alerts(still_agent: Callable[..., Any], tmp_path: Path) -> Iterator[Callable[..., Result]]:
+    """Runs the verb. Its agent knows a machine with a full disk, and has one channel that works and
+    one that does not.
+    """
+    agent, token = still_agent(), tmp_path / "token"
+    agent.add_node(
+        Identity(
+            "db-1",
+            2,
+            Address("10.0.0.9", 7946),
+            format_description(agent.metrics, {"role": "backup"}),
+        ),
+        1,
+        ((3, STORAGE.level(96)),),
+    )
+    agent.now = 2 * SECOND
+    token.write_text("s3cret")
+    token.chmod(0o600)
+    with Service(
+        agent, "s3cret", channels=("command:echo thanks", "command:false")
+    ).running() as service:
+        yield lambda *arguments, given=None: run(
+            "alerts", *arguments, "--url", service.url, "--token-file", str(token), given=given
+        )
+
+
+def test_what_fires_is_listed_with_its_silences(alerts: Callable[..., Result]) -> None:
+    assert alerts().stdout.splitlines() == [
+        "no alerts are firing",
+        "pending for 0 s: storage on db-1 is 96 % full.",
+        "command echo, on this machine",
+        "command false, on this machine",
+    ]
+    assert (
+        alerts("silence", "db-*", "--for", "2h", "--reason", "upgrade").stdout
+        == "db-* is silenced for 2 h\n"
+    )
+    assert "db-* is silenced for 2 h: upgrade" in alerts("list").stdout
+    (alert,) = json.loads(alerts("--json").stdout)["alerts"]
+    assert (alert["silenced"], alert["rule"], alert["told"]) == (True, "disk_full", None)
+    assert alerts("silence", "db-*", "--end").exit_code == 0
+    assert (
+        "there is no silence for 'db-*'; silenced now: nothing"
+        in alerts("silence", "db-*", "--end").output
+    )
+    assert "expected a time such as" in alerts("silence", "db-*", "--for", "soon").output
+
+
+def test_a_typing_error_silences_nobody(alerts: Callable[..., Result]) -> None:
+    assert "no machine is called bd-1; did you mean db-1?" in alerts("silence", "bd-1").output
+    assert (
+        "no machine is called web; for a machine that will join later, use a pattern such as 'web*'"
+        in alerts("silence", "web").output
+    )
+    assert alerts("silence", "db-1").exit_code == alerts("silence", "web*").exit_code == 0
+
+
+def test_a_silence_can_name_a_tag_or_a_rule(alerts: Callable[..., Result]) -> None:
+    def is_silenced() -> bool:
+        return json.loads(alerts("--json").stdout)["alerts"][0]["silenced"]
+
+    assert (
+        alerts("silence", "role=backup", "--rule", "memory_full").stdout
+        == "memory_full for role=backup is silenced for 60 min\n"
+    )
+    assert not is_silenced()
+    assert "did you mean role=backup?" in alerts("silence", "role=bakup").output
+    assert "db-1 has no file system at /srv" in alerts("silence", "db-1", "/srv/").output
+    assert alerts("silence", "role=backup").exit_code == 0
+    assert is_silenced()
+
+
+def test_channels_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
+    done = alerts(
+        "notify", "-", given="ntfy:http://127.0.0.1/secret-topic\nhttps://hooks.example.org/T0/B0\n"
+    )
+    assert done.stdout.splitlines() == [
+        "command echo, on this machine",
+        "command false, on this machine",
+        "https hooks.example.org, on all machines",
+        "ntfy 127.0.0.1, on all machines",
+    ]
+    assert (
+        len(
+            alerts(
+                "notify", "--remove", "ntfy 127.0.0.1", "https://hooks.example.org/T0/B0"
+            ).stdout.splitlines()
+        )
+        == 2
+    )
+    refused = alerts("notify", "command:siren")
+    assert refused.exit_code == 1
+    assert "command runs code, so it stays in the settings file of a machine" in refused.output
+
+
+def test_rules_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
+    done = alerts(
+        "rule",
+        "memory_full",
+        "critical",
+        "--above",
+        "90",
+        "--for",
+        "10m",
+        "--nodes",
+        "db-*,role=db",
+    )
+    assert done.stdout.splitlines() == [
+        (
+            "memory_full  critical  memory is 90 % or above, for 10 min (db-*, role=db), "
+            "set for the cluster; no machine matches role=db"
+        ),
+        "memory_full  warning   memory is 95 % or above, for 5 min",
+    ]
+    assert (
+        len(
+            alerts(
+                "rule", "memory_full", "--remove", "--nodes", "db-*, role=db"
+            ).stdout.splitlines()
+        )
+        == 1
+    )
+    assert (
+        "no machine measures cup; did you mean cpu?"
+        in alerts("rule", "busy", "--metric", "cup", "--above", "9").output
+    )
+    assert (
+        "alerts.down.for: expected a time such as" in alerts("rule", "down", "--for", "soon").output
+    )
+    assert (
+        "say what to change, such as `priomon alerts rule down off`"
+        in alerts("rule", "down").output
+    )
+
+
+def test_channels_are_tested(alerts: Callable[..., Result]) -> None:
+    done = alerts("test", "command echo")
+    assert (done.exit_code, done.stdout) == (
+        0,
+        "command echo, on this machine: worked 0 s ago: thanks\n",
+    )
+    done = alerts("test")
+    assert done.exit_code == 1
+    assert (
+        "command false, on this machine: failed 0 s ago: false ended with exit code 1"
+        in done.stdout
+    )
+    assert (
+        "no channel 'ntfy' here; there is command echo, command false"
+        in alerts("test", "ntfy").output
+    )
+
+
+def test_the_verb_waits_longer_than_the_agent_waits_for_a_channel() -> None:
+    """Otherwise a channel that hangs is reported as an agent that does not answer."""
+    assert TEST_TIMEOUT_SECONDS > SEND_TIMEOUT_SECONDS
+
+
+def test_rules_are_shown_in_words(alerts: Callable[..., Result]) -> None:
+    lines = alerts("rules").stdout.splitlines()
+    assert lines[0].split() == ["down", "critical", "a", "machine", "is", "unreachable"]
+    assert "storage will be 100 % or above within 12 h at its current rate, for 10 min" in lines[3]

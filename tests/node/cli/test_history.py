@@ -1,0 +1,203 @@
+"""The verb `history`: times as people write them, what it shows, and a recording that the simulator
+replays.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Iterator
+from datetime import datetime
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from click.testing import CliRunner, Result
+
+from priomon_core.config import SECOND
+from priomon_core.metrics import BUILT_IN
+from priomon_node import client
+from priomon_node.cli import main
+from priomon_node.cli.history import parse_time
+from priomon_node.history import service
+from priomon_node.history.blocks import (
+    EXACT,
+    TICKS_PER_SECOND,
+    Block,
+    HistoryEvent,
+    TrackWriter,
+    encode_metrics,
+)
+from priomon_node.history.service import History
+from priomon_sim.scenario.trace import read_trace
+from priomon_sim.scenario.workload import Columns
+from tests.support.app_client import AppClient
+
+NOW = datetime(2026, 12, 17, 14, 30, 20)
+BEGIN = 1_734_393_600  # 2024-12-17 00:00 UTC
+RETENTION = "The history reaches back 24 h, to 2024-12-17 00:00."
+
+
+@pytest.mark.parametrize(
+    ("text", "found"),
+    [
+        ("03:00", datetime(2026, 12, 17, 3)),
+        ("14:30", datetime(2026, 12, 17, 14, 30)),
+        ("14:31", datetime(2026, 12, 16, 14, 31)),
+        ("yesterday 7:05", datetime(2026, 12, 16, 7, 5)),
+        ("2026-12-01", datetime(2026, 12, 1)),
+        ("2026-12-01 08:15:30", datetime(2026, 12, 1, 8, 15, 30)),
+    ],
+)
+def test_times(text: str, found: datetime) -> None:
+    assert parse_time(text, NOW) == found
+
+
+@pytest.mark.parametrize(
+    ("text", "minutes"), [("02:05", 5), ("02:30", 40), ("01:30", 100), ("02:10", 0)]
+)
+def test_the_hour_that_comes_twice(
+    monkeypatch: pytest.MonkeyPatch, text: str, minutes: int
+) -> None:
+    with monkeypatch.context() as patch:
+        patch.setenv("TZ", "Europe/Berlin")
+        time.tzset()
+        # 02:10 for the second time, as summer time ended.
+        now = datetime.fromtimestamp(1_792_890_600)
+        assert now.timestamp() - parse_time(text, now).timestamp() == 60 * minutes
+    time.tzset()
+
+
+@pytest.fixture
+def asked(
+    still_agent: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Callable[..., Result]]:
+    """Runs the verb against an agent that knows ten minutes of web-3, in UTC."""
+    monkeypatch.setenv("TZ", "UTC")
+    time.tzset()
+    log: Any = SimpleNamespace(info=print, warning=print, listeners=[])
+    history = History(tmp_path, 10, log, lambda: (BEGIN + 3600) * SECOND)
+    history.start(agent := still_agent())
+    blocks = []
+    for start, levels in ((BEGIN, (20, 100, 0, 30)), (BEGIN + 300, (180, 100, 100, 30))):
+        track = TrackWriter(len(BUILT_IN))
+        for metric, level in enumerate(levels):
+            track.put(10 * TICKS_PER_SECOND if start == BEGIN else 0, metric, level)
+        blocks.append(Block(EXACT, start, "web-3", encode_metrics(BUILT_IN), bytes(track.data)))
+    down = [
+        HistoryEvent(BEGIN + 1200 + i, name, "died", f"{name} is down. Last load: cpu {i} %.")
+        for i, name in enumerate("ab")
+    ]
+    others = [
+        HistoryEvent(BEGIN - 3600, "db-1", "alert", "db-1 uses 96 % of its disk."),
+        HistoryEvent(BEGIN + 1800, "a", "returned", "is back"),
+    ]
+    asyncio.run(
+        history.add(
+            blocks, [HistoryEvent(BEGIN + 400, "web-3", "died", "died: no answer"), *down, *others]
+        )
+    )
+    program = SimpleNamespace(
+        agent=agent,
+        history=history,
+        slow_line_notices=SimpleNamespace(notices=list),
+        alerts=SimpleNamespace(notices=list, exempt=frozenset()),
+    )
+    monkeypatch.setattr(client, "Client", lambda url, *_, **__: AppClient(program, url))
+    ask = AppClient.ask
+
+    def ask_a_day_later(*arguments: Any, **limits: Any) -> Any:
+        answer = ask(*arguments, **limits)
+        return answer | {"unix_seconds": BEGIN + 86_400} if "headline" in answer else answer
+
+    monkeypatch.setattr(AppClient, "ask", ask_a_day_later)
+    yield lambda *arguments: CliRunner().invoke(main, ["history", *arguments])
+    monkeypatch.undo()
+    time.tzset()
+
+
+def test_what_a_machine_did_and_what_happened_to_it(asked: Callable[..., Result]) -> None:
+    result = asked("web-3", "--at", "2024-12-17 00:10", "--last", "15m")
+    assert result.output.splitlines() == [
+        "web-3 from 2024-12-16 23:55 to 2024-12-17 00:10",
+        "",
+        "metric   at 00:10   lowest  mean       highest",
+        "cpu      90 %       10 %    50.7 %     90 %                 ▁▁▁▁▁▁▁▁▁▁▇▇▇▇▇▇▇▇▇▇",
+        "memory   20 %       20 %    20 %       20 %                 ▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂",
+        "network  10.2 MB/s  0 B/s   5.21 MB/s  10.2 MB/s            ▁▁▁▁▁▁▁▁▁▁██████████",
+        "storage  3 %        3 %     3 %        3 %                  ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
+        "",
+        "00:06  died: no answer",
+        "",
+        RETENTION,
+    ]
+    assert (
+        len(asked("web-3", "--at", "2024-12-17 00:10", "--metric", "cpu").output.splitlines()) == 8
+    )
+
+
+def test_the_simulator_replays_the_past(asked: Callable[..., Result], tmp_path: Path) -> None:
+    file = tmp_path / "past.csv"
+    file.write_text(asked("web-3", "--at", "2024-12-17 00:10", "--csv").output)
+    trace = read_trace(
+        file,
+        {"cpu": Columns(columns=("cpu",)), "storage": Columns(columns=("storage",))},
+        time="time",
+        node="node",
+    )
+    assert (trace.nodes, trace.interval, trace.filled) == (["web-3"], 2.0, 0)
+    assert trace.series[0][[0, -1]].tolist() == [[10, 3], [90, 3]]
+
+
+def test_what_happened_to_all_machines_last_night(asked: Callable[..., Result]) -> None:
+    assert asked("--at", "2024-12-17 00:10").output.splitlines() == [
+        "Nothing is known of the time before 16 December, 23:00.",
+        "Monday, 16 December",
+        "  23:00  db-1     uses 96 % of its disk.",
+        "Tuesday, 17 December",
+        "  00:06  web-3    died: no answer",
+        "  00:20  a and b  are down",
+        "  00:30  a        is back",
+        "  01:00  me       is up",
+        "",
+        RETENTION,
+    ]
+    assert (
+        asked("--at", "2024-12-17 00:19", "--last", "5m").output
+        == f"Nothing happened within 5 min.\n\n{RETENTION}\n"
+    )
+    assert (
+        asked("--at", "2024-12-15").output
+        == f"Nothing is known of the time before 16 December, 23:00.\n\n{RETENTION}\n"
+    )
+
+
+def test_all_is_told_though_an_answer_has_only_the_newest(
+    asked: Callable[..., Result], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    whole = asked("--at", "2024-12-17 02:00", "--last", "2d").output
+    monkeypatch.setattr(service, "MAX_EVENTS_PER_ANSWER", 3)
+    assert asked("--at", "2024-12-17 02:00", "--last", "2d").output == whole
+
+
+@pytest.mark.parametrize(
+    ("arguments", "why"),
+    [
+        (
+            ["web-3", "--at", "25:00"],
+            "expected something like 03:00, 'yesterday 14:30' or 2026-12-17T14:30, found '25:00'",
+        ),
+        (["web-3", "--at", "2999-01-01"], "2999-01-01 is in the future"),
+        (["web-3", "--last", "six"], "expected a time such as 90s, 10m, 2h or 1d, found 'six'"),
+        (["web-3", "--metric", "x"], "--metric x: expected one of cpu, memory, network, storage"),
+        (
+            ["--metric", "cpu"],
+            "--metric is for a machine, such as me; name one, or add --csv for all",
+        ),
+        (["web-4"], "no node 'web-4' is known here"),
+    ],
+)
+def test_mistakes(asked: Callable[..., Result], arguments: list[str], why: str) -> None:
+    result = asked(*arguments)
+    assert result.exit_code and why in result.output

@@ -1,0 +1,200 @@
+"""Joining by hand: what goes wrong, what the person is told, and which files are left.
+test_three_machines.py has the real thing.
+"""
+
+from __future__ import annotations
+
+import json
+import socket
+import stat
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner, Result
+
+from priomon_node.cli import join as verb
+from priomon_node.cli import main
+from priomon_node.network.handshake import encode_code, encrypt_response, verify_request
+from priomon_node.network.keys import Key, Keyring, write_key
+from tests.until import PATIENCE
+
+SECRET = bytes(10)
+CODE = encode_code(SECRET)
+OLD, NEW = Key(bytes(range(32))), Key(bytes(range(1, 33)))
+WELCOME = {
+    "cluster": "home",
+    "keys": [NEW.text, OLD.text],
+    "seeds": ["10.0.0.1:7946", "[fd00::1]:7950"],
+}
+
+Join = Callable[..., Result]
+
+
+@pytest.fixture
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The home of an agent that is not started after it has joined."""
+    monkeypatch.setattr(verb, "start_agent", lambda file, given, service: None)
+    monkeypatch.setattr(verb, "RETRY_SECONDS", 0.01)
+    # However late the answer comes.
+    monkeypatch.setattr(verb, "MAX_ATTEMPTS", round(PATIENCE / 0.01))
+    monkeypatch.setenv("CONFIGURATION_DIRECTORY", str(tmp_path / "config"))
+    monkeypatch.setenv("STATE_DIRECTORY", str(tmp_path / "state"))
+    return tmp_path
+
+
+@contextmanager
+def inviting(document: dict[str, Any]) -> Iterator[str]:
+    """An agent that loses the first request and answers the second with this document; its address."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:
+        channel.bind(("127.0.0.1", 0))
+
+        def serve() -> None:
+            channel.recv(2000)
+            datagram, source = channel.recvfrom(2000)
+            public = verify_request(datagram, SECRET)
+            assert public is not None
+            sent = encrypt_response(public, SECRET, document)
+            assert sent is not None
+            channel.sendto(sent, source)
+
+        thread = threading.Thread(target=serve)
+        thread.start()
+        yield f"127.0.0.1:{channel.getsockname()[1]}"
+        thread.join()
+
+
+def join(*arguments: str) -> Result:
+    return CliRunner().invoke(main, ["join", *arguments, "--bind", "127.0.0.1:0"])
+
+
+def test_the_keys_are_kept_in_their_order_where_up_finds_them(folder: Path) -> None:
+    with inviting(WELCOME) as address:
+        assert join(address, CODE).exit_code == 0
+    file = folder / "config/cluster.key"
+    assert stat.S_IMODE(file.stat().st_mode) == 0o600
+    ring = Keyring.load(file, {})
+    assert ring is not None
+    assert ring.keys == (NEW, OLD)
+    assert json.loads((folder / "config/cluster.json").read_text()) == {
+        "version": 1,
+        "cluster": "home",
+        "seeds": [address, *WELCOME["seeds"]],
+    }
+
+
+def test_a_cluster_is_not_left_without_being_told(folder: Path) -> None:
+    (folder / "config").mkdir()
+    (folder / "state").mkdir()
+    write_key(folder / "config/cluster.key", OLD)
+    peers = folder / "state/peers.json"
+    peers.write_text("[]")
+    refused = join("127.0.0.1", CODE)
+    assert refused.exit_code == 1
+    assert "this machine is in a cluster already" in refused.stderr
+    assert "`priomon up` starts its agent" in refused.stderr, (
+        "most likely the line was pasted again after a reboot"
+    )
+    assert "add --replace" in refused.stderr
+    with inviting(WELCOME) as address:
+        assert join(address, CODE, "--replace").exit_code == 0
+    assert not peers.exists()
+
+
+def test_a_machine_that_was_always_alone_joins_at_once(folder: Path) -> None:
+    (folder / "config").mkdir()
+    write_key(folder / "config/cluster.key", OLD)
+    with inviting(WELCOME) as address:
+        assert join(address, CODE).exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("document", "told"),
+    [
+        (
+            {"refused": "it has ended"},
+            "no longer valid: it has ended. `priomon invite` prints a new line",
+        ),
+        (
+            {"keys": ["no key"], "cluster": "c", "seeds": []},
+            "cannot be parsed; does it run another release?",
+        ),
+        ({}, "cannot be parsed"),
+    ],
+)
+def test_an_answer_that_does_not_help(folder: Path, document: dict[str, Any], told: str) -> None:
+    with inviting(document) as address:
+        refused = join(address, CODE)
+    assert refused.exit_code == 1
+    assert told in refused.stderr
+    assert not (folder / "config").exists()
+
+
+@pytest.mark.parametrize(("largest", "warns"), [(1194, True), (1200, False)])
+def test_join_warns_if_only_short_requests_get_through(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, largest: int, warns: bool
+) -> None:
+    sizes = []
+
+    def send_request(request: Any, channel: Any, target: Any, datagram: bytes) -> Any:
+        sizes.append(len(datagram))
+        is_lost = len(sizes) <= verb.FULL_SIZE_ATTEMPTS or len(datagram) > largest
+        return None if is_lost else WELCOME
+
+    monkeypatch.setattr(verb, "_send_request", send_request)
+    joined = join("127.0.0.1", CODE)
+    assert joined.exit_code == 0
+    assert ("datagram_limit: 900" in joined.stderr) == warns
+
+
+def test_nobody_answers(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(verb, "MAX_ATTEMPTS", 20)
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:
+        channel.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{channel.getsockname()[1]}"
+        silent = join(address, CODE).stderr
+        assert f"nobody answers at {address} (UDP)\n" in silent
+        assert "MTU" in silent
+        assert f"let UDP port {channel.getsockname()[1]} in?" in silent
+        # It refuses all others now, and no other test can take the port.
+        channel.connect(channel.getsockname())
+        assert "no agent runs at that address" in join(address, CODE).stderr
+
+
+def test_beside_a_running_agent_it_says_what_to_type(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(
+        "priomon_node.cli.up.running_agent_greeting", lambda settings: "web-1 is up already"
+    )
+    monkeypatch.setattr("sys.argv", ["priomon", "join", "10.0.0.1", CODE])
+    refused = join("10.0.0.1", CODE)
+    assert refused.exit_code == 1
+    assert "this machine has not joined" in refused.stderr
+    assert refused.stderr.splitlines()[-2:] == ["  priomon down", f"  priomon join 10.0.0.1 {CODE}"]
+    assert not (folder / "config").exists()
+
+
+def test_a_code_without_an_address() -> None:
+    assert f"expected an address and a code, found only {CODE}" in join(CODE).stderr
+
+
+@pytest.mark.parametrize(
+    ("address", "code"), [("10.0.0.1", CODE[:-1]), ("10.0.0.1", "letmein"), ("10.0.0.1:port", CODE)]
+)
+def test_a_mistyped_line(folder: Path, address: str, code: str) -> None:
+    assert join(address, code).exit_code == 2
+
+
+def test_up_beside_a_running_agent_has_what_it_wants(
+    folder: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(
+        "priomon_node.cli.up.running_agent_greeting", lambda settings: "web-1 is up already"
+    )
+    second = CliRunner().invoke(main, ["up"])
+    assert (second.exit_code, second.stderr) == (0, "web-1 is up already\n")
+    assert not (folder / "config").exists()

@@ -1,0 +1,54 @@
+"""The admin password is printed on terminals and nowhere else."""
+
+import io
+import os
+import pty
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from priomon_core.identity import Address
+from priomon_node.cli.passwords import admin_password_rows
+from priomon_node.network.keys import Key, Keyring
+from priomon_node.network.tokens import Permission, derive_token
+from priomon_node.settings.agent import AgentSettings
+
+KEYRING = Keyring((Key(bytes(32)),))
+PASSWORD = derive_token(KEYRING.keys[0], Permission.COMMAND)
+SETTINGS = AgentSettings(http=Address("0.0.0.0", 7947))
+
+
+@pytest.fixture
+def terminal(monkeypatch):
+    monkeypatch.setattr(os, "getpid", lambda: 4002)
+    monkeypatch.setattr(os, "getppid", lambda: 4001)
+    controller, device = pty.openpty()
+    with os.fdopen(device, "w") as output:
+        yield output
+    os.close(controller)
+
+
+def test_terminal_gets_the_admin_password(terminal):
+    ((label, value, _),) = admin_password_rows(SETTINGS, KEYRING, terminal)
+    assert (label, value) == ("Admin password", PASSWORD)
+
+
+def test_redirected_output_gets_a_hint_instead():
+    rows = str(admin_password_rows(SETTINGS, KEYRING, io.StringIO()))
+    assert PASSWORD not in rows
+    assert "in a terminal" in rows
+
+
+@pytest.mark.parametrize("call", ["getpid", "getppid"])
+def test_logged_terminal_of_a_container_gets_no_password(terminal, monkeypatch, call):
+    monkeypatch.setattr(os, call, lambda: 1)
+    assert PASSWORD not in str(admin_password_rows(SETTINGS, KEYRING, terminal))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"http": None}, {"http_token_file": Path("t")}, {"http_command_token_file": Path("t")}],
+)
+def test_no_row_where_the_password_would_not_work(terminal, change):
+    assert admin_password_rows(replace(SETTINGS, **change), KEYRING, terminal) == []

@@ -1,0 +1,116 @@
+"""`priomon up` remembers its name, tags and data budget, and `priomon reload` applies changes."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+from priomon_node.cli import up
+from priomon_node.cli.run import load_up_settings
+from priomon_node.settings.values import SettingWarning
+from tests.node.test_run import UNCOMMON
+from tests.support.ports import free_port
+from tests.until import PATIENCE, until
+
+NO_FLAGS = {"key_file": None, "state_dir": None, "name": None, "tags": (), "data": None}
+
+
+@pytest.fixture
+def config(tmp_path, monkeypatch):
+    """Return the configuration folder of `up`."""
+    monkeypatch.setenv("CONFIGURATION_DIRECTORY", str(tmp_path / "config"))
+    monkeypatch.setenv("STATE_DIRECTORY", str(tmp_path / "state"))
+    monkeypatch.delenv("NOTIFY_SOCKET", raising=False)
+    return tmp_path / "config"
+
+
+def test_later_options_replace_only_themselves(config):
+    up.remember_options(
+        None, NO_FLAGS | {"name": "cabin", "tags": ("role=lte", "site=north"), "data": "10MB/month"}
+    )
+    up.remember_options(None, NO_FLAGS | {"data": "off"})
+    settings, origins = load_up_settings(None, NO_FLAGS)
+    assert (settings.name, settings.tags, settings.data) == (
+        "cabin",
+        ("role=lte", "site=north"),
+        None,
+    )
+    assert origins["name"] == str(config / "options.json")
+    up.remember_options(None, NO_FLAGS | {"tags": ("none",)})
+    assert load_up_settings(None, NO_FLAGS)[0].tags == ()
+
+
+def test_flag_that_the_settings_file_will_override_stays_in_effect_with_a_warning(config, capsys):
+    config.mkdir()
+    (config / "agent.yaml").write_text("name: from-file\n")
+    remaining = up.remember_options(None, NO_FLAGS | {"name": "from-flag"})
+    assert load_up_settings(None, remaining)[0].name == "from-flag"
+    assert f"name is also set in {config / 'agent.yaml'}:1" in capsys.readouterr().err
+
+
+def test_agent_with_its_own_state_folder_neither_reads_nor_changes_saved_options(config, tmp_path):
+    up.remember_options(None, NO_FLAGS | {"name": "first", "tags": ("role=db",)})
+    second = NO_FLAGS | {"name": "second", "state_dir": str(tmp_path / "second")}
+    assert load_up_settings(None, up.remember_options(None, second))[0].tags == ()
+    assert load_up_settings(None, NO_FLAGS)[0].name == "first"
+
+
+@pytest.mark.parametrize("content", ["{", '{"version": 1, "data": "lots"}'])
+def test_damaged_file_is_reported_and_ignored(config, content):
+    config.mkdir()
+    (config / "options.json").write_text(content)
+    with pytest.warns(SettingWarning, match="options.json cannot be read"):
+        assert load_up_settings(None, NO_FLAGS | {"name": "a"})[0].data is None
+
+
+def test_real_agent_keeps_options_across_a_restart_and_reloads_changes(config, tmp_path):
+    environment = UNCOMMON | {
+        "CONFIGURATION_DIRECTORY": str(config),
+        "STATE_DIRECTORY": str(tmp_path / "state"),
+        "PRIOMON_BIND": f"127.0.0.1:{free_port()}",
+        "PRIOMON_HTTP": f"127.0.0.1:{free_port()}",
+    }
+    program, log, agents = [sys.executable, "-m", "priomon_node"], tmp_path / "log", []
+
+    def cli(*words):
+        return subprocess.run(
+            [*program, *words], env=environment, capture_output=True, text=True, timeout=PATIENCE
+        )
+
+    def start(*options):
+        with log.open("w") as output:
+            agents.append(
+                subprocess.Popen([*program, "up", *options], env=environment, stderr=output)
+            )
+        until(lambda: "serving HTTP" in log.read_text() or agents[-1].poll() is not None)
+
+    def name_and_tags():
+        (node,) = json.loads(cli("nodes", "--json").stdout)["nodes"]
+        return node["name"], node["tags"]
+
+    try:
+        start("--name", "cabin", "--tags", "role=lte", "--data", "10MB/month")
+        agents[0].terminate()
+        agents[0].wait(PATIENCE)
+        start("--tags", "role=lte")
+        assert name_and_tags() == ("cabin", {"role": "lte"})
+        assert json.loads(cli("status", "--json").stdout)["data"]["budget_bytes"] == 10_000_000
+
+        shown = cli("up", "--tags", "role=db", "--name", "hut").stderr
+        assert "Ctrl-C in its terminal" in shown
+        assert "Saved --name hut, --tags role=db. To apply, run: priomon reload" in shown
+        assert cli("reload").stdout == (
+            "Settings reloaded.\nThese changes need a restart (stop the agent and start it "
+            "again): name\n"
+        )
+        assert name_and_tags() == ("cabin", {"role": "db"})
+
+        (config / "agent.yaml").write_text("period: soon\n")
+        failed = cli("reload")
+        assert failed.returncode == 1
+        assert "agent.yaml:1: period" in failed.stderr
+    finally:
+        for agent in agents:
+            agent.kill()
+            agent.wait()

@@ -1,0 +1,137 @@
+"""The service of systemd: one unit, fitted to wherever this program is installed. docs/deploy.md
+says which systemd has run it.
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import shlex
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import click
+import pytest
+
+from priomon_node.cli import up
+from priomon_node.cli.up import adopt_sudo_user_cluster, render_unit, service_arguments
+
+
+def directives(text: str, name: str) -> list[str]:
+    return [line.partition("=")[2] for line in text.splitlines() if line.startswith(f"{name}=")]
+
+
+def test_the_service_runs_this_program_with_the_same_options() -> None:
+    options = [
+        *service_arguments(
+            Path("agent.yaml"),
+            {
+                "name": "web 100%",
+                "seeds": ("a", "b"),
+                "insecure": False,
+                "key_file": "k",
+                "bind": None,
+            },
+        )
+    ]
+    assert options == [
+        f"--config={Path.cwd() / 'agent.yaml'}",
+        "--name=web 100%",
+        "--seeds=a",
+        "--seeds=b",
+        "--no-insecure",
+    ]
+    text = render_unit(Path("/etc/priomon/other.key"), options)
+    (command,) = directives(text, "ExecStart")
+    wanted = [sys.executable, "-m", "priomon", "up", *options]
+    assert shlex.split(command.replace("%%", "%"))[-len(wanted) :] == wanted
+    copies = [
+        shlex.split(line)
+        for name in ("ExecStartPre", "ExecReload")
+        for line in directives(text, name)
+        if "install" in line
+    ]
+    assert [(words[2].split(" && ")[0], words[3]) for words in copies] == [
+        ('install -m 600 "$0" $RUNTIME_DIRECTORY/cluster.key', "/etc/priomon/other.key")
+    ] * 2
+
+
+@pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="needs systemd-analyze")
+def test_systemd_understands_the_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    folder = tmp_path / "a 100% stranger's folder"
+    (folder / "program").mkdir(parents=True)
+    folder.chmod(0o700)
+    monkeypatch.setattr(up, "IMPORT_ROOT", folder / "program")
+    monkeypatch.setattr(sys, "executable", str(folder / "program/python"))
+    (folder / "program/python").symlink_to("/usr/bin/true")
+    file = tmp_path / "priomon.service"
+    file.write_text(render_unit(folder / "cluster.key", ['--name=a $b "c" \\d']))
+    checked = subprocess.run(
+        ["systemd-analyze", "verify", "--man=no", file], capture_output=True, text=True, check=False
+    )
+    assert "priomon.service" not in checked.stderr
+    assert (
+        f'Environment="PYTHONPATH={tmp_path}/a 100%% stranger\'s folder/program"'
+        in file.read_text()
+    )
+
+
+def test_a_program_in_a_closed_folder_is_shown_to_the_service(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    program = tmp_path / "home/tools/priomon"
+    program.mkdir(parents=True)
+    monkeypatch.setattr(sys, "prefix", str(program))
+    (tmp_path / "home").chmod(0o700)
+    text = render_unit(Path("/etc/priomon/cluster.key"), [])
+    assert str(program) in directives(text, "BindReadOnlyPaths")
+    program.chmod(0o700)
+    with pytest.raises(
+        click.ClickException, match="install this program elsewhere, such as in /opt"
+    ):
+        render_unit(Path("/etc/priomon/cluster.key"), [])
+
+
+def test_sudo_goes_on_with_the_cluster_of_the_user(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    theirs, ours = tmp_path / "alice", tmp_path / "etc"
+    (theirs / ".config/priomon").mkdir(parents=True)
+    (theirs / ".local/state/priomon").mkdir(parents=True)
+    (theirs / ".config/priomon/cluster.key").write_text("first")
+    monkeypatch.setattr(pwd, "getpwnam", lambda name: SimpleNamespace(pw_dir=str(tmp_path / name)))
+    for variable, value in {
+        "SUDO_USER": "alice",
+        "CONFIGURATION_DIRECTORY": str(ours),
+        "STATE_DIRECTORY": str(tmp_path / "var"),
+    }.items():
+        monkeypatch.setenv(variable, value)
+    adopt_sudo_user_cluster()
+    (theirs / ".config/priomon/cluster.key").write_text("second")
+    adopt_sudo_user_cluster()
+    assert (ours / "cluster.key").read_text() == "first"
+
+
+def test_the_service_finds_bytecode_that_it_could_not_write(tmp_path: Path) -> None:
+    program = """if True:
+        import subprocess, sys
+        from pathlib import Path
+        from priomon_node.cli import up
+        from priomon_node.settings.agent import AgentSettings
+        up.UNIT, up.unit = Path(sys.argv[1], "priomon.service"), lambda *_: ""
+        subprocess.run = lambda words, **_: subprocess.CompletedProcess(words, 0)  # in place of systemctl
+        up.install(AgentSettings(key_file=Path("cluster.key"), http=None), [])"""
+    folders = dict.fromkeys(
+        ("CONFIGURATION_DIRECTORY", "STATE_DIRECTORY", "PYTHONPYCACHEPREFIX"), str(tmp_path)
+    )
+    environment = os.environ | folders | {"PYTHONDONTWRITEBYTECODE": ""}
+    subprocess.run(
+        [sys.executable, "-c", program, tmp_path], env=environment, check=True, capture_output=True
+    )
+    stored = {
+        f"{file.parent.name}.{file.name.partition('.')[0]}" for file in tmp_path.rglob("*.pyc")
+    }
+    assert {"priomon_node.run", "history.keeper", "starlette.routing", "ciphers.aead"} <= stored

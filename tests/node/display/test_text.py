@@ -1,0 +1,27 @@
+"""Bars and curves: what they say is true."""
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from priomon_node.display.text import render_bar, render_chart
+
+HEAVY, LIGHT = {"━": 2, "╾": 1, "╸": 1}, {"─": 2, "╾": 1, "╴": 1}  # halves of a character
+SHARE = st.floats(0, 100)
+
+
+@given(SHARE, SHARE, st.integers(1, 50))
+def test_the_heavy_part_of_a_bar_is_certain_and_the_true_value_is_within_the_light_one(
+    one: float, other: float, columns: int
+) -> None:
+    low, high = sorted((one, other))
+    drawn = render_bar(low, high, columns)
+    certain = sum(HEAVY.get(each, 0) for each in drawn)
+    possible = certain + sum(LIGHT.get(each, 0) for each in drawn)
+    half = 50 / columns  # %
+    assert len(drawn) == columns
+    assert low - half <= certain * half <= low + 1e-9
+    assert high - 1e-9 <= possible * half <= high + half
+
+
+def test_a_curve_has_a_column_for_each_value_and_shows_what_is_not_known() -> None:
+    assert render_chart([0.0, None, 50.0, 100.0, 200.0], 100.0, 2) == ["   ██", "▁ ███"]

@@ -1,0 +1,250 @@
+"""What an agent lacks it takes from a peer, after it has looked at every part of it."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.identity import Address, Identity, Release, format_description
+from priomon_core.metrics import BUILT_IN
+from priomon_node import client
+from priomon_node.history import backfill
+from priomon_node.history.backfill import Backfill
+from priomon_node.history.blocks import (
+    EXACT,
+    Block,
+    HistoryEvent,
+    Span,
+    TrackError,
+    TrackWriter,
+    encode_metrics,
+)
+from priomon_node.history.service import History
+from priomon_node.history.transfer import decode_span, encode_span
+from priomon_node.network.peers import PeerClient
+from priomon_node.network.tokens import Tokens
+from tests.support.app_client import AppClient
+from tests.until import PATIENCE
+
+NOW = 300 * 5_000_000 + 10
+PEER = Identity("peer", 1, Address("10.0.0.2", 7946))
+
+
+def block(start: int, level: int, node: str = "b") -> Block:
+    """A block in which the cpu had one level."""
+    track = TrackWriter(len(BUILT_IN))
+    track.put(0, 0, level)
+    return Block(EXACT, start, node, encode_metrics(BUILT_IN), bytes(track.data))
+
+
+def answer(**changed: Any) -> Any:
+    start = EXACT.span_start(NOW) - 300
+    span = Span(
+        start,
+        [block(start, 10), block(start, 20, "c")],
+        [HistoryEvent(start + 7.5, "c", "died", "died: no answer")],
+    )
+    return json.loads(json.dumps(encode_span(span, NOW))) | changed
+
+
+def test_a_span_arrives_as_it_was_sent() -> None:
+    span = decode_span(answer(), EXACT, NOW, NOW)
+    assert span is not None
+    assert encode_span(span, NOW) == encode_span(decode_span(answer(), EXACT, NOW, NOW), NOW) | {
+        "events": span.events
+    }
+    assert [(each.node, each.start) for each in span.blocks] == [
+        ("b", span.start),
+        ("c", span.start),
+    ]
+    assert decode_span(encode_span(None, NOW), EXACT, NOW, NOW) is None
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        {"unix_seconds": NOW + 31},
+        {"unix_seconds": float("nan")},
+        {"start": 300.0},
+        {"start": NOW},
+        {"start": NOW - 10 + 300},
+    ],
+)
+def test_what_is_wrong_is_refused(wrong: Any) -> None:
+    with pytest.raises(TrackError):
+        decode_span(answer(**wrong), EXACT, NOW, NOW)
+
+
+@pytest.mark.parametrize(
+    ("part", "row"),
+    [
+        ("blocks", ["b", 1, ""]),
+        ("blocks", ["", 0, ""]),
+        ("blocks", ["b", 0, "////"]),
+        ("events", [NOW, "b", "died", ""]),
+        ("events", [NOW - 300, "b", "died", ["x"]]),
+    ],
+)
+def test_invalid_entry_is_skipped_and_the_rest_is_used(part: str, row: Any) -> None:
+    assert decode_span(answer(**{part: [row, *answer()[part]]}), EXACT, NOW, NOW) == decode_span(
+        answer(), EXACT, NOW, NOW
+    )
+
+
+@pytest.mark.parametrize(("stored", "sent"), [("x" * 204, "x" * 199 + "…"), ("\x1b[2J", " [2J")])
+def test_long_or_unprintable_event_is_cleaned_by_sender_and_receiver(
+    stored: str, sent: str
+) -> None:
+    received = decode_span(answer(events=[[NOW - 300, "b", "alert", stored]]), EXACT, NOW, NOW)
+    assert received is not None
+    assert [event.text for event in received.events] == [sent]
+    assert (
+        encode_span(Span(0, [], [HistoryEvent(1.0, "b", "alert", stored)]), NOW)["events"][0].text
+        == sent
+    )
+
+
+ODD: Any = [
+    None,
+    True,
+    1,
+    -1,
+    1 << 2000,
+    1.5,
+    float("inf"),
+    "",
+    "x",
+    [],
+    {},
+    {"x": 1},
+    [[]],
+    [[1, 2, 3]],
+    [["b", 0, None]],
+    [["b"] * 4],
+]
+
+
+@pytest.mark.parametrize("part", [*answer()])
+def test_nothing_else_can_be_raised(part: str) -> None:
+    for odd in ODD:
+        with suppress(TrackError):
+            decode_span(answer(**{part: odd}), EXACT, NOW, NOW)
+
+
+@pytest.mark.parametrize("behind", [0, 50_000])
+def test_an_agent_takes_what_it_lacks(
+    still_agent: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, behind: int
+) -> None:
+    """Its clock may be `behind` at first, as that of a small machine is after a weekend."""
+
+    def history(name: str, behind: Callable[[], int] = lambda: 0) -> tuple[Any, History]:
+        agent: Any = still_agent()
+        agent.is_alone = False
+        agent.add_node(PEER, 1, ((0, 100),))
+        said: Any = SimpleNamespace(
+            **dict.fromkeys(("info", "debug", "warning"), lambda *_, **__: None), listeners=[]
+        )
+        kept = History(tmp_path / name, 10, said, lambda: (NOW - behind()) * SECOND)
+        kept.start(agent)
+        return SimpleNamespace(agent=agent, tokens=Tokens(), log=said, history=kept), kept
+
+    (program, ours), (theirs, their_history) = history("ours", lambda: behind), history("theirs")
+    neighbours = PeerClient(program.agent, Tokens(), lambda: Address("10.0.0.1", 7947), False)
+    urls: list[str] = []
+
+    def peer(url: str, token: str | None) -> AppClient:
+        urls.append(url)
+        if len(urls) < 3:
+            raise client.UnreachableError("it restarts as well")
+        return AppClient(theirs, url)
+
+    monkeypatch.setattr(client, "Client", peer)
+    monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
+    monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
+    monkeypatch.setattr(backfill, "RETRY_SECONDS", (0, 0, 0))
+    begun = EXACT.span_start(NOW)
+
+    async def story() -> None:
+        nonlocal behind
+        await ours.add([block(begun - 3600, 10)], [])
+        await their_history.add(
+            [block(begun - i * 300, 20) for i in range(1, 20)],
+            [HistoryEvent(begun - 1000, "b", "died", "died")],
+        )
+        filling = asyncio.ensure_future(
+            Backfill(program.agent, ours, neighbours, program.log).run()
+        )
+        async with asyncio.timeout(PATIENCE):
+            while behind and len(urls) < 3:
+                await asyncio.sleep(0)
+            behind = 0
+            while True:
+                await ours.write()
+                found = await ours.query_node("b", begun - 4200, begun, 14)
+                if found["metrics"]["cpu"]["mean"] == [None, None, 5, *[10] * 11]:
+                    break
+        filling.cancel()
+        assert [event["kind"] for event in found["events"]] == ["died"]
+
+    asyncio.run(story())
+    assert {*urls} == {"http://10.0.0.2:7947"}
+
+
+@pytest.mark.parametrize("has_new_peer", [False, True])
+def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
+    still_agent: Callable[..., Any],
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    has_new_peer: bool,
+) -> None:
+    """A new peer that has no history itself does not close the gap."""
+    agent: Any = still_agent()
+    agent.is_alone = False
+    log: Any = SimpleNamespace(info=lambda *_, **__: None, listeners=[])
+    history = History(tmp_path, 10, log, lambda: NOW * SECOND)
+    history.start(agent)
+    peers = {
+        "old": Identity(
+            "old", 1, PEER.address, format_description(BUILT_IN, release=Release("0.1.0", 1, 2))
+        )
+    }
+    if has_new_peer:
+        peers["new"] = Identity("new", 2, PEER.address, format_description(BUILT_IN))
+
+    def ask(url: str, path: str, field: str) -> Any:
+        if peers[url].release.version == "0.1.0":
+            raise client.ClientError("a valid token is needed")
+        has_span = url == "old" and path.endswith(
+            f"exact&before={EXACT.span_start(NOW) + EXACT.span}"
+        )
+        return answer() if has_span else encode_span(None, NOW)
+
+    neighbours: Any = SimpleNamespace(url_of=lambda peer: peer.name, ask=ask)
+    monkeypatch.setattr(backfill, "live_peers", lambda _: [*peers.values()])
+    monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
+    monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
+
+    async def story() -> None:
+        filling = asyncio.ensure_future(Backfill(agent, history, neighbours, log).run())
+        # Less than the first retry, so only the upgrade can cause the second request.
+        async with asyncio.timeout(30):
+            while not history.awaited_upgrades:
+                await asyncio.sleep(0)
+            assert history.status()["gap"]["awaited_upgrades"] == ["old"]
+            peers["old"] = Identity("old", 3, PEER.address, format_description(BUILT_IN))
+            while history.status()["gap"] is not None:
+                await asyncio.sleep(0)
+        filling.cancel()
+        assert (await history.query_node("b", NOW - 310, NOW - 10, 1))["metrics"]["cpu"][
+            "mean"
+        ] == [5]
+
+    asyncio.run(story())

@@ -1,0 +1,234 @@
+"""Which metrics an agent measures by itself, and what the settings change of that."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from priomon_core.identity import MAX_DESCRIPTION_BYTES, format_description
+from priomon_core.metrics import BATTERY, BUILT_IN, GPU, LOAD, SWAP, TEMPERATURE, Metric
+from priomon_node.measure import Collector, Value, storage
+from priomon_node.measure import samples as frame
+from priomon_node.measure.custom import MetricSource
+from priomon_node.measure.gpu import NVIDIA_DEVICE, Nvidia
+from priomon_node.measure.samples import (
+    KEEPS_GPU_AWAKE,
+    DetectedMetric,
+    Machine,
+    Sampler,
+    add_detected_metrics,
+    detect_metrics,
+)
+from priomon_node.measure.storage import FileSystem, Storage, extra_storage_metrics
+from priomon_node.measure.system import Memory
+from priomon_node.settings.agent import load
+from tests.node.measure.conftest import Put
+
+HERE = [
+    DetectedMetric(LOAD),
+    DetectedMetric(replace(TEMPERATURE, alarm=98.0)),
+    DetectedMetric(GPU, KEEPS_GPU_AWAKE),
+]
+
+
+def measured(**given: str) -> list[str]:
+    return [
+        metric.name
+        for metric in add_detected_metrics(load(given, {})[0], HERE).declared[len(BUILT_IN) :]
+    ]
+
+
+def from_file(folder: Path, text: str) -> tuple[Any, ...]:
+    (folder / "agent.yaml").write_text(text)
+    return add_detected_metrics(load({}, {}, folder / "agent.yaml")[0], HERE).metrics[
+        len(BUILT_IN) :
+    ]
+
+
+def test_what_is_found_is_on_unless_it_is_disabled() -> None:
+    assert measured() == ["load", "temperature"]
+    assert measured(disable="load,swap") == ["temperature"]
+
+
+@pytest.mark.parametrize("named", ["gpu:", "gpu: {}"])
+def test_what_is_off_for_a_reason_is_on_once_it_is_named(tmp_path: Path, named: str) -> None:
+    assert from_file(tmp_path, f"metrics:\n  {named}\n") == (LOAD, HERE[1].metric, GPU)
+
+
+def test_what_is_changed_keeps_the_alarm_of_the_device_and_is_left_out_where_it_does_not_exist(
+    tmp_path: Path,
+) -> None:
+    changed = from_file(
+        tmp_path, "metrics: {temperature: {bound: 2}, swap: {alarm: 50}, load: {alarm: 3}}"
+    )
+    assert changed == (replace(LOAD, alarm=3.0), replace(TEMPERATURE, bound=2.0, alarm=98.0))
+
+
+def test_a_metric_of_your_own_takes_the_place_of_one_with_its_name(tmp_path: Path) -> None:
+    own, other = from_file(
+        tmp_path, "metrics: {load: {unit: tasks, bound: 1, file: /proc/loadavg}}"
+    )
+    assert isinstance(own, MetricSource) and own.metric == Metric("load", "tasks", 1.0)
+    assert other.name == "temperature"
+
+
+def test_what_people_say_of_their_machine_goes_first() -> None:
+    """Its description has room for 800 B."""
+    full = "note=x" + "x" * (
+        MAX_DESCRIPTION_BYTES - len(format_description((*BUILT_IN, LOAD), {"note": "x"}))
+    )
+    assert measured(tags=full) == ["load"]
+    assert measured(tags=full + "xxxxxxx") == []
+
+
+def test_the_gpu_of_a_laptop_may_sleep(machine: Put, monkeypatch: pytest.MonkeyPatch) -> None:
+    asked = []
+
+    def measured(card: Nvidia) -> list[Metric]:
+        asked.append(card)
+        return [GPU]
+
+    monkeypatch.setattr(Nvidia, "metrics", measured)
+    laptop = machine(
+        {
+            "sys/class/power_supply/BAT0/type": "Battery",
+            "sys/class/power_supply/BAT0/capacity": 70,
+            NVIDIA_DEVICE: "",
+        }
+    )
+    assert detect_metrics(machine=Machine(root=laptop)) == [
+        DetectedMetric(BATTERY),
+        DetectedMetric(GPU, KEEPS_GPU_AWAKE),
+    ]
+    assert not asked
+    assert detect_metrics({"gpu"}, Machine(root=laptop)) == [
+        DetectedMetric(BATTERY),
+        DetectedMetric(GPU),
+    ]
+    machine(
+        {
+            "sys/fs/cgroup/cgroup.controllers": "memory",
+            "proc/self/cgroup": "0::/",
+            "proc/meminfo": "MemTotal: 9999 kB",
+        }
+    )
+    machine(
+        {f"sys/fs/cgroup/memory.{name}": 4096 for name in ("max", "current")}
+        | {"sys/fs/cgroup/memory.stat": "file 0"}
+    )
+    assert detect_metrics(machine=Machine(root=laptop)) == [DetectedMetric(GPU)], (
+        "of what a container sees, only the GPU is its own"
+    )
+
+
+def test_a_driver_that_comes_later_is_found(machine: Put, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Nvidia, "metrics", lambda _: [GPU])
+    server = Machine(root=machine({"dev/null": ""}))
+    assert detect_metrics(machine=server) == []
+    machine({NVIDIA_DEVICE: ""})
+    assert detect_metrics(machine=server) == [DetectedMetric(GPU)]
+
+
+def test_a_disk_that_is_not_mounted_after_a_reboot_is_missed(
+    machine: Put, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(storage, "stat_filesystem", lambda path: FileSystem(path, 1, 10**11, 50.0))
+    log: Any = SimpleNamespace()
+    root = "28 1 8:1 / / rw - ext4 /dev/sda1 rw\n"
+
+    def begin(mounts: str, before: Mapping[str, str], **given: str) -> tuple[Sampler, list[str]]:
+        server = Machine(
+            root=machine({"proc/self/mountinfo": mounts, "proc/filesystems": "\text4"})
+        )
+        monkeypatch.setattr(frame, "this_machine", lambda *_: server)
+        samples = Sampler(add_detected_metrics(load(given, {})[0]), log)
+        return samples, [
+            metric.name
+            for metric in samples.expect_disks(before).declared
+            if metric.name.startswith("storage_")
+        ]
+
+    samples, names = begin(f"{root}29 28 8:2 / /srv/data rw - ext4 /dev/sdb1 rw", {})
+    before = samples.machine.storage.expected
+    assert (names, before) == (["storage_srv_data"], {"storage_srv_data": "/srv/data"})
+    samples, names = begin(root, before)
+    samples.machine.read(0, ["storage"])
+    assert (names, samples.machine.storage.expected) == (["storage_srv_data"], before)
+    assert samples.machine.missing["storage_srv_data"].startswith("nothing is mounted at /srv/data")
+    samples, names = begin(root, before, disable="storage_srv_data")
+    assert (names, samples.machine.storage.expected) == ([], {})
+
+
+class Fans(Collector):
+    """What somebody adds: a file with a class."""
+
+    measures = (Metric("fans", "rpm", 200.0),)
+
+    def read(self, now: int) -> Mapping[str, Value]:
+        return {"fans": 1200.0}
+
+
+def test_a_new_collector_needs_nothing_but_its_class(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(frame, "collector_classes", lambda: [Fans, Memory, Storage])
+    (tmp_path / "agent.yaml").write_text("metrics: {fans: {alarm: 90}}")
+    server = Machine(root=tmp_path)
+    settings = add_detected_metrics(
+        load({}, {}, tmp_path / "agent.yaml")[0], detect_metrics(machine=server)
+    )
+    assert replace(Fans.measures[0], alarm=90.0) in settings.metrics
+    server.read(0, {"fans"})
+    assert server.values == {"fans": 1200}
+
+
+def test_any_folder_gives_the_name_of_a_metric() -> None:
+    paths = ["/srv/Фото", "/srv/m²", "/srv/a-b", "/srv/7 \n$(x)", "/" + "ü" * 99]
+    names = extra_storage_metrics([FileSystem(path, 1, 10**11, 50.0) for path in paths])
+    assert len(names) == 4
+    assert all(format_description([*BUILT_IN, Metric(name, "%", 1.0)]) for name in names)
+
+
+def test_file_systems_that_stay_and_are_large_have_metrics() -> None:
+    sizes = {
+        "/": 500,
+        "/boot": 20,
+        "/home": 900,
+        "/var/lib/docker": 300,
+        "/var/lib/kubelet/pods/7f/mount": 400,
+        "/media/stick": 64,
+    }
+    systems = [
+        FileSystem(path, 1, size * 10**9, 50.0)
+        for path, size in (sizes | {"/srv/my disk": 12, "/opt": 9}).items()
+    ]
+    assert extra_storage_metrics(systems) == [
+        "storage_home",
+        "storage_srv_my_disk",
+        "storage_var_lib_docker",
+    ]
+
+
+def test_swap_that_this_machine_lacks_may_be_disabled_but_nothing_unknown() -> None:
+    assert load({"disable": "swap,storage_home"}, {})[0].disable == (SWAP.name, "storage_home")
+
+
+def test_a_disabled_file_system_does_not_count_towards_storage(
+    machine: Put, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(
+        storage,
+        "stat_filesystem",
+        lambda path: FileSystem(path, 1, 10**8, 97.0 if path == "/boot" else 26.0),
+    )
+    mounts = "28 1 8:1 / / rw - ext4 /dev/sda1 rw\n29 28 8:2 / /boot rw - ext4 /dev/sdb1 rw"
+    server = Machine(root=machine({"proc/self/mountinfo": mounts, "proc/filesystems": "\text4"}))
+    monkeypatch.setattr(frame, "this_machine", lambda *_: server)
+    log: Any = SimpleNamespace()
+    Sampler(add_detected_metrics(load({"disable": "storage_boot"}, {})[0]), log)
+    assert (server.values["storage"], [disk.path for disk in server.disks]) == (26.0, ["/"])

@@ -1,0 +1,135 @@
+"""Which address of its machine an agent uses, while interfaces come, go and change theirs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from socket import AF_INET
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from priomon_core.errors import PriomonError
+from priomon_core.identity import Address
+from priomon_node.network import address as own_address
+from priomon_node.network.address import DEFAULT_ROUTE_TARGETS, OwnAddress, is_local
+
+NEAR, FAR, V6 = Address("10.0.0.9", 7946), Address("10.1.0.9", 7946), Address("fd00::9", 7946)
+
+
+class Machine:
+    """Its `interfaces` have addresses, and `routes` say from which of them it sends to whom."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.interfaces: dict[str, list[str]] = {"eth0": ["10.0.0.1"], "eth1": ["10.1.0.1"]}
+        self.routes: dict[Address, str] = {NEAR: "10.0.0.1", FAR: "10.1.0.1", V6: "fd00::1"}
+        self.bound: list[Address] = []
+        self.told: list[tuple[str, str]] = []
+        monkeypatch.setattr(own_address, "_towards", lambda target: self.routes.get(target))
+        monkeypatch.setattr("psutil.net_if_addrs", self._list)
+        monkeypatch.setattr(
+            own_address,
+            "is_local",
+            lambda host: any(host in hosts for hosts in self.interfaces.values()),
+        )
+        monkeypatch.setattr(own_address, "bind", lambda address: address)
+
+    def _list(self) -> Any:
+        return {
+            name: [
+                SimpleNamespace(family=own_address.family(Address(host, 0)), address=host)
+                for host in hosts
+            ]
+            for name, hosts in self.interfaces.items()
+        }
+
+    def agent(self, host: str, forbidden: Iterable[str] = ()) -> OwnAddress:
+        def check(address: Address) -> None:
+            if address.host in forbidden:
+                raise PriomonError("make a key first")
+
+        def report(kind: str, address: str, **_: str) -> None:
+            self.told.append((kind, address))
+
+        return OwnAddress(Address(host, 7946), check, report)
+
+    def find(self, agent: OwnAddress, present: str) -> Address | None:
+        transport: Any = SimpleNamespace(move=self.bound.append)
+        return agent.find([], present, transport)
+
+
+@pytest.fixture
+def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
+    return Machine(monkeypatch)
+
+
+@pytest.mark.parametrize(
+    ("bound", "peers", "present", "found"),
+    [
+        ("0.0.0.0", [NEAR, FAR], "10.0.0.1", "10.0.0.1"),
+        # It reaches somebody from there, so it stays.
+        ("0.0.0.0", [NEAR, FAR], "10.1.0.1", "10.1.0.1"),
+        ("0.0.0.0", [NEAR, FAR], "10.0.0.7", "10.0.0.1"),
+        ("0.0.0.0", [V6], "10.0.0.1", None),  # it does not speak that, and has not lost its address
+        ("0.0.0.0", [], "10.0.0.7", "10.0.0.1"),  # nobody is known, and no way leads out
+        ("0.0.0.0", [], "127.0.0.1", "10.0.0.1"),  # the network came late
+        ("0.0.0.0", [], "", "10.0.0.1"),  # it starts
+        ("0.0.0.0", [FAR], "", "10.1.0.1"),
+        ("::", [V6, NEAR], "10.0.0.7", "fd00::1"),
+        ("::", [V6, NEAR], "10.0.0.1", "10.0.0.1"),
+    ],
+)
+def test_an_agent_bound_to_all_interfaces_is_where_it_reaches_others_from(
+    machine: Machine, bound: str, peers: list[Address], present: str, found: str | None
+) -> None:
+    assert machine.agent(bound).find(peers, present) == (
+        None if found is None else Address(found, 7946)
+    )
+    assert not machine.bound
+
+
+def test_a_bound_address_that_comes_late_and_goes_is_followed_on_its_interface(
+    machine: Machine,
+) -> None:
+    machine.interfaces["eth0"] = []
+    agent = machine.agent("10.0.0.1", forbidden=["10.0.0.66"])
+    assert [machine.find(agent, "10.0.0.1") for _ in range(2)] == 2 * [Address("10.0.0.1", 7946)]
+    assert machine.told == [("own address is missing", "10.0.0.1:7946")]
+    for host in ("10.0.0.1", "10.0.0.2"):
+        machine.interfaces["eth0"] = [host]
+        assert machine.find(agent, "10.0.0.1") == Address(host, 7946)
+    assert machine.bound == [Address("10.0.0.2", 7946)]
+    assert machine.told[1:] == [("bound to another address", "10.0.0.2:7946")]
+    machine.interfaces["eth0"] = ["10.0.0.66"]
+    with pytest.raises(PriomonError, match="make a key first"):
+        machine.find(agent, "10.0.0.2")
+    assert len(machine.bound) == 1
+
+
+def test_an_address_that_goes_before_the_first_look_is_followed(machine: Machine) -> None:
+    agent = machine.agent("10.0.0.1")
+    machine.interfaces["eth0"] = ["10.0.0.2"]
+    assert machine.find(agent, "10.0.0.1") == Address("10.0.0.2", 7946)
+
+
+def test_a_machine_without_neighbours_is_where_its_default_route_begins(machine: Machine) -> None:
+    machine.routes[DEFAULT_ROUTE_TARGETS[AF_INET]] = "10.1.0.1"
+    assert machine.agent("0.0.0.0").find([V6]) == Address("10.1.0.1", 7946)
+    machine.interfaces, machine.routes = (
+        {"lo": ["127.0.0.1"], "eth0": ["169.254.0.9"], "eth1": ["10.9.0.1"]},
+        {},
+    )
+    assert machine.agent("0.0.0.0").find([]) == Address("10.9.0.1", 7946)
+    machine.interfaces = {"lo": ["127.0.0.1"]}
+    assert machine.agent("0.0.0.0").find([]) is None
+
+
+def test_an_address_to_which_one_can_bind_may_be_elsewhere(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As with net.ipv4.ip_nonlocal_bind, beside keepalived and HAProxy."""
+    monkeypatch.setattr(own_address, "_towards", lambda target: "10.0.0.1")
+    assert [is_local(host) for host in ("10.0.0.1", "127.0.0.9", "::1", "203.0.113.5")] == [
+        True,
+        True,
+        True,
+        False,
+    ]

@@ -1,0 +1,335 @@
+"""Machines whose addresses change, in virtual time: the others know them again within seconds, and
+nobody holds them dead.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Any
+
+import pytest
+
+from priomon_core.config import SECOND, DetectionSettings, GossipSettings
+from priomon_core.conflicts import RENEWAL_BURST, RENEWAL_INTERVAL_NS
+from priomon_core.errors import PriomonError
+from priomon_core.identity import UNKNOWN_RELEASE, Address, describe_router, local_address_of
+from priomon_node import machines as view
+from priomon_node.agent import Agent
+from priomon_node.network.nat import (
+    FORMAT,
+    MAX_HINTED_NODES,
+    QUESTION_LENGTH,
+    TRIAL_TO_ANNOUNCED,
+    TRIAL_TO_SOURCE,
+    WANTS_TRIALS,
+    AddressTracker,
+    NatProbe,
+    NatProbes,
+)
+from tests.support.virtual_cluster import NatRouter, VirtualCluster, call_each_second
+
+SOON = 10.0  # seconds until all others know a new address
+PUBLIC = Address("203.0.113.7", 7946)
+
+
+class Machines(VirtualCluster):
+    """Agents with their usual periods that follow their machines.
+
+    `behind` a router, a machine does not see its public address.
+    """
+
+    def __init__(self, loop: Any, count: int) -> None:
+        super().__init__(loop, DetectionSettings(), GossipSettings())
+        self.behind: dict[str, Address] = {}
+        self.forbidden: set[Address] = set()
+        self.tasks: list[Any] = []
+        self.join(*(f"n{i}" for i in range(count)))
+
+    def join(self, *names: str, network: str = "10.0.0.") -> None:
+        self.start(*names, network=network)
+        self.until(self.all_alive, 20)
+
+    async def prepare(self, agent: Agent) -> None:
+        name = agent.identity.name
+
+        def find(_: str) -> Address:
+            return self.behind.get(name, self.address_of(name))
+
+        def check(address: Address) -> None:
+            if address in self.forbidden:
+                raise PriomonError("make a key first")
+
+        def report(kind: str, **fields: Any) -> None:
+            self.reports.append((name, kind, fields))
+
+        address_tracker = AddressTracker(agent, find, check, report)
+        await address_tracker.discover()
+        self.tasks += [
+            asyncio.ensure_future(call_each_second(address_tracker.poll)),
+            asyncio.ensure_future(address_tracker.track(fixed=False)),
+        ]
+
+    def known_at(self, name: str, place: Address) -> bool:
+        """Whether all others know the machine there."""
+        seen = [
+            node
+            for other in self.agents.values()
+            for node in view.describe_nodes(other)
+            if node["name"] == name
+        ]
+        return all(
+            (node["address"], node["state"]) == (str(place), "alive") for node in seen
+        ) and len(seen) == len(self.agents)
+
+    def lie(self, name: str, place: Address) -> None:
+        """Let an agent tell all others that it sees them there."""
+        sightings = self.agents[name].nat_probes
+        truth = sightings.receive
+
+        def lie(data: bytes, source: Address) -> list[tuple[Address, bytes]]:
+            lies = truth(data, place)
+            return [
+                *((source, said) for _, said in lies),
+                *((source, data[:QUESTION_LENGTH] + TRIAL_TO_SOURCE) for _ in lies),
+            ]
+
+        agent = self.agents[name]
+        agent._other_formats[FORMAT] = lie
+        agent.send_from_new_port = lambda data, target: None
+
+
+@pytest.fixture
+def machines(virtual_loop: Any) -> Machines:
+    return Machines(virtual_loop, 6)
+
+
+def test_a_new_lease_is_known_within_seconds_and_nobody_counts_as_dead(machines: Machines) -> None:
+    for name, host in (("n2", "10.0.0.77"), ("n0", "10.0.0.78")):  # n0 is the seed of all
+        machines.move(**{name: host})
+        took = machines.until(lambda: machines.known_at(name, Address(host, 7946)), SOON)  # noqa: B023
+        print(f"{name} was known again after {took:.1f} s")
+        machines.wait(30)
+    assert not machines.find_reports("node died")
+    assert [fields["before"] for _, fields in machines.find_reports("address changed")] == [
+        "10.0.0.3:7946",
+        "10.0.0.1:7946",
+    ]
+    # Nobody says that it was away.
+    assert (
+        len(machines.find_reports("node renewed")),
+        machines.find_reports("node restarted"),
+    ) == (10, [])
+
+
+def test_two_machines_exchange_their_addresses(machines: Machines) -> None:
+    one, other = machines.address_of("n2"), machines.address_of("n3")
+    machines.move(n2=other.host, n3=one.host)
+    machines.until(lambda: machines.known_at("n2", other) and machines.known_at("n3", one), SOON)
+    machines.wait(60)
+    assert machines.all_alive()
+    assert not machines.find_reports("node died")
+
+
+def test_others_tell_a_machine_behind_a_router_its_address(machines: Machines) -> None:
+    machines.behind["n2"] = machines.address_of("n2")
+    for host in ("203.0.113.7", "203.0.113.8"):
+        machines.move(n2=host)
+        machines.until(lambda: machines.known_at("n2", Address(host, 7946)), SOON)  # noqa: B023
+        machines.wait(70)  # hints to one address pause for a minute
+        assert machines.known_at("n2", Address(host, 7946))
+    machines.behind.clear()  # it is taken elsewhere
+    machines.move(n2="10.0.0.3")
+    machines.until(lambda: machines.known_at("n2", Address("10.0.0.3", 7946)), SOON)
+    assert not machines.find_reports("node died")
+
+
+def test_others_of_format_1_tell_it_too(virtual_loop: Any) -> None:
+    """They answer only questions without a last byte, and do not try whether they reach a node."""
+    machines = Machines(virtual_loop, 1)
+    machines.start("n1", "n2", "n3", release=UNKNOWN_RELEASE)
+    for name in ("n1", "n2", "n3"):
+        agent = machines.agents[name]
+        hear = agent.nat_probes.receive
+        agent._other_formats[FORMAT] = lambda data, source, hear=hear: (
+            [] if data[QUESTION_LENGTH:] == WANTS_TRIALS else hear(data, source)
+        )
+        agent.send_from_new_port = lambda data, target: None
+    machines.until(machines.all_alive, 20)
+    machines.behind["n0"] = machines.address_of("n0")
+    machines.move(n0=PUBLIC.host)
+    machines.until(lambda: machines.known_at("n0", PUBLIC), SOON)
+
+
+def test_where_no_way_leads_a_node_is_answered_where_it_spoke_from(virtual_loop: Any) -> None:
+    # As if some spoke only IPv6, and nobody could move.
+    cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
+    cluster.start(*(f"n{i}" for i in range(5)))
+    cluster.until(cluster.all_alive, 20)
+    cluster.unroutable.add(cluster.address_of("n2"))
+    cluster.move(n2=PUBLIC.host)
+    cluster.wait(120)
+    assert cluster.all_alive()
+    assert len(cluster.find_reports("node suspected")) <= 4  # before it spoke to them
+
+
+def test_an_address_that_changes_every_few_seconds_costs_little_and_loses_nothing(
+    machines: Machines,
+) -> None:
+    began, minutes = machines.loop.now, 5
+    for turn in range(minutes * 20):
+        machines.move(n2=f"10.0.0.{77 + turn % 2}")
+        machines.values["n2"] = (20.0 + turn % 50, 40.0, 2e5, 70.0)
+        machines.wait(3)
+    changes = machines.find_reports("address changed")
+    assert len(changes) <= RENEWAL_BURST + (machines.loop.now - began) / (
+        RENEWAL_INTERVAL_NS / SECOND
+    )
+    assert not machines.find_reports("node died")
+    assert machines.find_reports("address changes too often")
+    machines.values["n2"] = (99.0, 40.0, 2e5, 70.0)
+
+    def arrived() -> bool:
+        seen = [
+            node for other in machines.agents.values() for node in view.describe_nodes(other, "n2")
+        ]
+        return all(
+            node["metrics"] and node["metrics"]["cpu"]["value"] == pytest.approx(99, abs=5)
+            for node in seen
+        )
+
+    machines.until(arrived, SOON)
+    machines.until(
+        lambda: machines.known_at("n2", machines.address_of("n2")),
+        RENEWAL_INTERVAL_NS / SECOND + SOON,
+    )
+
+
+def test_one_liar_moves_nobody(machines: Machines) -> None:
+    machines.lie("n5", PUBLIC)
+    for name in ("n0", "n1", "n2"):
+        machines.agents[name].nat_probes.hinted = True
+    machines.wait(120)
+    assert not machines.find_reports("address changed")
+
+
+def test_who_was_misled_by_its_only_neighbour_returns_once_there_are_others(
+    virtual_loop: Any,
+) -> None:
+    machines = Machines(virtual_loop, 2)
+    machines.lie("n1", PUBLIC)
+    machines.agents["n0"].nat_probes.hinted = True
+    machines.until(lambda: machines.agents["n0"].identity.address == PUBLIC, SOON)
+    machines.join("n2")
+    machines.until(lambda: machines.agents["n0"].identity.address == machines.address_of("n0"), 90)
+    ((by, fields),) = machines.find_reports("others reach this node at different addresses")
+    assert (by, fields["addresses"]) == ("n0", f"{machines.address_of('n0')}, {PUBLIC}")
+
+
+def test_an_address_where_it_must_not_be_is_refused_and_told_once(machines: Machines) -> None:
+    machines.forbidden.add(PUBLIC)
+    machines.behind["n2"] = machines.address_of("n2")
+    machines.move(n2=PUBLIC.host)
+    machines.wait(130)
+    assert not machines.find_reports("address changed")
+    assert machines.find_reports("own address not found") == [
+        ("n2", {"reason": "make a key first"})
+    ]
+
+
+def test_machines_behind_routers_and_others_know_each_other(virtual_loop: Any) -> None:
+    machines = Machines(virtual_loop, 1)
+    machines.routers = [
+        NatRouter("203.0.113.7", "192.168.1."),
+        NatRouter("203.0.113.8", "192.168.2."),
+    ]
+    began = virtual_loop.now
+    machines.join("n1", "n2", "n3", "n4", "n5", network="192.168.1.")
+    machines.join("n6", "n7", "n8", "n9", "n10", network="192.168.2.")
+    print(
+        f"all knew all after {virtual_loop.now - began:.1f} s, "
+        "in which one machine after the other started"
+    )
+    assert virtual_loop.now - began <= 30
+    machines.wait(60)
+    for name, agent in machines.agents.items():
+        behind = {"10.0.0.": None, "192.168.1.": "203.0.113.7", "192.168.2.": "203.0.113.8"}[
+            machines.address_of(name).host.rpartition(".")[0] + "."
+        ]
+        assert (
+            local_address_of(agent.identity.address),
+            describe_router(agent.identity.address),
+        ) == (machines.address_of(name), behind)
+    for value in (99.0, 10.0):
+        machines.values["n2"] = (value, 40.0, 2e5, 70.0)
+
+        def arrived() -> bool:
+            seen = [
+                node
+                for other in machines.agents.values()
+                for node in view.describe_nodes(other, "n2")
+            ]
+            return all(
+                node["metrics"]["cpu"]["value"] == pytest.approx(value, abs=5) for node in seen
+            )  # noqa: B023
+
+        machines.until(arrived, SOON)
+    machines.wait(600)
+    assert machines.all_alive()
+    assert not machines.find_reports("node died")
+
+
+@pytest.mark.parametrize(
+    "garbage",
+    [b"", b"x", FORMAT * 2, FORMAT * QUESTION_LENGTH + b"12345", FORMAT + b"n" * 12 + b"1234\0\0"],
+)
+def test_garbage_is_no_sighting(garbage: bytes) -> None:
+    sightings = NatProbes(lambda key: None, lambda peer, said: None)
+    sightings.build_questions({PUBLIC: True}, 7)
+    assert (sightings.receive(garbage, PUBLIC), sightings.answers, sightings.hinted) == (
+        [],
+        [],
+        False,
+    )
+
+
+def test_each_one_asked_counts_once_and_tries_to_reach_the_node() -> None:
+    home, elsewhere, others = (
+        Address("10.0.0.1", 7946),
+        Address("fd00::1", 7947),
+        [Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)],
+    )
+    trials: list[tuple[Address, bytes]] = []
+    asking = NatProbes(lambda key: None, lambda peer, said: None)
+    asked = NatProbes({7: home}.get, lambda peer, said: trials.append((peer, said)))
+    first, second = (
+        question.removesuffix(WANTS_TRIALS)
+        for question in asking.build_questions(dict.fromkeys(others, True), 7)
+    )
+    # Nodes of format 1 do not ask for trials.
+    assert asked.receive(first, elsewhere) == asked.receive(first + WANTS_TRIALS, elsewhere)
+    assert trials == 2 * [(elsewhere, first + TRIAL_TO_SOURCE), (home, first + TRIAL_TO_ANNOUNCED)]
+    asked.receive(second, home)
+    assert trials[4:] == [(home, second + TRIAL_TO_SOURCE)]
+    asking.receive(first + TRIAL_TO_SOURCE, others[0])
+    assert asking.answers == []
+    for source in (elsewhere, home):
+        ((to, seen),) = asked.receive(first, source)
+        assert to == source
+        asking.receive(seen, others[0])
+    assert asking.answers == [
+        NatProbe(others[0], elsewhere, reached_announced=False, reached_source=True)
+    ]
+
+
+def test_hints_are_few_and_take_little_memory() -> None:
+    announced = Address("10.0.0.1", 1)
+    sightings = NatProbes(lambda _: None, lambda peer, said: None)
+    assert [sightings.should_send_hint(1, announced, now * SECOND) for now in (0, 59, 60, 61)] == [
+        True,
+        False,
+        True,
+        False,
+    ]
+    for key in range(1, MAX_HINTED_NODES + 2):
+        sightings.should_send_hint(key, announced, 61 * SECOND)
+    assert sightings.should_send_hint(1, announced, 61 * SECOND)

@@ -1,0 +1,167 @@
+"""Nodes that share no format: both logs name the other one and say what to do, once, whatever
+arrives.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from priomon_core.config import SECOND
+from priomon_core.identity import THIS_RELEASE, Address, Identity, Release, format_description
+from priomon_core.metrics import BUILT_IN
+from priomon_core.wire import Codec
+from priomon_node.health import find_problems
+from priomon_node.network.keys import Key, Keyring
+from priomon_node.network.other_releases import (
+    FORMAT,
+    MAX_ADDRESSES,
+    NOTICE_INTERVAL_NS,
+    OtherReleases,
+)
+from priomon_node.network.seal import Seal
+from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
+
+FUTURE = Release("9.0", 7, 8)
+
+
+class LaterCodec(Codec):
+    """Has other kinds of messages than this release."""
+
+    def encode(self, *message: Any) -> bytes:
+        data = super().encode(*message)
+        return bytes([data[0] ^ 0x80]) + data[1:]
+
+    def decode(self, data: bytes, replica: Any) -> Any:
+        return super().decode(bytes([data[0] ^ 0x80]) + data[1:], replica)
+
+
+def test_both_name_the_other_in_their_logs(virtual_loop: VirtualLoop) -> None:
+    cluster = VirtualCluster(virtual_loop)
+    cluster.start("n0", "n1")
+    cluster.start("n2", release=FUTURE)
+    later: Any = cluster.agents["n2"]
+    later._codec = LaterCodec("test")
+    cluster.wait(200)
+    n0 = {
+        "name": "n0",
+        "address": "10.0.0.1:7946",
+        "release": f"PrioMon {THIS_RELEASE.version}",
+        "advice": "install a newer PrioMon on n0",
+    }
+    n2 = {
+        "name": "n2",
+        "address": "10.0.0.3:7946",
+        "release": "PrioMon 9.0",
+        "advice": "install a newer PrioMon here",
+    }
+    told = cluster.find_reports("node speaks no common format")
+    assert sorted(told, key=str) == [("n0", n2), ("n2", n0)]
+    assert [problem[2:] for problem in find_problems(cluster.agents["n0"])] == [
+        ("n2 at 10.0.0.3:7946", "it runs PrioMon 9.0; install a newer PrioMon here")
+    ]
+    (silent,) = find_problems(later)
+    assert (silent.what, silent.peer) == ("nobody answers", "n0 at 10.0.0.1:7946")
+    # The others go on.
+    assert cluster.all_see("n1", "alive") is False and cluster.state("n0", "n1") == "alive"
+
+
+def test_machines_of_the_first_release_are_named_with_what_to_do(virtual_loop: VirtualLoop) -> None:
+    """Those that its agents sent, which no later release understands."""
+    folder = Path(__file__).parents[1] / "released/d38a946"
+    seal = Seal(
+        Keyring((Key.parse((folder / "cluster.key").read_text().split()[0], ""),)), "released"
+    )
+    said = [
+        seal.open(bytes.fromhex(line.split()[1]))
+        for line in (folder / "datagrams.txt").read_text().splitlines()
+    ]
+    cluster = VirtualCluster(virtual_loop)
+    cluster.start("n0")
+    for i, payload in enumerate(said):
+        cluster.deliver(payload, Address(f"10.0.0.{8 + i % 2}", 7946), host(1))
+    cluster.wait(10)
+    agent: Any = cluster.agents["n0"]
+    assert agent.counters["dropped_too_old"] == len(said) > 50
+    (problem,) = find_problems(agent)
+    assert problem.peer == "10.0.0.8:7946 and 10.0.0.9:7946"
+    assert (
+        problem.likely
+        == "each runs a PrioMon that is too old to talk to this one; install this release there"
+    )
+    told = [fields["address"] for _, fields in cluster.find_reports("node speaks no common format")]
+    assert told == ["10.0.0.8:7946", "10.0.0.9:7946"]
+    cluster.wait(700)
+    assert find_problems(agent) == []
+
+
+class Pair:
+    """Two nodes that exchange notices; `reports` is what each was told."""
+
+    def __init__(self) -> None:
+        self.now = 0
+        self.reports: list[dict[str, Any]] = []
+        self.sides = [self._side(i, release) for i, release in enumerate((THIS_RELEASE, FUTURE))]
+
+    def _side(self, i: int, release: Release) -> OtherReleases:
+        identity = Identity(
+            f"n{i}", 1, host(i), format_description(BUILT_IN, {"role": "db"}, release)
+        )
+        return OtherReleases(
+            lambda: identity, lambda: self.now, lambda kind, **fields: self.reports.append(fields)
+        )
+
+
+def host(i: int) -> Address:
+    return Address(f"10.0.{i // 256}.{i % 256}", 7946)
+
+
+def test_an_answer_is_never_answered() -> None:
+    pair = Pair()
+    here, there = pair.sides
+    question = here.build_notice(host(1))
+    assert question is not None and len(question) < 40
+    ((back, answer),) = there.receive(question, host(0))
+    assert back == host(0)
+    pair.now += 2 * NOTICE_INTERVAL_NS
+    assert here.receive(answer, host(1)) == []
+    assert [fields["name"] for fields in pair.reports] == ["n0", "n1"]
+
+
+def test_a_flood_gets_one_notice_a_minute_and_one_line_in_the_log() -> None:
+    pair = Pair()
+    here, there = pair.sides
+    notices = []
+    for second in range(180):
+        pair.now = second * SECOND
+        if (notice := here.build_notice(host(1))) is not None:
+            notices.append(second)
+            there.receive(notice, host(0))
+    assert notices == [0, 60, 120]
+    assert len(pair.reports) == 1
+
+
+def test_who_invents_addresses_gets_few_answers_and_takes_little_memory() -> None:
+    pair = Pair()
+    here, there = pair.sides
+    question = there.build_notice(host(0))
+    assert question is not None
+    assert (
+        sum(here.build_notice(host(i)) is not None for i in range(10 * MAX_ADDRESSES))
+        == MAX_ADDRESSES
+    )
+    assert [here.receive(question, host(i)) for i in range(10 * MAX_ADDRESSES)] == [[]] * (
+        10 * MAX_ADDRESSES
+    )
+    assert (
+        sum(here.identity_at(str(host(i))) is not None for i in range(10 * MAX_ADDRESSES))
+        == MAX_ADDRESSES
+    )
+
+
+def test_a_later_release_may_add_to_its_notices() -> None:
+    pair = Pair()
+    question = pair.sides[1].build_notice(host(0))
+    assert question is not None and question.startswith(FORMAT)
+    assert pair.sides[0].receive(question + b"more", host(1))
+    assert pair.reports[0]["release"] == "PrioMon 9.0"

@@ -1,0 +1,111 @@
+"""Whom an agent may contact: known origins, seeds, and what it remembers."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any
+
+from priomon_core.identity import Address
+from priomon_node.network.peers import MAX_REMEMBERED_ADDRESSES, Peers
+
+OWN, A, B, C = (Address(f"10.0.0.{i}", 7946) for i in range(4))
+SEED = Address("cluster.test", 7946)
+
+
+async def both(seed: Address) -> Sequence[Address]:
+    assert seed == SEED
+    return [OWN, A, B]
+
+
+async def nobody(seed: Address) -> Sequence[Address]:
+    raise OSError("no such host")
+
+
+def test_a_seed_stands_for_all_its_addresses_but_the_own() -> None:
+    peers = Peers([OWN], [SEED])
+    assert peers.list == []
+    asyncio.run(peers.resolve(both))
+    assert (peers.list, peers.unresolved) == ([A, B], [])
+
+
+def test_a_seed_that_does_not_resolve_is_told_and_keeps_what_it_had() -> None:
+    peers = Peers([OWN], [SEED])
+    asyncio.run(peers.resolve(nobody))
+    assert (peers.list, peers.unresolved) == ([], [SEED])
+    asyncio.run(peers.resolve(both))
+    asyncio.run(peers.resolve(nobody))
+    assert (peers.list, peers.unresolved) == ([A, B], [SEED])
+
+
+def test_known_origins_come_first_and_seeds_stay() -> None:
+    peers = Peers([OWN], [SEED])
+    asyncio.run(peers.resolve(both))
+    assert peers.is_alone
+    peers.set_known([C, OWN, A])
+    assert not peers.is_alone
+    assert peers.list == [C, A, B]
+
+
+def test_remembered_peers_are_used_while_alone() -> None:
+    peers = Peers([OWN], [], [A, B])
+    assert peers.list == [A, B]
+    peers.set_known([C])
+    assert (peers.known, peers.list) == ([C], [C])
+
+
+def test_one_name_that_takes_long_holds_up_no_other(virtual_loop: Any) -> None:
+    quick, slow = Address("quick.test", 7946), Address("slow.test", 7946)
+
+    async def resolver(seed: Address) -> Sequence[Address]:
+        await asyncio.sleep(20 if seed == slow else 1)
+        return [B if seed == slow else A]
+
+    peers, found = Peers([OWN], [slow, quick]), []
+    virtual_loop.run_until_complete(
+        peers.resolve(resolver, lambda: found.append((virtual_loop.now, peers.list)))
+    )
+    assert found == [(1, [A]), (20, [B, A])]
+
+
+def test_what_was_forgotten_is_tried_one_at_a_time() -> None:
+    peers = Peers([OWN], [])
+    peers.set_known([A, B, C])
+    peers.set_known([C])
+    assert peers.list == [C]  # who was known a moment ago may have moved
+    tried = []
+    for _ in range(4):
+        asyncio.run(peers.resolve(nobody))
+        assert peers.list[0] == C
+        tried += peers.list[1:]
+    assert tried == [B, A, B, A]
+    peers.set_known([])
+    assert set(peers.list) == {A, B, C}
+
+
+class Counted(Address):
+    """An address that counts how often one is compared with another."""
+
+    compared = 0
+
+    def __eq__(self, other: object) -> bool:
+        Counted.compared += 1
+        return tuple(self) == other
+
+    __hash__ = Address.__hash__
+
+
+def test_the_work_of_a_change_grows_with_the_number_of_peers_and_no_faster() -> None:
+    peers = Peers([OWN], [])
+    for first in (0, 1000):
+        peers.set_known(Counted("10.0.0.1", 1 + first + number) for number in range(2000))
+    assert Counted.compared < 20 * 2000
+
+
+def test_what_is_remembered_is_bounded() -> None:
+    peers = Peers([OWN], [])
+    for number in range(2 * MAX_REMEMBERED_ADDRESSES):
+        peers.set_known([Address("10.0.0.1", 1 + number)])
+    peers.set_known([])
+    assert len(peers.list) == MAX_REMEMBERED_ADDRESSES
+    assert peers.list[0] == Address("10.0.0.1", 2 * MAX_REMEMBERED_ADDRESSES)

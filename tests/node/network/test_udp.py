@@ -1,0 +1,247 @@
+"""The agent's socket: no address, datagram or handler ends it, and its own end is told."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+import sys
+from collections.abc import Awaitable, Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from priomon_core.identity import Address
+from priomon_node.network import BoundedDict, udp
+from priomon_node.network.udp import SocketError, UdpTransport, bind
+from tests.support.ports import free_port
+from tests.until import PATIENCE
+
+
+class Heard(asyncio.DatagramProtocol):
+    """Collects what arrives; the datagram `fault` raises an exception."""
+
+    def __init__(self) -> None:
+        self.datagrams: asyncio.Queue[bytes] = asyncio.Queue()
+        self.errors: asyncio.Queue[Exception] = asyncio.Queue()
+        self.ended: list[Exception | None] = []
+
+    def datagram_received(self, data: bytes, addr: Any) -> None:
+        if data == b"fault":
+            raise ValueError("a fault of the agent")
+        self.source = addr
+        self.datagrams.put_nowait(data)
+
+    def error_received(self, exc: Exception) -> None:
+        self.errors.put_nowait(exc)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.ended.append(exc)
+
+
+@pytest.fixture
+def bound() -> Iterator[socket.socket]:
+    with bind(Address("127.0.0.1", 0)) as bound:
+        yield bound
+
+
+def talk(
+    bound: socket.socket, story: Callable[[UdpTransport, Heard, Any], Awaitable[None]]
+) -> None:
+    """Tell a story of a transport, its protocol, and the address at which it hears itself."""
+
+    async def told() -> None:
+        asyncio.get_running_loop().set_exception_handler(lambda loop, context: None)
+        protocol = Heard()
+        transport = UdpTransport(bound, protocol)
+        async with asyncio.timeout(PATIENCE):
+            await story(transport, protocol, bound.getsockname())
+        transport.close()
+
+    asyncio.run(told())
+
+
+@pytest.mark.parametrize(
+    ("address", "refusal"),
+    [
+        (("\0", 7946), TypeError),
+        (("127.0.0.1", 0), OSError),
+        (("192.0.2.1", 9), OSError),  # no way leads there from loopback
+        (("127.0.0.1", 1 << 16), OverflowError),
+    ],
+)
+def test_an_address_that_cannot_be_sent_to_is_refused_and_costs_nothing_else(
+    bound: socket.socket, address: tuple[str, int], refusal: type[Exception]
+) -> None:
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        with pytest.raises(refusal):
+            transport.sendto(b"lost", address)
+        transport.sendto(b"next", home)
+        assert await protocol.datagrams.get() == b"next"
+
+    talk(bound, story)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems do not tell")
+def test_a_port_where_nobody_listens_is_told_and_costs_no_other_datagram(
+    bound: socket.socket,
+) -> None:
+    address = "127.0.0.1", free_port()
+
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        for number in range(3):
+            transport.sendto(b"lost", address)
+            transport.sendto(bytes([number]), home)
+        assert [await protocol.datagrams.get() for _ in range(3)] == [b"\0", b"\1", b"\2"]
+        error = await protocol.errors.get()
+        assert isinstance(error, ConnectionRefusedError)
+        assert error.filename == Address("127.0.0.1", address[1])
+
+    talk(bound, story)
+
+
+def test_a_fault_in_the_protocol_costs_one_datagram(bound: socket.socket) -> None:
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        for data in (b"fault", b"next"):
+            transport.sendto(data, home)
+        assert await protocol.datagrams.get() == b"next"
+
+    talk(bound, story)
+
+
+def test_one_socket_speaks_ipv4_and_ipv6_and_shows_plain_addresses() -> None:
+    try:
+        both = bind(Address("::", 0))
+    except (OSError, SocketError) as error:
+        pytest.skip(f"no IPv6 here: {error}")
+
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        for host in ("127.0.0.1", "::1"):
+            with bind(Address(host, 0)) as other:
+                transport.sendto(b"to you", other.getsockname()[:2])
+                loop = asyncio.get_running_loop()
+                data, source = await loop.sock_recvfrom(other, 100)
+                assert (data, source[:2]) == (b"to you", (host, home[1]))
+                await loop.sock_sendto(other, b"to both", source)
+                assert await protocol.datagrams.get() == b"to both"
+                assert protocol.source[:2] == other.getsockname()[:2]
+
+    talk(both, story)
+
+
+@pytest.mark.skipif(
+    not Path("/proc/net/if_inet6").exists(), reason="this machine does not speak IPv6"
+)
+def test_an_address_of_one_cable_is_refused_with_the_reason() -> None:
+    with pytest.raises(SocketError, match="other machines cannot use an address with %"):
+        bind(Address("fe80::1%lo", 0))
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has all of 127.0.0.0/8")
+@pytest.mark.parametrize("wildcard", ["0.0.0.0", "::"])
+@pytest.mark.parametrize(("has_pktinfo", "expected"), [(True, "127.0.0.9"), (False, "127.0.0.1")])
+def test_reply_leaves_from_the_address_that_was_asked(
+    monkeypatch: pytest.MonkeyPatch, wildcard: str, has_pktinfo: bool, expected: str
+) -> None:
+    if wildcard == "::" and not Path("/proc/net/if_inet6").exists():
+        pytest.skip("no IPv6 here")
+    if not has_pktinfo:
+        monkeypatch.setattr(udp.pktinfo, "IP_PKTINFO", None)
+        monkeypatch.setattr(udp.pktinfo, "IPV6_RECVPKTINFO", None)
+
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        with bind(Address("127.0.0.1", 0)) as client:
+            client.sendto(b"question", ("127.0.0.9", home[1]))
+            await protocol.datagrams.get()
+            transport.sendto(b"reply", protocol.source)
+            assert await asyncio.get_running_loop().sock_recvfrom(client, 100) == (
+                b"reply",
+                (expected, home[1]),
+            )
+
+    talk(bind(Address(wildcard, 0)), story)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems do not report errors")
+def test_reply_is_sent_although_the_address_that_was_asked_is_gone() -> None:
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        with bind(Address("127.0.0.1", 0)) as client:
+            endpoint = udp.Endpoint(*client.getsockname())
+            lost = udp.pktinfo.IN_PKTINFO.pack(0, socket.inet_aton("192.0.2.77"), bytes(4))
+            endpoint.control = (socket.IPPROTO_IP, udp.pktinfo.IP_PKTINFO, lost)
+            transport.sendto(b"lost", ("127.0.0.1", free_port()))
+            transport.sendto(b"reply", endpoint)
+            assert await asyncio.get_running_loop().sock_recv(client, 100) == b"reply"
+            assert isinstance(await protocol.errors.get(), ConnectionRefusedError)
+            assert protocol.errors.empty()
+
+    talk(bind(Address("0.0.0.0", 0)), story)
+
+
+def test_a_transport_moves_to_another_socket(bound: socket.socket) -> None:
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        with bind(Address("127.0.0.1", 0)) as other:
+            new = other.getsockname()
+            transport.replace_socket(other)
+            transport.sendto(b"here", new)
+            assert await protocol.datagrams.get() == b"here"
+            assert protocol.source == new
+            transport.close()
+
+    talk(bound, story)
+
+
+def test_a_lost_socket_is_told(bound: socket.socket) -> None:
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        with open(os.devnull) as nothing:  # noqa: PTH123
+            os.dup2(nothing.fileno(), bound.fileno())
+        with pytest.raises(OSError, match="non-socket"):
+            transport.sendto(b"lost", home)
+        with pytest.raises(SocketError, match="the gossip socket is gone"):
+            await transport.closed()
+        assert [type(end) for end in protocol.ended] == [SocketError]
+
+    talk(bound, story)
+
+
+def test_a_socket_that_is_closed_on_purpose_is_not_lost(bound: socket.socket) -> None:
+    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+        transport.close()
+        transport.close()
+        await transport.closed()
+        assert protocol.ended == [None]
+
+    talk(bound, story)
+
+
+def test_the_kernel_learns_the_interface_of_a_link_local_address_and_nobody_else_does(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(udp, "_interfaces", BoundedDict[str, int](9))
+    lo = socket.if_nametoindex("lo")
+    assert udp.to_sockaddr("fe80::1", 9) == ("fe80::1", 9, 0, 0)
+    heard = [
+        ("fe80::1%eth0", 9, 0, 7),
+        ("fe80::2%eth1", 9, 0, 8),
+        ("fd00::1", 9, 0, 0),
+        ("::ffff:10.0.0.1", 9, 0, 0),
+        ("10.0.0.1", 9),
+    ]
+    assert [udp.from_sockaddr(*source).host for source in heard] == [
+        "fe80::1",
+        "fe80::2",
+        "fd00::1",
+        "10.0.0.1",
+        "10.0.0.1",
+    ]
+    assert [
+        udp.to_sockaddr(host, 9)[3:]
+        for host in ("fe80::1", "fe80::2", "fe80::3%lo", "fe80::4", "fd00::1")
+    ] == [
+        (7,),
+        (8,),
+        (lo,),
+        (lo,),
+        (),
+    ]

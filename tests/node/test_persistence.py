@@ -1,0 +1,118 @@
+"""What an agent knew of others outlives a restart of all agents, also one that nobody expected."""
+
+from __future__ import annotations
+
+import asyncio
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from priomon_core.compat.notes import Note
+from priomon_core.config import SECOND
+from priomon_core.identity import Address, Identity
+from priomon_node import state
+from priomon_node.state import (
+    MEMBERS,
+    MEMBERS_REFRESH_SECONDS,
+    SAVE_INTERVAL_SECONDS,
+    StateDirectory,
+    agent_files,
+    restore_members,
+    restore_notes,
+)
+from tests.node.conftest import FakeAgent
+
+NOON = 1_800_000_000
+
+
+class Disk(StateDirectory):
+    """Keeps what is written of one kind, in virtual time that begins at noon."""
+
+    def __init__(self, loop: Any, monkeypatch: pytest.MonkeyPatch, wanted: Any) -> None:
+        super().__init__(None, SimpleNamespace())  # type: ignore[arg-type]
+        self.files: list[bytes] = []
+        self._loop = loop
+        self._wanted = wanted
+        monkeypatch.setattr(state, "time", SimpleNamespace(time=lambda: NOON + loop.now))
+
+    async def write(self, stored: Any, content: Any) -> bool:
+        self.files += [stored.write(content).encode()] if stored is self._wanted else []
+        return True
+
+    async def read(self, stored: Any) -> Any:
+        return stored.read(self.files[-1]) if stored is self._wanted else None
+
+    def save_periodically(self, agent: Any, seconds: float) -> None:  # type: ignore[override]
+        agent.peers, agent.last_round = SimpleNamespace(known=[]), 0
+
+        async def story() -> None:
+            keeping = asyncio.ensure_future(super(Disk, self).save_periodically(agent_files(agent)))
+            await asyncio.sleep(seconds)
+            keeping.cancel()
+
+        self._loop.run_until_complete(story())
+
+
+def test_members_outlive_a_power_cut(virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    agent, disk = FakeAgent(), Disk(virtual_loop, monkeypatch, MEMBERS)
+    agent.add_node(Identity("nas", 3, Address("10.0.0.2", 7946)), 1, ())
+    agent.registry.update(0, NOON)
+    disk.save_periodically(agent, 2.5 * MEMBERS_REFRESH_SECONDS)
+    assert MEMBERS.durable and len(disk.files) == 3, (
+        "a disk is not worn by a cluster in which nothing happens"
+    )
+    again: Any = FakeAgent()
+    restore_members(again, MEMBERS.read(disk.files[-1]))
+    again.registry.update(0, NOON)
+    (nas,) = again.registry.absent()
+    assert (nas.name, nas.generation, nas.address, nas.heard) == (
+        "nas",
+        3,
+        "10.0.0.2:7946",
+        NOON + 2 * MEMBERS_REFRESH_SECONDS,
+    )
+
+
+def test_a_machine_that_returns_under_another_name_is_no_two_members() -> None:
+    agent: Any = FakeAgent()
+    agent.registry.update(0, NOON)
+    renamed: Any = FakeAgent()
+    restore_members(
+        renamed, state.SavedMembers([agent.registry.members["me"]._replace(name="old")], "old")
+    )
+    assert sorted(renamed.registry.members) == ["me"]
+    assert [note.key for note in renamed.notes.find("removed", 0)] == ["removed old"]
+
+
+def test_without_a_file_nobody_is_missed() -> None:
+    agent: Any = FakeAgent()
+    restore_members(agent, None)
+    assert agent.registry.members == {}
+
+
+def test_notes_outlive_a_restart_less_the_time_that_it_took(
+    virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    agent, disk = FakeAgent(), Disk(virtual_loop, monkeypatch, state.STORES["custom"])
+    agent.notes.put({"long": "text"}, agent.now, 3600 * SECOND)
+    agent.notes.put({"short": "text"}, agent.now, 60 * SECOND)
+    disk.save_periodically(agent, 60)
+    assert len(disk.files) == 1
+    virtual_loop.now = SAVE_INTERVAL_SECONDS + 100
+    restarted: Any = FakeAgent()
+    virtual_loop.run_until_complete(state.restore_stores(restarted, disk))
+    assert [(note.key, note.life) for note in restarted.notes.find("", 0)] == [("long", 3500)]
+
+
+@pytest.mark.parametrize("saved", [None, (1.0, [Note("\ud800", "", 1, 1, 9)])])
+def test_what_cannot_be_a_note_is_left_out(saved: Any) -> None:
+    agent: Any = FakeAgent()
+    restore_notes(agent, saved)
+    assert not agent.notes
+
+
+def test_a_note_of_the_future_lives_no_longer_than_it_should() -> None:
+    agent: Any = FakeAgent()
+    restore_notes(agent, (1e12, [Note("key", "text", 1, 1, 60)]))
+    assert [note.life for note in agent.notes.find("", 0)] == [60]

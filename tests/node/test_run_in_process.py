@@ -1,0 +1,381 @@
+"""The agent's run in this process, where a test can break its socket and listen to what it tells
+the service manager.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import resource
+import signal
+import socket
+import threading
+from collections.abc import Awaitable, Callable
+from contextlib import closing
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from priomon_core.errors import PriomonError
+from priomon_core.identity import Address
+from priomon_node import health
+from priomon_node import run as running
+from priomon_node.agent import Agent
+from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.client import Client, ClientError
+from priomon_node.network.keys import Key
+from priomon_node.network.peers import LOOKUP_INTERVAL_SECONDS
+from priomon_node.network.udp import SocketError, UdpTransport
+from priomon_node.settings.agent import AgentSettings
+from tests.until import PATIENCE
+
+
+class Inside:
+    """An agent on free ports.
+
+    `said` are the messages of its log; `transport` is there once it has started.
+    """
+
+    def __init__(
+        self,
+        monkeypatch: pytest.MonkeyPatch,
+        environment: dict[str, str] | None = None,
+        **settings: Any,
+    ) -> None:
+        self.said: list[tuple[str, dict[str, Any]]] = []
+        self.transport: UdpTransport | None = None
+        self._settings = AgentSettings(
+            **({"name": "inside", "bind": Address("127.0.0.1", 0), "http": None} | settings)
+        )
+        self._environment = environment or {}
+        self._changed = asyncio.Event()
+        monkeypatch.setattr(running, "UdpTransport", self._open)
+
+    def _open(self, *arguments: Any) -> UdpTransport:
+        self.transport = UdpTransport(*arguments)
+        return self.transport
+
+    def _say(self, kind: str, **fields: Any) -> None:
+        self.said.append((kind, fields))
+        self._changed.set()
+
+    async def until_said(self, kind: str) -> dict[str, Any]:
+        """The fields of the first message of a kind, when there is one."""
+        async with asyncio.timeout(PATIENCE):
+            while not (found := [fields for said, fields in self.said if said == kind]):
+                self._changed.clear()
+                await self._changed.wait()
+        return found[0]
+
+    def run(self, story: Callable[[], Awaitable[None]]) -> None:
+        """Run the agent until it ends, with a story beside it."""
+        say = self._say
+        log: Any = SimpleNamespace(
+            info=say, warning=say, error=say, report=say, level=lambda level: None, listeners=[]
+        )
+
+        async def both() -> None:
+            told = asyncio.ensure_future(story())
+            async with asyncio.timeout(PATIENCE):
+                await running.run(self._settings, self._environment, log)
+                await told
+
+        asyncio.run(both())
+
+
+def test_who_has_lost_all_others_calls_into_the_network(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(running, "BROADCAST_INTERVAL_SECONDS", 0.01)
+    monkeypatch.setattr(running, "is_loopback", lambda _: False)  # from there it would call nobody
+    called = asyncio.Event()
+    monkeypatch.setattr(
+        Agent,
+        "greet",
+        lambda agent, place: called.set() if place.host == "255.255.255.255" else None,
+    )
+    (tmp_path / "key").touch(0o600)
+    (tmp_path / "key").write_text(Key.generate().text)
+    agent = Inside(monkeypatch, key_file=tmp_path / "key", seeds=(Address("127.0.0.1", 9),))
+
+    async def story() -> None:
+        await called.wait()
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    agent.run(story)
+
+
+def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    inside = Inside(monkeypatch, state_dir=tmp_path)
+    saving, disk_continues = threading.Event(), threading.Event()
+    save = running.Program.save
+
+    def slow_fsync(file: int) -> None:
+        saving.set()
+        disk_continues.wait(PATIENCE)
+
+    async def final_save(program: running.Program) -> None:
+        task = asyncio.ensure_future(save(program))
+        for _ in range(10):  # let it run until it waits for the disk
+            await asyncio.sleep(0)
+        disk_continues.set()
+        await task
+
+    async def story() -> None:
+        await inside.until_said("started")
+        monkeypatch.setattr(os, "fsync", slow_fsync)
+        await asyncio.to_thread(saving.wait, PATIENCE)
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    monkeypatch.setattr("priomon_node.state.SAVE_INTERVAL_SECONDS", 0.05)
+    monkeypatch.setattr(running.Program, "save", final_save)
+    inside.run(story)
+    assert saving.is_set()
+    assert "state directory fails" not in [kind for kind, _ in inside.said]
+    assert {"generation", "members.json", "history.db"} <= {
+        file.name for file in tmp_path.iterdir()
+    }
+
+
+def test_an_agent_that_loses_its_socket_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+    agent = Inside(monkeypatch)
+
+    async def lose() -> None:
+        await agent.until_said("started")
+        assert agent.transport is not None
+        with open(os.devnull) as nothing:  # noqa: PTH123
+            os.dup2(nothing.fileno(), agent.transport.get_extra_info("socket").fileno())
+        with pytest.raises(OSError, match="non-socket"):
+            agent.transport.sendto(b"", ("127.0.0.1", 9))
+
+    with pytest.raises(SocketError, match="the gossip socket is gone"):
+        agent.run(lose)
+
+
+def test_a_part_that_fails_ends_no_agent(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Its log, its status and Prometheus say so."""
+    alerts = AlertEvaluator.evaluate
+    monkeypatch.setattr(
+        AlertEvaluator,
+        "evaluate",
+        lambda self: 1 / 0 if self._agent.counters["datagrams_received"] == 0 else alerts(self),
+    )
+    agent = Inside(monkeypatch, http=Address("127.0.0.1", 0))
+
+    async def look() -> None:
+        fields = await agent.until_said("a part of this agent failed")
+        assert (fields["part"], fields["reason"]) == (
+            "alerts",
+            "ZeroDivisionError: division by zero",
+        )
+        with closing(
+            Client(f"http://{(await agent.until_said('serving HTTP'))['address']}")
+        ) as client:
+            status = await asyncio.to_thread(client.request, "GET", "/v1/status", "failing")
+            overview = await asyncio.to_thread(client.request, "GET", "/v1/overview", "notices")
+        assert [part["part"] for part in status["failing"]] == ["alerts"]
+        assert "A part of this agent fails: alerts." in overview["notices"][0]["text"]
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    agent.run(look)
+    assert agent.said[-1][0] == "stopped"
+
+
+def test_an_agent_without_files_and_threads_goes_on(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    """It says what it cannot do, and does it again as soon as it can."""
+
+    def refuse(*_: object) -> None:
+        raise RuntimeError("can't start new thread")
+
+    agent = Inside(
+        monkeypatch,
+        period=0.02,
+        sample_every=0.02,
+        bind=Address("0.0.0.0", 0),
+        state_dir=tmp_path,
+        history=10,
+        insecure=True,
+    )
+
+    async def go_short() -> None:
+        await agent.until_said("started")
+        usual = resource.getrlimit(resource.RLIMIT_NOFILE)
+        monkeypatch.setattr("priomon_node.concurrency.start_new_thread", refuse)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (3, usual[1]))
+        try:
+            assert (
+                "no room for another thread"
+                in (await agent.until_said("cannot be measured"))["reason"]
+            )
+            assert (
+                "Too many open files" in (await agent.until_said("own address not found"))["reason"]
+            )
+        finally:
+            resource.setrlimit(resource.RLIMIT_NOFILE, usual)
+        assert agent.transport is not None
+        running = agent.transport._protocol
+        taken = running.counters["samples"]  # type: ignore[attr-defined]
+        while running.counters["samples"] == taken:  # type: ignore[attr-defined]
+            await asyncio.sleep(0)
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    agent.run(go_short)
+    assert agent.said[-1][0] == "stopped"
+    assert "a part of this agent failed" not in [kind for kind, _ in agent.said]
+
+
+def test_an_agent_whose_protocol_fails_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(health, "MAX_FAILING_NS", 0)
+    monkeypatch.setattr(health, "CHECK_INTERVAL_SECONDS", 0.1)
+    monkeypatch.setattr(Agent, "_renew", lambda *_: 1 / 0)
+    agent = Inside(monkeypatch, period=0.02)
+
+    async def nothing() -> None:
+        pass
+
+    with pytest.raises(PriomonError, match="the protocol has failed for"):
+        agent.run(nothing)
+    assert [
+        fields["part"] for kind, fields in agent.said if kind == "a part of this agent failed"
+    ] == ["rounds"]
+
+
+def test_keys_and_tokens_change_while_the_agent_runs(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    files = {name: tmp_path / name for name in ("key_file", "http_token_file")}
+    old, new = Key.generate(), Key.generate()
+
+    def write(token: str, *keys: Key) -> None:
+        for name, lines in (("key_file", [key.text for key in keys]), ("http_token_file", [token])):
+            files[name].touch(0o600)
+            files[name].write_text("\n".join(lines))
+
+    write("before", old)
+    agent = Inside(monkeypatch, http=Address("127.0.0.1", 0), **files)
+
+    async def keys(token: str) -> list[str]:
+        url = f"http://{(await agent.until_said('serving HTTP'))['address']}"
+        with closing(Client(url, token)) as client:
+            try:
+                status = await asyncio.to_thread(client.request, "GET", "/v1/status", "keys")
+            finally:
+                # Who refuses tells the time too.
+                assert client.clock_offset == pytest.approx(0.0, abs=300)
+        return [key["id"] for key in status["keys"]]
+
+    async def rotate() -> None:
+        assert await keys("before") == [old.name]
+        write("after", new, old)
+        os.kill(os.getpid(), signal.SIGHUP)
+        await agent.until_said("reloaded")
+        assert await keys("after") == [new.name, old.name]
+        with pytest.raises(ClientError, match="a valid token is needed"):
+            await keys("before")
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    agent.run(rotate)
+
+
+@pytest.mark.parametrize("http", [None, Address("127.0.0.1", 0)])
+def test_systemd_hears_when_the_agent_is_ready_and_when_it_stops(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, http: Address | None
+) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(tmp_path / "notify"))
+        manager.settimeout(PATIENCE)
+        agent = Inside(monkeypatch, {"NOTIFY_SOCKET": str(tmp_path / "notify")}, http=http)
+
+        async def stop() -> None:
+            await agent.until_said("serving HTTP" if http else "started")
+            assert await asyncio.to_thread(manager.recv, 99) == b"READY=1"
+            os.kill(os.getpid(), signal.SIGTERM)
+
+        agent.run(stop)
+        assert manager.recv(99) == b"STOPPING=1"
+
+
+def test_an_agent_without_a_key_has_no_public_address(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def nothing() -> None:
+        pass
+
+    with pytest.raises(PriomonError, match=r"9\.9\.9\.9 is a public address, .* make a key"):
+        Inside(monkeypatch, advertise=Address("9.9.9.9", 7946), insecure=True).run(nothing)
+
+
+def test_a_name_server_that_keeps_silent_holds_up_no_start(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def silent(address: Address) -> list[Address]:
+        await asyncio.sleep(3600)
+        return []
+
+    monkeypatch.setattr(running, "lookup", silent)
+    monkeypatch.setattr(running, "SEED_LOOKUP_TIMEOUT_SECONDS", 0.01)
+    agent = Inside(
+        monkeypatch,
+        bind=Address("0.0.0.0", 0),
+        insecure=True,
+        seeds=(Address("silent.test", 7946),),
+    )
+
+    async def stop() -> None:
+        await agent.until_said("started")
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    agent.run(stop)
+
+
+def test_sigterm_ends_an_agent_that_still_waits_for_a_name(monkeypatch: pytest.MonkeyPatch) -> None:
+    asked = asyncio.Event()
+
+    async def silent(address: Address) -> list[Address]:
+        asked.set()
+        await asyncio.sleep(3600)
+        return []
+
+    monkeypatch.setattr("priomon_node.network.address.lookup", silent)
+    agent = Inside(monkeypatch, bind=Address("silent.test", 0))
+
+    async def stop() -> None:
+        await asked.wait()
+        os.kill(os.getpid(), signal.SIGTERM)
+
+    agent.run(stop)
+    assert agent.said[-1] == ("stopped before it started", {"name": "inside"})
+
+
+def test_the_name_by_which_others_reach_it_is_looked_up_again(
+    virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    name, here, there = (
+        Address("home.test", 7946),
+        Address("10.0.0.1", 7946),
+        Address("10.0.0.2", 7946),
+    )
+    places: list[Any] = [here, PriomonError("no such host"), there]
+    moved: list[Address] = []
+    said: list[str] = []
+
+    async def look_up(*_: object) -> Address:
+        if isinstance(place := places.pop(0), Exception):
+            raise place
+        return place  # type: ignore[no-any-return]
+
+    monkeypatch.setattr(running, "resolve", look_up)
+    program: Any = running.Program.__new__(running.Program)
+    program.settings, program.seal = AgentSettings(name="inside", advertise=name), SimpleNamespace()
+    program.agent = SimpleNamespace(identity=SimpleNamespace(address=here), move=moved.append)
+    program.log = SimpleNamespace(warning=lambda kind, **_: said.append(kind))
+
+    async def story() -> None:
+        following = asyncio.ensure_future(program._follow_name())
+        await asyncio.sleep(3.5 * LOOKUP_INTERVAL_SECONDS)
+        following.cancel()
+
+    virtual_loop.run_until_complete(story())
+    assert (moved, said) == ([here, there], ["own address not found"])

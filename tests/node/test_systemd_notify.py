@@ -1,0 +1,81 @@
+"""What systemd is told, at a socket in its place."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from priomon_node.supervisor import ServiceManager
+
+
+@pytest.fixture
+def manager(tmp_path: Path) -> Iterator[socket.socket]:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(tmp_path / "notify"))
+        manager.setblocking(False)
+        yield manager
+
+
+def heard(manager: socket.socket) -> list[bytes]:
+    """All that has arrived."""
+    told = []
+    while True:
+        try:
+            told.append(manager.recv(999))
+        except BlockingIOError:
+            return told
+
+
+def test_states_arrive_in_one_datagram(manager: socket.socket) -> None:
+    ServiceManager({"NOTIFY_SOCKET": manager.getsockname()}).notify(
+        "RELOADING=1", "MONOTONIC_USEC=5"
+    )
+    assert heard(manager) == [b"RELOADING=1\nMONOTONIC_USEC=5"]
+
+
+def test_an_abstract_socket_is_found() -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(f"\0priomon-test-{os.getpid()}")
+        ServiceManager({"NOTIFY_SOCKET": f"@priomon-test-{os.getpid()}"}).notify("READY=1")
+        assert manager.recv(99) == b"READY=1"
+
+
+@pytest.mark.parametrize("environment", [{}, {"NOTIFY_SOCKET": "/nowhere/notify"}])
+def test_without_a_manager_nothing_happens(environment: dict[str, str]) -> None:
+    ServiceManager(environment).notify("READY=1")
+
+
+def test_the_watchdog_is_fed_while_the_agent_works(
+    manager: socket.socket, virtual_loop: Any
+) -> None:
+    environment = {
+        "NOTIFY_SOCKET": manager.getsockname(),
+        "WATCHDOG_USEC": "20000000",
+        "WATCHDOG_PID": str(os.getpid()),
+    }
+    stuck_from = 31.0
+
+    async def story() -> None:
+        feeding = asyncio.ensure_future(
+            ServiceManager(environment).feed_watchdog(lambda: virtual_loop.now < stuck_from)
+        )
+        await asyncio.sleep(30.9)
+        assert len(heard(manager)) == 7  # every 5 s, so that one that comes late is still in time
+        await asyncio.sleep(60)
+        assert heard(manager) == []
+        feeding.cancel()
+
+    virtual_loop.run_until_complete(story())
+
+
+@pytest.mark.parametrize("environment", [{}, {"WATCHDOG_USEC": "9", "WATCHDOG_PID": "1"}])
+def test_without_a_watchdog_of_ours_none_is_fed(
+    environment: dict[str, str], virtual_loop: Any
+) -> None:
+    virtual_loop.run_until_complete(ServiceManager(environment).feed_watchdog(lambda: True))

@@ -1,0 +1,555 @@
+"""The HTTP interface: answers, refusals, events to clients that come, go and stall, and an end in
+good time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import gzip
+import json
+import signal
+import zlib
+from collections.abc import Awaitable, Callable, MutableMapping
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from priomon_core.cluster.members import Member
+from priomon_core.config import SECOND
+from priomon_core.errors import PriomonError
+from priomon_core.identity import Address, Identity
+from priomon_node import machines
+from priomon_node.alerts.silences import start_silence
+from priomon_node.health import NO_ANSWER_CAUSES
+from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.web import access, prometheus, streams
+from priomon_node.web import server as http_server
+from priomon_node.web.api import create_app
+from priomon_node.web.server import App, serve
+from priomon_node.web.streams import EventSource
+from tests.node.conftest import MACHINE, fake_program
+from tests.until import PATIENCE
+
+HOME = Address("10.0.0.1", 7946)
+COMMAND = {"authorization": "Bearer t"}
+New = Callable[..., Any]
+Answer = tuple[int, dict[str, str], Any]
+
+
+def ask(app: App, path: str, method: str = "GET", said: str = "", **headers: str) -> Answer:
+    """Status, headers and body (JSON where it is) of one request, without a socket."""
+    sent: list[MutableMapping[str, Any]] = []
+
+    async def receive() -> MutableMapping[str, Any]:
+        return {"type": "http.request", "body": said.encode("latin-1"), "more_body": False}
+
+    async def send(message: MutableMapping[str, Any]) -> None:
+        sent.append(message)
+
+    asyncio.run(app(scope(path, method, {"host": "localhost", **headers}), receive, send))
+    start, *rest = sent
+    answered = {name.decode(): content.decode() for name, content in start["headers"]}
+    body = b"".join(message["body"] for message in rest).decode()
+    return (
+        start["status"],
+        answered,
+        json.loads(body) if answered["content-type"] == "application/json" else body,
+    )
+
+
+def scope(path: str, method: str, headers: dict[str, str]) -> dict[str, Any]:
+    raw = [(name.encode(), content.encode()) for name, content in headers.items()]
+    path, _, query = path.partition("?")
+    return {
+        "type": "http",
+        "method": method,
+        "path": path,
+        "query_string": query.encode(),
+        "headers": raw,
+    }
+
+
+@pytest.fixture
+def agent(still_agent: New) -> Any:
+    """An agent that knows one other node."""
+    agent = still_agent()
+    agent.add_node(Identity("a/b", 2, HOME), 3, ((0, 10),))
+    agent.now = SECOND
+    return agent
+
+
+@pytest.fixture
+def app(agent: Any) -> App:
+    return create_app(fake_program(agent), Tokens(), EventSource(), lambda: None)
+
+
+def known(token: str) -> Tokens:
+    """A token that may command."""
+    tokens = Tokens()
+    tokens.permissions, tokens.trusts_localhost = {token: Permission.COMMAND}, False
+    return tokens
+
+
+def as_json(found: Any) -> Any:
+    return json.loads(json.dumps(found))
+
+
+def test_a_machine_that_is_gone_can_be_forgotten(agent: Any) -> None:
+    app = create_app(fake_program(agent), known("t"), EventSource(), lambda: None)
+    agent.registry.update(0, 1_800_000_000)
+    agent.registry.members["nas"] = Member(
+        "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400
+    )
+    status, _, answer = ask(app, "/v1/nodes/a/b", "DELETE", **COMMAND)
+    assert (status, "a/b is there" in answer["error"]) == (409, True)
+    status, _, answer = ask(app, f"/v1/nodes/{agent.identity.name}", "DELETE", **COMMAND)
+    assert (
+        status,
+        "`priomon down`" in answer["error"],
+        agent.identity.name in agent.registry.members,
+    ) == (409, True, True)
+    status, _, answer = ask(app, "/v1/nodes/nsa", "DELETE", **COMMAND)
+    assert (status, "did you mean 'nas'?" in answer["error"]) == (404, True)
+    assert ask(app, "/v1/nodes/nas", **COMMAND)[2]["nodes"][0]["state"] == "suspect"
+    assert ask(app, "/v1/nodes/nas", "DELETE", **COMMAND)[2] == {"forgotten": "nas"}
+    assert ask(app, "/v1/nodes/nas", **COMMAND)[0] == 404
+    assert agent.notes.find("removed nas", agent.now)
+
+
+def test_who_is_asked_to_leave_leaves_for_good(agent: Any) -> None:
+    app = create_app(fake_program(agent), known("t"), EventSource(), lambda: None)
+    agent.registry.update(0, 1_800_000_000)
+    assert ask(app, "/v1/leave", "POST", **COMMAND)[0] == 202
+    assert agent.notes.find("removed me", agent.now) and "me" not in agent.registry.members
+
+
+def test_what_the_agent_knows(agent: Any, app: App) -> None:
+    assert ask(app, "/v1/nodes")[2] == {"nodes": as_json(machines.describe_nodes(agent))}
+    assert ask(app, "/v1/nodes/a/b")[2] == {"nodes": as_json(machines.describe_nodes(agent, "a/b"))}
+    data = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
+    around = {
+        "machine": machines.describe_capacity(MACHINE),
+        "history": None,
+        "state_dir_trouble": None,
+        "channels": [],
+        "data": data,
+        "paths": {},
+        "slow_lines": [],
+        "failing": [],
+        "unmeasured": [],
+    }
+    assert ask(app, "/v1/status")[2] == as_json(machines.describe_agent(agent) | around)
+
+
+@pytest.mark.parametrize(
+    ("asked", "found"), [("server", ["server"]), ("east-1", ["east-1", "server"])]
+)
+def test_prometheus_finds_no_machines_behind_other_routers(
+    agent: Any, monkeypatch: pytest.MonkeyPatch, asked: str, found: list[str]
+) -> None:
+    """Two offices may have the same private addresses."""
+    behind = {"east-1": "203.0.113.7", "server": None, "west-1": "203.0.113.8"}
+    node = {"address": "192.168.1.1:7946", "state": "alive", "tags": {}}
+    nodes = [
+        node | {"name": name, "behind": router, "self": name == asked}
+        for name, router in behind.items()
+    ]
+    agent: Any = None
+    monkeypatch.setattr(machines, "describe_nodes", lambda _: nodes)
+    assert [
+        each["labels"]["instance"] for each in prometheus.discovery_targets(agent, 9100)
+    ] == found
+
+
+def test_prometheus_finds_all_living_nodes(agent: Any) -> None:
+    agent.add_node(Identity("six", 2, Address("fd00::6", 7946)), 3, ((0, 10),))
+    program = SimpleNamespace(agent=agent, history=None, http=Address("0.0.0.0", 7950))
+    app = create_app(program, Tokens(), EventSource(), lambda: None)
+    found = {each["labels"]["instance"]: each["targets"] for each in ask(app, "/v1/http_sd")[2]}
+    assert found == {"a/b": ["10.0.0.1:7950"], "me": ["10.0.0.1:7950"], "six": ["[fd00::6]:7950"]}
+    assert [
+        each["targets"][0].rpartition(":")[2] for each in prometheus.discovery_targets(agent, 9100)
+    ] == ["9100"] * 3
+
+
+def test_metrics_for_prometheus(app: App) -> None:
+    status, headers, page = ask(app, "/metrics")
+    assert (status, headers["content-type"]) == (200, "text/plain; version=0.0.4; charset=utf-8")
+    assert 'priomon_node_cpu_ratio{node="a/b"} 0.05\n' in page
+    assert "priomon_agent_dropped_event_readers_total 0\n" in page
+    assert "process_open_fds " in page
+    assert "priomon_machine_memory_used_bytes 3\n" in page
+    assert (
+        "priomon_agent_data_spent_bytes 3100000\n" in page
+        and "priomon_agent_data_budget_bytes 10000000\n" in page
+    )
+
+
+def test_health_and_readiness_need_no_token(agent: Any) -> None:
+    left: list[bool] = []
+    app = create_app(
+        SimpleNamespace(agent=agent), known("s3cret"), EventSource(), lambda: left.append(True)
+    )
+    assert ask(app, "/healthz")[::2] == (200, {"healthy": True})
+    agent.now = 61 * SECOND
+    assert ask(app, "/healthz")[::2] == (
+        503,
+        {"healthy": False, "error": "unhealthy: no gossip round for 61 s, with a period of 1 s"},
+    )
+    assert ask(app, "/readyz")[::2] == (
+        503,
+        {"ready": False, "error": "not ready: no local sample yet"},
+    )
+    agent.replica.publish(((0, 1),), 0)
+    assert ask(app, "/readyz", host="10.0.0.1")[::2] == (
+        200,
+        {"ready": True, "problems": [f"nobody answers: {NO_ANSWER_CAUSES}"]},
+    )
+    assert ask(app, "/v1/leave", "POST")[0] == 401
+    assert not left
+    assert ask(app, "/v1/leave", "POST", authorization="Bearer s3cret")[::2] == (
+        202,
+        {"leaving": True},
+    )
+    assert left == [True]
+    assert ask(app, "/readyz")[::2] == (503, {"ready": False, "error": "not ready: it is leaving"})
+
+
+@pytest.mark.parametrize(
+    "path", ["/v1/nodes", "/v1/nodes/me", "/v1/status", "/v1/events", "/metrics", "/x"]
+)
+def test_everything_else_needs_the_token(agent: Any, path: str) -> None:
+    app = create_app(SimpleNamespace(agent=agent), known("s3cret"), EventSource(), lambda: None)
+    status, headers, body = ask(app, path)
+    assert (status, headers["www-authenticate"]) == (401, "Bearer")
+    assert body == {"error": "a valid token is needed: send it as `Authorization: Bearer TOKEN`"}
+
+
+def test_the_silences_of_a_machine_and_who_may_change_them(agent: Any) -> None:
+    start_silence(agent.node.notes, "a/*", 3600, "upgrade", agent.now_ns())
+    start_silence(agent.node.notes, "db-*", 60, "", agent.now_ns())
+    tokens = Tokens()
+    tokens.permissions, tokens.trusts_localhost = (
+        {"reader": Permission.READ, "commander": Permission.COMMAND},
+        False,
+    )
+    app = create_app(fake_program(agent), tokens, EventSource(), lambda: None)
+    for token, may_change in (("reader", False), ("commander", True)):
+        _, _, found = ask(app, "/v1/silences?node=a%2Fb", authorization=f"Bearer {token}")
+        assert found == {
+            "silences": [
+                {"nodes": "a/*", "seconds": 3600, "reason": "upgrade", "subject": "", "rule": ""}
+            ],
+            "may_change": may_change,
+        }
+    assert len(ask(app, "/v1/silences", authorization="Bearer reader")[2]["silences"]) == 2
+
+
+def test_nobody_makes_an_agent_without_a_command_token_leave(agent: Any) -> None:
+    left: list[bool] = []
+    app = create_app(
+        SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: left.append(True)
+    )
+    assert ask(app, "/v1/leave", "POST", origin="http://evil.example")[0] == 403
+    assert ask(app, "/v1/nodes", host="evil.example")[0] == 403
+    assert ask(app, "/v1/leave", "POST")[0] == 403
+    assert ask(app, "/v1/leave")[::2] == (405, {"error": "GET /v1/leave: use POST"})
+    assert not left
+
+
+@pytest.mark.parametrize(
+    ("path", "error"),
+    [
+        ("/v1/nodes/a-b", "no node 'a-b' is known here; did you mean 'a/b'?"),
+        ("/v1/nodes/xyz", "no node 'xyz' is known here; `priomon nodes` shows all"),
+        (
+            "/v1/node",
+            (
+                "not found: /v1/node; available: /healthz, /readyz, /v1/overview, /v1/live, "
+                "/v1/nodes, /v1/nodes/{name}, "
+            ),
+        ),
+        ("/v1/status/", "not found: /v1/status/; available: "),
+    ],
+)
+def test_what_is_not_there(app: App, path: str, error: str) -> None:
+    status, _, body = ask(app, path)
+    assert status == 404
+    assert body["error"].startswith(error)
+
+
+def test_a_fault_is_told_as_one(agent: Any) -> None:
+    app = create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None)
+    answers: list[Any] = []
+
+    async def send(message: MutableMapping[str, Any]) -> None:
+        answers.append(message)
+
+    async def receive() -> MutableMapping[str, Any]:
+        return {"type": "http.request", "body": b"", "more_body": False}
+
+    del agent.counters
+    with pytest.raises(AttributeError):  # for the server's log
+        asyncio.run(app(scope("/v1/status", "GET", {"host": "localhost"}), receive, send))
+    assert answers[0]["status"] == 500
+    assert json.loads(answers[1]["body"]) == {
+        "error": "internal error (AttributeError); see the log"
+    }
+
+
+Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
+
+
+def with_server(
+    app: App, talk: Callable[[Address, asyncio.Event, asyncio.Future[None]], Awaitable[None]]
+) -> None:
+    """Serve `app` on a free port while `talk(address, stop, serving)` runs."""
+
+    async def run() -> None:
+        stop = asyncio.Event()
+        place: asyncio.Future[Address] = asyncio.get_running_loop().create_future()
+        async with asyncio.timeout(PATIENCE):
+            serving = asyncio.ensure_future(serve(app, "127.0.0.1", 0, stop, place.set_result))
+            await talk(await place, stop, serving)
+            stop.set()
+            await serving
+
+    asyncio.run(run())
+
+
+async def request(address: Address, path: str) -> tuple[Reader, Writer]:
+    reader, writer = await asyncio.open_connection(*address)
+    writer.write(f"GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+    return reader, writer
+
+
+def test_a_stream_of_events_ends_with_the_server(agent: Any) -> None:
+    events = EventSource()
+
+    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+        reader, writer = await request(address, "/v1/events")
+        head = await reader.readuntil(b"\r\n\r\n")
+        assert b"200 OK" in head and b"content-type: text/event-stream" in head
+        await reader.readuntil(b": connected\n\n")
+        events.publish("joined", node="a")
+        assert (await reader.readuntil(b"}\n\n")).endswith(
+            b'id: 1\nevent: joined\ndata: {"node": "a"}\n\n'
+        )
+        stop.set()
+        await serving
+        assert (await reader.read()).endswith(b"0\r\n\r\n")  # the end of a whole answer
+        writer.close()
+
+    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), talk)
+
+
+def test_streams_lock_nobody_out(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """However many there are: a new one takes the place of the oldest."""
+    monkeypatch.setattr(http_server, "MAX_CONNECTIONS", 16)
+    monkeypatch.setattr(access, "MAX_CONCURRENT_REQUESTS", 4)
+
+    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+        clients = []
+        for _ in range(10):
+            clients.append(await request(address, "/v1/events"))
+            await clients[-1][0].readuntil(b": connected\n\n")
+        for reader, _ in clients[:2]:
+            await reader.readuntil(b"0\r\n\r\n")  # the end of a whole answer
+        clients.append(await request(address, "/v1/nodes"))
+        assert b"200 OK" in await clients[-1][0].readline()
+        events.publish("joined", node="a")
+        for reader, _ in clients[2:10]:
+            await reader.readuntil(b"event: joined")
+        for _, writer in clients:
+            writer.close()
+
+    events = EventSource()
+    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), talk)
+
+
+def test_those_who_watch_get_what_changes(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(streams, "UPDATE_INTERVAL_SECONDS", 0.001)
+    program = fake_program(agent)
+    program.stop = asyncio.Event()
+
+    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+        reader, writer = await request(address, "/v1/live")
+
+        async def news() -> Any:
+            return json.loads(
+                (await reader.readuntil(b"}\n\n")).partition(b"event: news\ndata: ")[2]
+            )
+
+        whole = await news()
+        assert whole.keys() > {"headline", "metrics", "nodes", "notices", "cost", "ticket"}
+        assert [node["name"] for node in whole["nodes"]] == ["a/b", "me"]
+        assert (await news())["nodes"] == []
+        agent.add_node(Identity("a/b", 2, HOME), 4, ((0, 20),))
+        while not (changed := (await news())["nodes"]):
+            pass
+        assert [(node["name"], node["values"][0][0]) for node in changed] == [("a/b", 10.0)]
+        program.stop.set()
+        assert (await reader.read()).endswith(b"0\r\n\r\n")  # the end of a whole answer
+        writer.close()
+
+    with_server(create_app(program, Tokens(), EventSource(), lambda: None), talk)
+
+
+def test_a_stream_ends_with_the_right_to_read(virtual_loop: Any) -> None:
+    sent: list[Any] = []
+
+    async def send(message: MutableMapping[str, Any]) -> None:
+        sent.append(message)
+
+    stream = streams.Stream(streams.live_updates(lambda turn: (turn + 1, {})), asyncio.Event())
+    visit = {"type": "http", "headers": [], "most_seconds": 3.5}
+    virtual_loop.run_until_complete(stream(visit, lambda: asyncio.Future(), send))
+    assert [message.get("more_body", False) for message in sent] == [
+        False,
+        True,
+        True,
+        True,
+        True,
+        False,
+    ]
+
+
+def test_browsers_get_each_piece_of_news_at_once_and_compressed() -> None:
+    ended, sent = asyncio.Event(), list[Any]()
+
+    async def send(message: MutableMapping[str, Any]) -> None:
+        sent.append(message)
+        if len(sent) == 2:
+            ended.set()
+
+    async def receive() -> MutableMapping[str, Any]:
+        await asyncio.Event().wait()
+        return {}
+
+    stream = streams.Stream(
+        streams.live_updates(lambda turn: (turn + 1, {"nodes": ["a"] * 1000})), ended
+    )
+    asyncio.run(
+        stream({"type": "http", "headers": [(b"accept-encoding", b"gzip, br")]}, receive, send)
+    )
+    assert (b"content-encoding", b"gzip") in sent[0]["headers"]
+    first, last = (message["body"] for message in sent[1:])
+    news = zlib.decompressobj(31).decompress(first)
+    assert news.startswith(b"event: news\ndata: {") and news.endswith(b"}\n\n")
+    assert len(first) < len(news) / 10
+    assert gzip.decompress(first + last) == news
+
+
+def test_a_client_that_goes_is_forgotten(agent: Any) -> None:
+    class Told(EventSource):
+        def __init__(self) -> None:
+            super().__init__()
+            self.gone = asyncio.Event()
+
+        def unsubscribe(self, subscription: Any) -> None:
+            super().unsubscribe(subscription)
+            self.gone.set()
+
+    events = Told()
+
+    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+        reader, writer = await request(address, "/v1/events")
+        await reader.readuntil(b": connected\n\n")
+        writer.close()
+        await events.gone.wait()
+        events.publish("joined")
+        assert events.counters() == {"events_waiting": 0, "event_readers_dropped": 0}
+
+    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), talk)
+
+
+def test_a_client_that_stalls_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(streams, "SHUTDOWN_GRACE_SECONDS", 0.001)
+    events = EventSource(limit=3)
+
+    async def run() -> None:
+        stalled = asyncio.Event()
+
+        async def send(message: MutableMapping[str, Any]) -> None:
+            if message["type"] == "http.response.body":
+                stalled.set()
+                await asyncio.Event().wait()
+
+        async def receive() -> MutableMapping[str, Any]:
+            await asyncio.Event().wait()
+            return {"type": "http.disconnect"}
+
+        app = create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None)
+        streaming = asyncio.ensure_future(
+            app(scope("/v1/events", "GET", {"host": "localhost"}), receive, send)
+        )
+        async with asyncio.timeout(PATIENCE):
+            await stalled.wait()
+            for _ in range(4):
+                events.publish("tick")
+            await streaming
+
+    asyncio.run(run())
+    assert events.counters() == {"events_waiting": 0, "event_readers_dropped": 1}
+
+
+def test_a_silent_stream_says_that_it_lives(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(streams, "HEARTBEAT_SECONDS", 0.001)
+
+    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+        reader, writer = await request(address, "/v1/events")
+        await reader.readuntil(b": alive\n\n")
+        await reader.readuntil(b": alive\n\n")
+        writer.close()
+
+    with_server(
+        create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None), talk
+    )
+
+
+def test_the_servers_signals_stay_the_agents(app: App) -> None:
+    before = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)}
+
+    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+        reader, writer = await request(address, "/healthz")
+        assert b"200 OK" in await reader.readuntil(b"\r\n\r\n")
+        assert signal.getsignal(signal.SIGTERM) == before[signal.SIGTERM]
+        writer.close()
+
+    with_server(app, talk)
+
+
+def test_a_port_in_use_is_named(app: App) -> None:
+    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+        with pytest.raises(
+            PriomonError,
+            match=(
+                f"cannot serve HTTP at 127.0.0.1:{address.port}: "
+                ".*in use.*another address with --http"
+            ),
+        ):
+            await serve(app, *address, asyncio.Event())
+
+    with_server(app, talk)
+
+
+def test_an_address_that_is_not_here_is_named(app: App) -> None:
+    with pytest.raises(PriomonError, match=r"cannot serve HTTP at 203.0.113.7:1: "):
+        asyncio.run(serve(app, "203.0.113.7", 1, asyncio.Event()))
+
+
+@pytest.mark.parametrize("path", ["/v1/invitations", "/v1/silences"])
+def test_a_request_that_makes_no_sense_is_refused(agent: Any, path: str) -> None:
+    app = create_app(fake_program(agent), known("token"), EventSource(), lambda: None)
+    for body in [
+        "[" * 1000,
+        "{",
+        "[]",
+        '{"seconds": 9, "uses": 1e999}',
+        '{"seconds": NaN, "nodes": "*"}',
+        "\x00\xff",
+        "9" * 1000,
+    ]:
+        status, _, told = ask(app, path, "POST", body, authorization="Bearer token")
+        assert (status, "expected" in told["error"]) == (400, True)

@@ -1,0 +1,92 @@
+"""The files of the pages, also the orchestrator's: all there, those of others unchanged, and
+nothing that the pages' own policy refuses.
+"""
+
+from __future__ import annotations
+
+import re
+from configparser import ConfigParser
+from hashlib import sha256
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+PAGES = {
+    "priomon_node.web": ROOT / "priomon_node/web/page",
+    "priomon_lab.orchestrator": ROOT / "priomon_lab/orchestrator/page",
+}
+OURS, THEIRS = PAGES.values()
+VENDORED = [
+    (page / "static/vendor" / line.split()[0], *line.split()[1:])
+    for page in PAGES.values()
+    for line in (page / "static/vendor/VENDOR").read_text("utf-8").splitlines()
+    if not line.startswith("#")
+]
+
+
+def named(path: Path) -> str:
+    return str(path.relative_to(ROOT)) if isinstance(path, Path) else ""
+
+
+@pytest.mark.parametrize(
+    ("path", "digest"), [(path, digest) for path, *_, digest in VENDORED], ids=named
+)
+def test_files_of_others_are_as_they_came(path: Path, digest: str) -> None:
+    assert sha256(path.read_bytes()).hexdigest() == digest
+
+
+def test_every_file_of_others_is_listed_with_its_licence() -> None:
+    there = {
+        path
+        for page in PAGES.values()
+        for path in (page / "static/vendor").iterdir()
+        if path.name != "VENDOR"
+    }
+    assert {path for path, *_ in VENDORED} == there
+    for path, _, version, licence, _ in VENDORED:
+        assert re.fullmatch(r"\d+\.\d+\.\d+", version)
+        assert licence == "MIT"
+        assert "Permission is hereby granted, free of charge" in (
+            path.parent / f"{path.name.partition('.')[0]}.LICENSE"
+        ).read_text("utf-8")
+
+
+@pytest.mark.parametrize(
+    "path", [path for page in PAGES.values() for path in sorted(page.glob("*.html"))], ids=named
+)
+def test_pages_hold_no_script_or_style_of_their_own(path: Path) -> None:
+    text = path.read_text("utf-8")
+    assert not re.search(r"<script(?![^>]*\bsrc=)|<style|\sstyle=|\son\w+=|javascript:", text)
+    for reference in re.findall(r'(?:src|href)="(?:/|{root})(static/[^"]+)"', text):
+        assert (path.parent / reference).is_file() or (OURS / reference).is_file(), reference
+
+
+@pytest.mark.parametrize(
+    "path",
+    [path for page in PAGES.values() for path in sorted(page.glob("static/*.js"))],
+    ids=named,
+)
+def test_modules_import_files_that_are_there(path: Path) -> None:
+    text = path.read_text("utf-8")
+    imported = re.findall(r'^import .* from "([^"]+)";$', text, re.MULTILINE)
+    assert len(imported) == len(re.findall(r"^import\b", text, re.MULTILINE))
+    for name in imported:
+        assert (path.parent / name).is_file(), name
+
+
+def test_the_page_asks_for_all_its_modules_at_once() -> None:
+    """Else each is found only after the one that imports it has arrived."""
+    page = (OURS / "index.html").read_text("utf-8")
+    assert set(re.findall(r'"{root}static/(\w+\.js)"', page)) == {
+        path.name for path in OURS.glob("static/*.js")
+    } - {"login.js"}
+
+
+@pytest.mark.parametrize(("package", "page"), PAGES.items())
+def test_the_packages_bring_all_files(package: str, page: Path) -> None:
+    config = ConfigParser()
+    config.read(ROOT / "setup.cfg")
+    patterns = config["options.package_data"][package].split(", ")
+    brought = {path for pattern in patterns for path in page.parent.glob(pattern) if path.is_file()}
+    assert brought >= {path for path in page.rglob("*") if path.is_file()}

@@ -1,0 +1,199 @@
+"""The page as an agent serves it: who is let in, where it may go on, and how errors are told to
+people.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Callable, MutableMapping
+from types import SimpleNamespace
+from typing import Any
+from urllib.parse import unquote, urlencode
+
+import pytest
+
+from priomon_core.identity import Address, Identity
+from priomon_node.network.keys import Key
+from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens
+from priomon_node.web.api import create_app
+from priomon_node.web.server import App
+from priomon_node.web.streams import EventSource
+
+New = Callable[..., Any]
+BROWSER = {"accept": "text/html,*/*;q=0.8", "host": "web-1:7947"}
+
+
+def known(**rights: Permission) -> Tokens:
+    tokens = Tokens()
+    tokens.permissions = rights
+    return tokens
+
+
+@pytest.fixture
+def site(still_agent: New) -> Callable[[Tokens], App]:
+    """Makes the application of an agent that knows 10.0.0.9."""
+    agent = still_agent()
+    agent.add_node(Identity("web", 1, Address("10.0.0.9", 7946)), 1, ((0, 10),))
+    program = SimpleNamespace(
+        agent=agent,
+        http=Address("0.0.0.0", 7947),
+        stop=asyncio.Event(),
+        slow_line_notices=SimpleNamespace(notices=list),
+        alerts=SimpleNamespace(notices=list, exempt=()),
+    )
+    return lambda tokens: create_app(program, tokens, EventSource(), lambda: None)
+
+
+def ask(app: App, path: str, body: str = "", **headers: str) -> tuple[int, dict[str, str], str]:
+    """Status, headers and body of what a browser on another machine gets; it posts `body` if there
+    is one.
+    """
+    sent: list[MutableMapping[str, Any]] = []
+    received = [{"type": "http.request", "body": body.encode(), "more_body": False}]
+
+    async def receive() -> MutableMapping[str, Any]:
+        return received.pop() if received else await asyncio.Future()
+
+    async def send(message: MutableMapping[str, Any]) -> None:
+        sent.append(message)
+
+    path, _, query = path.partition("?")
+    raw = [(name.encode(), content.encode()) for name, content in (BROWSER | headers).items()]
+    scope = {
+        "type": "http",
+        "method": "POST" if body else "GET",
+        "path": path,
+        "query_string": query.encode(),
+        "headers": raw,
+    }
+    scope |= {"path": unquote(path), "raw_path": path.encode()}
+    asyncio.run(
+        app(
+            scope | {"client": ("10.0.0.5", 999), "server": ("10.0.0.1", 7947), "scheme": "http"},
+            receive,
+            send,
+        )
+    )
+    answered = {name.decode(): content.decode() for name, content in sent[0]["headers"]}
+    return sent[0]["status"], answered, b"".join(message["body"] for message in sent[1:]).decode()
+
+
+def test_the_password_opens_the_page(site: Callable[[Tokens], App]) -> None:
+    app = site(known(reader=Permission.READ))
+    status, _, page = ask(app, "/")
+    assert (status, re.findall(r'type="password"', page)) == (401, ['type="password"'])
+    status, headers, page = ask(app, "/login", urlencode({"password": "guess"}))
+    assert (status, 'role="alert">That is not the password' in page, "set-cookie" in headers) == (
+        401,
+        True,
+        False,
+    )
+    status, headers, _ = ask(app, "/login", urlencode({"password": " reader "}))
+    assert (status, headers["location"]) == (303, "./")
+    assert ask(app, "/", cookie=headers["set-cookie"].partition(";")[0])[0] == 200
+
+
+def test_a_ticket_opens_the_page_at_another_agent_for_minutes_and_to_read(
+    site: Callable[[Tokens], App], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    at = lambda seconds: monkeypatch.setattr("time.time", lambda: 1e9 + seconds)  # noqa: E731
+    key, tokens = Key(bytes(32)), known(commander=Permission.COMMAND)
+    tokens.keys = (key,)
+    at(0)
+    given, other = tokens.issue_ticket(), site(tokens)
+    status, headers, _ = ask(other, f"/login?ticket={given}")
+    assert (status, headers["location"], "Max-Age=300" in headers["set-cookie"]) == (
+        303,
+        "./",
+        True,
+    )
+    kept = headers["set-cookie"].partition(";")[0]
+    at(TICKET_TTL_SECONDS)
+    status, headers, _ = ask(other, "/", cookie=kept)
+    assert status == 200
+    assert ask(other, "/v1/leave", "{}", cookie=kept)[0] == 403
+    at(TICKET_TTL_SECONDS + 1)
+    assert ask(other, "/", cookie=kept)[0] == 401
+    # A page that is open got the next one.
+    assert ask(other, "/", cookie=headers["set-cookie"].partition(";")[0])[0] == 200
+    for damaged in (
+        "",
+        "-",
+        "--",
+        given[:-1],
+        given.replace("1000000000", "1000000301"),
+        "²-x",
+        "9" * 5000,
+    ):
+        assert "set-cookie" not in ask(other, f"/login?{urlencode({'ticket': damaged})}")[1]
+
+
+def test_the_page_may_ask_other_agents_and_loads_nothing_of_others(
+    site: Callable[[Tokens], App],
+) -> None:
+    status, headers, _ = ask(
+        site(known(reader=Permission.READ)), "/", authorization="Bearer reader"
+    )
+    assert status == 200
+    policy = dict(
+        part.strip().split(" ", 1) for part in headers["content-security-policy"].split(";")
+    )
+    assert (policy["connect-src"], policy["default-src"], policy["script-src"]) == (
+        "'self' http: https:",
+        "'none'",
+        "'self'",
+    )
+    assert (
+        ask(site(known(reader=Permission.READ)), "/healthz")[1]["access-control-allow-origin"]
+        == "*"
+    )
+
+
+@pytest.mark.parametrize(
+    ("path", "prefix", "root"),
+    [
+        ("/", "", "./"),
+        ("/login", "", "./"),
+        ("/v1/nodes/a%2Fb", "", "../../"),
+        ("/", "/monitor", "/monitor/"),
+        ("/", '/"<b>', "/&quot;&lt;b&gt;/"),
+    ],
+)
+def test_a_proxy_may_serve_the_page_below_a_path(
+    site: Callable[[Tokens], App], path: str, prefix: str, root: str
+) -> None:
+    page = ask(
+        site(known(reader=Permission.READ)),
+        path,
+        **({"x-forwarded-prefix": prefix} if prefix else {}),
+    )[2]
+    assert f'href="{root}static/page.css"' in page and f'action="{root}login"' in page
+
+
+def test_people_are_told_errors_on_a_page(site: Callable[[Tokens], App]) -> None:
+    app = site(known(reader=Permission.READ))
+    status, headers, page = ask(app, "/v1/why/<b>", authorization="Bearer reader")
+    assert (status, headers["content-type"]) == (409, "text/html; charset=utf-8")
+    assert "Failure detection is off" in page
+    status, _, page = ask(app, "/<b>", authorization="Bearer reader")
+    assert status == 404
+    assert "Not found: /&lt;b&gt;" in page
+    assert ask(app, "/", accept="*/*")[1]["content-type"] == "application/json"
+
+
+def test_programs_get_the_machines_as_text(site: Callable[[Tokens], App]) -> None:
+    app = site(known(reader=Permission.READ))
+    for path in ("/", "/text"):
+        status, headers, text = ask(app, path, accept="*/*", authorization="Bearer reader")
+        assert (status, headers["content-type"]) == (200, "text/plain; charset=utf-8")
+        assert text.startswith(" Both machines are fine")
+        assert "\n   web " in text
+
+
+def test_browsers_keep_files_as_long_as_they_are_the_same(site: Callable[[Tokens], App]) -> None:
+    app = site(known(reader=Permission.READ))
+    status, headers, style = ask(app, "/static/page.css")
+    assert (status, headers["cache-control"]) == (200, "no-cache")
+    assert ":root" in style
+    assert ask(app, "/static/page.css", **{"if-none-match": headers["etag"]})[0] == 304

@@ -1,0 +1,160 @@
+"""The page, its stream, the API and the login through real proxies, with the blocks of
+docs/deploy.md and with as little as they need.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from priomon_node.client import Client, ClientError
+from priomon_node.network.keys import Key, write_key
+from priomon_node.network.tokens import Permission, derive_token
+from tests.node.web.test_page_in_browser import Start, start
+from tests.support.certificates import Authority
+from tests.support.ports import free_port
+from tests.until import until
+from tests.visitor import Visitor
+
+__all__ = ["start"]
+pytestmark = pytest.mark.browser
+
+GUIDE = (
+    (Path(__file__).parents[2] / "docs/deploy.md")
+    .read_text("utf-8")
+    .partition("## Behind a proxy\n")[2]
+)
+BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", GUIDE.partition("\n## ")[0], re.DOTALL))
+START = "import os, sys; os.execvp(sys.argv[1], sys.argv[1:])"
+PLAIN = "location / { proxy_pass http://127.0.0.1:7947; }"  # as nginx's manual begins
+
+
+Proxy = Callable[[Path, int, str, Authority | None], list[str]]
+
+
+def nginx(folder: Path, port: int, block: str, tls: Authority | None) -> list[str]:
+    paths = " ".join(
+        f"{kind}_temp_path {folder}/{kind};"
+        for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+    )
+    secure = f"ssl_certificate {tls.certificate}; ssl_certificate_key {tls.key};" if tls else ""
+    server = f"listen 127.0.0.1:{port}{' ssl' if tls else ''}; {secure} {block}"
+    text = (
+        f"daemon off; master_process off; pid {folder}/pid; "
+        f"events {{}} http {{ access_log off; {paths} server {{ {server} }} }}"
+    )
+    (folder / "nginx.conf").write_text(text)
+    return [
+        "nginx",
+        "-p",
+        str(folder),
+        "-e",
+        str(folder / "error"),
+        "-c",
+        str(folder / "nginx.conf"),
+    ]
+
+
+def caddy(folder: Path, port: int, block: str, tls: Authority | None) -> list[str]:
+    secure = f"\n tls {tls.certificate} {tls.key}" if tls else ""
+    site = block.replace(
+        "example.org {", f"{'https' if tls else 'http'}://127.0.0.1:{port} {{{secure}"
+    )
+    (folder / "Caddyfile").write_text(f"{{\n admin off\n auto_https disable_redirects\n}}\n{site}")
+    return ["caddy", "run", "--adapter", "caddyfile", "--config", str(folder / "Caddyfile")]
+
+
+def traefik(folder: Path, port: int, block: str, _: Authority | None) -> list[str]:
+    (folder / "priomon.yaml").write_text(block)
+    offline = "--global.checkNewVersion=false"
+    return [
+        "traefik",
+        offline,
+        f"--entryPoints.web.address=127.0.0.1:{port}",
+        f"--providers.file.filename={folder}/priomon.yaml",
+    ]
+
+
+def names(client: Client) -> list[str]:
+    """The machines that an agent knows; none until it is reached.
+
+    A proxy may listen before it has read its routes, as Traefik does.
+    """
+    try:
+        return [node["name"] for node in client.request("GET", "/v1/nodes", "nodes")["nodes"]]
+    except ClientError:
+        return []
+
+
+@pytest.mark.parametrize(
+    ("proxy", "block", "path", "scheme"),
+    [
+        (nginx, BLOCKS["nginx"], "/priomon/", "http"),
+        (nginx, BLOCKS["nginx"], "/priomon/", "https"),
+        (nginx, PLAIN, "/", "http"),
+        (caddy, BLOCKS["caddyfile"], "/priomon", "http"),
+        (caddy, BLOCKS["caddyfile"], "/priomon", "https"),
+        (traefik, BLOCKS["yaml"], "/priomon", "http"),
+    ],
+    ids=[
+        "nginx",
+        "nginx with TLS",
+        "nginx with nothing but proxy_pass",
+        "caddy",
+        "caddy with TLS",
+        "traefik",
+    ],
+)
+def test_the_page_works_through_a_proxy(
+    visitor: Visitor, start: Start, tmp_path: Path, proxy: Proxy, block: str, path: str, scheme: str
+) -> None:
+    port, http, gossip = free_port(), free_port(), free_port()
+    authority = Authority(tmp_path) if scheme == "https" else None
+    program, *words = proxy(tmp_path, port, block.replace("7947", str(http)), authority)
+    if shutil.which(program) is None:
+        pytest.skip(f"needs {program}")
+    key = Key.generate()
+    write_key(tmp_path / "key", key)
+    agent = (
+        "-m",
+        "priomon_node",
+        "run",
+        "--key-file",
+        str(tmp_path / "key"),
+        "--seeds",
+        f"127.0.0.1:{gossip}",
+        "--name",
+    )
+    start(*agent, "a", "--bind", f"127.0.0.1:{gossip}", "--http", f"127.0.0.1:{http}")
+    start("-c", START, program, *words)
+    visitor.site = f"{scheme}://127.0.0.1:{port}"
+
+    password = derive_token(key, Permission.READ)
+    site, trusted = visitor.site + path, authority and authority.certificate
+    with (
+        closing(Client(site, None, trusted)) as stranger,
+        closing(Client(site, password, trusted)) as reader,
+    ):
+        assert until(lambda: names(reader)) == ["a"]
+        # Though the proxy asks from the agent's machine.
+        with pytest.raises(ClientError, match="a valid token is needed"):
+            stranger.request("GET", "/v1/nodes", "nodes")
+
+    visitor.open(path)
+    visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
+    visitor.until("#headline", "This machine is fine")
+    visitor.driver.execute_script("window.unchanged = true")
+    start(*agent, "b", "--bind", "127.0.0.1:0", "--http", "off")
+    visitor.until("#headline", "Both machines are fine")
+    visitor.keep(f"proxy-{program}-{scheme}{path.rstrip('/').replace('/', '-')}")
+    assert visitor.driver.execute_script("return window.unchanged")  # it was not loaded again
+    asked = visitor.driver.execute_script(
+        "return performance.getEntriesByType('resource').map(({ name }) => name)"
+    )
+    assert not [url for url in asked if "once" in url]  # the stream came
+    assert [text for text in visitor.complaints() if "401" not in text] == []

@@ -1,0 +1,108 @@
+"""Revoked credentials end streams and tickets, and token files leave the local command line
+working.
+"""
+
+import asyncio
+
+import pytest
+
+from priomon_node.network.keys import Key, Keyring
+from priomon_node.network.tokens import (
+    LOCAL_TOKEN_HEADER,
+    Permission,
+    Tokens,
+    derive_local_token,
+    derive_token,
+    find_local_token,
+)
+from priomon_node.web import access
+from priomon_node.web.access import AccessMiddleware
+from priomon_node.web.streams import Stream
+from tests.node.network.test_tokens import written
+from tests.node.web.test_access import answer, ask, guarded, welcome
+
+OLD, NEW = Key(bytes(32)), Key(bytes(31) + b"1")
+
+
+def follow_stream(tokens, bearer, between_events):
+    """Return the events that a remote client receives, and its request's scope.
+
+    One function runs after each event.
+    """
+    received = []
+
+    async def texts():
+        yield "0"
+        for number, action in enumerate(between_events, 1):
+            action()
+            yield str(number)
+
+    async def send(message):
+        if message.get("body"):
+            received.append(message["body"].decode())
+
+    async def app(scope, receive, send):
+        await Stream(texts(), asyncio.Event())(scope, receive, send)
+
+    headers = [(b"host", b"web-1"), (b"authorization", f"Bearer {bearer}".encode())]
+    scope = {
+        "type": "http",
+        "method": "GET",
+        "path": "/v1/live",
+        "query_string": b"",
+        "headers": headers,
+        "client": ("10.0.0.9", 5),
+    }
+    asyncio.run(AccessMiddleware(app, tokens, Permission.READ, answer)(scope, asyncio.Future, send))
+    return received, scope
+
+
+def test_stream_and_ticket_end_with_the_key_of_their_password():
+    keys = [NEW, OLD]
+    tokens = Tokens(load_keys=lambda: Keyring(tuple(keys)))
+    _, scope = follow_stream(tokens, derive_token(OLD, Permission.READ), [])
+    ticket = tokens.issue_ticket(None, scope["key"])
+    assert tokens.ticket_login_time(ticket) is not None
+
+    received, _ = follow_stream(
+        tokens, derive_token(OLD, Permission.READ), [tokens.load, keys.pop, tokens.load]
+    )
+    assert received == ["0", "1", "2"]
+    assert tokens.ticket_login_time(ticket) is None
+
+
+@pytest.mark.parametrize(("bearer", "expected"), [("removed", ["0"]), ("kept", ["0", "1"])])
+def test_removing_a_token_ends_only_its_streams(tmp_path, bearer, expected):
+    tokens = Tokens(written(tmp_path, "removed\nkept"), load_keys=lambda: Keyring((NEW,)))
+    ticket = tokens.issue_ticket()
+    written(tmp_path, "kept")
+    assert follow_stream(tokens, bearer, [tokens.load])[0] == expected
+    assert tokens.ticket_login_time(ticket) is None
+
+
+def test_token_files_accept_the_local_token_from_this_machine_only(tmp_path):
+    door = AccessMiddleware(
+        welcome,
+        Tokens(written(tmp_path, "reader"), load_keys=lambda: Keyring((NEW,))),
+        Permission.READ,
+        answer,
+    )
+    local = {LOCAL_TOKEN_HEADER: find_local_token({"PRIOMON_KEY": NEW.text})}
+    assert ask(door, "POST", **local)[0] == 200
+    assert ask(door, client="10.0.0.9", **local)[0] == 401
+    assert ask(door, x_forwarded_for="10.0.0.9", **local)[0] == 401
+    assert ask(door, **{LOCAL_TOKEN_HEADER: derive_local_token(OLD)})[0] == 401
+    for right in Permission:  # the cluster's passwords gain nothing
+        assert ask(door, authorization=f"Bearer {derive_token(NEW, right)}")[0] == 401
+        assert ask(door, **{LOCAL_TOKEN_HEADER: derive_token(NEW, right)})[0] == 401
+
+
+def test_a_chosen_token_is_sent_without_the_local_token(tmp_path):
+    assert find_local_token({"PRIOMON_KEY": NEW.text}, written(tmp_path, "reader")) is None
+
+
+def test_number_of_checked_cookies_is_limited(monkeypatch):
+    hashed = []
+    monkeypatch.setattr(access, "cookie_value", lambda token: hashed.append(token) or "other")
+    assert ask(guarded(), cookie="priomon-1=x; " * 1000)[0] == 401
+    assert len(hashed) == 2 * access.MAX_COOKIES

@@ -1,0 +1,131 @@
+"""Delivery latency and delivery rate, on clusters of three nodes in which only node 0 publishes."""
+
+import numpy as np
+import pytest
+
+from priomon_core.metrics import Metric, Priority
+from priomon_results.formatting import format_percent
+from priomon_results.measure.bottleneck import Bandwidth, find_bottleneck
+from priomon_results.measure.latency import Latencies
+from priomon_results.measure.observer import ClusterSnapshot, Observer
+from priomon_results.measure.staleness import Publications
+from priomon_results.measure.warmup import Traffic, Windows
+
+SECOND = 1_000_000_000
+METRICS = (Metric("alarm", "", 1.0, Priority.CRITICAL), Metric("disk", "", 1.0, Priority.LOW))
+TRAFFIC = Traffic([0] * 3, [0] * 3, [0] * 3, 0, 0, 0, {"alarm": (0, 0), "disk": (0, 0)})
+
+
+class NoStore:
+    def add(self, table, rows):
+        pass
+
+
+def observe(observer, now, held, live=(True, True, True), arrivals=None, lives=(0, 1, 2)):
+    """Show what the nodes hold of node 0, whose version 1 (at 1 s) is low and whose version 2 (at 4
+    s) is critical.
+    """
+    versions = np.zeros((3, 3), np.int64)
+    versions[:, 0] = held
+    times = np.tile(np.array([0, SECOND, 4 * SECOND]), (3, 1))
+    last_change = np.tile(np.array([[0, 0], [0, 1], [2, 1]]), (3, 1, 1))
+    publications = Publications(
+        np.array([held[0], 0, 0]), times, last_change, np.zeros((3, 3, 2), np.int64)
+    )
+    look = ClusterSnapshot(now * SECOND, versions, publications, np.array(live), np.array(lives))
+    observer.track_updates(look, None if arrivals is None else np.array(arrivals))
+    observer.probe(look, np.zeros((3, 2)), TRAFFIC)
+
+
+def new_observer(warm_up=0):
+    return Observer(NoStore(), METRICS, 3, 1, stretches=Windows(2, warm_up * SECOND))
+
+
+def counts(observer):
+    """Return (complete, pending) by priority."""
+    return {
+        priority.name: (found.is_complete.total, found.pending.total)
+        for priority, found in observer.split().after.deliveries.items()
+    }
+
+
+def test_a_newer_version_delivers_the_older_ones_at_its_arrival_time():
+    observer = new_observer()
+    observe(observer, 9, [2, 2, 0], arrivals=[[5 * SECOND, 1, 0, 0, 2]])
+    deliveries = observer.split().after.deliveries
+    assert (
+        deliveries[Priority.LOW].is_complete.maximum,
+        deliveries[Priority.LOW].pending.maximum,
+    ) == (4, 8)
+    assert (
+        deliveries[Priority.CRITICAL].is_complete.maximum,
+        deliveries[Priority.CRITICAL].pending.maximum,
+    ) == (1, 5)
+    assert counts(observer) == counts(observer) == {"LOW": (1, 1), "CRITICAL": (1, 1)}
+
+
+def test_updates_of_the_warm_up_are_left_out_even_if_they_arrive_later():
+    observer = new_observer(warm_up=2)
+    observe(observer, 2, [1, 0, 0])
+    observe(observer, 6, [2, 2, 0])
+    assert counts(observer) == {"CRITICAL": (1, 1)}
+
+
+def test_a_node_is_not_owed_updates_published_while_it_is_down():
+    observer = new_observer()
+    observe(observer, 2, [1, 1, 0], live=(True, True, False))
+    observe(observer, 5, [2, 2, 0])
+    observe(observer, 9, [2, 2, 2])
+    assert counts(observer) == {"LOW": (1, 1), "CRITICAL": (1, 0)}
+
+
+def test_deliveries_stay_pending_when_their_origin_restarts():
+    observer = new_observer()
+    observe(observer, 2, [1, 1, 0])
+    observe(observer, 9, [2, 2, 2], lives=(3, 1, 2))
+    assert counts(observer) == {"LOW": (1, 1)}
+
+
+@pytest.mark.parametrize(("waited", "rate", "median"), [(0.5, 1.0, 1.0), (20.0, 0.25, None)])
+def test_pending_deliveries_lower_the_rate_only_if_they_are_overdue(waited, rate, median):
+    latencies = Latencies()
+    latencies.add(np.array([1.0]), complete=True)
+    latencies.add(np.full(3, waited), complete=False)
+    summary = latencies.summary(deadline=5.0)
+    assert (summary["count"], summary["rate"], summary["p50"]) == (4, rate, median)
+
+
+@pytest.mark.parametrize(
+    ("received", "drops", "saturated"), [(1_000, 0, False), (9_000, 0, True), (1_000, 5, True)]
+)
+def test_a_line_is_saturated_if_it_is_busy_or_its_queue_drops(received, drops, saturated):
+    traffic = Traffic([50_000, 100], [50, 50], [100, received], 100, 0, 0, {}, drops, drops)
+    found = find_bottleneck(
+        [Bandwidth(None, None), Bandwidth(8_000, 8_000)], traffic, 10.0, ["a", "b"]
+    )
+    assert (found["node"], found["direction"], found["utilization"]) == (
+        "b",
+        "download",
+        received / 10_000,
+    )
+    assert found["saturated"] is saturated
+
+
+def test_unlimited_lines_have_no_bottleneck():
+    assert find_bottleneck([Bandwidth(None, None)] * 3, TRAFFIC, 10.0, "abc") is None
+
+
+def test_traffic_since_subtracts_every_counter():
+    before = Traffic([1], [2], [3], 4, 5, 6, {"cpu": (7, 8)}, 9, 10)
+    now = Traffic([100], [200], [300], 400, 500, 600, {"cpu": (700, 800)}, 900, 1_000)
+    assert now.since(before) == Traffic(
+        [99], [198], [297], 396, 495, 594, {"cpu": (693, 792)}, 891, 990
+    )
+
+
+@pytest.mark.parametrize(
+    ("share", "text"),
+    [(0, "0%"), (0.2, "20%"), (0.99996, "99.996%"), (1, "100%"), (0.00001, "0.001%")],
+)
+def test_percent_never_rounds_to_all_or_nothing(share, text):
+    assert format_percent(share) == text

@@ -1,0 +1,33 @@
+"""A live run on an overloaded host is inconclusive."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from priomon_results.compare import Comparison, compare_summaries
+from priomon_results.overview import sentences
+
+
+@pytest.mark.parametrize(
+    ("share", "longest", "overloaded"), [(0.01, 0.1, False), (0.2, 0.1, True), (0.01, 0.9, True)]
+)
+def test_late_timers_make_a_comparison_inconclusive(make_run, share, longest, overloaded):
+    simulated = make_run().run
+    timers = {"late_after_seconds": 0.02, "late_share": share, "longest_delay_seconds": longest}
+    live = replace(simulated, mode="live", summary={**simulated.summary, "timers": timers})
+    found = Comparison(
+        ("simulated", "live"),
+        (Path(), Path()),
+        ([simulated], [live]),
+        compare_summaries([simulated.summary], [live.summary]),
+        (),
+    )
+    assert (
+        found.verdict.startswith(
+            "inconclusive: the host was overloaded during the live run (seed 1)"
+        )
+        is overloaded
+    )
+    assert (found.findings().document["inconclusive"] is not None) is overloaded
+    assert ("inconclusive" in " ".join(sentences(live))) is overloaded

@@ -1,0 +1,73 @@
+"""The picture of a search: every trial, the frontier, the limit, and which two are ringed."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+
+from priomon_results.plots.chart import Panel, Shape
+from priomon_results.stats.quantiles import Estimate
+from priomon_results.sweep.frontier import BACKGROUND, ScatterPoint, plot_scatter
+
+
+def mark(x: float, y: float, group: str, filled: bool = True, ring: str = "") -> ScatterPoint:
+    return ScatterPoint(Estimate(x, x, x), Estimate(y, y, y), group, filled, ring=ring)
+
+
+MARKS = [
+    mark(4, 200, "scuttlebutt", False, "the scenario's own"),
+    mark(2, 300, "scuttlebutt", True, "chosen"),
+    mark(1, 900, "tree"),
+    mark(1.5, 100, "tree", False),
+    mark(math.inf, 100, "rumor", False),
+]
+
+
+def drawn(marks: list[ScatterPoint] = MARKS) -> Panel:
+    (panel,) = plot_scatter(
+        "Tuning of edge", "5 trials", {"": marks}, "lag p99 (s)", "bytes per node (B/s)"
+    ).panels
+    return panel
+
+
+def place(shape: Shape) -> tuple[float, float]:
+    return float(shape.x.flat[0]), float(shape.y.flat[0])
+
+
+def test_every_trial_with_both_measures_is_drawn_once_and_hollow_where_it_misses_a_goal() -> None:
+    shapes = drawn().shapes
+    assert sorted(
+        place(shape) for shape in shapes if shape.label in ("scuttlebutt", "tree", "rumor")
+    ) == [
+        (1, 900),
+        (1.5, 100),
+        (2, 300),
+        (4, 200),
+    ]
+    assert {place(shape) for shape in shapes if shape.colour == BACKGROUND and shape.width < 8} == {
+        (1.5, 100),
+        (4, 200),
+    }
+
+
+def test_the_chosen_one_and_the_scenarios_own_are_ringed() -> None:
+    places = {shape.label: place(shape) for shape in drawn().shapes}
+    assert (places["chosen"], places["the scenario's own"]) == ((2, 300), (4, 200))
+
+
+@pytest.mark.parametrize(("largest", "log"), [(500.0, False), (9000.0, True)])
+def test_a_wide_measure_gets_a_log_axis(largest: float, log: bool) -> None:
+    panel = drawn([*MARKS[:2], mark(1, largest, "tree")])
+    assert (panel.x.label, panel.y.label, panel.y.log) == (
+        "lag p99 (s)",
+        "bytes per node (B/s)",
+        log,
+    )
+
+
+def test_without_any_trial_it_says_so() -> None:
+    assert (
+        plot_scatter("Tuning of edge", "", {"": MARKS[4:]}, "x", "y").reason
+        == "Nothing came to both measures."
+    )

@@ -1,0 +1,350 @@
+"""The table of a sweep, and what is made of it: weights, files, pictures, a report."""
+
+from __future__ import annotations
+
+import csv
+import json
+import math
+from collections.abc import Callable
+from pathlib import Path
+
+import numpy as np
+import pytest
+from pyarrow import parquet
+
+from priomon_core.errors import SettingError
+from priomon_results.files import write_columns
+from priomon_results.stats.quantiles import interval_name, median_interval
+from priomon_results.store import Store
+from priomon_results.sweep.plots import plot_heat_map, plot_measure, plot_overview
+from priomon_results.sweep.report import write_sweep_report
+from priomon_results.sweep.store import SweepError
+from priomon_results.sweep.table import (
+    SweepTable,
+    group_estimates,
+    main_measures,
+    point_section,
+    read_runs,
+    read_table,
+    sensitivities,
+    table_columns,
+)
+
+MakeSweep = Callable[..., Path]
+FANOUT, LOSS = "gossip.fanout", "network.loss"
+
+
+def read(path: Path) -> SweepTable:
+    with Store(path, readonly=True) as store:
+        return read_table(store)
+
+
+@pytest.fixture
+def table(make_sweep: MakeSweep) -> SweepTable:
+    """Traffic that rises with the fan-out and falls a little with loss."""
+    return read(
+        make_sweep(
+            {FANOUT: [1, 2, 3], LOSS: [0.0, 0.5]},
+            lambda fanout, loss, seed: 100 * fanout - 10 * loss + seed,
+        )
+    )
+
+
+def test_rows_have_values_units_and_seeds(table: SweepTable) -> None:
+    first = table.rows_of("bytes per node")[0]
+    assert (first.axes, first.unit, first.seeds) == ({FANOUT: 1, LOSS: 0.0}, "B/s", 3)
+    assert (first.low, first.median, first.high) == (101.5, 102.0, 102.5)
+    assert table.rows_of("dissemination to 100 %")[0].median is None
+    assert table.rows_of("cpu: error p99")[0].unit == "%"
+
+
+def test_settings_that_change_together_are_one_dimension(make_sweep: MakeSweep) -> None:
+    bound, other = "metrics.cpu.bound", "metrics.memory.bound"
+    pairs = {(5, 2): 1, (10, 4): 2}
+    path = make_sweep(
+        {bound: [5, 10], other: [2, 4], FANOUT: [1, 2]},
+        lambda bound, fanout, seed: 1.0,
+        change=lambda summary, **values: None,
+    )
+    table = read(path)
+    assert table.dimensions() == [bound, other, FANOUT]
+    together = SweepTable(
+        table.sweep, [row for row in table.rows if (row.axes[bound], row.axes[other]) in pairs]
+    )
+    assert together.dimensions() == [bound, FANOUT]
+
+
+def test_a_setting_with_one_value_is_no_dimension(make_sweep: MakeSweep) -> None:
+    assert read(
+        make_sweep({FANOUT: [1], LOSS: [0.0, 0.1]}, lambda fanout, loss, seed: 1.0)
+    ).dimensions() == [LOSS]
+
+
+def test_points_that_are_alike_are_put_together(table: SweepTable) -> None:
+    over_loss = group_estimates(table.rows_of("bytes per node"), [FANOUT])
+    assert over_loss[(1,)] == pytest.approx((98.25, 99.5, 100.75))
+    assert group_estimates(table.rows_of("bytes per node"), [FANOUT, LOSS])[(1, 0.5)] == (
+        96,
+        97,
+        98,
+    )
+    assert all(
+        math.isinf(value)
+        for value in group_estimates(table.rows_of("dissemination to 100 %"), [FANOUT])[(1,)]
+    )
+
+
+def test_the_setting_that_decides_has_the_weight(table: SweepTable) -> None:
+    by_path = {
+        weight.path: weight for weight in sensitivities(table) if weight.measure == "bytes per node"
+    }
+    assert [*by_path] == [FANOUT, LOSS]
+    assert by_path[FANOUT].share > 0.98
+    assert by_path[LOSS].share < 0.02
+    assert by_path[FANOUT].correlation == pytest.approx(0.956, abs=0.01)
+    assert (by_path[LOSS].correlation or 0) < 0
+    assert not any(weight.measure == "redundancy" for weight in sensitivities(table))
+
+
+def test_texts_weigh_too_but_have_no_direction(make_sweep: MakeSweep) -> None:
+    table = read(
+        make_sweep(
+            {"gossip.strategy": ["a", "b"], LOSS: [0.0, 0.1]},
+            lambda strategy, loss, seed: 1.0 if strategy == "a" else 9,
+        )
+    )
+    (first, *_) = [weight for weight in sensitivities(table) if weight.measure == "bytes per node"]
+    assert (first.path, first.correlation) == ("gossip.strategy", None)
+    assert first.share == pytest.approx(1.0)
+
+
+def test_chance_has_no_weight_where_a_setting_has_many_values(make_sweep: MakeSweep) -> None:
+    noise = [
+        0.31,
+        0.92,
+        0.17,
+        0.55,
+        0.71,
+        0.08,
+        0.99,
+        0.43,
+        0.64,
+        0.26,
+        0.87,
+        0.02,
+        0.48,
+        0.79,
+        0.35,
+        0.6,
+    ]
+    table = read(make_sweep({"n": list(range(16))}, lambda n, seed: 100 + noise[n], seeds=1))
+    (weight,) = [weight for weight in sensitivities(table) if weight.measure == "bytes per node"]
+    assert weight.share < 0.3
+
+
+def test_files_hold_the_whole_table(table: SweepTable, tmp_path: Path) -> None:
+    for form in ("csv", "json", "parquet"):
+        write_columns(table_columns(table), form, str(tmp_path / f"points.{form}"))  # type: ignore[arg-type]
+    rows = list(csv.DictReader((tmp_path / "points.csv").read_text().splitlines()))
+    assert [*rows[0]] == [
+        "point",
+        "role",
+        FANOUT,
+        LOSS,
+        "measure",
+        "unit",
+        "seeds",
+        "low",
+        "median",
+        "high",
+        "ci95_low",
+        "ci95_high",
+    ]
+    assert len(rows) == len(table.rows)
+    assert {row["median"] for row in rows if row["measure"] == "dissemination to 100 %"} == {""}
+    objects = json.loads((tmp_path / "points.json").read_text())
+    assert [row["median"] for row in objects] == [row.median for row in table.rows]
+    assert parquet.read_table(tmp_path / "points.parquet").column(LOSS).to_pylist() == [
+        row.axes[LOSS] for row in table.rows
+    ]
+
+
+def test_a_setting_of_numbers_and_texts_becomes_text(make_sweep: MakeSweep) -> None:
+    table = read(make_sweep({"n": [1, "auto"]}, lambda n, seed: 1.0))
+    assert set(table_columns(table)["n"]) == {"1", "auto"}
+    assert table.levels("n") == [1, "auto"]
+
+
+@pytest.mark.parametrize(
+    ("axes", "panels", "labels"),
+    [
+        ({"a": [1, 2, 3]}, 1, {""}),
+        ({"a": [1, 2, 3], "b": ["x", "y"]}, 1, {"", "b x", "b y"}),
+        ({"a": list(range(7)), "b": list(range(7))}, 1, {""}),
+        ({"a": [1, 2], "b": [1, 2], "c": [1, 2]}, 3, {""}),
+    ],
+)
+def test_the_shape_chooses_the_picture(
+    make_sweep: MakeSweep, axes: dict[str, list[int]], panels: int, labels: set[str]
+) -> None:
+    table = read(
+        make_sweep(
+            axes,
+            lambda seed, **values: (
+                10.0 + sum(len(str(value)) + (value == 2) for value in values.values())
+            ),
+            seeds=2,
+        )
+    )
+    chart = plot_overview(table)
+    assert len(chart.panels) == panels
+    assert {shape.label for shape in chart.panels[0].shapes} == labels
+    assert len(chart.panels[0].notes) == (49 if len(axes["a"]) == 7 else 0)
+
+
+def test_points_are_medians_with_their_range_and_joined_where_that_means_something(
+    table: SweepTable, make_sweep: MakeSweep
+) -> None:
+    chart = plot_measure(table, LOSS, "bytes per node", FANOUT)
+    (panel,) = chart.panels
+    dots = {shape.label: shape.y[:, 0].tolist() for shape in panel.shapes if shape.label}
+    assert dots == {"fanout 1": [102, 97], "fanout 2": [202, 197], "fanout 3": [302, 297]}
+    line, bars, _ = panel.shapes[:3]
+    assert (line.y.tolist(), bars.y.tolist()) == ([102, 97], [[101, 103], [96, 98]])
+    assert chart.caption.endswith("point: median of the seeds, bar: range")
+    assert (panel.x.label, panel.y.label) == (LOSS, "bytes per node (B/s)")
+    found = read(
+        make_sweep(
+            {"gossip.strategy": ["tree", "rumor"]},
+            lambda strategy, seed: len(strategy) + seed,
+            seeds=6,
+        )
+    )
+    (panel,) = plot_overview(found).panels
+    assert [shape.y.tolist() for shape in panel.shapes] == [
+        [[5, 10], [6, 11]],
+        [[7.5, 7.5], [8.5, 8.5]],
+    ]
+
+
+def test_a_heat_map_tells_what_never_came_from_what_was_not_run(make_sweep: MakeSweep) -> None:
+    def late(summary: dict[str, object], fanout: int, loss: float, seed: int) -> str | None:
+        summary["convergence_rounds"] = None if loss else 3.0
+        return "left out" if fanout == 2 and loss else None
+
+    table = read(
+        make_sweep({FANOUT: [1, 2], LOSS: [0.0, 0.5]}, lambda fanout, loss, seed: 1.0, change=late)
+    )
+    (panel,) = plot_heat_map(table, FANOUT, LOSS, ["convergence"]).panels
+    assert sorted(text for _, _, text in panel.notes) == ["3", "3", "never"]
+
+
+def test_settings_of_several_parts_are_told_in_words(make_sweep: MakeSweep) -> None:
+    bursts = '{"kind": "bursts", "lasts": "2 s"}'
+    table = read(make_sweep({LOSS: [0.1, bursts, "[]"]}, lambda loss, seed: 1.0 + (loss == 0.1)))
+    assert [row[0] for row in point_section(table).rows] == ["0.1", "bursts, lasts 2 s", "none"]
+    assert [*(plot_overview(table).panels[0].x.names or {}).values()] == [
+        "0.1",
+        "bursts, lasts 2 s",
+        "none",
+    ]
+
+
+def test_many_settings_are_shown_one_by_one(make_sweep: MakeSweep) -> None:
+    table = read(
+        make_sweep(
+            {"a": [1, 2], "b": [1, 2], "c": [1, 2]}, lambda a, b, c, seed: 100 * a + 10 * b + c
+        )
+    )
+    chart = plot_overview(table)
+    assert chart.panels[1].shapes[0].y.tolist() == [161.5, 171.5]
+    assert chart.caption.endswith("point: median of points with this value, bar: their quartiles")
+
+
+def test_bounds_that_vary_are_judged_by_the_metric(make_sweep: MakeSweep) -> None:
+    def errors(summary: dict[str, dict[str, dict[str, float]]], bound: int, seed: int) -> None:
+        summary["error"]["cpu"]["p99"] = bound
+
+    table = read(
+        make_sweep({"metrics.cpu.bound": [5, 10]}, lambda bound, seed: 100.0 / bound, change=errors)
+    )
+    assert main_measures(table) == ["bytes per node", "cpu: error p99"]
+
+
+def test_what_the_sweep_does_not_have_is_named(table: SweepTable) -> None:
+    with pytest.raises(
+        SweepError,
+        match=r"nodes: the sweep does not vary this setting; it varies gossip\.fanout, network\.loss",
+    ):
+        plot_measure(table, "nodes", "lag p99")
+    with pytest.raises(
+        SettingError,
+        match=r"unknown measure 'lag p98'; did you mean lag p99.* expected one of age p50",
+    ):
+        plot_measure(table, FANOUT, "lag p98")
+
+
+@pytest.mark.parametrize(
+    ("text", "name"),
+    [
+        ("lag_p99", "lag p99"),
+        ("Lag P99", "lag p99"),
+        ("bytes", "bytes per node"),
+        ("lower bound", "every update once"),
+    ],
+)
+def test_measures_are_found_by_their_identifiers_and_former_names(
+    table: SweepTable, text: str, name: str
+) -> None:
+    assert plot_measure(table, FANOUT, text).panels[0].y.label.startswith(name)
+
+
+def test_the_report_holds_points_weights_and_failures(
+    make_sweep: MakeSweep, tmp_path: Path
+) -> None:
+    def fail(summary: object, fanout: int, seed: int) -> str | None:
+        return "crashed <here>" if (fanout, seed) == (3, 2) else None
+
+    path = make_sweep({FANOUT: [1, 2, 3]}, lambda fanout, seed: 100.0 * fanout + seed, change=fail)
+    with Store(path, readonly=True) as store:
+        table = read_table(store)
+        write_sweep_report(store, table, tmp_path / "sweep.html", "repeat me")
+    assert {picture.name for picture in (tmp_path / "plots").iterdir()} == {
+        "sweep.svg",
+        "sweep.png",
+    }
+    html = (tmp_path / "sweep.html").read_text()
+    assert "3 points, each with 3 seeds. 1 run failed; the reasons are below." in html
+    assert "100 % of the variation of bytes per node is due to gossip.fanout." in html
+    assert "102 [101 103]" in html and "Points: medians of 3 seeds [range]" in html
+    assert "crashed &lt;here&gt;" in html
+    assert "<figure><svg" in html
+    assert "repeat me" in html
+
+
+def test_a_sweep_without_results_draws_a_reason(make_sweep: MakeSweep) -> None:
+    table = read(
+        make_sweep({"a": [1, 2]}, lambda a, seed: 1.0, change=lambda summary, a, seed: "all fail")
+    )
+    assert plot_overview(table).reason == "No measure varies between complete points."
+
+
+def test_each_seed_has_a_row_with_all_measures(make_sweep: MakeSweep) -> None:
+    with Store(
+        make_sweep({FANOUT: [1, 2]}, lambda fanout, seed: 100.0 * fanout + seed), readonly=True
+    ) as store:
+        runs = read_runs(store)
+    assert (runs["point"], runs["seed"]) == ([1, 1, 1, 2, 2, 2], [1, 2, 3, 1, 2, 3])
+    assert runs[FANOUT] == [1, 1, 1, 2, 2, 2]
+    assert runs["bytes per node"] == [101, 102, 103, 201, 202, 203]
+
+
+def test_the_interval_of_a_median_needs_six_seeds_and_holds_in_95_of_100_cases() -> None:
+    assert median_interval([2, 1, 5, 4, 3]) == (1, 5)
+    assert [interval_name(count) for count in (5, 6)] == ["range", "95 % interval"]
+    assert median_interval([6, 1, 5, None, 3, 2]) == (1, math.inf)
+    random = np.random.default_rng(1)
+    for count in (6, 10, 25):
+        found = [median_interval(random.exponential(1 / math.log(2), count)) for _ in range(2_000)]
+        inside = [low <= 1 <= high for low, high in found]
+        assert sum(inside) / 2_000 >= 0.945

@@ -1,0 +1,108 @@
+"""What an installation may lack for simulations is told with the command that adds it."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+from priomon_sim import compiling
+from priomon_sim.cli import install
+
+PIP = f"{shlex.quote(sys.executable)} -m pip install"
+
+
+@pytest.mark.parametrize(
+    ("source", "command"),
+    [
+        (
+            {"url": "https://git.example/priomon", "vcs_info": {"vcs": "git"}},
+            f"{PIP} 'priomon[sim] @ git+https://git.example/priomon'",
+        ),
+        (
+            {"url": "file://HERE/a%20b.whl", "archive_info": {}},
+            f"{PIP} 'priomon[sim] @ file://HERE/a%20b.whl'",
+        ),
+        ({"url": "file://HERE", "dir_info": {"editable": True}}, f"{PIP} --editable 'HERE[sim]'"),
+        (
+            {"url": "file://HERE/gone.whl", "archive_info": {}},
+            "in a clone of PrioMon: pip install '.[sim]'",
+        ),
+        (None, "in a clone of PrioMon: pip install '.[sim]'"),
+    ],
+)
+def test_missing_libraries_are_told_with_the_command_that_installs_them(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, source: Any, command: str
+) -> None:
+    (tmp_path / "a b.whl").touch()
+    text = json.dumps(source).replace("HERE", str(tmp_path)) if source else None
+    monkeypatch.setattr(
+        install, "distribution", lambda name: SimpleNamespace(read_text=lambda file: text)
+    )
+    lacking = install.SimulatorGroup(
+        commands={
+            "run": install.click.Command("run", callback=lambda: __import__("no_such_library"))
+        }
+    )
+    told = CliRunner().invoke(lacking, ["run"])
+    assert told.exit_code == 1
+    assert (
+        told.output
+        == f"Error: no_such_library is not installed; simulations need it: {command}\n".replace(
+            "HERE", str(tmp_path)
+        )
+    )
+
+
+def test_installed_packages_are_compiled_in_place_and_an_upgrade_removes_that(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    package, record = tmp_path / "priomon_tiny", tmp_path / "RECORD"
+    package.mkdir()
+    (package / "__init__.py").touch()
+    (package / "twice.py").write_text("def twice(number):\n    return 2 * number\n")
+    (package / "twice.pxd").write_text("cpdef long twice(long number)\n")
+    record.write_text("priomon_tiny/twice.py,,\n")
+    installed = SimpleNamespace(files=[SimpleNamespace(name="RECORD", locate=lambda: record)])
+    monkeypatch.setattr(compiling, "distribution", lambda name: installed)
+    assert compiling.compile_in_place(tmp_path) == 1
+    (built,) = package.glob("*.so")
+    assert record.read_text() == f"priomon_tiny/twice.py,,\npriomon_tiny/{built.name},,\n"
+    script = "from priomon_tiny import twice; print(twice.__file__, twice.twice(21))"
+    told = subprocess.run(
+        [sys.executable, "-c", script], cwd=tmp_path, capture_output=True, text=True, check=True
+    )
+    assert told.stdout == f"{built} 42\n"
+
+
+def test_advice_under_uv_tool_keeps_the_extras_and_the_revision(tmp_path, monkeypatch):
+    source = {
+        "url": "https://git.example/priomon",
+        "vcs_info": {"vcs": "git", "commit_id": "abc123"},
+    }
+    monkeypatch.setattr(
+        install,
+        "distribution",
+        lambda name: SimpleNamespace(read_text=lambda file: json.dumps(source)),
+    )
+    monkeypatch.setattr(install, "PathFinder", SimpleNamespace(find_spec=lambda name: None))
+    monkeypatch.setattr(sys, "prefix", str(tmp_path))
+    assert (
+        f"uv pip install --python {shlex.quote(sys.executable)} 'priomon[sim] @"
+        in CliRunner().invoke(install.compile_).output
+    )
+    (tmp_path / "uv-receipt.toml").write_text(
+        '[tool]\nrequirements = [{ name = "priomon", extras = ["apprise"] }]\n'
+    )
+    advice = "uv tool install 'priomon[apprise,sim] @ git+https://git.example/priomon@abc123'"
+    assert (
+        CliRunner().invoke(install.compile_).output
+        == f"Error: Cython is not installed; compiling needs it: {advice}\n"
+    )

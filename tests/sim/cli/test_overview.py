@@ -1,0 +1,153 @@
+"""The short summary that a run prints, and the measures behind it."""
+
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+import priomon_sim as sim
+from priomon_results.overview import sentences
+from priomon_results.store import Store
+from priomon_sim.cli.main import main
+from priomon_sim.sweeps import goals
+
+SMALL = (
+    "nodes: 20\nduration: 20 s\ndetection: {detector: swim}\nworkload: {kind: synthetic}\n"
+    "network: {loss: 20%, latency: 30 ms}\n"
+)
+BUDGET = """
+nodes: 8
+duration: 40 min
+start: known
+data: 10 MB/month
+metrics:
+  cpu: {enabled: false}
+  network: {enabled: false}
+  memory: {bound: 1, priority: critical, silence: 1 h}
+  storage: {bound: 1, priority: low, silence: 1 h}
+workload:
+  kind: synthetic
+  memory: {model: random-walk, deviation: 0.03}
+  storage: {model: random-walk, deviation: 0.03}
+measure: {every: 61 s, after: 5 min}
+"""
+
+
+def run(folder, text, *options, command="run"):
+    (folder / "it.yaml").write_text(text)
+    done = CliRunner().invoke(main, [command, str(folder / "it.yaml"), "-o", str(folder), *options])
+    assert done.exit_code == 0, done.output
+    return done.stdout
+
+
+def test_a_run_prints_conditions_saving_and_accuracy_in_few_lines(tmp_path):
+    screen = run(tmp_path, SMALL)
+    text = " ".join(screen.split())
+    assert text.startswith(
+        "20 nodes gossiped for 20 s with the tree strategy, 20% packet loss and 30 ms of latency"
+    )
+    for part in (
+        "Convergence time",
+        "Delivery rate",
+        "Lag",
+        "Latency, high",
+        "Bandwidth saving",
+        "from the encoding",
+        "Accuracy",
+    ):
+        assert part in text
+    assert "Crashes" not in text and " - " not in text
+    assert len(screen.splitlines()) < 28
+    html = (tmp_path / "report.html").read_text()
+    order = [
+        html.index(part)
+        for part in (
+            "Delivery rate",
+            'id="convergence"',
+            'id="delivery"',
+            'id="saving"',
+            "All measures",
+        )
+    ]
+    assert order == sorted(order)
+
+
+def test_details_prints_all_rows(tmp_path):
+    screen = run(tmp_path, SMALL, "--details")
+    for row in (
+        "bytes in the start",
+        "redundancy",
+        "99 % hold it dead",
+        "cpu: published",
+        "wall time",
+        "low latency",
+    ):
+        assert row in screen
+
+
+def test_critical_updates_are_shown_to_overtake_low_ones_under_a_budget(tmp_path):
+    assert "Latency, critical" in run(tmp_path, BUDGET)
+    assert "critical" in (tmp_path / "plots/priorities.svg").read_text()
+    known = goals.available_measures(sim.load(tmp_path / "it.yaml"))
+    with Store(tmp_path / "it.db", readonly=True) as store:
+        summary = store.run().summary
+    assert 10 * known["critical_latency_p50"].read(summary) < known["low_latency_p50"].read(summary)
+
+
+@pytest.mark.parametrize(("rate", "fits"), [(1.0, True), (0.4, False)])
+def test_a_saturated_line_is_reported_with_the_backlog(tmp_path, rate, fits):
+    run(
+        tmp_path,
+        SMALL,
+        "--set",
+        "metrics.memory.priority=critical",
+        "--set",
+        "network.bandwidth=1 Mbit/s",
+        "--quiet",
+    )
+    with Store(tmp_path / "it.db", readonly=True) as store:
+        stored = store.run()
+    assert "bottleneck" not in " ".join(sentences(stored))
+    stored.summary["bottleneck"] |= {"saturated": True, "utilization": 0.9}
+    stored.summary["delivery"]["by_priority"]["critical"] |= {"count": 5, "rate": rate, "p50": 0.5}
+    stored.summary["delivery"]["by_priority"]["low"] |= {"count": 5, "p50": None, "longest": 40.0}
+    text = " ".join(sentences(stored))
+    assert "Bandwidth was the bottleneck: the 1 Mbit/s" in text
+    assert "Low-priority values were over 40 s behind" in text
+    assert ("Even critical updates did not fit: only 40%" in text) is not fits
+
+
+@pytest.mark.verify
+def test_the_priorities_scenario_shows_critical_updates_ahead_on_a_saturated_line():
+    result = sim.run(Path(__file__).parents[2] / "scenarios/priorities.yaml", quiet=True)
+    latencies = result.delivery["by_priority"]
+    assert 1.5 * latencies["critical"]["p50"] < latencies["low"]["p50"]
+    assert "Bandwidth was the bottleneck" in repr(result)
+
+
+def test_maximum_lag_includes_origins_that_are_not_followed():
+    result = sim.run(
+        nodes=40,
+        duration="20 s",
+        network={"loss": "30%"},
+        measure={"after": "0 s", "spread_origins": 1},
+        quiet=True,
+    )
+    assert result.lag_seconds["max"] >= max(result.table("sample")["lag_max"])
+
+
+def test_delivery_rate_depends_on_the_deadline(tmp_path):
+    summaries = [
+        json.loads(run(tmp_path, SMALL, "--json", "--set", f"measure.deadline={limit}"))
+        for limit in ("10 ms", "15 s")
+    ]
+    # Every link takes 30 ms.
+    assert [summary["delivery"]["rate"] for summary in summaries] == [0, 1]
+
+
+def test_sweeps_show_shares_in_percent_and_latency_by_priority(tmp_path):
+    grid = "sweep: {seeds: 1, grid: {network.loss: [0%, 20%], metrics.cpu.priority: [critical]}}\n"
+    screen = run(tmp_path, SMALL + grid, "--on", "serial", command="sweep")
+    assert "│ 20% " in screen
+    assert "critical latency p50" in (tmp_path / "plots/sweep.svg").read_text()

@@ -1,0 +1,96 @@
+"""Nodes behind routers: what gets through, and what a cluster of them knows."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from priomon_core.config import SECOND
+from priomon_core.liveness import Died
+from priomon_core.messages import DETOUR_BYTES
+from priomon_sim.network.latency import CONSTANT
+from priomon_sim.network.links import NAT_TIMEOUT_NS, LinkModel, Links
+from priomon_sim.runner.build import build_simulation
+from priomon_sim.scenario.document import Scenario, load
+from priomon_sim.scenario.errors import ScenarioError
+
+SERVER, EAST, EAST_TOO, WEST = range(4)
+
+
+def test_a_router_lets_answers_in_for_a_while_and_nothing_else() -> None:
+    links = Links(4, 1, LinkModel((CONSTANT, 1)), homes=[0, 1, 1, 2])
+
+    def arrives(source: int, target: int, now: int) -> bool:
+        return links.arrivals(source, target, 100, now) != ()
+
+    assert arrives(EAST, EAST_TOO, 0)
+    assert not arrives(SERVER, EAST, 0)
+    assert not arrives(EAST, WEST, 0)
+    assert not arrives(WEST, EAST, 0)  # a call that went nowhere opened no hole
+    assert arrives(EAST, SERVER, 1)
+    assert arrives(SERVER, EAST, NAT_TIMEOUT_NS)
+    assert not arrives(SERVER, EAST_TOO, NAT_TIMEOUT_NS)
+    assert not arrives(SERVER, EAST, NAT_TIMEOUT_NS + 1)
+    assert links.lost["unreachable"] == 5
+
+
+def test_offices_know_each_other_and_nobody_is_taken_for_dead_when_a_relay_dies() -> None:
+    scenario = load(Path("scenarios/offices.yaml"))
+    driver = build_simulation(scenario).driver
+    driver.clock.run_to(30 * SECOND)
+    assert (driver.versions[driver.slots][:, driver.slots] > 0).all()
+    driver.clock.run_to(scenario.duration)
+    died = {
+        event.name for _, _, event in driver.take_membership_events() if isinstance(event, Died)
+    }
+    assert died == {"node18"}
+    known, newest = driver.versions[driver.slots][:, driver.slots], driver.publications.newest
+    assert (known >= [max(1, newest[slot] - 5) for slot in driver.slots]).all()
+
+
+@pytest.mark.parametrize("older", ["1", "50 %", "3 of node18, node19, node2*"])
+def test_relays_are_those_that_know_of_relays(older: str) -> None:
+    """Nodes of format 1 pass nothing on, and reach nobody who can only call out.
+
+    Others tell them that these live.
+    """
+    scenario = load(
+        Path("scenarios/offices.yaml"), [("nodes", "24"), ("faults", "[]"), ("older", older)]
+    )
+    world = build_simulation(scenario)
+    driver, older_ones = world.driver, world.plan.legacy_nodes
+    driver.clock.run_to(scenario.duration)
+    assert older_ones and not any(
+        world.plan.nat_groups[node] for node in older_ones if world.plan.nat_groups
+    )
+    assert (driver.versions[driver.slots][:, driver.slots] > 0).all()
+    assert [
+        event for _, _, event in driver.take_membership_events() if isinstance(event, Died)
+    ] == []
+
+
+def test_a_detour_costs_both_ways_and_a_few_bytes(scenario: Callable[..., Scenario]) -> None:
+    driver = build_simulation(
+        scenario("nodes=3", 'network.routers=["node0", "node1"]', "detection.detector=swim")
+    ).driver
+    names = driver.generations.names
+    east, west, server = (names.index(f"node{i}") for i in range(3))
+    driver.clock.run_to(5 * SECOND)
+    before, received = driver.traffic.bytes_sent, driver.traffic.bytes_received
+    watch = driver.nodes[east].detection
+    assert watch is not None
+    watch.ping(driver.nodes[west].replica.key)
+    driver.flush(east)
+    ping = driver.traffic.bytes_sent[east] - before[east]
+    driver.clock.run_to(driver.now + 3_000_000)  # before anybody says anything else
+    assert driver.traffic.bytes_sent[server] - before[server] >= ping
+    assert driver.traffic.bytes_received[west] - received[west] >= ping == 28 + 7 + DETOUR_BYTES
+
+
+def test_names_that_nobody_has_are_told(scenario: Callable[..., Scenario]) -> None:
+    with pytest.raises(ScenarioError, match=r"older.*nobody"):
+        scenario("older=nobody")
+    with pytest.raises(ScenarioError, match=r"network\.routers.*nobody"):
+        scenario('network.routers=["nobody"]')

@@ -1,0 +1,106 @@
+"""Whole clusters on slow lines: nobody is declared dead, the queues empty, and critical updates go
+first.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+import priomon_sim as sim
+from priomon_core.config import SECOND
+from priomon_sim.invariants.fuzz import parse_scenario
+from priomon_sim.runner.build import build_simulation
+
+AGENTS = {"gossip": {"sealed": True}, "detection": {"detector": "swim"}}
+SLOW = {"bandwidth": "4 kbit/s", "queue": "4 kB"}
+
+
+def cluster(**settings):
+    return build_simulation(
+        parse_scenario({"duration": "10 min", "start": "known", **AGENTS, **settings})
+    ).driver
+
+
+def deaths(driver):
+    return [event for _, _, event in driver.noticed() if type(event).__name__ == "Died"]
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize("strategy", ["tree", "scuttlebutt"])
+def test_cold_start_on_slow_lines_settles(strategy):
+    network = {"latency": "20 ms", "bandwidth": "8 kbit/s", "queue": "4 kB"}
+    driver = cluster(
+        nodes=30, start="cold", network=network, gossip={"sealed": True, "strategy": strategy}
+    )
+    driver.clock.run_to(90 * SECOND)
+    dropped, sent = driver.links.lost["queue"], driver.links.sent
+    driver.clock.run_to(120 * SECOND)
+    assert not deaths(driver)
+    assert {node.replica.roster_size for node in driver.nodes} == {30}
+    assert driver.links.lost["queue"] - dropped < 0.05 * (driver.links.sent - sent)
+
+
+def test_slow_nodes_become_leaves_and_are_known_to_be_slow():
+    names = ["node00", "node17"]  # the first has the smallest key, so it would be the root
+    links = [{"from": a, "to": b, **SLOW} for name in names for a, b in ((name, "*"), ("*", name))]
+    driver = cluster(nodes=40, network={"latency": "20 ms", "links": links})
+    driver.clock.run_to(100 * SECOND)
+    slow = [driver.nodes[driver.lives.names.index(name)] for name in names]
+    assert not deaths(driver)
+    assert [len(node.strategy.links) for node in slow] == [1, 1]
+    assert [node for node in driver.nodes if node.congestion.rate] == sorted(
+        slow, key=driver.nodes.index
+    )
+    informed = [
+        node
+        for node in driver.nodes
+        if node.congestion.slow_lines(driver.now).keys() == {each.replica.key for each in slow}
+    ]
+    assert len(informed) >= 38
+
+
+def test_random_loss_limits_nobody():
+    driver = cluster(
+        nodes=30,
+        network={"latency": {"kind": "uniform", "low": "10 ms", "high": "100 ms"}, "loss": "20 %"},
+    )
+    for second in range(1, 40):
+        driver.clock.run_to(second * SECOND)
+        assert not any(node.congestion.rate for node in driver.nodes)
+
+
+@pytest.mark.verify
+def test_limits_end_after_an_overload():
+    fault = {"kind": "degrade", "at": "10 s", "lasts": "40 s", "nodes": "all", "conditions": SLOW}
+    driver = cluster(nodes=20, network={"latency": "20 ms"}, faults=[fault])
+    driver.clock.run_to(45 * SECOND)
+    assert any(node.congestion.rate for node in driver.nodes)
+    driver.clock.run_to(400 * SECOND)
+    assert not deaths(driver)
+    assert not any(node.congestion.rate for node in driver.nodes)
+
+
+@pytest.mark.verify
+def test_critical_updates_overtake_low_ones():
+    run = sim.run(
+        nodes=60,
+        duration="100 s",
+        start="known",
+        network={"latency": "20 ms", "bandwidth": "8 kbit/s", "queue": "4 kB"},
+        metrics={
+            "cpu": {"enabled": False},
+            "network": {"enabled": False},
+            "memory": {"bound": 1, "priority": "critical", "silence": "5 min"},
+            "storage": {"bound": 1, "priority": "low"},
+        },
+        workload={
+            "kind": "synthetic",
+            "memory": {"model": "random-walk", "deviation": 0.15},
+            "storage": {"model": "random-walk", "deviation": 3},
+        },
+        measure={"after": "50 s"},
+        quiet=True,
+        **AGENTS,
+    )
+    times = run.dissemination_seconds_by_class
+    assert 1.5 * times["critical"]["t50"] < times["low"]["t50"]

@@ -1,0 +1,131 @@
+"""A recording says what happened in a run, and makes no difference to it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from priomon_results.recording import UNKNOWN, unpack
+from priomon_results.store import Store
+from priomon_sim.faults.actions import (
+    CutLinks,
+    HealLinks,
+    PauseNode,
+    ResumeNode,
+    StartNode,
+    StopNode,
+)
+from priomon_sim.runner.build import build_simulation
+from priomon_sim.runner.experiment import execute, record_replay
+from priomon_sim.runner.replay import ReplayRecorder, replay_faults
+from priomon_sim.scenario.document import Scenario
+
+Make = Callable[..., Scenario]
+
+
+def ignore(now: int) -> None:
+    pass
+
+
+@pytest.mark.parametrize("strategy", ["tree", "rumor", "scuttlebutt"])
+def test_everything_was_told_by_somebody_who_knew_it(scenario: Make, strategy: str) -> None:
+    chosen = scenario(f"gossip.strategy={strategy}", "network.loss=10 %")
+    document, columns = unpack(record_replay(chosen, ignore))
+    world = build_simulation(chosen)
+    world.driver.clock.run_to(chosen.duration)
+    start = 0
+    for track in document["tracks"]:
+        rows = columns["learned"][:, start : start + track["learned"]].T.tolist()
+        start += track["learned"]
+        held = {track["node"]: track["published"]}
+        for _, observer, source, version in rows:
+            assert source != UNKNOWN
+            assert held[source] >= version
+            held[observer] = version
+        slot = track["node"]
+        assert [held.get(node, 0) for node in range(chosen.nodes)] == world.driver.versions[
+            :, slot
+        ].tolist()
+
+
+def test_a_run_is_the_same_with_a_witness(scenario: Make, tmp_path: Path) -> None:
+    chosen = scenario(
+        "detection.detector=swim", "faults=[{kind: crash, at: 2 s, nodes: 2, back_after: 1 s}]"
+    )
+    with Store(tmp_path / "runs.db") as store:
+        number, alone = execute(chosen, store, ignore)
+        assert store.recording(number) is None
+        again, watched = execute(chosen, store, ignore, witness=ReplayRecorder())
+        assert store.recording(again) is not None
+    changing = {"wall_seconds", "events"}  # looking is an event
+    assert {name: value for name, value in alone.items() if name not in changing} == {
+        name: value for name, value in watched.items() if name not in changing
+    }
+
+
+def test_a_node_that_restarts_has_forgotten_everything(scenario: Make) -> None:
+    document, columns = unpack(
+        record_replay(
+            scenario(
+                "start=known", "faults=[{kind: crash, at: 2 s, nodes: node3, back_after: 1 s}]"
+            ),
+            ignore,
+        )
+    )
+    node = document["names"].index("node3")
+    times, observers, _, versions = columns["learned"]
+    forgot = times[(observers == node) & (versions == 0)] * document["tick"]
+    assert len(forgot)
+    assert ((forgot >= 3) & (forgot <= 3.5)).all()
+
+
+def test_those_who_notice_a_crash_are_recorded(scenario: Make) -> None:
+    chosen = scenario(
+        "duration=20 s",
+        "start=known",
+        "detection.detector=swim",
+        "faults=[{kind: crash, at: 2 s, nodes: node5}]",
+    )
+    document, columns = unpack(record_replay(chosen, ignore))
+    node = document["names"].index("node5")
+    assert columns["doubted"][-1].tolist() == [7 if other == node else 0 for other in range(8)]
+    assert sorted(columns["verdicts"][1].tolist()) == [other for other in range(8) if other != node]
+
+
+def test_what_is_published_is_recorded_with_its_levels(scenario: Make) -> None:
+    chosen = scenario()
+    document, columns = unpack(record_replay(chosen, ignore))
+    world = build_simulation(chosen)
+    world.driver.clock.run_to(chosen.duration)
+    ledger = world.driver.publications
+    expected = np.concatenate(
+        [ledger.levels[track["node"], 1 : track["published"] + 1] for track in document["tracks"]]
+    )
+    assert columns["levels"].tolist() == expected.tolist()
+    assert [track["published"] for track in document["tracks"]] == ledger.newest.tolist()
+
+
+def test_troubles_have_a_beginning_and_an_end() -> None:
+    some, others = frozenset({1}), frozenset({0, 2})
+    actions = [
+        (1_000_000_000, CutLinks(1, some, others)),
+        (1_000_000_000, CutLinks(2, others, some)),
+        (2_000_000_000, PauseNode(0)),
+        (3_000_000_000, StopNode(0)),
+        (4_000_000_000, HealLinks(1)),
+        (4_000_000_000, HealLinks(2)),
+        (5_000_000_000, StartNode(0, 2)),
+        (6_000_000_000, CutLinks(3, others, some)),
+        (7_000_000_000, PauseNode(2, "starve")),
+        (9_000_000_000, ResumeNode(2)),
+    ]
+    assert replay_faults(actions, 8_000_000_000, 3) == [
+        {"kind": "partition", "from": 1.0, "until": 4.0, "nodes": [1], "apart": True},
+        {"kind": "pause", "from": 2.0, "until": 3.0, "nodes": [0]},
+        {"kind": "crash", "from": 3.0, "until": 5.0, "nodes": [0]},
+        {"kind": "partition", "from": 6.0, "until": None, "nodes": [1], "apart": False},
+        {"kind": "starve", "from": 7.0, "until": None, "nodes": [2]},
+    ]

@@ -1,0 +1,104 @@
+"""Recordings as Grafana and sadf export them are read correctly, or refused with the cause."""
+
+import pytest
+
+import priomon_sim as sim
+from priomon_sim.engine import workload
+from priomon_sim.runner.build import plan_cluster
+from priomon_sim.scenario.trace import TraceError, read_trace
+
+SADF = "# hostname;interval;timestamp;CPU;%user;%system;%idle\n" + "".join(
+    f"web;600;2026-03-04 08:{minute}:00 UTC;-1;20.00;5.00;75.00\n" for minute in (10, 20, 30)
+)
+
+
+def grafana(names, row):
+    return f"Time,{names}\n" + "".join(
+        f"2026-03-04 10:00:{second:02},{row}\n" for second in (0, 15, 30)
+    )
+
+
+def read(tmp_path, metric, text):
+    (tmp_path / "export.csv").write_text(text)
+    return read_trace(tmp_path / "export.csv", {metric: None}, time="time_s", gaps="hold")
+
+
+@pytest.mark.parametrize(
+    ("metric", "text", "value", "note"),
+    [
+        (
+            "network",
+            grafana("Received,Sent", "25.6 kB/s,15.4 kB/s"),
+            41_000,
+            "network = (received + sent)",
+        ),
+        (
+            "memory",
+            grafana("Total,Used,Cache + Buffer,Free", "8 GiB,2 GiB,5.5 GiB,512 MiB"),
+            25,
+            "memory = 100 x used / total",
+        ),
+        (
+            "cpu",
+            grafana("Busy System,Busy User,Busy Iowait,Idle", "3%,23%,1%,73%"),
+            26,
+            "cpu = (busy_system + busy_user)",
+        ),
+        (
+            "cpu",
+            "web;-1;2026-03-04 08:00:00 UTC;LINUX-RESTART\t(2 CPU)\n" + SADF,
+            25,
+            "cpu = (user + system)",
+        ),
+        ("cpu", SADF.replace("UTC", "CET"), 25, "cpu = (user + system)"),
+        (
+            "cpu",
+            "Time,cpu\n10/03/2026,\n11/03/2026,7\n12/03/2026,7\n13/03/2026,7\n",
+            7,
+            "were skipped: 1",
+        ),
+    ],
+    ids=["unit in cells", "total", "cpu modes", "boot", "local zone", "empty start and day first"],
+)
+def test_export_gives_the_right_value_and_names_its_columns(tmp_path, metric, text, value, note):
+    trace = read(tmp_path, metric, text)
+    (series,) = trace.series
+    assert series.ravel().tolist() == pytest.approx([value] * 3)
+    assert note in "; ".join(trace.notes)
+
+
+@pytest.mark.parametrize(
+    ("metric", "text", "cause"),
+    [
+        ("memory", grafana("Used", "1.04 GiB"), "not a percentage"),
+        ("cpu", grafana("Work,Idle", "26%,74%"), "cannot tell which columns"),
+        ("cpu", SADF.replace("%idle", "%idle[...]"), "without -h"),
+        ("cpu", SADF.partition("\n")[0], "no samples"),
+    ],
+    ids=["bytes", "unknown parts", "one line", "empty"],
+)
+def test_export_that_cannot_be_read_is_refused_with_the_cause(tmp_path, metric, text, cause):
+    with pytest.raises(TraceError, match=cause):
+        read(tmp_path, metric, text)
+
+
+def test_only_the_start_of_a_large_recording_is_read_unless_asked(tmp_path, monkeypatch):
+    monkeypatch.setattr(workload, "LARGE_FILE_BYTES", 10)
+    monkeypatch.setattr(workload, "LARGE_FILE_MAX_LINES", 3)
+    path = tmp_path / "large.csv"
+    path.write_text(
+        "time,cpu,memory,network,storage\n"
+        + "".join(f"{second},{second},5,5,5\n" for second in range(9))
+    )
+    start, whole = (
+        plan_cluster(
+            sim.load(
+                nodes=2,
+                duration="8 s",
+                workload={"kind": "trace", "path": path, "whole_file": choice},
+            )
+        )
+        for choice in (False, True)
+    )
+    assert (start.series[0][:, 0].max(), whole.series[0][:, 0].max()) == (1, 8)
+    assert "first 3 lines" in start.notes[0]

@@ -1,0 +1,95 @@
+"""Tests of the note that explains why a sweep does not resume."""
+
+from dataclasses import replace
+
+import pytest
+
+from priomon_results.store import Store
+from priomon_sim.runner.pools import make_pool
+from priomon_sim.sweeps.plan import load_plan
+from priomon_sim.sweeps.resume import explain_restart
+from priomon_sim.sweeps.run import run_sweep, store_plan
+
+SETTINGS = [("duration", "2 s"), ("sweep", "{seeds: 1, grid: {gossip.fanout: [1]}}")]
+
+
+@pytest.fixture
+def store(tmp_path):
+    with Store(tmp_path / "sweep.db") as opened:
+        yield opened
+
+
+def run(planned, store):
+    run_sweep(
+        store_plan(planned, store), store, make_pool(planned.base, "serial", 1), lambda counts: None
+    )
+
+
+def test_new_sweep_needs_no_explanation(small, store):
+    assert explain_restart(load_plan(small, SETTINGS), store) is None
+
+
+def test_sweep_without_results_needs_no_explanation(small, store):
+    store_plan(load_plan(small, SETTINGS), store)
+    assert explain_restart(load_plan(small, [*SETTINGS, ("nodes", "9")]), store) is None
+
+
+def test_sweep_with_new_values_resumes(small, store):
+    run(load_plan(small, SETTINGS), store)
+    assert (
+        explain_restart(
+            load_plan(small, [*SETTINGS, ("sweep.grid", "{gossip.fanout: [1, 2]}")]), store
+        )
+        is None
+    )
+
+
+def test_sweep_that_is_not_the_latest_resumes(small, store):
+    run(load_plan(small, SETTINGS), store)
+    run(load_plan(small, [*SETTINGS, ("nodes", "9")]), store)
+    assert explain_restart(load_plan(small, SETTINGS), store) is None
+
+
+@pytest.mark.parametrize(
+    ("changes", "reason"),
+    [
+        ([("gossip.period", "2 s"), ("seed", "5")], "the scenario has changed (gossip.period)"),
+        ([("sweep.grid", "{nodes: [4]}")], "the sweep now varies nodes instead of gossip.fanout"),
+        ([("filter", "none"), ("nodes", "9")], "metrics.network.filter, and 1 more)"),
+    ],
+)
+def test_restart_names_the_changed_settings(small, store, changes, reason):
+    run(load_plan(small, SETTINGS), store)
+    note = explain_restart(load_plan(small, [*SETTINGS, *changes]), store)
+    assert f"{reason}. The earlier results stay in {store.path} as sweep 1." in note
+
+
+def test_restart_names_both_code_versions(small, store):
+    planned = load_plan(small, SETTINGS)
+    run(planned, store)
+    upgraded = replace(planned, base=replace(planned.base, code_version="9.0"))
+    assert f"PrioMon has changed from {planned.base.code_version} to 9.0" in explain_restart(
+        upgraded, store
+    )
+
+
+@pytest.mark.parametrize(
+    ("setting", "reason"),
+    [
+        (
+            ("workload", "{kind: trace, path: a.csv}"),
+            "a file or a custom class that the scenario uses has changed",
+        ),
+        (
+            ("sweep.grid", "{workload: [{kind: trace, path: a.csv}]}"),
+            "repeating the runs that use a.csv",
+        ),
+    ],
+)
+def test_restart_reports_a_changed_file(small, store, record, setting, reason):
+    record("a.csv", 1)
+    planned = load_plan(small, [*SETTINGS, setting])
+    run(planned, store)
+    assert explain_restart(planned, store) is None
+    record("a.csv", 20)
+    assert reason in explain_restart(planned, store)

@@ -1,0 +1,278 @@
+"""The simulator from Python, as people use it in notebooks and scripts."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from textwrap import dedent
+from typing import Any
+
+import numpy as np
+import pytest
+import sqlite_utils
+
+import priomon_sim as sim
+from priomon_core.errors import PriomonError, SettingError
+from priomon_core.messages import Digest
+from priomon_core.strategy import Peer
+from priomon_results import files
+from priomon_results.store import Store, StoreError
+from priomon_sim import api, protocol
+from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
+from priomon_sim.sweeps import worker as sweep_task
+from tests.until import PATIENCE
+
+SMALL = {"nodes": 8, "duration": "6 s"}
+EXAMPLE = dedent("".join(re.findall(r"^(?: {4}.*)?\n", protocol.__doc__ or "", re.MULTILINE)))
+PROTOCOL = f"""
+import priomon_sim as sim
+{EXAMPLE}
+print(run.strategy, run.coverage_final, run.convergence_rounds)
+print(run)
+"""
+
+
+def test_a_run_of_settings_alone() -> None:
+    run = sim.run(**SMALL, gossip={"fanout": 2}, quiet=True)
+    assert (run.nodes, run.coverage_final, run.summary["virtual_seconds"]) == (8, 1.0, 6.0)
+    assert "coverage_final" in dir(run)
+    assert "8 nodes gossiped for 6 s" in repr(run)
+    assert ">Lag</td>" in run._repr_html_()
+    with pytest.raises(AttributeError, match="no measure 'lags'"):
+        run.lags  # noqa: B018
+
+
+def test_settings_change_those_of_a_file(small: Path) -> None:
+    assert sim.load(small).nodes == 8
+    assert sim.load(small, gossip={"fanout": 3}).gossip.fanout == 3
+    assert sim.load(small, topology={"kind": "ring"}, nodes=np.int64(9)).nodes == 9
+    with pytest.raises(ScenarioError, match=r"gossip\.fanot.*did you mean 'fanout'"):
+        sim.load(small, gossip={"fanot": 3})
+
+
+def test_errors_and_warnings_name_a_setting_once_and_the_line_that_asked() -> None:
+    with pytest.raises(ScenarioError, match=r"^settings: network\.latncy: unknown key"):
+        sim.load(**SMALL, network={"latncy": 1})
+    with pytest.warns(
+        ScenarioWarning, match=r"^settings: network\.latency: 10 means 10 s;"
+    ) as warned:
+        sim.load(**SMALL, network={"latency": 10})
+    assert [warning.filename for warning in warned] == [__file__]
+
+
+def test_tables_are_frames_of_what_is_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+    run = sim.run(**SMALL, quiet=True)
+    assert run.table("sample")["t"][-1] == 6
+    with pytest.raises(StoreError, match=r"there is no table 'samples'; expected one of .*sample,"):
+        run.table("samples")
+
+    class Frames:
+        @staticmethod
+        def DataFrame(columns: dict[str, object]) -> list[str]:  # noqa: N802
+            return [*columns]
+
+    def installed(library: str) -> type[Frames]:
+        if library != "polars":
+            raise ImportError
+        return Frames
+
+    monkeypatch.setattr(files, "import_module", installed)
+    assert files.to_data_frame({"a": [1]}) == ["a"]
+
+
+def test_pictures_are_shown_and_saved(tmp_path: Path) -> None:
+    run = sim.run(**SMALL, quiet=True)
+    picture = run.plot("lag")
+    assert picture._repr_svg_().startswith("<svg")
+    picture.save(tmp_path / "lag.svg")
+    picture.save(tmp_path / "lag.png")
+    assert (tmp_path / "lag.png").read_bytes().startswith(b"\x89PNG")
+    with pytest.raises(SettingError, match=r"there is no plot 'lags'; expected one of .*lag"):
+        run.plot("lags")
+
+
+def test_a_run_can_be_watched(tmp_path: Path) -> None:
+    film = sim.run(**SMALL, quiet=True).play()
+    film.save(tmp_path / "run.html")
+    assert (tmp_path / "run.html").read_text("utf-8").startswith("<!DOCTYPE html>")
+    assert film._repr_html_().startswith('<iframe srcdoc="&lt;!DOCTYPE html&gt;')
+
+
+def test_a_sweep_has_a_row_for_each_point_and_measure() -> None:
+    found = sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=2, quiet=True, **SMALL)
+    sent = [
+        each
+        for measure, each in zip(found.table["measure"], found.table["median"], strict=True)
+        if measure == "bytes per node"
+    ]
+    assert len(sent) == 2
+    assert found.plot("gossip.fanout", "bytes per node")._repr_svg_().startswith("<svg")
+
+
+def fail_from(fanout: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    execute = sweep_task.execute
+
+    def crash(scenario: Any, *more: Any) -> Any:
+        if scenario.gossip.fanout >= fanout:
+            raise ZeroDivisionError("no")
+        return execute(scenario, *more)
+
+    monkeypatch.setattr(sweep_task, "execute", crash)
+
+
+def test_a_sweep_whose_runs_all_fail_raises_the_cause(monkeypatch: pytest.MonkeyPatch) -> None:
+    fail_from(1, monkeypatch)
+    with pytest.raises(
+        PriomonError,
+        match=r"(?s)2 of 2 runs failed.*gossip.fanout=1, seed 1: crashed in .*ZeroDivisionError",
+    ):
+        sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=1, quiet=True, **SMALL)
+
+
+def test_a_sweep_says_which_runs_failed(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    fail_from(2, monkeypatch)
+    found = sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=1, quiet=True, **SMALL)
+    assert {*found.table["gossip.fanout"]} == {1}
+    assert "1 of 2 runs failed:\n  gossip.fanout=2, seed 1: crashed in" in capsys.readouterr().err
+
+
+def test_a_script_that_its_workers_cannot_import_is_told_so(tmp_path: Path) -> None:
+    script = tmp_path / "script.py"
+    script.write_text("""import priomon_sim as sim
+sim.sweep(grid={"gossip.fanout": [1]}, seeds=1, jobs=2, quiet=True, nodes=8, duration="6 s")
+""")
+    done = subprocess.run(
+        [sys.executable, script], capture_output=True, text=True, timeout=PATIENCE
+    )
+    assert done.returncode == 1
+    assert (
+        """as when a script starts runs outside of `if __name__ == "__main__":`"""
+        in done.stderr.splitlines()[-1]
+    )
+
+
+def test_a_protocol_of_ones_own_in_a_notebook() -> None:
+    """A notebook's classes are in no file, as those of a program on standard input."""
+    done = subprocess.run(
+        [sys.executable], input=PROTOCOL, capture_output=True, text=True, timeout=PATIENCE
+    )
+    assert done.returncode == 0, done.stderr
+    figures, sentences = done.stdout.splitlines()
+    strategy, coverage, rounds = figures.split()
+    assert (strategy, coverage) == ("__main__:PushPull", "1.0")
+    assert 2 <= float(rounds) <= 9
+    assert "with the PushPull strategy" in sentences
+
+
+def test_a_class_inside_of_a_function_cannot_be_found_again() -> None:
+    class Mine:
+        pass
+
+    with pytest.raises(SettingError, match="expected a class at the top"):
+        sim.load(**SMALL, gossip={"strategy": Mine})
+
+
+class PushPull(sim.Protocol):
+    """As in the notebook."""
+
+    def begin(self, peers: Sequence[Peer]) -> None:
+        for peer in peers:
+            self.ask(peer)
+
+    def asked(self, peer: Peer, known: Digest) -> None:
+        self.tell(peer, known)
+        self.fetch(peer, known)
+
+
+@pytest.mark.parametrize("limit", ["1200 B", "300 B"])
+def test_a_protocol_spreads_everything_although_datagrams_are_small_and_lost(limit: str) -> None:
+    run = sim.run(
+        nodes=80,
+        duration="40 s",
+        network={"loss": "20 %"},
+        gossip={"strategy": PushPull, "datagram_limit": limit},
+        detection={"detector": "swim"},
+        quiet=True,
+    )
+    assert run.coverage_final == 1
+    assert run.lag_seconds["p99"] < 15
+    assert run.detection["false_deaths"]["healthy"] == 0
+
+
+def test_runs_and_sweeps_can_be_kept_continued_and_opened_again(tmp_path: Path) -> None:
+    run = sim.run(folder=tmp_path / "kept", quiet=True, **SMALL)
+    again = sim.reopen(tmp_path / "kept/notebook.db")
+    assert isinstance(again, api.Run)
+    assert again.summary == run.summary
+    arguments: dict[str, Any] = {
+        "grid": {"gossip.fanout": [1, 2]},
+        "seeds": 2,
+        "folder": tmp_path,
+        "quiet": True,
+        **SMALL,
+    }
+    first = sim.sweep(**arguments)
+    database = tmp_path / "notebook-sweep.db"
+    with Store(database, readonly=True) as store:
+        seconds = store.query("SELECT wall_seconds FROM point")
+    sim.sweep(**arguments)
+    with Store(database, readonly=True) as store:
+        assert store.query("SELECT wall_seconds FROM point") == seconds  # nothing was run again
+    opened = sim.reopen(database)
+    assert isinstance(opened, api.Sweep)
+    assert len(opened.runs["seed"]) == len(first.runs["seed"]) == 4
+
+
+def test_settings_beside_a_loaded_scenario_apply_as_they_do_beside_its_file():
+    written = {
+        "nodes": 6,
+        "duration": "3 s",
+        "network": {"links": [{"from": "node0", "to": "*", "loss": "50%"}]},
+    }
+    changes = {"seed": 5, "nodes": 12, "filter": "none", "network": {"latency": "30 ms"}}
+    loaded = sim.load(**written)
+    assert sim.load(loaded, **changes) == sim.load(
+        **written | changes | {"network": written["network"] | changes["network"]}
+    )
+    run = sim.run(loaded, **changes, quiet=True)
+    assert (run.seed, run.nodes, loaded.seed, loaded.nodes) == (5, 12, 1, 6)
+    assert sim.load(loaded.model_copy(update={"seed": 9}), nodes=7).seed == 9
+    assert (
+        len(sim.sweep(loaded, grid={"gossip.fanout": [1, 2]}, seeds=1, quiet=True).runs["seed"])
+        == 2
+    )
+
+
+def test_db_holds_only_this_run_and_its_views_name_the_nodes(tmp_path):
+    settings = {
+        "nodes": 5,
+        "duration": "15 s",
+        "topology": {"kind": "ring"},
+        "detection": {"detector": "swim"},
+        "quiet": True,
+    }
+    sim.run(**settings, folder=tmp_path)
+    run = sim.run(
+        **settings, folder=tmp_path, faults=[{"kind": "crash", "at": "3 s", "nodes": "node2"}]
+    )
+    assert isinstance(run.db, sqlite_utils.Database)
+    (row,) = run.db["runs"].rows
+    assert (row["run"], row["lag_p99_seconds"]) == (2, pytest.approx(run.lag_seconds["p99"]))
+    assert [(row["name"], row["kind"]) for row in run.db["failures"].rows] == [("node2", "crash")]
+    totals = list(run.db["node_totals"].rows)
+    assert [row["edges"] for row in totals] == [2] * 5
+    assert sum(row["bytes_sent"] for row in totals) == list(run.table("sample")["bytes_sent"])[-1]
+    assert run.db["updates"].count == run.db["update_spread"].count > 0
+    assert len(run.table("node_timeline")["name"]) == run.db["node_sample"].count
+    run.db["sample"].delete_where()
+    assert sim.reopen(tmp_path / "notebook.db").db["sample"].count > 0
+
+
+def test_picture_saved_without_an_extension_is_written_as_svg_and_png(tmp_path):
+    sim.run(nodes=3, duration="2 s", quiet=True).plot("lag").save(tmp_path / "lag")
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["lag.png", "lag.svg"]

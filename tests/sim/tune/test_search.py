@@ -1,0 +1,250 @@
+"""The search: who gets which seeds, who is chosen, and that nothing that is stored is run again."""
+
+from __future__ import annotations
+
+import json
+import math
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from priomon_results.store import Store
+from priomon_results.sweep.store import Outcome, Point
+from priomon_sim.runner.experiment import InterruptedRunError
+from priomon_sim.runner.pools import Pool
+from priomon_sim.sweeps.run import RunCounts
+from priomon_sim.tune import search as tune_search
+from priomon_sim.tune.samplers import sample_latin
+from priomon_sim.tune.search import Trial, TuneError, TuningProblem
+from priomon_sim.tune.space import Candidate
+
+Figures = tuple[float | None, float]  # lag p99 and bytes; no lag: the run fails
+SEEDS = range(1, 4)
+
+
+def ignore(state: RunCounts) -> None:
+    """No progress."""
+
+
+class Scripted(Pool):
+    """A pool whose runs come to what a function says of the period in seconds and the seed."""
+
+    def __init__(self, figures: Callable[[float, int], Figures]) -> None:
+        self.figures = figures
+        self.ran: list[tuple[float, int]] = []
+
+    def compute(self, task: Point) -> Outcome:
+        text = task.parameters.get("gossip.period", "1 s")
+        period = float(text.split()[0]) / (1000 if text.endswith(" ms") else 1)
+        self.ran.append((period, task.seed))
+        lag, cost = self.figures(period, task.seed)
+        if lag is None:
+            return Outcome(task.id, "failed", 1.0, error="the script says so")
+        return Outcome(task.id, "complete", 1.0, json.dumps(summary(lag, cost)).encode())
+
+
+def summary(lag: float, cost: float) -> dict[str, Any]:
+    quantiles = {"p50": 0.0, "p99": lag, "max": lag}
+    errors = {"cpu": {"p50": 0.1, "p99": 0.5, "max": 0.9}}
+    counts = {"cpu": 1}
+    return {
+        "convergence_rounds": 1.0,
+        "coverage_final": 1.0,
+        "bytes_per_node_per_second": cost,
+        "messages_per_node_per_second": 1.0,
+        "redundancy": 1.0,
+        "lag_seconds": quantiles,
+        "age_seconds": quantiles,
+        "dissemination_seconds": {"t50": 1.0, "t99": 1.0, "t100": 1.0},
+        "error_in_bounds": errors,
+        "settled_error_in_bounds": errors,
+        "error": errors,
+        "published": counts,
+        "filtered": counts,
+    }
+
+
+def steady(period: float, seed: int) -> Figures:
+    """Lag is twice the period, and bytes fall with it; seeds differ a little."""
+    return 2 * period + seed / 100, 100 / period
+
+
+KEPT = ["strategy", "fanout", "flushes", "degree"]
+
+
+@pytest.fixture
+def problem(small: Path) -> TuningProblem:
+    return tune_search.load_problem(
+        small, [("duration", "60 s")], ["lag_p99 <= 3 s"], "bytes", KEPT, SEEDS
+    )
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[Store]:
+    with Store(tmp_path / "tune.db") as opened:
+        yield opened
+
+
+def all_periods(problem: TuningProblem) -> Iterator[list[Candidate]]:
+    """All candidates one by one, the scenario's own first."""
+    periods = [problem.space.candidate(period=period) for period in problem.space.axes[0].choices]
+    return iter([[candidate] for candidate in dict.fromkeys([problem.space.candidate(), *periods])])
+
+
+def search(
+    problem: TuningProblem,
+    store: Store,
+    pool: Scripted,
+    batches: Iterator[list[Candidate]] | None = None,
+) -> list[Trial]:
+    return tune_search.search(
+        problem, lambda scores: batches or all_periods(problem), store, pool, ignore
+    )[0]
+
+
+def period(trial: Trial) -> str:
+    return str(dict(trial.candidate)["period"])
+
+
+def test_the_cheapest_that_meets_the_goals_with_every_seed_is_chosen(
+    problem: TuningProblem, store: Store
+) -> None:
+    best = search(problem, store, Scripted(steady))[0]
+    assert period(best) == "1400 ms"
+    assert best.feasible and best.cost == pytest.approx(100 / 1.4)
+    assert best.worst == (pytest.approx(2.83),)  # with the third seed
+
+
+def test_one_seed_that_misses_a_goal_is_enough_to_lose(
+    problem: TuningProblem, store: Store
+) -> None:
+    def figures(period: float, seed: int) -> Figures:
+        return (9.0, 1.0) if (period, seed) == (1.4, 3) else steady(period, seed)
+
+    ranked = search(problem, store, Scripted(figures))
+    assert period(ranked[0]) == "1 s"
+    assert [trial.seeds for trial in ranked if period(trial) in ("1 s", "1400 ms")] == [3, 3]
+
+
+def test_a_third_goes_on_and_all_meet_the_same_first_seed(
+    problem: TuningProblem, store: Store
+) -> None:
+    pool = Scripted(steady)
+    search(problem, store, pool)
+    assert len({period for period, seed in pool.ran if seed == 1}) == 9
+    assert (
+        {period for period, seed in pool.ran if seed == 2}
+        == {period for period, seed in pool.ran if seed == 3}
+        == {0.7, 1.0, 1.4}
+    )
+    assert len(pool.ran) == len({*pool.ran}) == 9 + 3 * 2
+
+
+def test_who_leads_after_the_race_is_run_with_all_seeds_first(
+    problem: TuningProblem, store: Store
+) -> None:
+    def figures(period: float, seed: int) -> Figures:
+        return (9.0, 1.0) if seed > 1 and period >= 0.7 else steady(period, seed)
+
+    ranked = search(problem, store, Scripted(figures))
+    assert period(ranked[0]) == "500 ms"
+    assert (ranked[0].feasible, ranked[0].seeds) == (True, 3)
+
+
+def test_scores_are_misses_and_cost_with_the_first_seed(
+    problem: TuningProblem, store: Store
+) -> None:
+    told: dict[Candidate, tuple[float, float]] = {}
+
+    def choose(scores: Mapping[Candidate, tuple[float, float]]) -> Iterator[list[Candidate]]:
+        yield [problem.space.candidate(), problem.space.candidate(period="4 s")]
+        told.update(scores)
+
+    tune_search.search(problem, choose, store, Scripted(steady), ignore)
+    assert told == {
+        (("period", "1 s"),): (0.0, 100.0),
+        (("period", "4 s"),): (pytest.approx(5.01 / 3), 25.0),
+    }
+
+
+def test_where_no_trial_meets_the_goals_the_nearest_one_leads(small: Path, store: Store) -> None:
+    hard = tune_search.load_problem(
+        small,
+        [("duration", "60 s")],
+        ["lag_p99 <= 100 ms", "coverage_at_the_end >= 1"],
+        "bytes",
+        KEPT,
+        SEEDS,
+    )
+    best = search(hard, store, Scripted(steady))[0]
+    assert (period(best), best.feasible) == ("250 ms", False)
+    assert best.misses == (pytest.approx(4.3), 0.0)
+
+
+def test_the_same_search_runs_nothing_again(problem: TuningProblem, store: Store) -> None:
+    first = search(problem, store, Scripted(steady), sample_latin(problem.space, 20, 1))
+    pool = Scripted(steady)
+    again = search(problem, store, pool, sample_latin(problem.space, 20, 1))
+    assert pool.ran == []
+    assert again == first
+
+
+@pytest.mark.parametrize("after", [1, 5, 8, 11])
+def test_ctrl_c_loses_only_what_was_in_flight(
+    problem: TuningProblem, store: Store, after: int
+) -> None:
+    def interrupt(state: RunCounts) -> None:
+        if state.done == after:
+            raise KeyboardInterrupt
+
+    before, pool = Scripted(steady), Scripted(steady)
+    with pytest.raises(InterruptedRunError, match="the same command goes on from there"):
+        tune_search.search(problem, lambda scores: all_periods(problem), store, before, interrupt)
+    best = search(problem, store, pool)[0]
+    assert period(best) == "1400 ms"
+    assert len(before.ran + pool.ran) - len({*before.ran, *pool.ran}) <= pool.slots
+    assert len(pool.ran) <= 15 - after
+
+
+def test_a_trial_that_fails_loses_and_gets_another_chance_in_the_next_search(
+    problem: TuningProblem, store: Store
+) -> None:
+    def figures(period: float, seed: int) -> Figures:
+        return (None, 0.0) if period == 1.4 else steady(period, seed)
+
+    ranked = search(problem, store, Scripted(figures))
+    assert period(ranked[0]) == "1 s"
+    (failed,) = [trial for trial in ranked if period(trial) == "1400 ms"]
+    assert (failed.cost, failed.error) == (math.inf, "the script says so")
+    assert period(search(problem, store, Scripted(steady))[0]) == "1400 ms"
+
+
+def test_where_all_fail_it_says_why(problem: TuningProblem, store: Store) -> None:
+    with pytest.raises(
+        TuneError, match="none of 9 trials came to a value of bytes per node; the script says so"
+    ):
+        search(problem, store, Scripted(lambda period, seed: (None, 0.0)))
+
+
+def test_without_time_only_the_first_batch_is_tried(problem: TuningProblem, store: Store) -> None:
+    pool = Scripted(steady)
+    ranked, _ = tune_search.search(
+        problem, lambda scores: all_periods(problem), store, pool, ignore, lambda: False
+    )
+    assert [trial.candidate for trial in ranked] == [problem.space.candidate()]
+    assert pool.ran == [(1.0, 1), (1.0, 2), (1.0, 3)]
+
+
+def test_errors_are_counted_in_the_bounds_that_were_asked_for(small: Path, store: Store) -> None:
+    goals = ["lag_p99 <= 3 s", "error_max <= 1.5 bounds", "error_p99 <= 1 bound"]
+    found = tune_search.load_problem(small, [], goals, "bytes", ["period", *KEPT], range(1, 2))
+    ranked = search(
+        found,
+        store,
+        Scripted(steady),
+        iter([[found.space.candidate(), found.space.candidate(bounds=1.4)]]),
+    )
+    errors = {dict(trial.candidate)["bounds"]: trial.worst[1:] for trial in ranked}
+    assert errors == {1.0: pytest.approx((0.9, 0.5)), 1.4: pytest.approx((1.26, 0.7))}

@@ -1,0 +1,99 @@
+"""Datagrams that say whatever a test wants, whether it is true or not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from priomon_core.filter import Change
+from priomon_core.identity import Identity
+from priomon_core.messages import Delta, Digest, Update, decode_age
+from priomon_core.replica import Replica
+from priomon_core.table import REQUEST_FLAG, LongRow, Row, Values, long_row_of, row_of
+from priomon_core.update_log import Entries
+from priomon_core.wire import KEY_END, Codec
+
+CODEC = Codec("test")
+
+
+def told(lines: Iterable[Sequence[int]]) -> Entries:
+    """What a push tells: the slot, rank, version and base of each entry."""
+    listed = Entries(len(lines := list(lines)))
+    for line in lines:
+        listed.put(*line)
+    return listed
+
+
+Updates = Mapping[int, Update]  # by key
+
+
+class Stated(Values):
+    """What somebody says that some origins have published, and who they are."""
+
+    def __init__(
+        self, keys: Iterable[int], updates: Updates, identities: Iterable[Identity] = ()
+    ) -> None:
+        super().__init__(1, depth=1, step=0)
+        self.keys = long_row_of(keys)
+        self.budget = LongRow(len(self.keys))
+        self._updates = updates
+        self._identities = {identity.key: identity for identity in identities}
+
+    def age(self, slot: int, version: int, now: int) -> int:
+        """See `Values.age`."""
+        return decode_age(self._updates[self.keys[slot]].age)
+
+    def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
+        """See `Values.changes`."""
+        return self._updates[self.keys[slot]].levels
+
+    def identity(self, slot: int) -> Identity:
+        """See `Values.identity`."""
+        return self._identities[self.keys[slot]]
+
+
+def speaker(keys: Sequence[int], updates: Updates, identities: Iterable[Identity] = ()) -> Replica:
+    """A node that says so."""
+    return Replica(Stated(keys, updates, identities), Row(len(keys)), 0)
+
+
+def digest(
+    versions: Mapping[int, int],
+    low: int = 0,
+    last: int = KEY_END - 1,
+    positional: bool = False,
+    sender: int = 1,
+) -> bytes:
+    """A digest of the keys from `low` to `last`, which claims to know these versions by key."""
+    inside = sorted({*versions, low})
+    before, after = [0] if low else [], [last + 1] if last < KEY_END - 1 else []
+    roster = (len(versions), sum(versions) % KEY_END) if positional else None
+    row = row_of(versions.get(key, 0) for key in inside)
+    message = Digest(sender, len(before), len(inside), row, roster, 0)
+    return CODEC.encode(message, speaker([*before, *inside, *after], {}), 0)
+
+
+def delta(
+    recipient: int,
+    introductions: Mapping[Identity, Update] | None = None,
+    news: Updates | None = None,
+    requests: Mapping[int, int] | None = None,
+    sender: int = 1,
+    codec: Codec = CODEC,
+) -> bytes:
+    """A delta for `recipient`."""
+    introductions, news, requests = introductions or {}, news or {}, requests or {}
+    updates = {identity.key: update for identity, update in introductions.items()} | news
+    keys = sorted({*updates, *requests}) or [0]
+    row = row_of(
+        updates[key].version
+        if key in updates
+        else requests[key] | REQUEST_FLAG
+        if key in requests
+        else 0
+        for key in keys
+    )
+    since = row_of(int(key in news) for key in keys)
+    message = Delta(
+        sender, recipient, 0, len(keys), row, since, len(introductions), len(news), len(requests), 0
+    )
+    return codec.encode(message, speaker(keys, updates, introductions), 0)

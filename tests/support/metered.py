@@ -1,0 +1,235 @@
+"""Real agents on metered lines: `python tests/support/metered.py --minutes 60`.
+
+Twenty agents with a data budget run on this machine, and now and then a value of one of them
+crosses its alarm. The run fails when
+
+- an agent spends more than its budget gives for the time after everybody has joined,
+- an alarm is not known to all others within a minute,
+- the agents have counted anything else than the network interface.
+
+It runs in a network namespace of its own, so it needs Linux with `unshare`, `ip` and `nft`, but not
+root.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+from typing import Any
+from urllib.request import urlopen
+
+from priomon_core.data_budget import ETHERNET_HEADER_BYTES
+from priomon_node.network.keys import Key, write_key
+from priomon_node.settings.agent import load
+
+GOSSIP, HTTP = 7946, 7947
+INSIDE = "METERED_INSIDE"
+MONTH = 31 * 86_400
+WARM = 60.0  # seconds until all have joined and know each other
+EVERY = 900.0  # seconds between two alarms
+PATIENCE = 60.0  # seconds until all know of one
+SETTINGS = """
+metrics:
+  queue: {{unit: jobs, bound: 10, alarm: 100, file: {file}}}
+"""
+
+
+class Fleet:
+    """The agents, which live in `folder`."""
+
+    def __init__(self, agents: int, data: str, folder: Path) -> None:
+        self.hosts = [f"127.0.1.{number + 1}" for number in range(agents)]
+        self.queues = [folder / f"queue{number}" for number in range(agents)]
+        key = folder / "cluster.key"
+        write_key(key, Key.generate())
+        self.processes = []
+        for number, host in enumerate(self.hosts):
+            self.queues[number].write_text("5")
+            settings = folder / f"{number}.yaml"
+            settings.write_text(SETTINGS.format(file=self.queues[number]))
+            command = [
+                sys.executable,
+                "-m",
+                "priomon_node",
+                "run",
+                "--config",
+                str(settings),
+                "--name",
+                f"n{number:02}",
+                "--data",
+                data,
+            ]
+            command += [
+                "--bind",
+                f"{host}:{GOSSIP}",
+                "--http",
+                f"{host}:{HTTP}",
+                "--key-file",
+                str(key),
+                "--seeds",
+                self.hosts[0],
+            ]
+            command += ["--state-dir", str(folder / f"state{number}"), "--history", "off"]
+            with (folder / f"n{number:02}.log").open("wb") as log:
+                self.processes.append(
+                    subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                )
+
+    def ask(self, number: int, path: str) -> Any:
+        """What an agent answers."""
+        with urlopen(f"http://{self.hosts[number]}:{HTTP}{path}", timeout=10) as answer:
+            return json.load(answer)
+
+    def spent(self) -> list[int]:
+        """Bytes that each agent has counted."""
+        return [
+            self.ask(number, "/v1/status")["data"]["spent_bytes"]
+            for number in range(len(self.hosts))
+        ]
+
+    def knows(self, number: int, name: str, jobs: float) -> bool:
+        """Whether an agent shows a queue as it is."""
+        (node,) = self.ask(number, f"/v1/nodes/{name}")["nodes"]
+        value = node["metrics"]["queue"]["value"]
+        return value is not None and (value >= 100) == (jobs >= 100)
+
+    def alarm(self, number: int) -> float | None:
+        """Let the queue of an agent cross its alarm.
+
+        Returns the seconds until all know, None if that takes too long.
+        """
+        jobs = 5 if self.queues[number].read_text() == "500" else 500
+        self.queues[number].write_text(str(jobs))
+        others = [*range(len(self.hosts))]
+        return until(
+            lambda: all(self.knows(other, f"n{number:02}", jobs) for other in others), PATIENCE
+        )
+
+    def close(self) -> None:
+        """End all agents."""
+        for process in self.processes:
+            process.terminate()
+        for process in self.processes:
+            process.wait()
+
+
+def until(condition: Callable[[], bool], patience: float) -> float | None:
+    """Wait for a condition.
+
+    Returns the seconds that it took, None if it did not come true in time.
+    """
+    began = time.monotonic()
+    while not condition():
+        if time.monotonic() - began > patience:
+            return None
+        time.sleep(0.5)
+    return time.monotonic() - began
+
+
+def on_line() -> int:
+    """Bytes of all datagrams so far at the interface, once for their sender and once for who
+    receives them.
+    """
+    listed = json.loads(
+        subprocess.run(["nft", "--json", "list", "ruleset"], capture_output=True, check=True).stdout
+    )
+    (rule,) = [each["rule"] for each in listed["nftables"] if "rule" in each]
+    (counter,) = [each["counter"] for each in rule["expr"] if "counter" in each]
+    return 2 * int(counter["bytes"] + ETHERNET_HEADER_BYTES * counter["packets"])
+
+
+def run(fleet: Fleet, minutes: float, data: str) -> list[str]:
+    """Watch the agents for some time. Returns what went wrong."""
+    faults, random, alarms = [], Random(1), []
+    budget = load({"data": data}, {"PRIOMON_NAME": "x"})[0].data or 0
+    size = len(fleet.hosts)
+
+    def joined() -> bool:
+        try:
+            return all(fleet.ask(number, "/v1/status")["nodes"] == size for number in range(size))
+        except OSError:
+            return False
+
+    if until(joined, 10 * PATIENCE) is None:
+        return ["not all agents have joined"]
+    time.sleep(WARM)
+    before, began = fleet.spent(), time.monotonic()
+    print(
+        f"all {size} know each other; each has spent {min(before):,} to {max(before):,} B",
+        flush=True,
+    )
+    while time.monotonic() - began < 60 * minutes:
+        time.sleep(min(EVERY, 60 * minutes / 3))
+        number = random.randrange(size)
+        alarms.append(fleet.alarm(number))
+        if alarms[-1] is None:
+            faults.append(
+                f"an alarm of n{number:02} was not known everywhere after {PATIENCE:.0f} s"
+            )
+        passed = time.monotonic() - began
+        spent = [now - then for now, then in zip(fleet.spent(), before, strict=True)]
+        share = budget * passed / MONTH
+        times = ", ".join("never" if each is None else f"{each:.1f} s" for each in alarms)
+        print(
+            (
+                f"{passed / 60:5.1f} min: {min(spent):,} to {max(spent):,} of {share:,.0f} B; "
+                f"alarms known after {times}"
+            ),
+            flush=True,
+        )
+    if max(spent) > share:
+        faults.append(f"an agent has spent {max(spent):,} B, more than its share of {share:,.0f} B")
+    counted, real = sum(fleet.spent()), on_line()
+    print(f"the agents have counted {counted:,} B, the interface {real:,} B")
+    if abs(counted - real) > 0.01 * real:
+        faults.append("the agents count wrongly")
+    return faults
+
+
+def main() -> None:
+    """Run in a namespace of its own, and exit with 1 if anything went wrong."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").split("\n\n")[0])
+    parser.add_argument("--minutes", type=float, default=60.0)
+    parser.add_argument("--agents", type=int, default=20)
+    parser.add_argument("--data", default="10MB/month")
+    options = parser.parse_args()
+    if INSIDE not in os.environ:
+        rootless = ["--user", "--map-root-user"] if os.geteuid() else []
+        command = [
+            "unshare",
+            "--net",
+            "--pid",
+            "--fork",
+            "--mount-proc",
+            *rootless,
+            sys.executable,
+            *sys.argv,
+        ]
+        os.execvpe("unshare", command, {**os.environ, INSIDE: "1"})
+    rules = [
+        "add table ip metered",
+        "add chain ip metered in { type filter hook input priority 0; }",
+    ]
+    rules += [f"add rule ip metered in udp dport {GOSSIP} counter"]
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["nft", "; ".join(rules)], check=True)
+    with TemporaryDirectory() as folder:
+        fleet = Fleet(options.agents, options.data, Path(folder))
+        try:
+            faults = run(fleet, options.minutes, options.data)
+        finally:
+            fleet.close()
+    print("\n".join(faults) or "no fault")
+    sys.exit(bool(faults))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,429 @@
+"""Agents under fire: `python tests/support/soak.py --minutes 60`.
+
+Thirty agents on this machine lose 20 % of their datagrams while processes are killed, paused and
+restarted, the disk that holds their state fills up, and strangers as well as holders of the key
+send hostile datagrams. Meanwhile everybody's /healthz is compared with what the others see. The run
+fails when
+
+- an agent ends by itself,
+- an agent calls itself healthy while most of the others have not heard from it for a while, or the
+  other way round,
+- memory grows: an agent that was never restarted uses over 5 % more at the end than after five
+  minutes.
+
+It runs in a network and mount namespace of its own, so it needs Linux with `unshare`, `ip` and
+`nft`, but not root.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from ipaddress import IPv4Address
+from pathlib import Path
+from random import Random
+from statistics import median
+from tempfile import TemporaryDirectory
+from typing import Any
+
+import psutil
+
+from priomon_core.identity import Address, Identity, origin_key
+from priomon_core.messages import Ask, Call, Claim, Delta, Digest, State
+from priomon_core.metrics import BUILT_IN
+from priomon_core.replica import AgentReplica
+from priomon_core.table import Row, row_of
+from priomon_core.wire import Codec
+from priomon_node.network.keys import Key, Keyring, write_key
+from priomon_node.network.seal import Seal
+
+GOSSIP, HTTP = 7946, 7947
+INSIDE = "SOAK_INSIDE"
+# Seconds that an agent and its neighbours may differ: the longest silence of cpu, and detection at
+# 20 % loss.
+PATIENCE = 45.0
+WARM = 300.0  # seconds after which memory must not grow any more
+WITNESSES = 5  # nodes that are asked what they see of the others
+DISK = 256  # KiB for the state of half of the agents
+
+
+@dataclass
+class Agent:
+    """One process and what is known of it.
+
+    `since` is when it was last started, paused or resumed (monotonic seconds).
+    """
+
+    number: int
+    process: subprocess.Popen[bytes]
+    since: float
+    paused: bool = False
+    restarts: int = 0
+    healthy: bool | None = None
+    agrees_since: float = 0.0
+    memory: list[tuple[float, float]] = field(default_factory=list)
+
+    @property
+    def name(self) -> str:
+        return f"n{self.number:02}"
+
+    @property
+    def host(self) -> str:
+        return f"127.0.1.{self.number + 1}"
+
+
+class Soak:
+    """Runs the agents, harms them, and takes note of what must not happen in `faults`."""
+
+    def __init__(self, agents: int, minutes: float, seed: int, folder: Path) -> None:
+        self.random = Random(seed)
+        self.folder = folder
+        self.until = time.monotonic() + 60 * minutes
+        self.began = time.monotonic()
+        self.faults: list[str] = []
+        self.deeds: dict[str, int] = defaultdict(int)
+        self.keys: dict[str, int] = {}  # of the agents' present generations
+        self.key = folder / "cluster.key"
+        write_key(self.key, Key.generate())
+        self.disk = folder / "disk"
+        self.disk.mkdir()
+        subprocess.run(
+            ["mount", "-t", "tmpfs", "-o", f"size={DISK}k", "none", self.disk], check=True
+        )
+        self.agents = [Agent(i, self._start(i), time.monotonic()) for i in range(agents)]
+
+    def _start(self, number: int) -> subprocess.Popen[bytes]:
+        state = (self.disk if number % 2 else self.folder) / f"state{number}"
+        command = [
+            sys.executable,
+            "-m",
+            "priomon_node",
+            "run",
+            "--name",
+            f"n{number:02}",
+            "--key-file",
+            str(self.key),
+        ]
+        command += [
+            "--bind",
+            f"127.0.1.{number + 1}:{GOSSIP}",
+            "--http",
+            f"127.0.1.{number + 1}:{HTTP}",
+            "--state-dir",
+            str(state),
+        ]
+        command += ["--seeds", f"127.0.1.1:{GOSSIP},127.0.1.2:{GOSSIP}"]
+        with (self.folder / f"n{number:02}.log").open("ab") as log:
+            return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def fault(self, what: str) -> None:
+        """Take note of something that must not happen."""
+        self.faults.append(f"{time.monotonic() - self.began:.0f} s: {what}")
+        print("FAULT", self.faults[-1], flush=True)
+
+    async def run(self) -> None:
+        """Run to the end of the time given."""
+        parts = (self._harm(), self._fill_disk(), self._attack(), self._judge(), self._report())
+        tasks = [asyncio.create_task(part) for part in parts]
+        done, _ = await asyncio.wait(
+            tasks, timeout=self.until - time.monotonic(), return_when=asyncio.FIRST_EXCEPTION
+        )
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        for task in done:
+            task.result()
+
+    # What is done to the agents
+
+    async def _harm(self) -> None:
+        """Kill, pause or restart somebody every few seconds; a third is never restarted, so that
+        its memory can be compared.
+        """
+        await asyncio.sleep(20)
+        while True:
+            await asyncio.sleep(self.random.uniform(2, 12))
+            agent = self.random.choice([agent for agent in self.agents if not agent.paused])
+            deed = self.random.choice(
+                ["pause"] if agent.number % 3 == 0 else ["pause", "kill", "restart"]
+            )
+            self.deeds[deed] += 1
+            if deed == "pause":
+                asyncio.get_running_loop().create_task(
+                    self._pause(agent, self.random.choice([1, 5, 20, 90]))
+                )
+            else:
+                agent.paused = True  # nobody else touches it meanwhile
+                asyncio.get_running_loop().create_task(
+                    self._restart(agent, signal.SIGKILL if deed == "kill" else signal.SIGTERM)
+                )
+
+    async def _pause(self, agent: Agent, seconds: float) -> None:
+        agent.paused, agent.since = True, time.monotonic()
+        agent.process.send_signal(signal.SIGSTOP)
+        await asyncio.sleep(seconds)
+        agent.process.send_signal(signal.SIGCONT)
+        agent.paused, agent.since = False, time.monotonic()
+
+    async def _restart(self, agent: Agent, number: signal.Signals) -> None:
+        agent.process.send_signal(number)
+        await asyncio.to_thread(agent.process.wait)
+        await asyncio.sleep(self.random.choice([0, 3, 30]))
+        agent.process = self._start(agent.number)
+        agent.restarts += 1
+        agent.memory.clear()
+        agent.paused, agent.since = False, time.monotonic()
+
+    async def _fill_disk(self) -> None:
+        """Fill the disk that holds the state of half of the agents, and free it again."""
+        blob = self.disk / "blob"
+        while True:
+            await asyncio.sleep(self.random.uniform(20, 60))
+            self.deeds["full disk"] += 1
+            with suppress(OSError), blob.open("wb", buffering=0) as file:
+                while file.write(bytes(4096)):
+                    pass
+            await asyncio.sleep(self.random.uniform(20, 60))
+            blob.unlink()
+
+    async def _attack(self) -> None:
+        """Send hostile datagrams: 40 a second from strangers, 20 from somebody who has the key."""
+        loop = asyncio.get_running_loop()
+        transport, _ = await loop.create_datagram_endpoint(
+            asyncio.DatagramProtocol, local_addr=("127.0.2.1", 0)
+        )
+        insider = Seal(Keyring.load(self.key, {}) or Keyring(()), "priomon")
+        stranger = Seal(Keyring((Key.generate(),)), "priomon")
+        for payload in self._hostile():
+            await asyncio.sleep(0.05)
+            target = (self.random.choice(self.agents).host, GOSSIP)
+            sealed = insider.close(payload)
+            cut = self.random.randrange(len(sealed))
+            for datagram in (
+                sealed,
+                stranger.close(payload),
+                sealed[:cut] + bytes([sealed[cut] ^ 1]) + sealed[cut + 1 :],
+            ):
+                transport.sendto(datagram, target)
+                self.deeds["hostile datagram"] += 1
+
+    def _hostile(self) -> Iterator[bytes]:
+        """Payloads that no honest agent sends: nodes introduced to nobody, an address as text,
+        calls of nobody, changed bytes.
+        """
+        codec, random = Codec("priomon"), self.random
+        while True:
+            me, victim = random.getrandbits(32), self.keys.get(random.choice(self.agents).name, 0)
+            ghost = Identity(
+                f"ghost{random.getrandbits(40)}",
+                5,
+                Address(f"10.0.{random.randrange(256)}.1", GOSSIP),
+            )
+            replica = AgentReplica(ghost, BUILT_IN)
+            replica.publish(((0, 1),), 0)
+            deltas = [
+                Delta(me, recipient, 0, 1, row_of([1]), Row(1), 1, 0, 0, 0)
+                for recipient in (me, victim)
+            ]
+            introduction, to_victim = [codec.encode(delta, replica, 0) for delta in deltas]
+            address = b"\4" + IPv4Address(ghost.address.host).packed
+            yield introduction
+            yield to_victim.replace(address, b"\0\1\0", 1)
+            yield codec.encode(
+                Call(me, Ask.ACK, claims=(Claim(ghost.key, State.SUSPECT, 0, me),)), replica, 0
+            )
+            yield codec.encode(Call(me, Ask.PING), replica, 0)
+            yield codec.encode(
+                Digest(me, 0, 1, row_of([random.randrange(1, 1 << 31)]), None, 0, True), replica, 0
+            )
+            changed = bytearray(introduction)
+            changed[random.randrange(3, len(changed))] = random.randrange(256)
+            yield bytes(changed)
+            yield random.randbytes(random.randrange(1200))
+
+    # What is looked at
+
+    async def _judge(self) -> None:
+        """Compare what every agent says of itself with what witnesses see of it, about once a
+        second.
+        """
+        while True:
+            await asyncio.sleep(1)
+            for agent in self.agents:
+                if not agent.paused and agent.process.poll() is not None:
+                    self.fault(
+                        f"{agent.name} ended by itself with code {agent.process.returncode}; "
+                        "see its log"
+                    )
+                    agent.process, agent.since = self._start(agent.number), time.monotonic()
+            awake = [agent for agent in self.agents if not agent.paused]
+            answers = await asyncio.gather(*(self._get(agent, "/healthz") for agent in self.agents))
+            witnesses = self.random.sample(awake, min(WITNESSES, len(awake)))
+            views = [
+                view
+                for view in await asyncio.gather(*(self._get(w, "/v1/nodes") for w in witnesses))
+                if view and "nodes" in view
+            ]
+            self.keys |= {
+                node["name"]: origin_key(node["name"], node["generation"])
+                for view in views
+                for node in view["nodes"]
+            }
+            for agent, answer in zip(self.agents, answers, strict=True):
+                agent.healthy = bool(answer and answer.get("healthy"))
+                self._compare(agent, views)
+
+    def _compare(self, agent: Agent, views: list[dict[str, Any]]) -> None:
+        """An agent and its neighbours may differ for as long as news and detection take, no longer."""
+        seen = [self._sees(view, agent.name) for view in views]
+        now = time.monotonic()
+        if not seen or agent.healthy == (2 * sum(seen) > len(seen)):
+            agent.agrees_since = now
+        elif now - max(agent.agrees_since, agent.since) > PATIENCE:
+            own = "healthy" if agent.healthy else "not healthy"
+            self.fault(
+                f"{agent.name} is {own} by its own account, and {sum(seen)} of {len(seen)} others "
+                "see it alive"
+            )
+            agent.agrees_since = now
+
+    @staticmethod
+    def _sees(view: dict[str, Any], name: str) -> bool:
+        return any(
+            node["name"] == name and node["state"] in ("alive", "suspect") for node in view["nodes"]
+        )
+
+    async def _get(self, agent: Agent, path: str) -> dict[str, Any] | None:
+        with suppress(OSError, ValueError, TimeoutError):
+            async with asyncio.timeout(2):
+                reader, writer = await asyncio.open_connection(agent.host, HTTP)
+                try:
+                    writer.write(
+                        (
+                            f"GET {path} HTTP/1.1\r\nHost: {agent.host}\r\nConnection: close\r\n"
+                            "\r\n"
+                        ).encode()
+                    )
+                    head, _, body = (await reader.read()).partition(b"\r\n\r\n")
+                    found = json.loads(body)
+                    return found if isinstance(found, dict) and head else None
+                finally:
+                    writer.close()
+        return None
+
+    async def _report(self) -> None:
+        """Print a line a minute, and take note of memory."""
+        while True:
+            await asyncio.sleep(min(60, max(5, (self.until - self.began) / 10)))
+            now = time.monotonic()
+            for agent in self.agents:
+                with suppress(psutil.Error):
+                    agent.memory.append(
+                        (
+                            now - agent.since if agent.restarts else now - self.began,
+                            self._resident(agent),
+                        )
+                    )
+            deeds = ", ".join(f"{count} x {deed}" for deed, count in sorted(self.deeds.items()))
+            healthy = sum(bool(agent.healthy) for agent in self.agents)
+            resident = median(agent.memory[-1][1] for agent in self.agents if agent.memory)
+            print(
+                (
+                    f"{(now - self.began) / 60:5.1f} min: {healthy} healthy, "
+                    f"{resident:.1f} MiB each; {deeds}"
+                ),
+                flush=True,
+            )
+
+    @staticmethod
+    def _resident(agent: Agent) -> float:
+        return psutil.Process(agent.process.pid).memory_full_info().uss / 2**20
+
+    def growth(self) -> list[tuple[str, float, float]]:
+        """Name and memory (MiB) after five minutes and at the end, of the agents that were never
+        restarted.
+        """
+        found = []
+        for agent in self.agents:
+            warm = [memory for age, memory in agent.memory if age >= WARM]
+            if not agent.restarts and len(warm) > 1:
+                found.append((agent.name, warm[0], warm[-1]))
+        return found
+
+    def close(self) -> None:
+        """End all agents."""
+        for agent in self.agents:
+            agent.process.kill()
+        for agent in self.agents:
+            agent.process.wait()
+        subprocess.run(["umount", self.disk], check=False)
+
+
+def main() -> None:
+    """Run in a namespace of its own, and exit with 1 if anything went wrong."""
+    parser = argparse.ArgumentParser(description=(__doc__ or "").split("\n\n")[0])
+    parser.add_argument("--minutes", type=float, default=60.0)
+    parser.add_argument("--agents", type=int, default=30)
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--loss", type=int, default=20, help="datagrams lost, in %%")
+    parser.add_argument("--logs", type=Path, help="keep the agents' logs in this folder")
+    options = parser.parse_args()
+    if INSIDE not in os.environ:
+        rootless = ["--user", "--map-root-user"] if os.geteuid() else []
+        command = [
+            "unshare",
+            "--net",
+            "--mount",
+            "--pid",
+            "--fork",
+            "--mount-proc",
+            *rootless,
+            sys.executable,
+            *sys.argv,
+        ]
+        os.execvpe("unshare", command, {**os.environ, INSIDE: "1"})
+    lossy = f"add rule ip soak in udp dport {GOSSIP} numgen random mod 100 < {options.loss} drop"
+    rules = [
+        "add table ip soak",
+        "add chain ip soak in { type filter hook input priority 0; }",
+        lossy,
+    ]
+    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    subprocess.run(["nft", "; ".join(rules)], check=True)
+    with TemporaryDirectory() as folder:
+        soak = Soak(options.agents, options.minutes, options.seed, Path(folder))
+        try:
+            asyncio.run(soak.run())
+        finally:
+            soak.close()
+            if options.logs:
+                shutil.copytree(
+                    folder,
+                    options.logs,
+                    dirs_exist_ok=True,
+                    ignore=shutil.ignore_patterns("disk", "*.key"),
+                )
+    for name, warm, last in soak.growth():
+        print(
+            f"{name}: {warm:.1f} MiB after {WARM / 60:.0f} minutes, "
+            f"{last:.1f} MiB at the end ({last / warm - 1:+.1%})"
+        )
+        if last > 1.05 * warm:
+            soak.fault(f"{name} grew from {warm:.1f} to {last:.1f} MiB")
+    print("no fault" if not soak.faults else f"{len(soak.faults)} faults")
+    sys.exit(bool(soak.faults))
+
+
+if __name__ == "__main__":
+    main()

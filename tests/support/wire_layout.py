@@ -1,0 +1,145 @@
+"""Takes datagrams apart by the tables of docs/wire.md, and by nothing else.
+
+So the page stays exact. To generate it, the code would need a description of every message that
+nothing else uses.
+"""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+from typing import Any
+
+PAGE = Path(__file__).parent.parent.parent / "docs/wire.md"
+COUNTED = re.compile("(ones of |2\\^)?(.+) \N{MULTIPLICATION SIGN} (.+)")
+SIZED = re.compile(r"(\d+|varint|text|long text) (.+)")
+OPTIONAL = re.compile(r"(.+) (if|unless) (.+?)(?: is ([\d or]+))?")
+
+Fields = dict[str, Any]
+
+
+class Layout:
+    """`kinds` has each message by its first byte, and `flags` which (message or part, field, bit)
+    says what.
+    """
+
+    def __init__(self, page: str) -> None:
+        rows = [
+            [cell.strip(" `") for cell in line.strip("|").split("|")]
+            for line in page.splitlines()
+            if line.startswith("| ")
+        ]
+        self.kinds = {
+            int(row[0], 16): row[1] for row in rows if row[0].startswith("0x") and len(row) == 4
+        }
+        self.formats = {int(row[2]) for row in rows if row[0].startswith("0x")}
+        self._parts = {row[1]: row[3] for row in rows if len(row) == 4} | {
+            row[0]: row[1] for row in rows if len(row) == 2
+        }
+        self.flags = {
+            (row[0], row[1], int(row[2])): row[3]
+            for row in rows
+            if len(row) == 5 and row[2].isdigit()
+        }
+        self._data = b""
+        self._at = 0
+
+    def read(self, data: bytes) -> Fields:
+        """The fields and flags of a datagram, under their names; what stands in parts is in lists.
+
+        Raises if it has another layout.
+        """
+        self._data, self._at = data, 0
+        header: Fields = {}
+        self._fields("every message", "1 kind, 2 cluster, 4 sender", header)
+        found = header | {"message": self.kinds[header["kind"]]}
+        self._part(found["message"], found)
+        if found.get("claims"):
+            self._part("claims", found)
+        assert self._at == len(data), f"{found['message']}: {len(data) - self._at} B are left"
+        return found
+
+    def _part(self, name: str, found: Fields) -> None:
+        self._fields(name, self._parts[name], found)
+
+    def _fields(self, of: str, layout: str, found: Fields) -> None:
+        for bracketed, plain in re.findall(r"\[([^\]]+)\]|([^\[\],]+)", layout):
+            if plain.strip():
+                self._field(of, plain.strip(), found)
+            elif bracketed:
+                match = OPTIONAL.fullmatch(bracketed)
+                assert match, bracketed
+                fields, word, name, values = match.groups()
+                value = found.get(name, 0)
+                if (value in map(int, values.split(" or ")) if values else bool(value)) == (
+                    word == "if"
+                ):
+                    self._fields(of, fields, found)
+
+    def _field(self, of: str, field: str, found: Fields) -> None:
+        if match := COUNTED.fullmatch(field):
+            function, name, item = match.groups()
+            number = found[name]
+            count = (
+                number.bit_count()
+                if function == "ones of "
+                else 1 << number
+                if function
+                else number
+            )
+            found[item] = (
+                self._bits(count)
+                if item == "bit"
+                else [self._item(of, item, found) for _ in range(count)]
+            )
+        elif field == "flags":
+            self._flagged(of, field, self._integer(1), found)
+        elif match := SIZED.fullmatch(field):
+            size, name = match.groups()
+            if size.endswith("text"):
+                found[name] = self._take(
+                    self._varint() if size.startswith("long") else self._integer(1)
+                ).decode()
+            else:
+                self._flagged(
+                    of,
+                    name,
+                    self._varint() if size == "varint" else self._integer(int(size)),
+                    found,
+                )
+        else:
+            self._part(field, found)
+
+    def _item(self, of: str, item: str, found: Fields) -> Fields:
+        inner = dict(found)
+        self._field(of, item, inner)
+        return inner
+
+    def _flagged(self, of: str, field: str, number: int, found: Fields) -> None:
+        """Note a number, and its flags under their own names."""
+        for (whose, where, bit), flag in self.flags.items():
+            if (whose, where) == (of, field):
+                found[flag] = number & bit != 0
+                number &= ~bit
+        assert field != "flags" or not number, f"{of} has other flags"
+        found[field] = number
+
+    def _take(self, count: int) -> bytes:
+        start, self._at = self._at, self._at + count
+        assert self._at <= len(self._data), "it ends early"
+        return self._data[start : self._at]
+
+    def _integer(self, size: int) -> int:
+        return int.from_bytes(self._take(size))
+
+    def _varint(self) -> int:
+        number = shift = 0
+        while (byte := self._integer(1)) > 127:
+            number |= (byte & 127) << shift
+            shift += 7
+        return number | byte << shift
+
+    def _bits(self, count: int) -> list[int]:
+        number = int.from_bytes(self._take(-(-count // 8)), "little")
+        assert not number >> count
+        return [number >> i & 1 for i in range(count)]
