@@ -21,7 +21,7 @@ def compiled() -> dict[str, Any]:
     compiling = module_from_spec(spec)
     spec.loader.exec_module(compiling)
 
-    class Build(compiling.Compile):  # type: ignore[misc, name-defined]
+    class Build(compiling.CompileCommand):  # type: ignore[misc, name-defined]
         """Compiles all modules or none, because a compiled module does not work with the plain form
         of another.
         """

@@ -28,7 +28,7 @@ def _is_current() -> bool:
     is_checkout = (ROOT / "setup.py").exists()
     for types in ROOT.glob("priomon_*/**/*.pxd"):
         source, built = types.with_suffix(".py"), types.with_suffix(EXTENSION_SUFFIXES[0])
-        if types.stem == "cells":
+        if types.stem == "arrays":
             continue
         if not built.exists():
             return False

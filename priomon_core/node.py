@@ -29,7 +29,7 @@ from priomon_core.strategy import Peer, Receiver, Strategy, create_strategy
 StrategyFactory = Callable[[Replica, GossipSettings], Strategy]
 
 HANDLERS: dict[type[Message], str] = {
-    Call: "watch",
+    Call: "detection",
     Query: "reads",
     Answer: "reads",
     Notes: "notes",

@@ -324,9 +324,9 @@ def replace_file(file: Path, text: str, durable: bool = False, mode: int = 0o600
     file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     draft = file.with_name(f".{file.name}.draft")
     try:
-        with open(
+        with open(  # noqa: PTH123
             os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode), "w", encoding="utf-8"
-        ) as opened:  # noqa: PTH123
+        ) as opened:
             # Whatever the umask says, because a service may have to read it.
             os.fchmod(opened.fileno(), mode)
             opened.write(text)

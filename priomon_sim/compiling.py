@@ -26,7 +26,7 @@ from setuptools import Distribution, Extension
 from setuptools.command.build_ext import build_ext
 from setuptools.errors import PlatformError
 
-VECTORISED_MODULES = ("table", "news")  # only these modules gain from more than -O1
+VECTORISED_MODULES = ("table", "update_log")  # only these modules gain from more than -O1
 # Numpy needs these instructions too.
 VECTOR_FLAGS = ["-O3", *(["-msse4.2"] if platform.machine() == "x86_64" else [])]
 
@@ -34,7 +34,7 @@ VECTOR_FLAGS = ["-O3", *(["-msse4.2"] if platform.machine() == "x86_64" else [])
 def extensions() -> list[Extension]:
     """The modules to compile, of the packages in this folder."""
     # Cells is C already.
-    typed = (types for types in sorted(Path().glob("priomon_*/**/*.pxd")) if types.stem != "cells")
+    typed = (types for types in sorted(Path().glob("priomon_*/**/*.pxd")) if types.stem != "arrays")
     return [
         Extension(
             ".".join(types.with_suffix("").parts),

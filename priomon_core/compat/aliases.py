@@ -1,125 +1,25 @@
-"""The table of aliases: old import paths and their replacements.
+"""Loads the table of aliases, aliases.toml: old import paths and their replacements."""
 
-Add an entry whenever you move or rename a module or a public top-level name. Keep each table sorted.
-"""
+import tomllib
+from importlib.resources import files
 
-from priomon_core.compat import aliases_0_1
+TEST_RULE = "test"  # a constant of release 0.1.0 that has no counterpart today
 
-# Old module -> new module. Names of the old module that went elsewhere also need an entry in MOVED_NAMES.
-MOVED_MODULES = {
-    **aliases_0_1.MOVED_MODULES,
-}
+_TABLE = tomllib.loads(files(__package__).joinpath("aliases.toml").read_text("utf-8"))
 
-# "module.name" -> "module.name". A module that was split needs no entry above if all of its names are listed here.
-MOVED_NAMES = {
-    **aliases_0_1.MOVED_NAMES,
-    "priomon_core.Former": "priomon_core.compat.MovedModuleFinder",
-    "priomon_core.MODULES": "priomon_core.compat.aliases.MOVED_MODULES",
-    "priomon_core.NAMES": "priomon_core.compat.aliases.REPLACED_NAMES",
-    "priomon_core.incidents.CALM": "priomon_core.notifier.RESOLVE_DELAY",
-    "priomon_core.incidents.CHECKED": "priomon_core.notifier.PING_TIME",
-    "priomon_core.incidents.CLAIM": "priomon_core.notifier.LEASE_PREFIX",
-    "priomon_core.incidents.CLAIMED": "priomon_core.notifier.LEASE_TIME",
-    "priomon_core.incidents.Change": "priomon_core.notifier.Change",
-    "priomon_core.incidents.Difference": "priomon_core.notifier.Difference",
-    "priomon_core.incidents.GATHER": "priomon_core.notifier.BATCH_WAIT",
-    "priomon_core.incidents.LASTING": "priomon_core.outages.CUT_OFF_PERIODS",
-    "priomon_core.incidents.LISTEN": "priomon_core.notifier.STARTUP_DELAY",
-    "priomon_core.incidents.LONG": "priomon_core.outages.MAX_AWAY",
-    "priomon_core.incidents.LONGEST_TELLING": "priomon_core.notifier.SEND_TIMEOUT",
-    "priomon_core.incidents.MOST_CALLED": "priomon_core.outages.MAX_ROLL_CALL",
-    "priomon_core.incidents.MOST_DOUBLINGS": "priomon_core.notifier.MAX_DOUBLINGS",
-    "priomon_core.incidents.Missing": "priomon_core.outages.Missing",
-    "priomon_core.incidents.Notifier": "priomon_core.notifier.Notifier",
-    "priomon_core.incidents.Outages": "priomon_core.outages.Outages",
-    "priomon_core.incidents.PATIENCE": "priomon_core.notifier.MAX_BATCH_WAIT",
-    "priomon_core.incidents.REMINDED": "priomon_core.notifier.REMINDER_INTERVAL",
-    "priomon_core.incidents.RENEW": "priomon_core.notifier.LEASE_RENEWAL_SECONDS",
-    "priomon_core.incidents.RETRY": "priomon_core.notifier.RETRY_DELAY",
-    "priomon_core.incidents.RETURN": "priomon_core.outages.MAX_QUIET_PERIODS",
-    "priomon_core.incidents.SETTLE": "priomon_core.notifier.SETTLE_TIME",
-    "priomon_core.incidents.SETTLED": "priomon_core.outages.SETTLED_PERIODS",
-    "priomon_core.incidents.STEP": "priomon_core.notifier.RANK_STEP",
-    "priomon_core.incidents.Turn": "priomon_core.notifier.RuleState",
-    "priomon_core.missing": "priomon_core.compat.missing_name_error",
-    "priomon_node.alerts.alerts.EXPLAINED": "priomon_node.alerts.alerts.ASK_INTERVAL",
-    "priomon_node.alerts.alerts.FEW": "priomon_node.alerts.wording.MAX_NAMED",
-    "priomon_node.alerts.alerts.LOOK_AHEAD": "priomon_node.alerts.alerts.FORECAST_INTERVAL",
-    "priomon_node.alerts.alerts.MOST_CALLED": "priomon_node.alerts.alerts.MAX_CACHED_MACHINES",
-    "priomon_node.alerts.alerts.MOST_DISKS": "priomon_node.alerts.alerts.MAX_ASKED",
-    "priomon_node.alerts.alerts.PATIENCE": "priomon_node.alerts.older_agents.ASK_TIMEOUT",
-    "priomon_node.alerts.alerts.SHOWN": "priomon_node.alerts.lifecycle.KEEP_RESOLVED",
-    "priomon_node.alerts.alerts.follow": "priomon_node.alerts.compat.follow",
-    "priomon_node.alerts.alerts.fullest": "priomon_node.alerts.older_agents.fullest",
-    "priomon_node.alerts.alerts.in_a_sentence": "priomon_node.alerts.older_agents.in_a_sentence",
-    "priomon_node.alerts.conditions.AGAIN": "priomon_node.alerts.forecasts.AGAIN",
-    "priomon_node.alerts.conditions.CALLED": "priomon_node.alerts.compat.CALLED",
-    "priomon_node.alerts.conditions.CYCLES": "priomon_node.alerts.forecasts.CYCLES",
-    "priomon_node.alerts.conditions.EARLIER": "priomon_node.alerts.forecasts.EARLIER",
-    "priomon_node.alerts.conditions.Forecasts": "priomon_node.alerts.forecasts.Forecasts",
-    "priomon_node.alerts.conditions.HOUR": "priomon_node.alerts.rules.HOUR",
-    "priomon_node.alerts.conditions.LARGER": "priomon_node.alerts.forecasts.LARGER",
-    "priomon_node.alerts.conditions.LEAST": "priomon_node.alerts.forecasts.LEAST",
-    "priomon_node.alerts.conditions.PARTS": "priomon_node.alerts.forecasts.PARTS",
-    "priomon_node.alerts.conditions.Read": "priomon_node.alerts.forecasts.Read",
-    "priomon_node.alerts.conditions.SHIFT": "priomon_node.alerts.forecasts.SHIFT",
-    "priomon_node.alerts.conditions.Series": "priomon_node.alerts.forecasts.Series",
-    "priomon_node.alerts.conditions.TRUST": "priomon_node.alerts.forecasts.TRUST",
-    "priomon_node.alerts.conditions.WINDOWS": "priomon_node.alerts.forecasts.WINDOWS",
-    "priomon_node.alerts.conditions.forecast": "priomon_node.alerts.forecasts.forecast",
-    "priomon_node.alerts.conditions.repeats": "priomon_node.alerts.forecasts.repeats",
-    "priomon_node.alerts.conditions.trend": "priomon_node.alerts.forecasts.trend",
-    "priomon_node.alerts.messenger.AGAIN": "priomon_node.alerts.outlet.BACKOFF",
-    "priomon_node.alerts.messenger.BACK": "priomon_node.alerts.compat.BACK",
-    "priomon_node.alerts.messenger.LONG": "priomon_node.alerts.message.RECENT_SECONDS",
-    "priomon_node.alerts.messenger.LONGEST_PAUSE": "priomon_node.alerts.outlet.MAX_RETRY_AFTER",
-    "priomon_node.alerts.messenger.LOOK": "priomon_node.alerts.messenger.TICK",
-    "priomon_node.alerts.messenger.MOST_LINES": "priomon_node.alerts.message.MAX_LINES",
-    "priomon_node.alerts.messenger.REPEAT": "priomon_node.alerts.messenger.REPEAT_INTERVAL",
-    "priomon_node.alerts.messenger.Result": "priomon_node.alerts.outlet.Result",
-    "priomon_node.alerts.messenger.compose": "priomon_node.alerts.message.compose",
-    "priomon_node.alerts.messenger.part": "priomon_node.alerts.message.part",
-    "priomon_node.alerts.messenger.test": "priomon_node.alerts.message.test",
-    "priomon_node.alerts.shared.SILENCE": "priomon_node.alerts.silences.SILENCE",
-    "priomon_node.alerts.shared.Silence": "priomon_node.alerts.silences.Silence",
-    "priomon_node.alerts.shared.WORN": "priomon_node.alerts.compat.WORN",
-    "priomon_node.alerts.shared.end": "priomon_node.alerts.silences.end",
-    "priomon_node.alerts.shared.silence": "priomon_node.alerts.silences.silence",
-    "priomon_node.alerts.shared.silences": "priomon_node.alerts.silences.silences",
-    "priomon_node.history.keeper.AGAIN": "priomon_node.history.backfill.RETRY_SECONDS",
-    "priomon_node.history.keeper.APART": "priomon_node.history.recorder.MAX_CLOCK_SKEW_SECONDS",
-    "priomon_node.history.keeper.ARRIVING": "priomon_node.history.keeper.DISCOVERY_NS",
-    "priomon_node.history.keeper.CHOICE": "priomon_node.history.backfill.CANDIDATES",
-    "priomon_node.history.keeper.Gaps": "priomon_node.history.backfill.Backfill",
-    "priomon_node.history.keeper.LONGEST": "priomon_node.history.backfill.MAX_BACKFILL_SECONDS",
-    "priomon_node.history.keeper.LONGEST_TEXT": "priomon_node.history.timeline.MAX_TEXT_LENGTH",
-    "priomon_node.history.keeper.LONGEST_TRACK": "priomon_node.history.recorder.MAX_TRACK_BYTES",
-    "priomon_node.history.keeper.LOOK": "priomon_node.history.backfill.POLL_SECONDS",
-    "priomon_node.history.keeper.MOST_EVENTS": "priomon_node.history.keeper.MAX_UNSAVED_EVENTS",
-    "priomon_node.history.keeper.MOST_TOLD": "priomon_node.history.keeper.MAX_EVENTS_PER_ANSWER",
-    "priomon_node.history.keeper.PATIENCE": "priomon_node.history.keeper.DISK_TIMEOUT_SECONDS",
-    "priomon_node.history.keeper.PAUSE": "priomon_node.history.backfill.REQUEST_PAUSE_SECONDS",
-    "priomon_node.history.keeper.ROUNDS": "priomon_node.history.recorder.MAX_DELAY_ROUNDS",
-    "priomon_node.history.keeper.SAME": "priomon_node.history.timeline.DUPLICATE_SECONDS",
-    "priomon_node.history.keeper.SEVERAL": "priomon_node.history.timeline.PLURAL_TEXTS",
-    "priomon_node.history.keeper.SHOWN": "priomon_node.history.keeper.REPAIR_NOTICE_SECONDS",
-    "priomon_node.history.keeper.SPAN": "priomon_node.history.recorder.SPAN_NS",
-    "priomon_node.history.keeper.STARTS": "priomon_node.history.timeline.START_KINDS",
-    "priomon_node.history.keeper.TOGETHER": "priomon_node.history.timeline.GROUP_SECONDS",
-    "priomon_node.history.keeper.UNNOTICED": "priomon_node.history.backfill.DETECTION_SECONDS",
-    "priomon_node.history.keeper.WAITING": "priomon_node.history.keeper.MAX_UNSAVED_SECONDS",
-    "priomon_node.history.keeper.WRITE": "priomon_node.history.keeper.WRITE_SECONDS",
-    "priomon_node.history.keeper.grouped": "priomon_node.history.timeline.build_timeline",
-    "priomon_node.history.keeper.packed": "priomon_node.history.transfer.encode_span",
-    "priomon_node.history.keeper.told_once": "priomon_node.history.timeline.remove_duplicates",
-    "priomon_node.history.keeper.unpacked": "priomon_node.history.transfer.decode_span",
-    "priomon_node.web.api.ORDER": "priomon_node.alerts.views.STATE_ORDER",
-    "priomon_node.web.api.WILDCARD": "priomon_node.alerts.compat.WILDCARD",
-}
+MOVED_MODULES: dict[str, str] = _TABLE["modules"]
+REPLACED_NAMES: dict[str, str] = _TABLE["replaced"]
 
-# Names whose replacement has different fields. Importing one fails with a message that names the replacement.
-REPLACED_NAMES = {
-    "priomon_core.wire.DeltaFrame": "priomon_core.messages.Delta",
-    "priomon_core.wire.DigestFrame": "priomon_core.messages.Digest",
-    "priomon_core.wire.News": "priomon_core.messages.Update",
+
+def _full_path(old_module: str, new_name: str) -> str:
+    """Return the dotted path of `new_name`, which the table gives with or without its module."""
+    if "." in new_name:
+        return new_name
+    return f"{MOVED_MODULES.get(old_module, old_module)}.{new_name}"
+
+
+MOVED_NAMES: dict[str, str] = {
+    f"{old_module}.{old_name}": _full_path(old_module, new_name)
+    for old_module, names in _TABLE["names"].items()
+    for old_name, new_name in names.items()
 }

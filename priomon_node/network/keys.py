@@ -259,9 +259,9 @@ def write_key(path: Path, key: Key) -> None:
     """
     try:
         # The mode is set by the call that creates it: the file is at no moment open to others.
-        with open(
+        with open(  # noqa: PTH123
             os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="ascii"
-        ) as file:  # noqa: PTH123
+        ) as file:
             print(key.text, f" {COMMENT} {key.name}", file=file)
     except FileExistsError:
         raise KeyringError(f"{path} exists; to add a key to it: keygen >> {path}") from None

@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 EXIT_FAILED, EXIT_USAGE, EXIT_INTERRUPTED = 1, 2, 130
 EXIT_CODES = {  # by name, so that no module is imported for an error that did not happen
     "CompareError": EXIT_USAGE,
-    "OtherCodeError": EXIT_USAGE,
+    "CodeMismatchError": EXIT_USAGE,
     "ScenarioError": EXIT_USAGE,
     "SettingError": EXIT_USAGE,
     "SweepError": EXIT_USAGE,

@@ -344,7 +344,7 @@ def code_version() -> str:
     """The version and eight digits of a hash of the source, so that two states of the code never
     pass for one.
     """
-    root = Path(__file__).parent.parent
+    root = Path(__file__).parents[2]
     digest = blake2b(digest_size=4)
     for package in PACKAGES:
         for path in sorted((root / package).rglob("*.py")):
@@ -355,7 +355,7 @@ def code_version() -> str:
 @cache
 def _commit() -> str:
     """The commit of a checkout, with "-dirty" if it was changed since; empty elsewhere."""
-    root = Path(__file__).parent.parent
+    root = Path(__file__).parents[2]
     command = ["git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*"]
     try:
         return (

@@ -183,7 +183,7 @@ def _work(pipe: Connection, work: Callable[[Any], Any]) -> None:
 def make_pool(base: BaseScenario, on: str, jobs: int) -> Pool[Point, Outcome]:
     """Where to compute variants of `base`: `serial`, `processes`, `dask`, or `dask://host:port`.
 
-    Raises `ClusterError` and `OtherCodeError`.
+    Raises `ClusterError` and `CodeMismatchError`.
     """
     from priomon_sim.sweeps.worker import run_point
 

@@ -103,7 +103,7 @@ def run_sweep(
 ) -> RunCounts:
     """Run the stored points of a sweep that have one of these statuses.
 
-    Raises `StoreError` (a full disk), `ClusterError`, `OtherCodeError`, and `InterruptedRunError`
+    Raises `StoreError` (a full disk), `ClusterError`, `CodeMismatchError`, and `InterruptedRunError`
     after Ctrl-C; what was stored by then stays, and the next call goes on from there.
     """
     waiting = deque(planned_points(store, sweep, statuses))

@@ -110,7 +110,7 @@ class FakeNode:
         self.congestion = SimpleNamespace(slow_lines=lambda now: self.lines)
 
     def __getattr__(self, name: str) -> Any:
-        if name not in ("replica", "watch", "notes", "stores"):
+        if name not in ("replica", "detection", "notes", "stores"):
             raise AttributeError(name)
         return getattr(self._agent, name)
 

@@ -41,8 +41,8 @@ def test_a_pasted_line_makes_a_machine_join(machines: list[Machine]) -> None:
     ), told
     for machine in machines:
         assert until(
-            lambda: len(seen := machine.node_states()) == len(NAMES) and seen
-        ) == dict.fromkeys(NAMES, "alive")  # noqa: B023
+            lambda: len(seen := machine.node_states()) == len(NAMES) and seen  # noqa: B023
+        ) == dict.fromkeys(NAMES, "alive")
     # And two pasted lines.
     print(f"three machines saw each other after {time.monotonic() - began:.1f} s")
     assert "clocks agree" in fresh.run("priomon doctor")

@@ -269,15 +269,17 @@ def test_a_second_writer_is_refused_and_readers_are_not(
 
 def test_a_full_disk_keeps_the_rows_so_far(path: Path, make_header: MakeHeader) -> None:
     with Store(path) as store:
-        with pytest.raises(
-            StoreError,
-            match=r"runs\.sqlite: the disk is full; the rows stored so far are kept; free",
-        ):  # noqa: SIM117
-            with store.begin(make_header()) as writer:
-                writer.add("edge", [(0, 1)])
-                writer.flush()
-                store.connection.execute(f"PRAGMA max_page_count = {store._pragma('page_count')}")
-                writer.add("edge", [(1, index) for index in range(BATCH_ROWS)])
+        with (
+            pytest.raises(
+                StoreError,
+                match=r"runs\.sqlite: the disk is full; the rows stored so far are kept; free",
+            ),
+            store.begin(make_header()) as writer,
+        ):
+            writer.add("edge", [(0, 1)])
+            writer.flush()
+            store.connection.execute(f"PRAGMA max_page_count = {store._pragma('page_count')}")
+            writer.add("edge", [(1, index) for index in range(BATCH_ROWS)])
         assert store.rows(writer.run, "edge")["b"].tolist() == [1]
         assert statuses(store) == [(writer.run, "failed")]
 

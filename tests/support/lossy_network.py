@@ -176,9 +176,9 @@ class LossyNetwork:
             for _ in range(self.random.choice((1, 1, 1, 2)) if self.rough else 1):
                 if self.random.random() >= self.loss:
                     delay = self.random.randrange(SECOND) if self.rough else SECOND // 50
-                    arrive = lambda to=peer, data=payload: self._arrive(
+                    arrive = lambda to=peer, data=payload: self._arrive(  # noqa: E731
                         to, bird.identity.address, data
-                    )  # noqa: E731
+                    )
                     self._at(self.now + delay, arrive)
         bird.node.outbox.clear()
 

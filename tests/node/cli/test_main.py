@@ -76,7 +76,7 @@ def test_the_tab_key_completes(shell: str) -> None:
 )
 def test_ctrl_c_while_a_command_loads_prints_nothing(command: str, loading: str) -> None:
     setup = ConfigParser()
-    setup.read(Path(__file__).parents[2] / "setup.cfg")
+    setup.read(Path(__file__).parents[3] / "setup.cfg")
     scripts = dict(
         line.split(" = ")
         for line in setup["options.entry_points"]["console_scripts"].strip().splitlines()
@@ -111,6 +111,6 @@ def test_an_agent_without_a_key_goes_without_cryptography() -> None:
         capture_output=True,
         text=True,
         check=True,
-        cwd=Path(__file__).parents[2],
+        cwd=Path(__file__).parents[3],
     )
     assert "cryptography" not in loaded.stdout.split()

@@ -270,7 +270,7 @@ def test_machines_behind_routers_and_others_know_each_other(virtual_loop: Any) -
             ]
             return all(
                 node["metrics"]["cpu"]["value"] == pytest.approx(value, abs=5) for node in seen
-            )  # noqa: B023
+            )
 
         machines.until(arrived, SOON)
     machines.wait(600)

@@ -68,7 +68,7 @@ def test_both_name_the_other_in_their_logs(virtual_loop: VirtualLoop) -> None:
 
 def test_machines_of_the_first_release_are_named_with_what_to_do(virtual_loop: VirtualLoop) -> None:
     """Those that its agents sent, which no later release understands."""
-    folder = Path(__file__).parents[1] / "released/d38a946"
+    folder = Path(__file__).parents[2] / "released/d38a946"
     seal = Seal(
         Keyring((Key.parse((folder / "cluster.key").read_text().split()[0], ""),)), "released"
     )

@@ -416,9 +416,9 @@ def test_however_many_requests_are_under_way_health_is_told() -> None:
 def test_new_tokens_count_at_once() -> None:
     tokens = Tokens()
     tokens.permissions, tokens.trusts_localhost = {"reader": Permission.READ}, False
-    opened: Callable[[], int] = lambda: ask(
+    opened: Callable[[], int] = lambda: ask(  # noqa: E731
         AccessMiddleware(welcome, tokens, Permission.READ, answer), **READER
-    )[0]  # noqa: E731
+    )[0]
     assert opened() == 200
     tokens.permissions = {"other": Permission.READ}
     assert opened() == 401

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 PAGES = {
     "priomon_node.web": ROOT / "priomon_node/web/page",
     "priomon_lab.orchestrator": ROOT / "priomon_lab/orchestrator/page",

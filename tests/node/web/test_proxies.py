@@ -25,7 +25,7 @@ __all__ = ["start"]
 pytestmark = pytest.mark.browser
 
 GUIDE = (
-    (Path(__file__).parents[2] / "docs/deploy.md")
+    (Path(__file__).parents[3] / "docs/deploy.md")
     .read_text("utf-8")
     .partition("## Behind a proxy\n")[2]
 )

@@ -29,7 +29,7 @@ from priomon_sim.runner import experiment
 from priomon_sim.scenario.document import load, schema
 from tests.until import PATIENCE
 
-ROOT = Path(__file__).parents[2]
+ROOT = Path(__file__).parents[3]
 PRIOMON = [sys.executable, "-m", "priomon_sim"]
 METRICS = {"cpu", "memory", "network", "storage"}
 SUMMARY = {  # what scripts may rely on, with the keys inside

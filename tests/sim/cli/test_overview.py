@@ -120,7 +120,7 @@ def test_a_saturated_line_is_reported_with_the_backlog(tmp_path, rate, fits):
 
 @pytest.mark.verify
 def test_the_priorities_scenario_shows_critical_updates_ahead_on_a_saturated_line():
-    result = sim.run(Path(__file__).parents[2] / "scenarios/priorities.yaml", quiet=True)
+    result = sim.run(Path(__file__).parents[3] / "scenarios/priorities.yaml", quiet=True)
     latencies = result.delivery["by_priority"]
     assert 1.5 * latencies["critical"]["p50"] < latencies["low"]["p50"]
     assert "Bandwidth was the bottleneck" in repr(result)

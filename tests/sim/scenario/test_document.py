@@ -23,7 +23,7 @@ from priomon_sim.scenario.topology import Complete
 from priomon_sim.scenario.workload import Synthetic, Trace
 
 MILLISECOND = SECOND // 1000
-SHIPPED = Path(__file__).parents[2] / "scenarios"
+SHIPPED = Path(__file__).parents[3] / "scenarios"
 MINIMAL = "nodes: 50\nduration: 20 s\nworkload: {kind: synthetic}\n"
 
 

@@ -10,7 +10,7 @@ import pytest
 from priomon_sim.scenario.document import load, schema
 from priomon_sim.scenario.errors import ScenarioError
 
-SHIPPED = Path(__file__).parents[2] / "scenarios"
+SHIPPED = Path(__file__).parents[3] / "scenarios"
 PLAIN = ("quick", "loss20", "baseline-demon", "lan", "wan", "edge-tree", "trace", "tournament")
 FAULTY = ("failures", "churn", "partition", "flapping", "one-way", "slow-nodes", "restart-storm")
 

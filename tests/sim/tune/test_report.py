@@ -14,7 +14,7 @@ from priomon_sim.runner.experiment import write_scenario
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.tune.report import agent_settings, write_agent_file
 
-ROOT = Path(__file__).parent.parent.parent
+ROOT = Path(__file__).parents[3]
 Make = Callable[..., Scenario]
 
 

@@ -14,7 +14,7 @@ from priomon_sim.tune.search import TuningProblem
 from priomon_sim.tune.search import load_problem as pose
 from priomon_sim.tune.space import FACTORS, SearchSpace
 
-ROOT = Path(__file__).parent.parent.parent
+ROOT = Path(__file__).parents[3]
 LAG = "lag_p99 <= 3 s"
 Make = Callable[..., TuningProblem]
 
