@@ -26,7 +26,7 @@ from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
 from priomon_node.measure import custom as metric_settings
 from priomon_node.network.tokens import Tokens
-from priomon_node.settings.agent import FILE_ONLY, READERS, former, load
+from priomon_node.settings.agent import FILE_ONLY, READERS, deprecated, load
 from priomon_node.settings.values import SettingsError, collect_warnings
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
@@ -117,7 +117,7 @@ def test_every_verb_and_option_is_in_the_reference(
     assert heading
     section = rest.partition("\n### ")[0]
     for parameter in command.params:
-        if parameter.name in former.SETTINGS:
+        if parameter.name in deprecated.SETTINGS:
             continue
         for name in (
             parameter.opts if isinstance(parameter, click.Option) else [str(parameter.name).upper()]
@@ -166,7 +166,7 @@ def test_every_path_and_every_key_of_a_metric_is_told_to_those_who_run_agents() 
         for route in create_app(
             SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None
         ).routes
-    } - {*former.PATHS}
+    } - {*deprecated.PATHS}
     assert "/v1/nodes" in paths
     assert {
         path

@@ -269,7 +269,8 @@ def test_machines_behind_routers_and_others_know_each_other(virtual_loop: Any) -
                 for node in view.describe_nodes(other, "n2")
             ]
             return all(
-                node["metrics"]["cpu"]["value"] == pytest.approx(value, abs=5) for node in seen
+                node["metrics"]["cpu"]["value"] == pytest.approx(value, abs=5)  # noqa: B023
+                for node in seen
             )
 
         machines.until(arrived, SOON)

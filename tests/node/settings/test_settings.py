@@ -23,7 +23,7 @@ from priomon_node.settings.agent import (
     FILE_ONLY,
     READERS,
     AgentSettings,
-    former,
+    deprecated,
     load,
     to_json_value,
 )
@@ -295,13 +295,13 @@ def test_a_wrong_file_is_told_in_a_few_lines(tmp_path: Path) -> None:
 def test_former_settings_say_what_replaced_them(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setitem(former.SETTINGS, "rhythm", "period")
+    monkeypatch.setitem(deprecated.SETTINGS, "rhythm", "period")
     file, told = written(tmp_path, "experiment: off\nperiod: 4\n"), list[str]()
     agent = collect_warnings(
         lambda: settings(file, {"PRIOMON_RHYTHM": "3"}, experiment="on"), told.append
     )
     assert told == [
-        f"flag --experiment: experiment is no setting any more; {former.SETTINGS['experiment']}"
+        f"flag --experiment: experiment is no setting any more; {deprecated.SETTINGS['experiment']}"
     ]
     assert agent.period == 3
 
@@ -560,7 +560,7 @@ def test_every_setting_but_mappings_has_a_flag_that_says_its_default() -> None:
     told = {option.name: option for option in setting_options()}
     assert set(told) == {field.name for field in fields(AgentSettings)} - {*FILE_ONLY} | {
         "file",
-        *former.SETTINGS,
+        *deprecated.SETTINGS,
     }
     for field in fields(AgentSettings):
         if field.name not in FILE_ONLY:
