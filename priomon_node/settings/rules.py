@@ -344,7 +344,7 @@ def _read_rule(name: str, entry: RawValue) -> Rule:
     keys = _keys(name, entry)
     known = next((rule for rule in BUILT_IN_RULES if rule.name == name), None)
     fields = {FIELD_BY_KEY.get(key, key): value for key, value in keys.items()}
-    fields["written"] = frozenset(keys)
+    fields["explicit_keys"] = frozenset(keys)
     is_own_away = name == AWAY and "metric" in keys  # 0.1.0 had no built-in rule of this name
     if known is not None and not is_own_away:
         if not known.metric and (
