@@ -316,7 +316,7 @@ class Program:
             ),
             "slow lines": self.slow_line_notices.update,
             "data budget": self.data_usage.update,
-            "alerts": self.alerts.evaluate,
+            "alerts": self.alerts.poll,
             "shared alerting": self.shared.poll,
             "own address": self.address_tracker.poll,
         }

@@ -149,14 +149,16 @@ class Notifier:
         now: int,
         worse: Container[str] = (),
         unwitnessed: Container[str] = (),
+        last_held: Mapping[str, int] | None = None,
     ) -> list[Change]:
         """Return the changes that this node has to send now. The caller must report each of them to
         `mark_sent` or `mark_failed`.
 
         An opinion is True if the incident fires and False if it does not. It is None or missing if
         the node cannot tell. `worse` has the incidents that are more severe than reported, and
-        `unwitnessed` those that this node never saw fire. Raises `SettingError` if an incident's
-        key is too long to record.
+        `unwitnessed` those that this node never saw fire. `last_held` says when (ns) the condition
+        of each resolved incident last held, if the caller knows that from before a restart. Raises
+        `SettingError` if an incident's key is too long to record.
         """
         if self._started is None:
             self._started = now
@@ -169,7 +171,7 @@ class Notifier:
         by_rule: dict[str, list[Difference]] = {
             rule: [] for rule, state in self._rules.items() if state.sending
         }
-        for difference in self._differences(opinions, now, worse, unwitnessed):
+        for difference in self._differences(opinions, now, worse, unwitnessed, last_held or {}):
             by_rule.setdefault(rule_of(difference.incident), []).append(difference)
         if not by_rule:
             return []
@@ -278,6 +280,7 @@ class Notifier:
         now: int,
         worse: Container[str],
         unwitnessed: Container[str],
+        last_held: Mapping[str, int],
     ) -> list[Difference]:
         """Return the notifications that are due now or later, except those that another node is
         responsible for.
@@ -307,7 +310,10 @@ class Notifier:
 
             at = differs_since[incident, firing] = self._differs_since.get((incident, firing), now)
             if not firing:
-                at += RESOLVE_DELAY_NS << min(max(times - 1, 0), MAX_DOUBLINGS)
+                # This node must see the recovery for the basic delay. The longer delay of a
+                # flapping incident counts from the end of the condition, even across a restart.
+                flap_delay = RESOLVE_DELAY_NS << min(max(times - 1, 0), MAX_DOUBLINGS)
+                at = max(at + RESOLVE_DELAY_NS, last_held.get(incident, at) + flap_delay)
                 at = max(at, self._end_of_grace(incident, known, unwitnessed))
             owner = _owner(record, known)
             if owner is None or owner == own or owner not in alive:

@@ -128,6 +128,8 @@ class Dispatcher:
             while True:
                 await self._has_outlets.wait()
                 await sleep_until_tick(TICK_SECONDS)
+                if self._alerts.is_stale():
+                    continue
                 opinions = self._alerts.opinions()
                 for audience in self._notifiers:
                     self._serve(audience, opinions, tasks)
@@ -154,7 +156,11 @@ class Dispatcher:
             now,
         )
         if changes := notifier.due_changes(
-            opinions, now, self._worse(notifier, now), self._alerts.unconfirmed_resolutions()
+            opinions,
+            now,
+            self._worse(notifier, now),
+            self._alerts.unconfirmed_resolutions(),
+            self._alerts.last_held_times(),
         ):
             tasks.create_task(self._send(audience, outlets, changes))
 

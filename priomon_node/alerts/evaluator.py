@@ -48,6 +48,11 @@ MAX_UNMEASURED_NS = 300 * SECOND
 # Severity of a rule -> severity of a notice.
 NOTICE_SEVERITIES = {"critical": "bad", "warning": "warn"}
 
+# After a pause this long, such as a suspend, the agent's data is out of date.
+MIN_SUSPEND_NS = 30 * SECOND
+# The time that it then needs to get fresh measurements and records.
+RESUME_DELAY_NS = 10 * SECOND
+
 
 def subject_json(subject: Subject) -> dict[str, str]:
     """Return a subject as the API and notifications show it."""
@@ -87,6 +92,9 @@ class AlertEvaluator:
         self._ask = ask
         self._disks: dict[str, str] = {}  # the answers of `ask`, by machine
 
+        self._polled_at: int | None = None
+        self._resume_at = 0
+
         # Results of the last evaluation
         self._holding: set[str] = set()  # incidents whose condition held
         # The other incidents: why they are over, or None if that cannot be judged.
@@ -115,8 +123,35 @@ class AlertEvaluator:
         """Replace the rules of the cluster."""
         self._shared, self._declared = rules, None
 
+    def poll(self) -> None:
+        """Evaluate all rules, unless the machine has just resumed. Call this once a second."""
+        now = self._agent.now_ns()
+        if self._was_suspended(now):
+            self._resume_at = now + RESUME_DELAY_NS
+        self._polled_at = now
+        if now >= self._resume_at:
+            self.evaluate()
+
+    def is_stale(self) -> bool:
+        """Return whether the results date from before a suspend, so that nothing may be sent."""
+        now = self._agent.now_ns()
+        if self._polled_at is None:
+            return False
+        return self._was_suspended(now) or self._polled_at < self._resume_at
+
+    def _was_suspended(self, now: int) -> bool:
+        return self._polled_at is not None and now - self._polled_at >= MIN_SUSPEND_NS
+
+    def last_held_times(self) -> dict[str, int]:
+        """Return when the condition of each resolved alert last held (ns), by incident."""
+        return {
+            incident: alert.last_held
+            for incident, alert in self.alerts.items()
+            if alert.state == "resolved"
+        }
+
     def evaluate(self) -> None:
-        """Evaluate all rules. Call this once a second."""
+        """Evaluate all rules now."""
         agent = self._agent
         if agent.last_round is None:  # the agent is paused or stopping, and its data is out of date
             self._holding, self._over, self._opinions = set(), {}, {}

@@ -45,6 +45,12 @@ class Alert:
     part: Subject | None = None
     is_check: bool = False
     observed: int | None = None
+    ended: int | None = None
+
+    @property
+    def ended_at(self) -> int:
+        """When a resolved alert ended (ns)."""
+        return self.last_held if self.ended is None else self.ended
 
     @property
     def subject(self) -> Subject:
@@ -88,14 +94,14 @@ def advance_alerts(
             continue
         reason = over.get(incident)
         if alert.state == "resolved":
-            if now - alert.last_held < KEEP_RESOLVED_NS:
+            if now - alert.ended_at < KEEP_RESOLVED_NS:
                 after[incident] = alert
         elif reason is None:
             if alert.state == "firing" or now - alert.last_held <= MAX_GAP_NS:
                 after[incident] = alert
         elif alert.state == "firing":
             ended = alert.last_held if now - alert.last_held <= MAX_GAP_NS else now
-            after[incident] = replace(alert, state="resolved", reason=reason, last_held=ended)
+            after[incident] = replace(alert, state="resolved", reason=reason, ended=ended)
     return after
 
 
@@ -143,6 +149,7 @@ class SavedAlerts(NamedTuple):
                 since=saved + alert.since,
                 last_held=saved + alert.last_held,
                 observed=saved + alert.observed_since,
+                ended=saved + alert.ended_at,
             )
             for incident, alert in self.alerts.items()
         }
@@ -163,7 +170,7 @@ def dump_alerts(alerts: Mapping[str, Alert], now: int) -> dict[str, Any]:
             "is_check": alert.is_check,
             "ages": [
                 (now - time) / SECOND
-                for time in (alert.since, alert.last_held, alert.observed_since)
+                for time in (alert.since, alert.last_held, alert.observed_since, alert.ended_at)
             ],
         }
         for incident, alert in alerts.items()
@@ -186,7 +193,7 @@ def _parse_alert(entry: Mapping[str, Any]) -> Alert:
             f"expected a severity and a state, found {severity!r} and {entry['state']!r}"
         )
     above, below, within = (None if each is None else float(each) for each in entry["thresholds"])
-    since, held, observed = (-round(float(age) * SECOND) for age in entry["ages"])
+    since, held, observed, ended = (-round(float(age) * SECOND) for age in entry["ages"])
     return Alert(
         rule=Rule(str(name), severity, float(wait), str(metric), above, below, within),
         node=str(entry["node"]),
@@ -199,4 +206,5 @@ def _parse_alert(entry: Mapping[str, Any]) -> Alert:
         part=None if entry["part"] is None else Subject(*map(str, entry["part"])),
         is_check=bool(entry["is_check"]),
         observed=observed,
+        ended=ended,
     )

@@ -131,7 +131,7 @@ def describe_incident(
             resolution = reason, wording.describe_resolution(Rule(rule), subject, reason)
         reason, statement = resolution
         if alert is not None:
-            duration = format_duration(clock - (now - alert.last_held) / SECOND - began)
+            duration = format_duration(clock - (now - alert.ended_at) / SECOND - began)
             statement = _with_duration(
                 statement,
                 duration,

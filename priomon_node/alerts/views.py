@@ -55,9 +55,7 @@ def list_alerts(agent: Agent, alerts: AlertEvaluator) -> list[Json]:
             "reason": alert.reason.value,
             "text": alerts.describe(alert),
             "since_seconds": (now - alert.since) / SECOND,
-            "ended_seconds": (now - alert.last_held) / SECOND
-            if alert.state == "resolved"
-            else None,
+            "ended_seconds": (now - alert.ended_at) / SECOND if alert.state == "resolved" else None,
             "silenced": alerts.is_silenced(incident, active),
             "told": told,
         }

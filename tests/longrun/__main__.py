@@ -3,6 +3,7 @@
 The exit code is 1 if a delivery guarantee was broken.
 """
 
+import gc
 import os
 import sys
 import time
@@ -77,6 +78,8 @@ def main(days, seed, event, fault, log):
             print_verdict(scenario)
             print(flush=True)
 
+    gc.freeze()  # imported modules need not be scanned again and again
+    gc.set_threshold(50_000)
     with ExitStack() as stack:
         folder = stack.enter_context(
             TemporaryDirectory(dir=MEMORY_FOLDER if MEMORY_FOLDER.is_dir() else None)

@@ -139,8 +139,8 @@ class World:
             (os, "statvfs", lambda path: current_host.get().statvfs(path)),
             (Worker, "submit", call_inline),
             (Channel, "send", send),
-            (Channel, "listens", listens),
-            (samples, "kinds", lambda: [Memory, Storage]),
+            (Channel, "is_reachable", listens),
+            (samples, "collector_classes", lambda: [Memory, Storage]),
             (samples, "this_machine", lambda *_: current_host.get().kernel),
             (run, "SystemRandom", lambda: Random(self.random.random())),
             (

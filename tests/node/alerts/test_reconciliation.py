@@ -71,7 +71,7 @@ class Site(VirtualCluster):
                 agent.registry.update(agent.now_ns(), int(time.time()))
 
             work = (
-                call_each_second(see_members, alerting.evaluator.evaluate),
+                call_each_second(see_members, alerting.evaluator.poll),
                 alerting.dispatcher.run(),
             )
             self._tasks[name] = [self.loop.create_task(each) for each in work]
@@ -113,7 +113,7 @@ class Site(VirtualCluster):
     def use_rules(self, rules):
         for name, alerting in self.alerting.items():
             self.rules[name] = rules
-            alerting.alerts.use(read_rules(written(rules)))
+            alerting.evaluator.set_local_rules(read_rules(written(rules)))
 
 
 @pytest.fixture
@@ -142,6 +142,30 @@ def test_an_incident_that_clears_while_all_agents_restart_is_resolved_and_can_fi
     assert site.titles == [FULL, FREED, FULL]
 
 
+def test_restart_does_not_extend_the_resolve_delay_of_a_flapping_alert(site):
+    for clear_seconds in (70, 130, 200):  # the third resolution is due after 240 s
+        site.set_memory(99)
+        site.wait(20)
+        site.set_memory(40)
+        site.wait(clear_seconds)
+    assert len(site.titles) == 5
+    site.restart_all()
+    site.wait(90)
+    assert site.titles[5:] == [FREED]
+
+
+def test_no_resolution_is_sent_from_data_that_predates_a_suspend(site):
+    site.set_disks(films=99)
+    site.wait(20)
+    site.set_disks(films=50)
+    site.wait(20)
+    site.loop.now += 3600  # all machines are suspended while the disk fills again
+    site.wait(5)
+    site.set_disks(films=99)
+    site.wait(90)
+    assert len(site.titles) == 1
+
+
 def test_pending_and_firing_alerts_survive_a_restart(site):
     site.use_rules({"memory_full": {"for": "60s"}})
     site.set_memory(99)
@@ -150,7 +174,7 @@ def test_pending_and_firing_alerts_survive_a_restart(site):
     site.wait(30)
     assert site.titles == [FULL]
     site.restart_all()
-    assert site.alerting["n0"].alerts.alerts["memory_full n1"].state == "firing"
+    assert site.alerting["n0"].evaluator.alerts["memory_full n1"].state == "firing"
     site.wait(120)
     assert site.titles == [FULL]
 
@@ -195,7 +219,7 @@ def test_a_value_that_is_missing_while_a_metric_is_discovered_resolves_nothing(s
     site.values["n1"] = (12.0, float("nan"), 2e5, 70.0, 1.0)
     site.start("n1", metrics=(*BUILT_IN, Metric("queue", "jobs", 5.0)))
     site.wait(150)
-    assert site.alerting["n0"].alerts.alerts["memory_full n1"].state == "firing"
+    assert site.alerting["n0"].evaluator.alerts["memory_full n1"].state == "firing"
     assert site.titles == [FULL]
 
 
@@ -250,7 +274,7 @@ def test_a_sleeping_laptop_is_neither_reported_nor_counted(site):
     site.use_rules({"down": [{"nodes": "n2", "severity": "off"}], "away": {"for": "5s"}})
     site.run(site.leave("n2"))
     site.wait(40)
-    alerts = site.alerting["n0"].alerts
+    alerts = site.alerting["n0"].evaluator
     assert site.titles == []
     assert (
         build_overview(site.agents["n0"], alerts.notices(), alerts.exempt)["headline"]
