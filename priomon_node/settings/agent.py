@@ -266,7 +266,7 @@ class AgentSettings:
     alerts: tuple[Rule, ...] = _setting(
         ", ".join(rule.name for rule in RULES),
         "",
-        _by("alerts.rules", "read_rules"),
+        _by("settings.rules", "read_rules"),
         (
             "Changes of built-in rules and rules of your own, by name. "
             "`priomon alerts notify` sets channels for all machines."

@@ -1,169 +1,26 @@
-"""An agent as its readers see it, without sockets: a replica that tests fill, and a clock that they
-set; a loop without waiting.
-"""
+"""Fixtures for all tests of the agent."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
-from random import Random
-from types import SimpleNamespace
-from typing import Any, ClassVar, cast
+from collections.abc import Callable, Iterator
 
 import pytest
 
-from priomon_core.cluster.members import MemberRegistry
-from priomon_core.compat.notes_bridge import NotesBridge
-from priomon_core.compat.notes_view import NotesView
-from priomon_core.config import SECOND, GossipSettings
-from priomon_core.detection import FailureDetection
-from priomon_core.filter import Change, Publisher
-from priomon_core.identity import Address, Identity, format_description
-from priomon_core.messages import Update
-from priomon_core.metrics import BUILT_IN, Metric
-from priomon_core.replica import AgentReplica
-from priomon_core.shared.stores import Stores
-from priomon_node.alerts.channel import Channel
-from priomon_node.alerts.dispatcher import Dispatcher
-from priomon_node.alerts.evaluator import AlertEvaluator
-from priomon_node.alerts.shared_config import SharedConfig
-from priomon_node.health import DatagramErrors
-from priomon_node.logs import Log
-from priomon_node.measure.storage import FileSystem
-from priomon_node.measure.system import MemoryUsage
-from priomon_node.network.keys import Key, Keyring
-from priomon_node.network.nat import Routes
-from priomon_node.settings.rules import BUILT_IN_RULES as RULES
-from priomon_node.shared_state import SharedState
-from priomon_node.slow_lines import SlowLineNotices
-from priomon_node.state import StateDirectory
+from tests.support.fake_agent import MACHINE as MACHINE
+from tests.support.fake_agent import FakeAgent
+from tests.support.fake_agent import fake_program as fake_program
 from tests.support.virtual_cluster import VirtualLoop
-
-
-class FakeAgent:
-    """What `priomon_node.machines.Observed` asks for; `now` is its clock."""
-
-    cluster = "test"
-    conflicting_node: Identity | None = None
-    started_ns = 0
-    is_cut_off = False
-    period = SECOND
-    last_round: int | None = 0
-    last_heard = 0
-    key_usage: ClassVar[dict[str, int | None]] = {}
-
-    def __init__(self, metrics: Sequence[Metric] = BUILT_IN) -> None:
-        self.identity = Identity("me", 5, Address("10.0.0.1", 7946), format_description(metrics))
-        self.metrics = tuple(metrics)
-        self.replica = AgentReplica(self.identity, metrics)
-        self.routes = Routes(self.replica, Counter())
-        self.publisher = Publisher(metrics)
-        self.watch: FailureDetection | None = None
-        self.stores = Stores(self.replica, [], lambda key: None, GossipSettings(), Random(1))
-        self.notes = NotesView(
-            self.stores, NotesBridge(self.stores, self.replica, [], GossipSettings())
-        )
-        self.former_names: dict[int, str] = {}
-        self.datagram_errors = DatagramErrors()
-        self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
-        self.peers = SimpleNamespace(
-            unresolved=[], list=[Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)]
-        )
-        self.counters = {"datagrams_sent": 3, "dropped_forged": 1, "dropped_unknown_key": 2}
-        self.now = 0
-        self.refused: set[str] = set()  # where machines answer that no agent runs
-        self.node: Any = FakeNode(self)
-        self.registry = MemberRegistry(self.node)
-
-    def now_ns(self) -> int:
-        return self.now
-
-    def flush(self) -> None:
-        pass
-
-    def is_port_closed(self, address: str) -> bool:
-        return address in self.refused
-
-    def add_node(
-        self, identity: Identity, version: int, changes: Sequence[Change], age: int = 0
-    ) -> None:
-        """Take an introduction, as wire.py does, without a message around it.
-
-        Who says nothing of its metrics has the agent's.
-        """
-        slot = self.replica.introduce(
-            identity if identity.about else replace(identity, about=self.identity.about)
-        )
-        assert slot is not None
-        self.replica.values.store(slot, Update(version, age, tuple(changes)), self.now)
-        self.replica.versions[slot] = version
-        self.replica.survey()
-
-
-class FakeNode:
-    """The parts of the node of a `FakeAgent`, which tests may replace."""
-
-    def __init__(self, agent: FakeAgent) -> None:
-        self._agent = agent
-        self.lines: dict[int, Any] = {}
-        self.congestion = SimpleNamespace(slow_lines=lambda now: self.lines)
-
-    def __getattr__(self, name: str) -> Any:
-        if name not in ("replica", "detection", "notes", "stores"):
-            raise AttributeError(name)
-        return getattr(self._agent, name)
-
-
-MACHINE: Any = SimpleNamespace(memory=MemoryUsage(3, 8), disks=[FileSystem("/", 20, 100, 20.0)])
-
-
-def fake_program(agent: Any, *channels: str) -> Any:
-    """What the HTTP API asks for: an agent and its alerts, of which people are told through
-    `channels`.
-    """
-    log, alerts = (
-        SimpleNamespace(info=_ignore, warning=_ignore),
-        AlertEvaluator(agent, RULES, _ignore),
-    )
-    alerts.evaluate()
-    spent = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
-    spending = SimpleNamespace(
-        spent=spent["spent_bytes"], budget=spent["budget_bytes"], status=lambda: spent
-    )
-    messenger = Dispatcher(
-        agent, alerts, [Channel.parse(channel) for channel in channels], cast(Log, log), str
-    )
-    return SimpleNamespace(
-        shared=SharedConfig(agent, alerts, messenger, lambda: Keyring((Key(b"k" * 32),))),
-        agent=agent,
-        samples=SimpleNamespace(machine=MACHINE, missing={}),
-        alerts=alerts,
-        slow_line_notices=SlowLineNotices(lambda: agent),
-        messenger=messenger,
-        history=None,
-        state=SimpleNamespace(trouble=None),
-        shared_state=SharedState(agent, StateDirectory(None, cast(Log, log))),
-        spending=spending,
-        invitations=None,
-        http=None,
-        supervisor=SimpleNamespace(status=list, counters=dict),
-    )
-
-
-def _ignore(*_: object, **__: object) -> None:
-    pass
 
 
 @pytest.fixture
 def still_agent() -> Callable[..., FakeAgent]:
-    """Makes an agent that knows nobody, of the metrics given or the built-in ones."""
+    """Return a factory for fake agents that know no other node."""
     return FakeAgent
 
 
 @pytest.fixture
 def virtual_loop() -> Iterator[VirtualLoop]:
-    """A loop in which a minute passes at once."""
+    """Yield an event loop that skips ahead instead of waiting."""
     loop = VirtualLoop()
     yield loop
     loop.close()

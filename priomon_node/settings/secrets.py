@@ -1,0 +1,64 @@
+"""Reads files that contain secrets (keys, tokens or channel URLs) and checks their permissions."""
+
+from __future__ import annotations
+
+import os
+import stat
+from pathlib import Path
+from typing import BinaryIO
+
+from priomon_core.errors import PriomonError
+
+KEY_VARIABLES = ("PRIOMON_KEY", "PRIOMON_KEYS")  # synonyms: each can hold one or several keys
+COMMENT = "#"
+
+
+class KeyringError(PriomonError):
+    """Keys or tokens are missing, malformed or readable by other users.
+
+    Nothing was loaded or written. The message never contains a secret.
+    """
+
+
+def read_secrets(path: Path, kind: str, advice: str) -> tuple[list[tuple[str, str]], str | None]:
+    """Return the secrets in a file as (location, text) pairs, and a warning or None.
+
+    The file has one secret per line, and `#` starts a comment. `kind` names the secrets in error
+    messages, and `advice` ends the message about an empty file. Raises `KeyringError` if the file
+    is empty, cannot be read, or has unsafe permissions.
+    """
+    try:
+        with path.open("rb") as file:
+            # Check the open file, so that it cannot be swapped between the check and the read.
+            warning = _check_permissions(path, file, kind)
+            lines = file.read().decode("ascii", errors="replace").splitlines()
+    except OSError as error:
+        raise KeyringError(f"cannot read the {kind} file {path}: {error.strerror}") from error
+    secrets = []
+    for number, line in enumerate(lines, start=1):
+        text = line.partition(COMMENT)[0].strip()
+        if text:
+            secrets.append((f"{path}:{number}", text))
+    if not secrets:
+        raise KeyringError(f"{path}: expected one {kind} per line, found none; {advice}")
+    return secrets, warning
+
+
+def _check_permissions(path: Path, file: BinaryIO, kind: str) -> str | None:
+    """Raise `KeyringError` if other users can access the file, or return a warning if tolerable."""
+    mode = stat.S_IMODE(os.fstat(file.fileno()).st_mode)
+    if not mode & 0o077:
+        return None
+    access = "change" if mode & 0o022 else "read"
+    # Docker and Kubernetes mount secrets read-only, with modes that the agent cannot change: 0444,
+    # or 0440 if a pod sets fsGroup.
+    if access == "read" and os.fstatvfs(file.fileno()).f_flag & os.ST_RDONLY:
+        return (
+            f"{path} can be read by others (mode {mode:04o}); "
+            "accepted because it is on a read-only mount, as container secrets are"
+        )
+    advice = f"chmod 600 {path}, and replace the {kind} if it may have leaked"
+    # Token files are often created with the default umask, as the docs of 0.1.0 suggested.
+    if kind == "token" and not mode & 0o002:
+        return f"others can {access} {path} (mode {mode:04o}); {advice}"
+    raise KeyringError(f"{path}: others can {access} it (mode {mode:04o}); {advice}")
