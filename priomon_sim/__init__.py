@@ -1,18 +1,18 @@
-"""PrioMon in virtual time: scenarios in YAML, a SimPy clock, and the protocol of priomon_core on a
-simulated network.
+"""The PrioMon simulator: the protocol of `priomon_core` on a simulated network, in virtual time.
 
-From Python: `sim.run`, `sim.sweep`, `sim.reopen` and `sim.load`, see api.py.
+Scenarios are written in YAML or passed as keyword arguments. The main entry points are `run`,
+`sweep`, `reopen`, `load` and `Protocol`; see api.py.
 """
 
 from typing import Any
 
-import priomon_core as priomon_core  # decides whether compiled modules are used, here too
+import priomon_core as priomon_core  # importing it selects compiled or plain modules, here too
 
-__all__ = ["Protocol", "load", "reopen", "run", "sweep"]
+__all__ = ["Protocol", "Run", "Sweep", "load", "reopen", "run", "sweep"]
 
 
 def __getattr__(name: str) -> Any:
-    """Load the library when it is first used: the command line does without it."""
+    """Import the API on first use, so that the command line starts faster."""
     if name in __all__:
         from priomon_sim import api
 

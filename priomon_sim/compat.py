@@ -11,6 +11,8 @@ from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
 
 
 class _IncludesStrategies(type):
+    """A metaclass that makes every `Strategy` count as an `Exchange`, as it did in 0.1.0."""
+
     def __instancecheck__(cls, instance: object) -> bool:
         return cls.__subclasscheck__(type(instance))
 
@@ -21,15 +23,15 @@ class _IncludesStrategies(type):
 
 
 class Exchange(Receiver, metaclass=_IncludesStrategies):
-    """In 0.1.0, the base class of `Strategy` and of layers in front of one.
+    """The base class of `Strategy` and of strategy wrappers in 0.1.0.
 
-    It appends (peer, message) to `outbox`.
+    Subclasses send by appending (peer, message) to `outbox`.
     """
 
     outbox: Outbox
 
     def greet(self, peer: Peer, now: int) -> None:
-        """Begin an exchange with a node that has just become known."""
+        """Start an exchange with a newly discovered node."""
         raise NotImplementedError
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
@@ -39,11 +41,10 @@ class Exchange(Receiver, metaclass=_IncludesStrategies):
 
 @cache
 def takes_deltas(send: Callable[..., Any]) -> bool:
-    """Return whether a `send` method has the signature of 0.1.0, `send(draft, peer, now)`, and so
-    expects to see every delta.
+    """Return whether a `send` method has the 0.1.0 signature, `send(draft, peer, now)`.
 
-    Since 0.2.0 the signature is `send(peer, message, size)`. Both have three parameters, so only
-    their names tell them apart.
+    Such a method expects to see every delta. Since 0.2.0 the signature is `send(peer, message,
+    size)`. Both have three parameters, so only the names distinguish them.
     """
     names = [*signature(send).parameters][1:]
     return names[:1] in (["draft"], ["delta"]) or names[1:2] == ["peer"] or names[2:3] == ["now"]

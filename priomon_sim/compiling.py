@@ -1,12 +1,12 @@
-"""Compiles the modules of core and simulator that have a .pxd file with their types beside them.
+"""Compiles the modules of the core and the simulator that have a .pxd file, using Cython.
 
-The verb `compile` does so in place, `pip install` if PRIOMON_COMPILE is set. setup.py loads this
-file by its path, so it imports nothing of PrioMon.
+The `compile` command does this in place, and `pip install` does it if PRIOMON_COMPILE is set.
+setup.py loads this file by its path, so it must not import anything from PrioMon.
 
-`pip install .` leaves the modules as plain Python, so one wheel fits all machines, and nobody waits
-for a compiler, which takes several times as long as all the rest. An agent gains nothing. In two
-clusters of ten, side by side for 90 s, each took 0.40 % of a core and 33 MiB as plain Python, and
-0.39 % and 35 MiB compiled.
+By default, `pip install .` installs plain Python. One wheel then fits all machines, and the install
+is several times faster. Agents gain nothing from compilation: in two clusters of ten that ran side
+by side for 90 s, an agent used 0.40% of a core and 33 MiB as plain Python, and 0.39% and 35 MiB
+compiled.
 """
 
 from __future__ import annotations
@@ -27,36 +27,28 @@ from setuptools.command.build_ext import build_ext
 from setuptools.errors import PlatformError
 
 VECTORISED_MODULES = ("table", "update_log")  # only these modules gain from more than -O1
-# Numpy needs these instructions too.
-VECTOR_FLAGS = ["-O3", *(["-msse4.2"] if platform.machine() == "x86_64" else [])]
+# SSE 4.2 is safe to assume, because numpy requires it too.
+VECTOR_FLAGS = ["-O3", "-msse4.2"] if platform.machine() == "x86_64" else ["-O3"]
 
 
 def extensions() -> list[Extension]:
-    """The modules to compile, of the packages in this folder."""
-    # Cells is C already.
-    typed = (types for types in sorted(Path().glob("priomon_*/**/*.pxd")) if types.stem != "arrays")
-    return [
-        Extension(
-            ".".join(types.with_suffix("").parts),
-            [str(types.with_suffix(".py"))],
-            extra_compile_args=[
-                *(VECTOR_FLAGS if types.stem in VECTORISED_MODULES else ["-O1"]),
-                "-g0",
-                "-w",
-            ],
-        )
-        for types in typed
-    ]
+    """Return the modules to compile, from the packages in the current directory."""
+    modules = []
+    for pxd in sorted(Path().glob("priomon_*/**/*.pxd")):
+        if pxd.stem == "arrays":  # its .pxd is inline C, and its .py only the fallback
+            continue
+        name = ".".join(pxd.with_suffix("").parts)
+        flags = VECTOR_FLAGS if pxd.stem in VECTORISED_MODULES else ["-O1"]
+        sources = [str(pxd.with_suffix(".py"))]
+        modules.append(Extension(name, sources, extra_compile_args=[*flags, "-g0", "-w"]))
+    return modules
 
 
 class CompileCommand(build_ext):  # type: ignore[misc]
-    """Translates the modules to C, and compiles them on all cores.
-
-    Raises an error that says what the machine lacks.
-    """
+    """A setuptools command that translates the modules to C and compiles them on all cores."""
 
     def run(self) -> None:
-        """Do it."""
+        """Compile the modules. Raises `PlatformError` if the compiler or Python.h is missing."""
         from Cython.Build import cythonize
 
         self.parallel = os.cpu_count()
@@ -65,8 +57,8 @@ class CompileCommand(build_ext):  # type: ignore[misc]
         if not shutil.which(os.environ.get("CC", "cc")):
             if not find_spec("ziglang"):
                 raise PlatformError(
-                    "there is no C compiler (Debian, Ubuntu: apt install gcc; anywhere: "
-                    "pip install ziglang)"
+                    "there is no C compiler "
+                    "(Debian, Ubuntu: apt install gcc; anywhere: pip install ziglang)"
                 )
             os.environ["CC"] = f"{sys.executable} -m ziglang cc"
         directives = {
@@ -77,44 +69,43 @@ class CompileCommand(build_ext):  # type: ignore[misc]
             "auto_pickle": False,
         }
         folder = f"{self.build_temp}/c"
-        written = cythonize(
+        translated = cythonize(
             self.extensions,
             build_dir=folder,
             compiler_directives=directives,
             nthreads=self.parallel,
             quiet=True,
         )  # type: ignore[no-untyped-call]
-        sources = {extension.name: extension.sources for extension in written}
+        sources = {extension.name: extension.sources for extension in translated}
         for extension in self.extensions:
             extension.sources = sources[extension.name]
         super().run()
 
 
 def compile_in_place(root: Path) -> int:
-    """Compile the packages in the folder `root`; returns how many modules that were.
+    """Compile the packages in the directory `root`, and return the number of modules.
 
-    Nothing changes there before all is compiled. An upgrade has to remove what was built for the
-    release before it, so the files are added to the list of those that were installed.
+    `root` is not modified until all modules have compiled.
     """
     with TemporaryDirectory() as scratch, chdir(root):
         command = CompileCommand(Distribution({"ext_modules": extensions()}))
-        command.build_lib, command.build_temp = f"{scratch}/lib", f"{scratch}/temp"
+        command.build_lib = f"{scratch}/lib"
+        command.build_temp = f"{scratch}/temp"
         command.ensure_finalized()
         command.run()
-        built = sorted(
-            path.relative_to(command.build_lib)
-            for path in Path(command.build_lib).rglob("priomon_*/**/*.*")
-        )
+        output = Path(command.build_lib)
+        built = sorted(path.relative_to(output) for path in output.rglob("priomon_*/**/*.*"))
         for path in built:
-            shutil.copy(Path(command.build_lib, path), path)
-        if not Path("setup.py").exists():
-            record = next(
-                Path(file.locate())
-                for file in distribution("priomon").files or ()
-                if file.name == "RECORD"
-            )
-            known = record.read_text("utf-8")
-            record.write_text(
-                known + "".join(f"{path},,\n" for path in built if f"{path}," not in known), "utf-8"
-            )
+            shutil.copy(output / path, path)
+        if not Path("setup.py").exists():  # an installed package, and not a checkout
+            _add_to_record(built)
     return len(built)
+
+
+def _add_to_record(paths: list[Path]) -> None:
+    """Add files to the package's RECORD, so that pip removes them when it upgrades the package."""
+    installed = distribution("priomon").files or ()
+    record = next(Path(file.locate()) for file in installed if file.name == "RECORD")
+    text = record.read_text("utf-8")
+    additions = "".join(f"{path},,\n" for path in paths if f"{path}," not in text)
+    record.write_text(text + additions, "utf-8")

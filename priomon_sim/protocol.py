@@ -11,8 +11,8 @@
 
     run = sim.run(nodes=20, duration="10 s", gossip={"strategy": PushPull})
 
-Messages that carry values have the same size as between real agents. docs/your-own.md describes the
-whole interface; examples/protocols.py and examples/plumtree.py use it.
+Messages that carry values have the same size as they would between real agents. docs/your-own.md
+describes the whole interface, and examples/protocols.py and examples/plumtree.py use it.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ T = TypeVar("T")
 
 
 class ProtocolMessage(Message):
-    """Anything that a protocol sends."""
+    """A message with arbitrary content, sent by `Protocol.send`."""
 
     def __init__(self, sender: int, size: int, content: Any) -> None:
         super().__init__(sender, size)
@@ -45,7 +45,7 @@ class ProtocolMessage(Message):
 
 
 class ValuesMessage(ProtocolMessage):
-    """The values of the nodes in `slots`, and a note beside them."""
+    """A message from `Protocol.push`: the versions in `row` of the origins in `slots`."""
 
     def __init__(
         self, sender: int, size: int, content: Any, slots: Sequence[int], row: Row
@@ -57,9 +57,9 @@ class ValuesMessage(ProtocolMessage):
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """The services that the simulator gives a protocol.
+    """The services that the simulator provides to a protocol.
 
-    `call_later` takes a delay (ns) and a function of the node's time (ns).
+    `call_later(delay, callback)` calls `callback(now)` after `delay` ns on the node's clock.
     """
 
     call_later: Callable[[int, Callable[[int], None]], None]
@@ -78,9 +78,7 @@ class ProtocolTimer:
 
 
 class shadowable(Generic[T]):  # noqa: N801  # a decorator, like property
-    """A read-only property that gives way to an instance attribute of the same name, so that
-    subclasses can use the name freely.
-    """
+    """A read-only property that a subclass may replace with an instance attribute."""
 
     def __init__(self, getter: Callable[[Any], T]) -> None:
         self._getter = getter
@@ -91,16 +89,16 @@ class shadowable(Generic[T]):  # noqa: N801  # a decorator, like property
 
 
 class Protocol(Scuttlebutt):
-    """A gossip protocol. Override `begin`, and any of `asked`, `received`, `pushed` and
-    `published`.
+    """The base class of a custom gossip protocol. Each simulated node has its own instance.
 
-    Nodes are numbered from 0. `now` is the node's time in nanoseconds since the start of the run.
+    Override `begin`, and any of `asked`, `received`, `pushed` and `published`. Nodes are numbered
+    from 0. `now` is the node's time in nanoseconds since the start of the run.
     """
 
-    adapts_rate = False  # a protocol under study sends exactly what it says
+    adapts_rate = False  # congestion control must not interfere with the protocol under study
+    now = 0
 
     # Private names have two underscores, so that they cannot collide with those of a subclass.
-    now = 0
     __me = 0
     __neighbours: Sequence[int] = ()
     __random = Random(0)
@@ -115,9 +113,9 @@ class Protocol(Scuttlebutt):
         lives: tuple[Sequence[int], Sequence[int]],
         measured: Callable[[], Any],
     ) -> None:
-        """Called by the simulator before the node starts.
+        """Set up the protocol. The simulator calls this before the node starts.
 
-        `lives` holds the current slot of each node, and the node of each slot.
+        `lives` is a pair of tables: the current slot of each node, and the node of each slot.
         """
         self.__me = me
         self.__neighbours = neighbours
@@ -133,28 +131,30 @@ class Protocol(Scuttlebutt):
             join = Protocol.join
         join(self, *arguments)
 
-    # What a protocol defines
+    # Hooks for subclasses
 
     def begin(self, peers: Sequence[int]) -> None:
-        """Called once per `gossip.period`, with `gossip.fanout` random peers.
+        """Start a round. This is called once per `gossip.period`, with `gossip.fanout` random
+        peers.
 
-        With failure detection, each of them must be asked.
+        If failure detection is on, call `ask` for each peer, because that message serves as the
+        probe.
         """
         raise NotImplementedError
 
     def asked(self, peer: int, known: Digest) -> None:
-        """Called when a peer has said what it knows."""
+        """Handle a peer's `ask`. `known` has the peer's versions, for `tell` and `fetch`."""
 
     def received(self, peer: int, message: Any) -> None:
-        """Called when something arrives that a peer has sent with `send`."""
+        """Handle a message that a peer sent with `send`."""
 
     def pushed(self, peer: int, nodes: Sequence[int], news: Sequence[int], note: Any) -> None:
-        """Called when a peer has pushed the values of `nodes`, of which those of `news` were new.
+        """Handle a peer's `push` of the values of `nodes`, which are already stored.
 
-        This node holds them already.
+        `news` lists the nodes whose values were newer than this node's.
         """
 
-    # What it may call
+    # Services for subclasses
 
     @shadowable
     def me(self) -> int:
@@ -177,9 +177,9 @@ class Protocol(Scuttlebutt):
         return self.__measured()
 
     def version_of(self, node: int) -> int:
-        """Return the version of a node's values that this node holds, or 0 if it holds none.
+        """Return the version that this node has of another node's values, or 0 if it has none.
 
-        Versions restart with the node.
+        Versions start again at 1 when that node restarts.
         """
         return self.replica.versions[self.__slots[node]]
 
@@ -206,7 +206,7 @@ class Protocol(Scuttlebutt):
         self.__simulator().measures.add("counter", name, amount, unit)
 
     def record_value(self, name: str, value: float, unit: str = "") -> None:
-        """Record a value. The mean, minimum and maximum over all nodes become measures of the run."""
+        """Record a value. Its mean, minimum and maximum become measures of the run."""
         self.__simulator().measures.add("value", name, value, unit)
 
     def __simulator(self) -> Host:
@@ -215,138 +215,135 @@ class Protocol(Scuttlebutt):
         except AttributeError:
             raise SettingError(
                 f"{type(self).__name__}: timers and measures are available in the simulator only, "
-                "and not yet in __init__; use begin"
+                "and not in __init__; use them in begin"
             ) from None
 
     def ask(self, peer: int) -> None:
-        """Tell a peer which version of every node's values this one knows."""
+        """Send a peer this node's version of every node. The peer's `asked` is then called."""
         self.send_digest((peer,))
 
     def tell(self, peer: int, known: Digest) -> None:
-        """Send a peer the values that are newer than what it knows."""
+        """Send a peer the values that are newer than its versions in `known`."""
         assert known.versions is not None
-        _, best, news = self.__compare(known)
-        count, introductions, _, size = answer_digest(best, known.versions, news)
+        _, newest = self.__merge_versions(known)
+        row = zero_row(known.count)
+        count, introductions, _, size = answer_digest(newest, known.versions, row)
         if count:
-            draft = Delta(
-                self.replica.key,
-                known.sender,
-                known.start,
-                known.count,
-                news,
-                known.versions,
-                introductions,
-                count - introductions,
-                0,
-                size,
-            )
-            self.__send_delta(draft, peer)
+            self.__reply(peer, known, row, size, introductions, news=count - introductions)
 
     def fetch(self, peer: int, known: Digest) -> None:
-        """Have a peer send the values of which it knows newer ones than this node."""
-        assert known.versions is not None
-        mine, best, wanted = self.__compare(known)
-        _, _, count, size = answer_digest(mine, best, wanted)
+        """Request the values of which the peer has newer versions, according to `known`."""
+        own, newest = self.__merge_versions(known)
+        row = zero_row(known.count)
+        _, _, count, size = answer_digest(own, newest, row)
         if count:
-            draft = Delta(
-                self.replica.key,
-                known.sender,
-                known.start,
-                known.count,
-                wanted,
-                known.versions,
-                0,
-                0,
-                count,
-                size,
-            )
-            self.__send_delta(draft, peer)
+            self.__reply(peer, known, row, size, requests=count)
 
-    def __send_delta(self, draft: Delta, peer: int) -> None:
+    def __merge_versions(self, digest: Digest) -> tuple[Row, Row]:
+        """Return this node's versions in a digest's range, and the maximum of both sides'."""
+        assert digest.versions is not None
+        own = self.replica.interval(digest.start, digest.count)
+        newest = zero_row(digest.count)
+        copy_versions(own, newest)
+        merge_delta(newest, digest.versions)
+        return own, newest
+
+    def __reply(
+        self,
+        peer: int,
+        digest: Digest,
+        row: Row,
+        size: int,
+        introductions: int = 0,
+        news: int = 0,
+        requests: int = 0,
+    ) -> None:
+        """Answer a digest with a delta."""
+        assert digest.versions is not None
+        delta = Delta(
+            sender=self.replica.key,
+            recipient=digest.sender,
+            start=digest.start,
+            count=digest.count,
+            row=row,
+            since=digest.versions,
+            introductions=introductions,
+            news=news,
+            requests=requests,
+            size=size,
+        )
         if compat.takes_deltas(type(self).send):
-            self.send(draft, peer, self.now)
+            self.send(delta, peer, self.now)
         else:
-            super().send(draft, peer, self.now)
-
-    def __compare(self, known: Digest) -> tuple[Row, Row, Row]:
-        """The versions of this node, the newer ones of both, and an empty row."""
-        assert known.versions is not None
-        mine, best = self.replica.interval(known.start, known.count), zero_row(known.count)
-        copy_versions(mine, best)
-        merge_delta(best, known.versions)
-        return mine, best, zero_row(known.count)
+            super().send(delta, peer, self.now)
 
     def push(self, peer: int, nodes: Sequence[int], note: Any = None, size: int = 0) -> None:
-        """Send a peer the values of some nodes as this one knows them, with a note of `size` bytes,
-        in one datagram.
+        """Send a peer this node's copy of the values of `nodes`, in one datagram.
+
+        `note` is passed to the peer's `pushed`, and adds `size` bytes.
         """
-        held, values = self.replica.versions, self.replica.values
-        slots = [slot for slot in (self.__slots[node] for node in nodes) if held[slot]]
-        row = zero_row(len(held))
+        versions = self.replica.versions
+        slots = []
+        row = zero_row(len(versions))
         size += DELTA_HEADER_BYTES
-        for slot in slots:
-            row[slot] = held[slot]
-            size += (
-                KEY_BYTES + varint_size(held[slot]) + values.size_of_changes(slot, 0, held[slot])
-            )
+        for node in nodes:
+            slot = self.__slots[node]
+            version = versions[slot]
+            if version:
+                slots.append(slot)
+                row[slot] = version
+                size += KEY_BYTES + varint_size(version)
+                size += self.replica.values.size_of_changes(slot, 0, version)
         self.outbox.append((peer, ValuesMessage(self.replica.key, size, note, slots, row)))
 
     def send(self, peer: Any, message: Any, size: Any) -> None:  # type: ignore[override]
-        """Send a peer anything, as a datagram of `size` bytes beside the headers of IP and UDP."""
-        if isinstance(peer, Delta):  # by a method of the base class: a delta, its peer, the time
+        """Send a peer any object, as a datagram of `size` bytes plus the IP and UDP headers."""
+        if isinstance(peer, Delta):
+            # The base class calls its own method of this name as send(delta, peer, now).
             super().send(peer, message, size)
         else:
             self.outbox.append((peer, ProtocolMessage(self.replica.key, size, message)))
 
-    # What the node calls
+    # The `Strategy` interface
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """See `Strategy.round`."""
+        """Start a gossip round by calling `begin`."""
         self.now = now
         self.watch_roster()
         self.begin(peers)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """See `Strategy.receive`.
-
-        A digest whose order this node cannot read is answered with one that all can.
-        """
+        """Pass an incoming message to the hook for its type."""
         self.now = now
         if isinstance(message, ValuesMessage):
-            held, row = self.replica.versions, message.row
-            news = [self.__nodes[slot] for slot in message.slots if row[slot] > held[slot]]
-            self.replica.learn(
-                Delta(
-                    message.sender,
-                    self.replica.key,
-                    0,
-                    len(row),
-                    row,
-                    row,
-                    0,
-                    len(message.slots),
-                    0,
-                    0,
-                ),
-                now,
-            )
-            self.pushed(
-                source, [self.__nodes[slot] for slot in message.slots], news, message.content
-            )
+            self.__receive_push(message, source, now)
         elif isinstance(message, ProtocolMessage):
             self.received(source, message.content)
-        elif (
-            isinstance(message, Digest)
-            and message.versions is not None
-            and message.roster in (None, self._roster(message))
-        ):
+        elif isinstance(message, Digest) and self.__can_read(message):
             self.asked(source, message)
         else:
+            # The base class handles deltas. It answers a digest that this node cannot read with one
+            # that names its origins.
             super().receive(message, source, now)
 
-    def _roster(self, known: Digest) -> tuple[int, int]:
-        whole = known.count == len(self.replica.versions)
-        return self.replica.roster if whole else self.replica.roster_of(known.start, known.count)
+    def __receive_push(self, message: ValuesMessage, source: Peer, now: int) -> None:
+        versions = self.replica.versions
+        row = message.row
+        nodes = [self.__nodes[slot] for slot in message.slots]
+        updated = [self.__nodes[slot] for slot in message.slots if row[slot] > versions[slot]]
+        delta = Delta(message.sender, self.replica.key, 0, len(row), row, row, 0, len(nodes), 0, 0)
+        self.replica.learn(delta, now)
+        self.pushed(source, nodes, updated, message.content)
+
+    def __can_read(self, digest: Digest) -> bool:
+        """Return whether a digest names its origins, or lists the same ones as this node knows."""
+        if digest.versions is None:
+            return False
+        if digest.roster is None:
+            return True
+        if digest.count == len(self.replica.versions):
+            return digest.roster == self.replica.roster
+        return digest.roster == self.replica.roster_of(digest.start, digest.count)
 
 
 @lru_cache(maxsize=64)

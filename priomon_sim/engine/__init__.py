@@ -1,1 +1,1 @@
-"""TODO: say what engine is about."""
+"""The simulation engine: it runs the protocol's nodes in virtual time and counts their traffic."""

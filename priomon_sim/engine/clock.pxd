@@ -1,4 +1,4 @@
-# Types for engine/clock.py, once it is compiled.
+# Cython declarations for engine/clock.py.
 
 cimport cython
 
@@ -15,14 +15,14 @@ cdef class EventQueue:
     cdef public long long now, events
     cdef long long _number, _until, _before
     cdef Py_ssize_t _count
-    cdef LongRow _heap, _places
-    cdef list _waiting
+    cdef LongRow _heap, _free_indexes
+    cdef list _events
     cpdef long long next_number(self) except -1
     cdef _grow(self)
-    @cython.locals(heap="long long*", i=cython.Py_ssize_t, up=cython.Py_ssize_t, count=cython.Py_ssize_t, place=cython.Py_ssize_t, number=cython.longlong)
+    @cython.locals(heap="long long*", i=cython.Py_ssize_t, parent=cython.Py_ssize_t, count=cython.Py_ssize_t, index=cython.Py_ssize_t, number=cython.longlong)
     cpdef put(self, Scheduled scheduled, long long at)
     cpdef Scheduled first(self)
-    @cython.locals(heap="long long*", first=Scheduled, at=cython.longlong, number=cython.longlong, last=cython.longlong, time=cython.longlong, earliest=cython.longlong, place=cython.Py_ssize_t, count=cython.Py_ssize_t, i=cython.Py_ssize_t, child=cython.Py_ssize_t, least=cython.Py_ssize_t, other=cython.Py_ssize_t)
+    @cython.locals(heap="long long*", first=Scheduled, at=cython.longlong, number=cython.longlong, last_index=cython.longlong, time=cython.longlong, earliest=cython.longlong, index=cython.Py_ssize_t, count=cython.Py_ssize_t, i=cython.Py_ssize_t, child=cython.Py_ssize_t, least=cython.Py_ssize_t, sibling=cython.Py_ssize_t)
     cdef Scheduled _pop(self)
     @cython.locals(first=Scheduled, at=cython.longlong)
     cpdef run(self, long long until, long long before)

@@ -1,9 +1,8 @@
-"""Virtual time in integer nanoseconds: SimPy's environment, with an agenda of its own for datagrams
-and timers.
+"""Virtual time in integer nanoseconds: a SimPy environment with a second, faster event queue.
 
-Processes, timeouts and conditions work as in any SimPy environment. Events that occur by the
-million wait in the agenda, where each is one object that is compared and called without SimPy. Both
-share one order: of events at the same time, the one scheduled first happens first.
+Processes, timeouts and conditions work as in any SimPy environment. Datagrams and timers occur by
+the million, so they bypass SimPy and go into `EventQueue`, where each costs one object. Both queues
+share one order: events at the same time fire in the order in which they were scheduled.
 """
 
 from __future__ import annotations
@@ -17,38 +16,38 @@ from simpy.events import NORMAL
 
 from priomon_core.table import LongRow
 
-AFTER_ALL_EVENTS = 1 << 62  # comes after every number of an event
+AFTER_ALL_EVENTS = 1 << 62  # larger than any time or sequence number
 
 
 class Scheduled:
-    """Something that happens `at` a time (ns); `number` says when it was put on the agenda."""
+    """An event that fires at the time `at` (ns). Its sequence `number` breaks ties."""
 
     def __init__(self) -> None:
         self.at = 0
         self.number = 0
 
     def fire(self, now: int) -> None:
-        """Called when the time has come. The object may be put on the agenda again."""
+        """Handle the event. The object may be scheduled again afterwards."""
         raise NotImplementedError
 
 
 class Call(Scheduled):
-    """Calls a function with itself."""
+    """An event that calls a function and passes itself as the argument."""
 
     def __init__(self, callback: Callable[[Call], None]) -> None:
         self.callback = callback
 
     def fire(self, now: int) -> None:
-        """See `Scheduled.fire`."""
+        """Call the function."""
         self.callback(self)
 
 
 class EventQueue:
-    """What is scheduled. `now` is the time (ns), and `events` counts what has happened.
+    """A priority queue of events. `now` is the time (ns), and `events` counts the events fired.
 
-    It is a heap in which every entry has up to four below it. An entry is three numbers: the time,
-    the number of the event, and its place in `_waiting`. So comparisons touch no other memory.
-    `_places` lists first the places that are taken, then those that are free.
+    The queue is a 4-ary heap. Each entry is three integers: the time, the sequence number, and the
+    event's index in `_events`. Comparisons therefore touch only the heap's own memory.
+    `_free_indexes` holds the unused indexes of `_events`, from position `_count` on.
     """
 
     def __init__(self) -> None:
@@ -57,86 +56,91 @@ class EventQueue:
         self._number = 0
         self._count = 0
         self._heap = LongRow(0)
-        self._places = LongRow(0)
-        self._waiting: list[Any] = []
-        self._until = 0  # `run` stops before event number `_before` at this time
+        self._free_indexes = LongRow(0)
+        self._events: list[Any] = []
+        self._until = 0  # `run` stops at this time, after the sequence number `_before`
         self._before = 0
 
     def next_number(self) -> int:
-        """A number for one more event."""
+        """Allocate the next sequence number."""
         self._number += 1
         return self._number
 
     def _grow(self) -> None:
         count = self._count
-        more = max(count, 64)
-        self._heap.resize(3 * count, 3 * more)
-        self._places.resize(count, more)
-        self._waiting += [None] * more
-        for place in range(count, count + more):
-            self._places.cells[place] = place
+        extra = max(count, 64)
+        self._heap.resize(3 * count, 3 * extra)
+        self._free_indexes.resize(count, extra)
+        self._events += [None] * extra
+        for index in range(count, count + extra):
+            self._free_indexes.cells[index] = index
 
     def put(self, scheduled: Scheduled, at: int) -> None:
-        """Schedule something."""
+        """Schedule an event for the time `at` (ns)."""
         count = self._count
-        if count == self._places.length:
+        if count == self._free_indexes.length:
             self._grow()
         number = self.next_number()
         scheduled.at = at
         scheduled.number = number
-        heap, place = self._heap.cells, self._places.cells[count]
-        self._waiting[place] = scheduled
+        index = self._free_indexes.cells[count]
+        self._events[index] = scheduled
         self._count = count + 1
+
+        # Sift up. The new event has the highest sequence number, so it loses every tie.
+        heap = self._heap.cells
         i = count
         while i > 0:
-            up = (i - 1) >> 2
-            if heap[3 * up] <= at:  # the number of this event is the highest
+            parent = (i - 1) >> 2
+            if heap[3 * parent] <= at:
                 break
-            heap[3 * i], heap[3 * i + 1], heap[3 * i + 2] = (
-                heap[3 * up],
-                heap[3 * up + 1],
-                heap[3 * up + 2],
-            )
-            i = up
-        heap[3 * i], heap[3 * i + 1], heap[3 * i + 2] = at, number, place
+            heap[3 * i] = heap[3 * parent]
+            heap[3 * i + 1] = heap[3 * parent + 1]
+            heap[3 * i + 2] = heap[3 * parent + 2]
+            i = parent
+        heap[3 * i], heap[3 * i + 1], heap[3 * i + 2] = at, number, index
 
     def first(self) -> Scheduled | None:
-        """What happens next."""
-        return self._waiting[self._heap.cells[2]] if self._count else None
+        """Return the next event without removing it, or None if the queue is empty."""
+        return self._events[self._heap.cells[2]] if self._count else None
 
     def _pop(self) -> Scheduled:
+        """Remove and return the next event."""
         heap = self._heap.cells
-        place, count = heap[2], self._count - 1
-        first: Scheduled = self._waiting[place]
-        self._waiting[place] = None
-        self._places.cells[count] = place
+        index = heap[2]
+        count = self._count - 1
+        first: Scheduled = self._events[index]
+        self._events[index] = None
+        self._free_indexes.cells[count] = index
         self._count = count
-        at, number, last = heap[3 * count], heap[3 * count + 1], heap[3 * count + 2]
+
+        # Take the last entry and sift it down from the root.
+        at, number, last_index = heap[3 * count], heap[3 * count + 1], heap[3 * count + 2]
         i = 0
         child = 1
         while child < count:
-            least, earliest = child, heap[3 * child]
-            for other in range(child + 1, min(child + 4, count)):
-                time = heap[3 * other]
-                if time == earliest and heap[3 * other + 1] < heap[3 * least + 1]:
-                    least = other
-                # No branch: the processor would guess it wrong half of the time.
-                least += (other - least) * (time < earliest)
+            least = child
+            earliest = heap[3 * child]
+            for sibling in range(child + 1, min(child + 4, count)):
+                time = heap[3 * sibling]
+                if time == earliest and heap[3 * sibling + 1] < heap[3 * least + 1]:
+                    least = sibling
+                # This is `if time < earliest: least = sibling` without the branch, which the
+                # processor would mispredict half of the time.
+                least += (sibling - least) * (time < earliest)
                 earliest = min(time, earliest)
             if at < earliest or (at == earliest and number < heap[3 * least + 1]):
                 break
-            heap[3 * i], heap[3 * i + 1], heap[3 * i + 2] = (
-                heap[3 * least],
-                heap[3 * least + 1],
-                heap[3 * least + 2],
-            )
+            heap[3 * i] = heap[3 * least]
+            heap[3 * i + 1] = heap[3 * least + 1]
+            heap[3 * i + 2] = heap[3 * least + 2]
             i = least
             child = 4 * i + 1
-        heap[3 * i], heap[3 * i + 1], heap[3 * i + 2] = at, number, last
+        heap[3 * i], heap[3 * i + 1], heap[3 * i + 2] = at, number, last_index
         return first
 
     def run(self, until: int, before: int) -> None:
-        """Let everything happen that comes before event number `before` at the time `until`."""
+        """Fire all events up to the time `until`, and at that time up to the number `before`."""
         self._until = until
         self._before = before
         while self._count:
@@ -149,14 +153,14 @@ class EventQueue:
             first.fire(at)
 
     def stop_before(self, until: int, before: int) -> None:
-        """Let `run` end earlier, because SimPy has an event at that time."""
+        """Make the current `run` stop earlier, so that a SimPy event can fire in its turn."""
         if until < self._until or (until == self._until and before < self._before):
             self._until = until
             self._before = before
 
 
 class Clock(simpy.Environment):
-    """A SimPy environment with an `event_queue`."""
+    """A SimPy environment that also runs an `EventQueue`."""
 
     def __init__(self) -> None:
         self.event_queue = EventQueue()
@@ -172,29 +176,32 @@ class Clock(simpy.Environment):
 
     @property
     def events(self) -> int:
-        """How many events have happened."""
+        """The number of events fired so far, in both queues."""
         return self.event_queue.events
 
     def schedule(self, event: simpy.Event, priority: int = NORMAL, delay: int = 0) -> None:  # type: ignore[override]
-        """See `simpy.Environment.schedule`."""
-        at, number = self.event_queue.now + delay, self.event_queue.next_number()
+        """Schedule a SimPy event `delay` ns from now."""
+        at = self.event_queue.now + delay
+        number = self.event_queue.next_number()
         heappush(self._queue, (at, priority, number, event))  # type: ignore[misc]
+        # An urgent SimPy event goes before all other events of the same time.
         self.event_queue.stop_before(at, number if priority == NORMAL else 0)
 
     def put(self, scheduled: Scheduled, at: int) -> None:
-        """Put something on the agenda."""
+        """Schedule an event in the fast queue for the time `at` (ns)."""
         self.event_queue.put(scheduled, at)
 
     def call_at(self, at: int, callback: Callable[[Any], None]) -> None:
-        """Call a function at a time, with an object that it may `put` again."""
+        """Call `callback(event)` at the time `at` (ns). The callback may `put` the event again."""
         self.event_queue.put(Call(callback), at)
 
     def run_to(self, horizon: int) -> None:
-        """Let all events up to and including `horizon` (ns) happen."""
+        """Fire all events up to and including the time `horizon` (ns)."""
         while True:
-            at, before = self._next()
+            at, before = self._next_simpy_event()
             self.event_queue.run(min(at, horizon), before if at <= horizon else AFTER_ALL_EVENTS)
-            if self._next() != (at, before):  # an earlier event of SimPy was scheduled meanwhile
+            if self._next_simpy_event() != (at, before):
+                # One of those events scheduled an earlier SimPy event.
                 continue
             if at > horizon:
                 break
@@ -203,24 +210,25 @@ class Clock(simpy.Environment):
         self.event_queue.now = horizon
 
     def step(self) -> None:
-        """Let the next event happen; `run` of `simpy.Environment` needs this.
+        """Fire the next event of either queue.
 
-        Raises `simpy.core.EmptySchedule`.
+        Raises `simpy.core.EmptySchedule` if there is none.
         """
         first = self.event_queue.first()
-        if first is not None and (first.at, first.number) < self._next():
+        if first is not None and (first.at, first.number) < self._next_simpy_event():
             self.event_queue.run(first.at, first.number)
         else:
             self.event_queue.events += 1
             super().step()
 
     def peek(self) -> int:
-        """See `simpy.Environment.peek`."""
+        """Return the time (ns) of the next event of either queue."""
+        at, _ = self._next_simpy_event()
         first = self.event_queue.first()
-        return min(self._next()[0], AFTER_ALL_EVENTS if first is None else first.at)
+        return at if first is None else min(at, first.at)
 
-    def _next(self) -> tuple[int, int]:
-        """The time of SimPy's next event, and the number before which it comes."""
+    def _next_simpy_event(self) -> tuple[int, int]:
+        """Return the time and the sequence number of SimPy's next event."""
         if not self._queue:
             return AFTER_ALL_EVENTS, AFTER_ALL_EVENTS
         at, priority, number, _ = self._queue[0]

@@ -1,4 +1,4 @@
-# Types for engine/driver.py, once it is compiled.
+# Cython declarations for engine/driver.py.
 
 cimport cython
 
@@ -49,25 +49,25 @@ cdef class Driver:
     cdef readonly long long sample_every
     cdef public object on_send
     cdef readonly list nodes, slots, running, samples, delivery_logs
-    cdef EventQueue _agenda
-    cdef object _metrics, _strategy, _reads, _peers, _seed, _sampled, _homes, _older, _true, _values
-    cdef list spare_datagrams, _indexes, _awake, _skews, _noticed
-    cdef LongRow _starts
-    cdef dict _frozen
-    cdef long long _delivered, _overhead
+    cdef EventQueue _event_queue
+    cdef object _metrics, _strategy, _reads, _peers, _seed, _past_sample_counts, _nat_groups, _legacy_nodes, _all_series, _flat_series
+    cdef list spare_datagrams, _indexes, _awake, _skews, _membership_events
+    cdef LongRow _series_starts
+    cdef dict _paused
+    cdef long long _past_deliveries, _overhead
     @cython.locals(index=int, node=GossipNode, local=cython.longlong, due=cython.longlong)
     cpdef tick(self, Timer timer, long long now)
-    @cython.locals(node=GossipNode, taken=cython.longlong, start=cython.longlong, at=cython.Py_ssize_t, metric=int)
+    @cython.locals(node=GossipNode, taken=cython.longlong, start=cython.longlong, length=cython.longlong, offset=cython.Py_ssize_t, metrics=int, metric=int)
     cdef _sample(self, int index, long long now)
-    @cython.locals(one=Datagram, message=Message, size=cython.longlong, arrival=cython.longlong)
+    @cython.locals(datagram=Datagram, message=Message, size=cython.longlong, at=cython.longlong, is_stream=cython.bint)
     cdef _send(self, int index, list outbox, long long now)
     @cython.locals(source=cython.longlong, target=cython.longlong, size=cython.longlong)
     cpdef deliver(self, Arrival arrival, long long now)
-    @cython.locals(node=GossipNode, log=DeliveryLog)
+    @cython.locals(node=GossipNode, log=DeliveryLog, local=cython.longlong)
     cdef _receive(self, int index, Message message, int source, long long now)
-    @cython.locals(gate=MetricGate, at=cython.Py_ssize_t)
+    @cython.locals(gate=MetricGate, offset=cython.Py_ssize_t)
     cdef _count_samples(self, GossipNode node, int index, LongRow counts)
-    cdef _dispatch(self, int source, int target, Arrival arrival, long long now)
+    cdef _start_crossing(self, int source, int target, Arrival arrival, long long now)
     cpdef cross(self, Crossing crossing, long long now)
     cpdef note_direct_contact(self, DirectArrival arrival, long long now)
-    cpdef relay_message(self, RelayArrival transit, long long now)
+    cpdef relay_message(self, RelayArrival arrival, long long now)

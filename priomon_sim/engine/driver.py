@@ -1,9 +1,8 @@
-"""Moves GossipNodes in virtual time: a clock, links between the nodes, and a workload that the
-nodes sample.
+"""Runs a cluster of `GossipNode`s in virtual time.
 
-Each datagram in flight and each timer is one object on the clock's agenda; SimPy's processes are
-for rare events. The driver decides nothing that the protocol should: it passes in samples, messages
-and the time, and sends what nodes put in their outbox.
+Each datagram in flight and each timer is one object in the clock's event queue; SimPy processes are
+used only for rare events. The driver makes no protocol decisions. It gives the nodes their samples,
+their messages and the time, and sends what they put in their outboxes.
 """
 
 from __future__ import annotations
@@ -35,19 +34,19 @@ from priomon_sim.faults.skew import NodeClocks, SkewedClock
 from priomon_sim.network.links import STREAM, Links
 from priomon_sim.protocol import Host, Protocol
 
-# When (ns of the simulation), the slot of who noticed it, what.
+# The simulation time (ns), the observer's slot, and the event.
 MembershipEvent = tuple[int, int, Event]
 NO_MESSAGE = Message(0, 0)
 NO_DETECTION = DetectionSettings(detector="none")
 
 
 def stream_seed(seed: int, name: str, purpose: str = "gossip") -> str:
-    """The seed of one of a node's random streams, the same in a simulation and for its real agent."""
+    """Return the seed of one of a node's random streams. Real agents use the same seeds."""
     return f"{seed} {name} {purpose}"
 
 
 class Arrival(Scheduled):
-    """A message in flight, of `size` bytes on the wire."""
+    """A message in flight. `size` is its size on the wire, in bytes."""
 
     def __init__(
         self, driver: Driver, source: int, target: int, message: Message, size: int
@@ -59,63 +58,67 @@ class Arrival(Scheduled):
         self.size = size
 
     def fire(self, now: int) -> None:
-        """Hand the message over."""
+        """Deliver the message."""
         self.driver.deliver(self, now)
 
 
 class Datagram(Arrival):
-    """The usual arrival, to which nothing but the agenda refers.
-
-    So it can be used again, which costs less than a new one.
-    """
+    """An arrival that is reused after delivery, which is faster than allocating a new one."""
 
     def fire(self, now: int) -> None:
-        """Hand the message over."""
+        """Deliver the message and return this object to the driver's pool."""
         self.driver.deliver(self, now)
         self.message = NO_MESSAGE
         self.driver.spare_datagrams.append(self)
 
 
 class DirectArrival(Arrival):
-    """A message that no relay has passed on, where that makes a difference."""
+    """A message that reaches its target without a relay, in a network with NAT."""
 
     def fire(self, now: int) -> None:
-        """Note that, and hand the message over."""
+        """Record the direct contact and deliver the message."""
         self.driver.note_direct_contact(self, now)
         self.driver.deliver(self, now)
 
 
 class RelayArrival(Arrival):
-    """A message that arrives at a relay, which passes it on to `goal`."""
+    """A message in flight to a relay, which forwards it to `destination`."""
 
     def __init__(
-        self, driver: Driver, source: int, target: int, message: Message, size: int, goal: int
+        self,
+        driver: Driver,
+        source: int,
+        target: int,
+        message: Message,
+        size: int,
+        destination: int,
     ) -> None:
         super().__init__(driver, source, target, message, size)
-        self.destination = goal
+        self.destination = destination
 
     def fire(self, now: int) -> None:
-        """Pass the message on."""
+        """Forward the message."""
         self.driver.relay_message(self, now)
 
 
 class Crossing(Scheduled):
-    """A datagram on its way over one link: where it is now, see `Links.cross`, and what happens
-    when it is there.
+    """A datagram that moves along a link step by step; see `Links.cross`.
+
+    `arrival` fires once `position` is the target.
     """
 
     def __init__(
-        self, driver: Driver, source: int, target: int, number: int, place: int, arrival: Arrival
+        self, driver: Driver, source: int, target: int, number: int, position: int, arrival: Arrival
     ) -> None:
         self.driver = driver
         self.source = source
         self.target = target
         self.number = number
-        self.position = place
+        self.position = position
         self.arrival = arrival
 
     def fire(self, now: int) -> None:
-        """Go on, or arrive."""
+        """Take the next step, or arrive."""
         if self.position == self.target:
             self.arrival.fire(now)
         else:
@@ -123,10 +126,7 @@ class Crossing(Scheduled):
 
 
 class Timer(Scheduled):
-    """Wakes a node when something is due.
-
-    It is dropped when the life or the clock rate of the node changes.
-    """
+    """A node's wake-up timer. It is dropped when the node stops or its clock rate changes."""
 
     def __init__(
         self, driver: Driver, index: int, node: GossipNode, skew: SkewedClock | None
@@ -137,27 +137,49 @@ class Timer(Scheduled):
         self.skew = skew
 
     def fire(self, now: int) -> None:
-        """Do what is due, and wait for the next time."""
+        """Wake the node and schedule the next wake-up."""
         self.driver.tick(self, now)
+
+
+def _describe_nodes(
+    metrics: Sequence[Metric], budgets: Sequence[int], legacy_nodes: Collection[int]
+) -> list[str]:
+    """Return the description that each node publishes. Equal descriptions share one string."""
+    cache: dict[tuple[bool, int], str] = {}
+    descriptions = []
+    for index, budget in enumerate(budgets):
+        is_legacy = index in legacy_nodes
+        if (is_legacy, budget) not in cache:
+            release = UNKNOWN_RELEASE if is_legacy else THIS_RELEASE
+            cache[is_legacy, budget] = format_description(metrics, release=release, budget=budget)
+        descriptions.append(cache[is_legacy, budget])
+    return descriptions
 
 
 class Driver:
     """A cluster in virtual time.
 
-    `peers[i]` are the nodes that node i gossips with, `series[i]` (float64 [samples, metrics]) its
-    true values, one row per sample and used again from the start if the run is longer; a sample is
-    due every `sample_every` ns, see `GossipNode`. Rounds begin at a random phase of each node's
-    own, or all `together`, as in the synchronous models of theory. A datagram takes `overhead`
-    bytes on the wire beside its message. `detection` lets nodes find out who is alive,
-    `generations[i]` is how many lives node i will have (see generations.py); with `reads`, nodes
-    can be asked to read each other. `homes` says behind which router each node is, see `Links`. The
-    nodes in `older` run a release that speaks only format 1 of the wire. `budgets` are those of
-    `traffic`, which counts what nodes send. `on_send`, if set, is called with each message before
-    it is sent, and `delivery_logs` note what messages teach.
+    Arguments:
 
-    `versions` int32 [observers, origins], with a line and a column for each life, is all that the
-    nodes know; `nodes[i]` is node i's present or last life, whose slot is `slots[i]`; `running[i]`
-    says whether it lives.
+    - `peers[i]`: the nodes that node i gossips with.
+    - `series[i]`: the true values of node i, float64 [samples, metrics]. A sample is due every
+      `sample_every` ns, and the series repeats if the run is longer.
+    - `together`: start all rounds in step, as in the synchronous models of the literature. By
+      default each node has a random phase.
+    - `overhead`: the bytes that each datagram adds to its message on the wire.
+    - `generations[i]`: how many times node i starts during the run; see generations.py.
+    - `reads`: whether nodes can query each other.
+    - `nat_groups[i]`: the NAT router that node i is behind; see `Links`.
+    - `legacy_nodes`: the nodes that run a release that speaks only wire format 1.
+    - `budgets[i]`: the data budget of node i; see `Traffic`.
+
+    Attributes:
+
+    - `versions`: int32 [observers, origins], the version that each generation has of every other.
+    - `nodes[i]`, `slots[i]`: the latest generation of node i, and its slot.
+    - `running[i]`: whether node i is up. A paused node counts as running.
+    - `on_send`: if set, it is called with (node, message, now) before each message is sent.
+    - `delivery_logs`: logs that record which updates each message delivered.
     """
 
     def __init__(
@@ -176,8 +198,8 @@ class Driver:
         detection: DetectionSettings = NO_DETECTION,
         generations: Sequence[int] | None = None,
         reads: bool = False,
-        homes: Sequence[int] | None = None,
-        older: Collection[int] = (),
+        nat_groups: Sequence[int] | None = None,
+        legacy_nodes: Collection[int] = (),
         budgets: Sequence[int] = (),
         names: Sequence[str] = (),
     ) -> None:
@@ -186,87 +208,83 @@ class Driver:
         self.settings = settings
         self.detection = detection
         self.links = links
-        # All series in one piece, each from its start on.
-        self._true = np.ascontiguousarray(np.concatenate(series), np.float64)
-        self._values = self._true.reshape(-1).data
-        self._starts = long_row_of(accumulate(map(len, series), initial=0))
-        self.series = tuple([self._true[start:end] for start, end in pairwise(self._starts)])
         self.sample_every = sample_every
-        self.traffic = Traffic(budgets or [0] * count)
-        kinds = [
-            (UNKNOWN_RELEASE if i in older else THIS_RELEASE, budget)
-            for i, budget in enumerate(self.traffic.budgets)
-        ]
-        described = {
-            (release, budget): format_description(metrics, release=release, budget=budget)
-            for release, budget in set(kinds)
-        }
-        about = [described[kind] for kind in kinds]
-        self.generations = Generations.of(
-            [1] * count if generations is None else generations, about, names
-        )
-        self.publications = PublicationLog(
-            self.generations.origins,
-            metrics,
-            self.generations.younger if self.generations.has_restarts else None,
-            clock,
-        )
-        self.versions: Any = np.zeros((len(self.generations.origins),) * 2, np.int32)
         self.on_send: Callable[[int, Message, int], None] | None = None
-        self._agenda = clock.event_queue
+        self.delivery_logs: list[DeliveryLog] = []
+        self.spare_datagrams: list[Datagram] = []
+        self.measures = CustomMeasures()
+        self.traffic = Traffic(budgets or [0] * count)
+        self.clocks = NodeClocks(count)
+        self._skews = self.clocks.skews
+        self._event_queue = clock.event_queue
         self._metrics = metrics
         self._strategy = strategy
         self._reads = reads
         self._peers = peers
-        # One object for each, which the nodes' dicts then find by its identity.
-        self._indexes = list(range(count))
         self._seed = seed
         self._overhead = overhead
-        self._homes = homes
-        self._older = older
+        self._nat_groups = nat_groups
+        self._legacy_nodes = legacy_nodes
+        # One int object per index, so that the nodes' dict lookups succeed on identity.
+        self._indexes = list(range(count))
+
+        # All series live in one array. `series` holds views of it.
+        self._all_series = np.ascontiguousarray(np.concatenate(series), np.float64)
+        self._flat_series = self._all_series.reshape(-1).data
+        self._series_starts = long_row_of(accumulate(map(len, series), initial=0))
+        self.series = tuple(
+            [self._all_series[start:end] for start, end in pairwise(self._series_starts)]
+        )
+        self.samples = [0] * count
+
+        descriptions = _describe_nodes(metrics, self.traffic.budgets, legacy_nodes)
+        self.generations = Generations.of(generations or [1] * count, descriptions, names)
+        origins = self.generations.origins
+        younger = self.generations.younger if self.generations.has_restarts else None
+        self.publications = PublicationLog(origins, metrics, younger, clock)
+        self.versions: Any = np.zeros((len(origins), len(origins)), np.int32)
+
         self.slots = [slots[0] for slots in self.generations.slots]
         self.running = [True] * count
-        self.clocks = NodeClocks(count)
-        self._skews = self.clocks.skews
-        self.measures = CustomMeasures()
         phase = settings.period if together else None
-        self.nodes: list[GossipNode] = [self._node(i, self.slots[i], phase) for i in range(count)]
-        # None for a node that is frozen or down.
-        self._awake: list[GossipNode | None] = list(self.nodes)
-        self._frozen: dict[int, Backlog] = {}
-        self.samples = [0] * count
-        self._delivered = 0  # news that arrived in past lives
-        # Samples published and filtered in past lives.
-        self._sampled: NDArray[np.int64] = np.zeros((count, len(metrics), 2), np.int64)
-        self._noticed: list[MembershipEvent] = []
-        self.spare_datagrams: list[Datagram] = []
-        self.delivery_logs: list[DeliveryLog] = []
+        self.nodes: list[GossipNode] = [
+            self._create_node(index, self.slots[index], phase) for index in range(count)
+        ]
+        self._awake: list[GossipNode | None] = list(self.nodes)  # None while paused or down
+        self._paused: dict[int, Backlog] = {}
+        self._membership_events: list[MembershipEvent] = []
+
+        # The counts of generations that have stopped.
+        self._past_deliveries = 0
+        self._past_sample_counts: NDArray[np.int64] = np.zeros((count, len(metrics), 2), np.int64)
+
         for index in range(count):
-            self._set_going(index)
+            self._start_timer(index)
 
-    def _node(self, index: int, slot: int, phase: int | None = None) -> GossipNode:
-        """A life of a node, which knows nothing yet.
+    def _create_node(self, index: int, slot: int, phase: int | None = None) -> GossipNode:
+        """Create the generation in `slot` of a node, with an empty replica.
 
-        Its first round is after `phase` ns, a random one if that is None.
+        Its first round starts after `phase` ns, or at a random phase if that is None.
         """
-        replica = Replica(
-            self.publications, Row(len(self.generations.origins), self.versions[slot]), slot
-        )
+        versions = Row(len(self.generations.origins), self.versions[slot])
+        replica = Replica(self.publications, versions, slot)
         identity = self.publications.identities[slot]
-        # Else it would take news of its former life until it has published.
-        if identity.generation > 1 and self.publications.older is not None:
-            replica.forget(self.publications.keys[self.publications.older[slot]])
-        name = (
-            identity.name if identity.generation == 1 else f"{identity.name} {identity.generation}"
-        )
+        name = identity.name
+        if identity.generation > 1:
+            name = f"{identity.name} {identity.generation}"
+            if self.publications.older is not None:
+                # Otherwise it would accept updates about its own previous generation until its
+                # first publication.
+                replica.forget(self.publications.keys[self.publications.older[slot]])
+        nat_groups = None if index in self._legacy_nodes else self._nat_groups
         node = GossipNode(
             replica,
-            Addresses(self.generations, replica, None if index in self._older else self._homes),
+            Addresses(self.generations, replica, nat_groups),
             self._metrics,
             self._peers[index],
             self.settings,
             self.detection,
-            self._agenda.now,
+            self._event_queue.now,
             lambda purpose: Random(stream_seed(self._seed, name, purpose)),
             self._strategy,
             phase,
@@ -276,24 +294,22 @@ class Driver:
         if isinstance(node.strategy, Protocol):
             random = Random(stream_seed(self._seed, name, "protocol"))
             host = Host(partial(self._call_later, index, slot), self.measures)
-            lives = self.slots, self.generations.node
+            slot_tables = self.slots, self.generations.node
             node.strategy.attach_to_simulator(
-                host, index, self._peers[index], random, lives, partial(self.measured, index)
+                host, index, self._peers[index], random, slot_tables, partial(self.measured, index)
             )
         return node
 
     def _call_later(
         self, index: int, slot: int, delay: int, callback: Callable[[int], None]
     ) -> None:
-        """Call a protocol back after `delay` ns of its node's clock, unless the generation in
-        `slot` has stopped by then.
-        """
+        """Call `callback` after `delay` ns on the node's clock, unless the node stops first."""
 
         def fire(call: Scheduled) -> None:
             if self.slots[index] != slot or not self.running[index]:
                 return
-            if index in self._frozen:
-                self._frozen[index].timers.append(call)
+            if index in self._paused:
+                self._paused[index].timers.append(call)
                 return
             callback(self.clocks.to_local(index, self.now))
             self.flush(index)
@@ -302,79 +318,83 @@ class Driver:
         self.clock.call_at(max(due, self.now), fire)
 
     def measured(self, index: int) -> dict[str, float]:
-        """The newest sample of a node, by metric; the first one before it was taken."""
+        """Return a node's latest sample by metric, or its first if it has not sampled yet."""
         series = self.series[index]
         row = series[max(0, self.samples[index] - 1) % len(series)].tolist()
         return {metric.name: value for metric, value in zip(self._metrics, row, strict=True)}
 
     def true_values(self) -> NDArray[np.float64]:
-        """The newest sample of every node, float64 [nodes, metrics]; NaN before the first."""
-        starts, taken = np.array([*self._starts]), np.array(self.samples)
-        rows = self._true[starts[:-1] + (taken - 1) % np.diff(starts)]
+        """Return every node's latest sample, float64 [nodes, metrics]; NaN if it has none yet."""
+        starts = np.array([*self._series_starts])
+        taken = np.array(self.samples)
+        rows = self._all_series[starts[:-1] + (taken - 1) % np.diff(starts)]
         return np.where(taken[:, None] > 0, rows, np.nan)
 
-    def _set_going(self, index: int) -> None:
-        """Start the timer of a node's present life."""
+    def _start_timer(self, index: int) -> None:
+        """Start a new wake-up timer for a node."""
         node = self.nodes[index]
         due = self.clocks.to_global(index, min(node.deadline, node.sample_due))
-        # A frozen node may have passed its deadline.
-        self._agenda.put(Timer(self, index, node, self._skews[index]), max(due, self.now))
+        # A paused node may already have missed its deadline.
+        self._event_queue.put(Timer(self, index, node, self._skews[index]), max(due, self.now))
 
     # Faults
 
     def stop(self, index: int, announced: bool = False) -> None:
-        """End a node's life, with a goodbye if `announced`."""
+        """Stop a node. If `announced`, it first sends its leave messages."""
         node = self.nodes[index]
         if announced:
             node.leave()
             self.flush(index)
-        self._delivered += node.replica.delivered
-        self._count_samples(node, index, LongRow(self._sampled.size, self._sampled))
-        self._collect(index)
+        self._past_deliveries += node.replica.delivered
+        self._count_samples(
+            node, index, LongRow(self._past_sample_counts.size, self._past_sample_counts)
+        )
+        self._collect_events(index)
         self.running[index] = False
-        self._frozen.pop(index, None)
+        self._paused.pop(index, None)
         self._awake[index] = None
 
     def start(self, index: int, generation: int) -> None:
-        """Begin the next life of a node that is down. Its series has run on meanwhile."""
+        """Start a new generation of a stopped node. Its workload kept running while it was down."""
         self.slots[index] = self.generations.slots[index][generation - 1]
         self.samples[index] = self.now // self.sample_every
         self.clocks.resync(index, self.now)
-        self.nodes[index] = self._node(index, self.slots[index])
+        self.nodes[index] = self._create_node(index, self.slots[index])
         self.running[index] = True
         self._awake[index] = self.nodes[index]
-        self._set_going(index)
+        self._start_timer(index)
 
     def pause(self, index: int) -> None:
-        """Stop a node as SIGSTOP does: its timers wait, and as many datagrams as its socket holds."""
-        self._frozen.setdefault(index, Backlog())
+        """Pause a node as SIGSTOP does. Its timers wait, and datagrams fill its socket buffer."""
+        self._paused.setdefault(index, Backlog())
         self._awake[index] = None
 
     def resume(self, index: int) -> None:
-        """Continue a frozen node: it handles the waiting datagrams, then its late timers."""
-        frozen = self._frozen.pop(index)
+        """Resume a paused node. It handles its buffered datagrams, then its overdue timers."""
+        backlog = self._paused.pop(index)
         self._awake[index] = self.nodes[index]
-        for message, source in frozen.messages:
+        for message, source in backlog.messages:
             self._receive(index, message, source, self.now)
-        for timer in frozen.timers:
-            self._agenda.put(timer, self.now)
+        for timer in backlog.timers:
+            self._event_queue.put(timer, self.now)
 
     def set_clock_rate(self, index: int, rate: float) -> None:
-        """Change the rate of the clock of a node."""
-        self._collect(index)
+        """Change how fast a node's clock runs."""
+        self._collect_events(index)
         self.clocks.set_rate(index, rate, self.now)
         if self.running[index]:
-            self._set_going(index)
+            self._start_timer(index)
 
-    # Every event of a run
+    # The hot path
 
     def tick(self, timer: Timer, now: int) -> None:
-        """Let a node do what is due: sample, begin a round, flush."""
+        """Wake a node: take a sample if one is due, run its timers, and send its messages."""
         index, node, skew = timer.index, timer.node, timer.skew
         if self._awake[index] is not node or self._skews[index] is not skew:
-            if index in self._frozen and self.nodes[index] is node and self._skews[index] is skew:
-                # Until it thaws; timers of past lives are dropped.
-                self._frozen[index].timers.append(timer)
+            # A paused node gets its timer back when it resumes. Timers of an earlier generation
+            # or an earlier clock rate are dropped.
+            if index in self._paused and self.nodes[index] is node and self._skews[index] is skew:
+                self._paused[index].timers.append(timer)
             return
         local = now if skew is None else skew.to_local(now)
         if local >= node.sample_due:
@@ -383,157 +403,154 @@ class Driver:
             node.strategy.thrift = self.traffic.throttle_factor(index, now)
         node.wake(local)
         self._send(index, node.outbox, now)
-        due = node.deadline if node.deadline < node.sample_due else node.sample_due
-        self._agenda.put(timer, due if skew is None else skew.to_global(due))
+        due = min(node.deadline, node.sample_due)
+        self._event_queue.put(timer, due if skew is None else skew.to_global(due))
 
     def _sample(self, index: int, now: int) -> None:
+        """Give a node the next row of its series."""
         taken = self.samples[index]
         self.samples[index] = taken + 1
-        start, node = self._starts.cells[index], self.nodes[index]
-        at = (start + taken % (self._starts.cells[index + 1] - start)) * self.publications.metrics
-        node.sample([self._values[at + metric] for metric in range(self.publications.metrics)], now)
+        start = self._series_starts.cells[index]
+        length = self._series_starts.cells[index + 1] - start
+        metrics = self.publications.metrics
+        offset = (start + taken % length) * metrics
+        node = self.nodes[index]
+        node.sample([self._flat_series[offset + metric] for metric in range(metrics)], now)
 
     def _send(self, index: int, outbox: Outbox, now: int) -> None:
-        """Send the messages in the outbox of a node over the links."""
+        """Send all messages in a node's outbox, and empty it."""
         for target, message in outbox:
-            if self._homes is not None and not message.stream:
-                self._send_home(index, target, message, now)
+            is_stream = message.stream
+            if self._nat_groups is not None and not is_stream:
+                self._send_behind_nat(index, target, message, now)
                 continue
-            size = message.size
             if self.on_send is not None:
                 self.on_send(index, message, now)
-            if message.stream:
-                arrival, again = self.links.stream_arrival(index, target, size, now)
-                self.traffic.count_stream(index, size + again)
-                if arrival >= 0:
-                    last = Arrival(self, index, target, message, size)
-                    self._agenda.put(
-                        Crossing(self, index, target, STREAM, index, last)
-                        if self.links.limited
-                        else last,
-                        arrival,
-                    )
+            if is_stream:
+                self._send_stream(index, target, message, now)
                 continue
-            size += self._overhead
+            size = message.size + self._overhead
             if self.links.limited:
-                self._dispatch(index, target, Arrival(self, index, target, message, size), now)
-                continue
-            self.traffic.count_datagram(index, size)
-            for arrival in self.links.arrivals(index, target, size, now):
-                one = (
-                    self.spare_datagrams.pop()
-                    if self.spare_datagrams
-                    else Datagram(self, index, target, message, size)
+                self._start_crossing(
+                    index, target, Arrival(self, index, target, message, size), now
                 )
-                one.source, one.target, one.message, one.size = index, target, message, size
-                self._agenda.put(one, arrival)
+                continue
+
+            # The common case: without bandwidth limits, the arrival time is known right away.
+            self.traffic.count_datagram(index, size)
+            for at in self.links.arrivals(index, target, size, now):
+                if self.spare_datagrams:
+                    datagram = self.spare_datagrams.pop()
+                    datagram.source = index
+                    datagram.target = target
+                    datagram.message = message
+                    datagram.size = size
+                else:
+                    datagram = Datagram(self, index, target, message, size)
+                self._event_queue.put(datagram, at)
         outbox.clear()
 
-    def _send_home(self, index: int, target: int, message: Message, now: int) -> None:
-        """Send a datagram where nodes are behind routers, over a relay if need be."""
-        watch = self.nodes[index].detection
-        relay = None if watch is None else watch.relays.choose_relay(target)
-        if relay is None:
-            self._carry(
-                index,
-                target,
-                DirectArrival(self, index, target, message, message.size + self._overhead),
-                message,
-                now,
-            )
+    def _send_stream(self, source: int, target: int, message: Message, now: int) -> None:
+        """Send a message over TCP."""
+        at, retransmitted = self.links.stream_arrival(source, target, message.size, now)
+        self.traffic.count_stream(source, message.size + retransmitted)
+        if at < 0:
+            return
+        arrival = Arrival(self, source, target, message, message.size)
+        if self.links.limited:
+            self._event_queue.put(Crossing(self, source, target, STREAM, source, arrival), at)
         else:
-            inside = Detour(message)
-            self._carry(
-                index,
-                relay,
-                RelayArrival(self, index, relay, message, inside.size + self._overhead, target),
-                inside,
-                now,
-            )
+            self._event_queue.put(arrival, at)
 
-    def _carry(
+    def _send_behind_nat(self, source: int, target: int, message: Message, now: int) -> None:
+        """Send a datagram in a network with NAT, through a relay if the sender chooses one."""
+        detection = self.nodes[source].detection
+        relay = None if detection is None else detection.relays.choose_relay(target)
+        if relay is None:
+            direct = DirectArrival(self, source, target, message, message.size + self._overhead)
+            self._send_hop(source, target, direct, message, now)
+        else:
+            wrapped = Detour(message)
+            size = wrapped.size + self._overhead
+            relayed = RelayArrival(self, source, relay, message, size, target)
+            self._send_hop(source, relay, relayed, wrapped, now)
+
+    def _send_hop(
         self, source: int, target: int, arrival: Arrival, message: Message, now: int
     ) -> None:
-        """Send a datagram over a link; `arrival` is what happens when it is there."""
+        """Send a datagram over one link. `arrival` fires when it reaches `target`."""
         if self.on_send is not None:
             self.on_send(source, message, now)
-        self._dispatch(source, target, arrival, now)
+        self._start_crossing(source, target, arrival, now)
 
-    def _dispatch(self, source: int, target: int, arrival: Arrival, now: int) -> None:
+    def _start_crossing(self, source: int, target: int, arrival: Arrival, now: int) -> None:
         self.traffic.count_datagram(source, arrival.size)
-        self.cross(
-            Crossing(self, source, target, self.links.next_number(source, target), source, arrival),
-            now,
-        )
+        number = self.links.next_number(source, target)
+        self.cross(Crossing(self, source, target, number, source, arrival), now)
 
     def cross(self, crossing: Crossing, now: int) -> None:
-        """Let a datagram go on to the next line on its way, or to its end."""
-        source, target, number, arrival = (
-            crossing.source,
-            crossing.target,
-            crossing.number,
-            crossing.arrival,
-        )
-        for at, place in self.links.cross(
-            source, target, number, crossing.position, arrival.size, now
-        ):
-            self._agenda.put(Crossing(self, source, target, number, place, arrival), at)
+        """Schedule the next step of a datagram: none if it is lost, two if it is duplicated."""
+        source, target = crossing.source, crossing.target
+        number = crossing.number
+        arrival = crossing.arrival
+        steps = self.links.cross(source, target, number, crossing.position, arrival.size, now)
+        for at, position in steps:
+            self._event_queue.put(Crossing(self, source, target, number, position, arrival), at)
 
-    def relay_message(self, transit: RelayArrival, now: int) -> None:
-        """Let a relay pass on what has arrived there."""
-        relay, goal = transit.target, transit.destination
-        self.traffic.count_received(relay, transit.size)
-        if self._awake[relay] is not None and relay not in self._older:
-            inside = Detour(transit.message)
-            size = inside.size + self._overhead
-            self._carry(
-                relay, goal, Arrival(self, transit.source, goal, transit.message, size), inside, now
-            )
+    def relay_message(self, arrival: RelayArrival, now: int) -> None:
+        """Forward a message that has reached its relay. Legacy nodes do not relay."""
+        relay = arrival.target
+        self.traffic.count_received(relay, arrival.size)
+        if self._awake[relay] is None or relay in self._legacy_nodes:
+            return
+        wrapped = Detour(arrival.message)
+        size = wrapped.size + self._overhead
+        forwarded = Arrival(self, arrival.source, arrival.destination, arrival.message, size)
+        self._send_hop(relay, arrival.destination, forwarded, wrapped, now)
 
     def note_direct_contact(self, arrival: DirectArrival, now: int) -> None:
-        """Let a node note that another one has reached it straight."""
-        awake = self._awake[arrival.target]
-        if awake is not None and awake.detection is not None:
-            awake.detection.relays.note_direct(
-                arrival.message.sender, self.clocks.to_local(arrival.target, now)
-            )
+        """Inform the receiver that the sender reached it without a relay."""
+        node = self._awake[arrival.target]
+        if node is not None and node.detection is not None:
+            local = self.clocks.to_local(arrival.target, now)
+            node.detection.relays.note_direct(arrival.message.sender, local)
 
     def deliver(self, arrival: Arrival, now: int) -> None:
-        """Let a node receive a message that has arrived."""
+        """Count a message that has arrived, and pass it to its target."""
         source, target, size = arrival.source, arrival.target, arrival.size
         self.traffic.count_received(target, size)
         self.traffic.trace_delivery(now, source, target, size)
         self._receive(target, arrival.message, source, now)
 
     def _receive(self, index: int, message: Message, source: int, now: int) -> None:
-        node, skew = self._awake[index], self._skews[index]
+        node = self._awake[index]
         if node is None:
-            if index in self._frozen:
-                self._frozen[index].receive(message, source, now)
+            if index in self._paused:
+                self._paused[index].receive(message, source, now)
             return
+        skew = self._skews[index]
+        local = now if skew is None else skew.to_local(now)
         replica = node.replica
-        useful = replica.useful
-        node.receive(message, self._indexes[source], now if skew is None else skew.to_local(now))
-        if replica.useful != useful:
+        useful_before = replica.useful
+        node.receive(message, self._indexes[source], local)
+        if replica.useful != useful_before:
             for log in self.delivery_logs:
                 log.record(now, index, source, replica.versions)
         if node.outbox:
             self._send(index, node.outbox, now)
 
     def flush(self, index: int) -> None:
-        """Send what is in the outbox of a node after a call that did not come from its timers."""
+        """Send a node's pending messages. Call this after using a node from outside the driver."""
         if self.is_awake(index):
             self._send(index, self.nodes[index].outbox, self.now)
 
     @property
     def now(self) -> int:
-        """Virtual nanoseconds."""
-        return self._agenda.now
+        """The virtual time in nanoseconds."""
+        return self._event_queue.now
 
     def introduce_all(self) -> None:
-        """Let every node publish its first sample now, and know those of all others, as after a
-        long uptime.
-        """
+        """Start warm: every node publishes its first sample and already has all the others'."""
         for index in range(len(self.nodes)):
             self._sample(index, self.clocks.to_local(index, self.now))
         self.versions[self.slots] = self.versions.diagonal()
@@ -543,15 +560,16 @@ class Driver:
             node.strategy.assume_told()
 
     def updates_delivered(self) -> int:
-        """How many news nodes have received, including those that they knew."""
-        running = (node for node, runs in zip(self.nodes, self.running, strict=True) if runs)
-        return self._delivered + sum(node.replica.delivered for node in running)
+        """Return the number of updates that nodes have received, including duplicates."""
+        total = self._past_deliveries
+        for index, node in enumerate(self.nodes):
+            if self.running[index]:
+                total += node.replica.delivered
+        return total
 
     def sample_counts(self) -> NDArray[np.int64]:
-        """What became of the samples that nodes have taken, int64 [nodes, metrics, 2]: published,
-        and filtered.
-        """
-        counts = self._sampled.copy()
+        """Return the numbers of published and filtered samples, int64 [nodes, metrics, 2]."""
+        counts = self._past_sample_counts.copy()
         row = LongRow(counts.size, counts)
         for index, node in enumerate(self.nodes):
             if self.running[index]:
@@ -559,32 +577,32 @@ class Driver:
         return counts
 
     def _count_samples(self, node: GossipNode, index: int, counts: LongRow) -> None:
-        at = 2 * index * self.publications.metrics
+        offset = 2 * index * self.publications.metrics
         for gate in node.publisher.gates:
-            counts.cells[at] += gate.published
-            counts.cells[at + 1] += gate.filtered
-            at += 2
+            counts.cells[offset] += gate.published
+            counts.cells[offset + 1] += gate.filtered
+            offset += 2
 
     def is_awake(self, index: int) -> bool:
-        """Whether a node is running and not frozen."""
+        """Return whether a node is running and not paused."""
         return self._awake[index] is not None
 
     def awake_mask(self) -> NDArray[np.bool_]:
-        """Which nodes are running and not frozen."""
+        """Return, for every node, whether it is running and not paused."""
         return np.array([node is not None for node in self._awake])
 
     def take_membership_events(self) -> list[MembershipEvent]:
-        """What nodes have noticed of each other since the last call, in no order."""
+        """Return the membership events since the last call, unsorted."""
         for index in range(len(self.nodes)):
-            self._collect(index)
-        noticed, self._noticed = self._noticed, []
-        return noticed
+            self._collect_events(index)
+        events, self._membership_events = self._membership_events, []
+        return events
 
-    def _collect(self, index: int) -> None:
-        """Move what a node has noticed to `_noticed`."""
+    def _collect_events(self, index: int) -> None:
+        """Move a node's membership events to the driver, converted to simulation time."""
         node = self.nodes[index]
         if node.detection is not None and node.detection.events:
-            self._noticed += [
+            self._membership_events += [
                 (self.clocks.to_global(index, event.at), self.slots[index], event)
                 for event in node.detection.events
             ]

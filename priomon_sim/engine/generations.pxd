@@ -1,4 +1,4 @@
-# Types for engine/generations.py, once it is compiled.
+# Cython declarations for engine/generations.py.
 
 cimport cython
 
@@ -11,7 +11,7 @@ cdef class Addresses:
     cdef list _nodes, _slots
     cdef LongRow _keys
     cdef Replica _replica
-    cdef object _homes
+    cdef object _nat_groups
     @cython.locals(versions=Row, slots=list, i=cython.Py_ssize_t, slot=cython.Py_ssize_t)
     cpdef key_at(self, Py_ssize_t peer)
     cpdef peer_of(self, long long key)

@@ -1,8 +1,8 @@
-"""Every publication of every origin in a simulated cluster, kept once for all observers.
+"""Every publication of a simulated cluster, stored once and shared by all observers.
 
-Knowledge has no gaps, so the version that an observer holds of an origin names all the values it
-holds. The ledger keeps them in tables [origin, version, metric], where version 0 stands for
-"nothing known". numpy and the core's loops see the same memory.
+An observer that has version v of an origin has all earlier changes too, so the version alone
+determines its values. The log keeps them in tables indexed by [origin, version, metric], where
+version 0 means "nothing known". numpy and the core's compiled loops share this memory.
 """
 
 from __future__ import annotations
@@ -33,14 +33,15 @@ INITIAL_VERSIONS = 32
 
 
 class PublicationLog(Values):
-    """The publications of `identities`, which are in the order of their keys; `newest[origin]` is
-    the number of its publications.
+    """The publications of `identities`, which must be sorted by key.
 
-    `younger` is as in `Values`. Times are those of `clock`, if there is one, because a node's own
-    clock may run at another rate.
+    `younger` links the generations of a node, as in `Values`. If `clock` is given, it supplies
+    all timestamps, because a node's own clock may be skewed.
 
-    Tables: `times` int64 [origins, depth] (ns of the sample), and [origins, depth, metrics]
-    `last_change` int32 (the version at which a metric last changed) and `levels` int64.
+    - `newest`: int64 [origins], the latest version.
+    - `times`: int64 [origins, depth], the time of each sample in ns.
+    - `last_change`: int32 [origins, depth, metrics], the version that last changed each metric.
+    - `levels`: int64 [origins, depth, metrics], the quantised values.
     """
 
     def __init__(
@@ -61,10 +62,10 @@ class PublicationLog(Values):
         if younger is not None:
             self.younger = row_of(younger)
             self.older = row_of([-1] * count)
-            for slot, heir in enumerate(younger):
-                if heir >= 0:
-                    self.older[heir] = slot
-        self._agenda = None if clock is None else clock.event_queue
+            for slot, successor in enumerate(younger):
+                if successor >= 0:
+                    self.older[successor] = slot
+        self._event_queue = None if clock is None else clock.event_queue
         self._slots = {identity.key: slot for slot, identity in enumerate(identities)}
         self.keys = long_row_of(identity.key for identity in identities)
         self.introduction = row_of(map(introduction_overhead, identities))
@@ -75,65 +76,70 @@ class PublicationLog(Values):
         self.last_change: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.levels: Any = np.zeros((count, 0, self.metrics), np.int64)
         self._crossings: Any = np.zeros((count, 0), np.int32)
-        self._alarmed = [None if metric.alarm is None else metric for metric in metrics]
+        self._metrics_with_alarm = [None if metric.alarm is None else metric for metric in metrics]
         self._widths: Any = np.zeros((count, 0, self.metrics), np.int32)
         self.recent = Row(4 * count)
-        self._deepen(INITIAL_VERSIONS)
+        self._grow(INITIAL_VERSIONS)
 
     def find(self, key: int) -> int | None:
-        """See `Values.find`."""
+        """Return the slot of the origin with this key, or None."""
         return self._slots.get(key)
 
     def publish(self, slot: int, version: int, changes: Sequence[Change], now: int) -> None:
-        """See `Values.publish`. Raises `VersionOverflowError` past the largest version of a row."""
+        """Append a version of an origin. Raises `VersionOverflowError` above `MAX_VERSION`."""
         if version > MAX_VERSION:
             raise VersionOverflowError(
                 f"{self.identities[slot].name} published more than {MAX_VERSION} times"
             )
         if version >= self.depth:
-            self._deepen(self.depth // 2)
-        line = slot * self.depth + version
+            self._grow(self.depth // 2)
+        row = slot * self.depth + version
         self._newest.cells[slot] = version
-        self.published.cells[line] = self.time(now)
-        at = line * self.metrics
+        self.published.cells[row] = self.time(now)
+
+        # Start from a copy of the previous version.
+        offset = row * self.metrics
         changed, width, levels = self.changed.cells, self.width.cells, self._levels.cells
-        for cell in range(at, at + self.metrics):
+        for cell in range(offset, offset + self.metrics):
             changed[cell] = changed[cell - self.metrics]
             width[cell] = width[cell - self.metrics]
             levels[cell] = levels[cell - self.metrics]
+        self.crossed.cells[row] = self.crossed.cells[row - 1]
+
         total = 0
-        self.crossed.cells[line] = self.crossed.cells[line - 1]
         for metric, level in changes:
+            cell = offset + metric
+            alarm = self._metrics_with_alarm[metric]
+            if alarm is not None and alarm.is_above(levels[cell]) != alarm.is_above(level):
+                self.crossed.cells[row] = version
+                self.has_crossed = True
             size = level_size(level)
-            alarmed = self._alarmed[metric]
-            if alarmed is not None and alarmed.is_above(levels[at + metric]) != alarmed.is_above(
-                level
-            ):
-                self.crossed.cells[line], self.has_crossed = version, True
-            changed[at + metric] = version
-            width[at + metric] = size
-            levels[at + metric] = level
+            changed[cell] = version
+            width[cell] = size
+            levels[cell] = level
             total += size
         self.cache_sizes(slot, version)
         if self._may_be_uniform:
-            self._compare(len(changes), AGE_BYTES + 1 + (self.metrics - 1) // 7 + total)
+            mask_bytes = 1 + (self.metrics - 1) // 7
+            self._update_uniform_size(len(changes), AGE_BYTES + mask_bytes + total)
 
-    def _compare(self, changes: int, size: int) -> None:
-        """Note whether this publication has the size of all before; see `Values.uniform`."""
+    def _update_uniform_size(self, changes: int, size: int) -> None:
+        """Track whether all publications so far have the same size; see `Values.uniform`."""
         if changes != self.metrics or (self.uniform is not None and self.uniform[0] != size):
-            self._may_be_uniform, self.uniform = False, None
+            self._may_be_uniform = False
+            self.uniform = None
         elif self.uniform is None:
             self.uniform = size, self.introduction[0]
 
-    def _deepen(self, by: int) -> None:
-        """Make room for `by` more versions of every origin."""
-        self.depth += by
-        more = (0, by)
-        self.times = np.pad(self.times, ((0, 0), more))
-        self._crossings = np.pad(self._crossings, ((0, 0), more))
-        self.last_change = np.pad(self.last_change, ((0, 0), more, (0, 0)))
-        self.levels = np.pad(self.levels, ((0, 0), more, (0, 0)))
-        self._widths = np.pad(self._widths, ((0, 0), more, (0, 0)))
+    def _grow(self, extra: int) -> None:
+        """Make room for `extra` more versions of every origin."""
+        self.depth += extra
+        padding = (0, extra)
+        self.times = np.pad(self.times, ((0, 0), padding))
+        self._crossings = np.pad(self._crossings, ((0, 0), padding))
+        self.last_change = np.pad(self.last_change, ((0, 0), padding, (0, 0)))
+        self.levels = np.pad(self.levels, ((0, 0), padding, (0, 0)))
+        self._widths = np.pad(self._widths, ((0, 0), padding, (0, 0)))
         self.published = LongRow(self.times.size, self.times)
         self.crossed = Row(self._crossings.size, self._crossings)
         self.changed = Row(self.last_change.size, self.last_change)
@@ -141,27 +147,25 @@ class PublicationLog(Values):
         self._levels = LongRow(self.levels.size, self.levels)
 
     def store(self, slot: int, update: object, now: int, base: int | None = None) -> None:
-        """Nothing to keep: the origin's publication is in the ledger already."""
+        """Do nothing, because the origin has already put this publication in the log."""
 
     def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
-        """See `Values.changes`."""
-        changed, levels = (
-            self.last_change[slot, version].tolist(),
-            self.levels[slot, version].tolist(),
-        )
+        """Return (metric, level) for each metric that changed after `since`, up to `version`."""
+        changed = self.last_change[slot, version].tolist()
+        levels = self.levels[slot, version].tolist()
         return tuple(
             (metric, levels[metric]) for metric in range(self.metrics) if changed[metric] > since
         )
 
     def time(self, now: int) -> int:
-        """See `Values.time`."""
-        return now if self._agenda is None else self._agenda.now
+        """Return the simulation time, or the node's time `now` if the log has no clock."""
+        return now if self._event_queue is None else self._event_queue.now
 
     def sampled(self, slot: int, version: int) -> Sequence[int]:
-        """See `Values.sampled`."""
+        """Return the time (ns) at which each value of a version was sampled."""
         times: list[int] = self.times[slot, self.last_change[slot, version]].tolist()
         return times
 
     def identity(self, slot: int) -> Identity:
-        """See `Values.identity`."""
+        """Return the identity of the origin in `slot`."""
         return self.identities[slot]

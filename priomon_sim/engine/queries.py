@@ -1,10 +1,9 @@
-"""Lets nodes of a running cluster read each other, as a scenario's `queries` say, and keeps what
-came of it.
+"""Runs a scenario's `queries`: reads of one node's values by another, at a consistency level.
 
-Each read is a SimPy process: it begins the read and wakes the reader while the answers are late.
-What a read is worth (how old its answer is, and how many versions it is behind) is told by the
-ledger, which knows everything. A reader that crashes takes its reads with it: nobody is left to
-whom they could fail.
+Each read is a SimPy process that starts the read and wakes the reader while answers are overdue.
+The publication log supplies the ground truth: how old the answer is, and how many versions it is
+behind. Reads that are in progress when their reader crashes are not counted, because no caller is
+left to see them fail.
 """
 
 from __future__ import annotations
@@ -28,8 +27,8 @@ from priomon_sim.scenario.faults import Queries
 
 
 @dataclass(frozen=True, slots=True)
-class _Asked:
-    """A read that a node was asked for at `at` (ns)."""
+class _PendingRead:
+    """A read that started at the time `at` (ns). `slot` is the slot of its target."""
 
     at: int
     reader: int
@@ -39,55 +38,62 @@ class _Asked:
 
 
 class QueryLoad:
-    """The reads of a scenario, which begin as the clock of `driver` moves, the last one so that its
-    deadline is at `end` (ns) or before.
+    """The read workload of a run. Every read starts early enough to time out by `end` (ns).
 
-    Raises `SettingError` for targets that do not exist.
+    Raises `SettingError` if the settings name readers or targets that do not exist.
     """
 
     def __init__(self, driver: Driver, settings: Queries, seed: int, end: int) -> None:
         self._driver = driver
         self._level: Level = parse_level(settings.level)
         self._settings = settings
-        self._last = end - settings.deadline  # else the slowest reads would not be counted
+        self._last_start = end - settings.deadline  # or the slowest reads would go uncounted
         self._random = Random(f"{seed} queries")
-        everybody = [True] * len(driver.nodes)
-        self._readers = parse_targets(str(settings.readers)).choose(
-            driver.generations.names, everybody, self._random
-        )
-        self._targets = parse_targets(str(settings.targets)).choose(
-            driver.generations.names, everybody, self._random
-        )
-        self._asked: list[_Asked] = []
-        self._ended: list[Query] = []
-        driver.clock.process(self._come())
+        self._readers = self._choose_nodes(str(settings.readers))
+        self._targets = self._choose_nodes(str(settings.targets))
+        self._pending: list[_PendingRead] = []
+        self._finished: list[Query] = []
+        driver.clock.process(self._generate_reads())
 
     def take_finished(self) -> list[Query]:
-        """The reads that have ended since this was asked last, in the order of their beginnings."""
-        found: dict[tuple[int, int], Outcome] = {}
-        for reads in {id(asked.reads): asked.reads for asked in self._asked}.values():
-            found |= {(id(reads), outcome.number): outcome for outcome in reads.outcomes}
-            reads.outcomes.clear()
-        under_way = []
-        for asked in self._asked:
-            outcome = found.get((id(asked.reads), asked.number))
-            if outcome is not None:
-                self._ended.append(self._row(asked, outcome))
-            elif (
-                self._driver.nodes[asked.reader].reads is asked.reads
-                and self._driver.running[asked.reader]
-            ):
-                under_way.append(asked)
-        self._asked = under_way
-        ended, self._ended = sorted(self._ended, key=lambda query: query.at), []
-        return ended
+        """Return the reads that have finished since the last call, sorted by start time."""
+        outcomes: dict[tuple[int, int], Outcome] = {}
+        for pending in self._pending:
+            for finished in pending.reads.outcomes:
+                outcomes[id(pending.reads), finished.number] = finished
+            pending.reads.outcomes.clear()
 
-    def _come(self) -> Generator[simpy.Event, Any, None]:
+        still_pending = []
+        for pending in self._pending:
+            outcome = outcomes.get((id(pending.reads), pending.number))
+            if outcome is not None:
+                self._finished.append(self._make_query(pending, outcome))
+            elif self._is_reader_up(pending):
+                still_pending.append(pending)
+        self._pending = still_pending
+
+        queries = sorted(self._finished, key=lambda query: query.at)
+        self._finished = []
+        return queries
+
+    def _choose_nodes(self, selector: str) -> list[int]:
+        names = self._driver.generations.names
+        return parse_targets(selector).choose(names, [True] * len(names), self._random)
+
+    def _is_reader_up(self, pending: _PendingRead) -> bool:
+        """Return whether the generation that started a read is still running."""
+        driver = self._driver
+        return (
+            driver.running[pending.reader] and driver.nodes[pending.reader].reads is pending.reads
+        )
+
+    def _generate_reads(self) -> Generator[simpy.Event, Any, None]:
+        """Start reads between random nodes, as a Poisson process."""
         driver, random = self._driver, self._random
         yield driver.clock.timeout(self._settings.after)
         while True:
             yield driver.clock.timeout(round(random.expovariate(self._settings.rate) * 1e9))
-            if driver.now > self._last:
+            if driver.now > self._last_start:
                 return
             awake = driver.awake_mask()
             readers = [node for node in self._readers if awake[node]]
@@ -96,59 +102,61 @@ class QueryLoad:
                 driver.clock.process(self._read(random.choice(readers), random.choice(targets)))
 
     def _read(self, reader: int, target: int) -> Generator[simpy.Event, Any, None]:
-        driver, node = self._driver, self._driver.nodes[reader]
-        at, reads = driver.now, node.reads
-        key = Addresses(driver.generations, node.replica).key_at(target)
+        """Start one read, and wake the reader until it has no read in progress."""
+        driver = self._driver
+        node = driver.nodes[reader]
         try:
-            if key is None or reads is None:
-                raise QueryError("nobody of this place is known here")
-            number = node.query(
-                key,
-                self._level,
-                self._settings.deadline,
-                driver.clocks.to_local(reader, driver.now),
-            )
+            pending = self._start_read(reader, target)
         except QueryError:
-            self._ended.append(
-                Query(at, reader, target, str(self._level), False, False, None, 0, None, None)
-            )
+            level = str(self._level)
+            refused = Query(driver.now, reader, target, level, False, False, None, 0, None, None)
+            self._finished.append(refused)
             return
-        slot = driver.publications.find(key)
-        assert slot is not None, "a node knows nobody who never lived"
-        self._asked.append(_Asked(at, reader, slot, reads, number))
+        self._pending.append(pending)
         driver.flush(reader)
-        while reads.deadline < NEVER:
-            if driver.awake_mask()[reader]:
-                yield driver.clock.timeout(
-                    max(
-                        0,
-                        driver.clocks.to_global(reader, driver.nodes[reader].read_due) - driver.now,
-                    )
-                )
+        while pending.reads.deadline < NEVER:
+            if driver.is_awake(reader):
+                due = driver.clocks.to_global(reader, node.read_due)
+                yield driver.clock.timeout(max(0, due - driver.now))
             else:
-                yield driver.clock.timeout(driver.settings.period)  # it stands still
-            if driver.nodes[reader].reads is not reads or not driver.running[reader]:
+                yield driver.clock.timeout(driver.settings.period)  # poll until it resumes
+            if not self._is_reader_up(pending):
                 return
-            if driver.awake_mask()[reader]:
-                driver.nodes[reader].read(driver.clocks.to_local(reader, driver.now))
+            if driver.is_awake(reader):
+                node.read(driver.clocks.to_local(reader, driver.now))
                 driver.flush(reader)
 
-    def _row(self, asked: _Asked, outcome: Outcome) -> Query:
-        driver, ledger = self._driver, self._driver.publications
-        took = round((outcome.ended - outcome.began) / driver.clocks.rate(asked.reader))
-        ended = asked.at + took
+    def _start_read(self, reader: int, target: int) -> _PendingRead:
+        """Start a read. Raises `QueryError` if the target is unknown or too few nodes are."""
+        driver = self._driver
+        node = driver.nodes[reader]
+        key = Addresses(driver.generations, node.replica).key_at(target)
+        if key is None or node.reads is None:
+            raise QueryError("unknown target node")
+        local = driver.clocks.to_local(reader, driver.now)
+        number = node.query(key, self._level, self._settings.deadline, local)
+        slot = driver.publications.find(key)
+        assert slot is not None, "every known key has a slot"
+        return _PendingRead(driver.now, reader, slot, node.reads, number)
+
+    def _make_query(self, pending: _PendingRead, outcome: Outcome) -> Query:
+        """Compare the outcome of a read with what its target had published by then."""
+        driver = self._driver
+        log = driver.publications
+        latency = round((outcome.ended - outcome.began) / driver.clocks.rate(pending.reader))
+        ended = pending.at + latency
         version = outcome.result.version
-        times = ledger.times[asked.slot, 1 : ledger.newest[asked.slot] + 1]
-        behind = int(np.searchsorted(times, ended, side="right")) - version
+        times = log.times[pending.slot, 1 : log.newest[pending.slot] + 1]
+        versions_behind = int(np.searchsorted(times, ended, side="right")) - version
         return Query(
-            asked.at,
-            asked.reader,
-            driver.generations.node[asked.slot],
+            pending.at,
+            pending.reader,
+            driver.generations.node[pending.slot],
             str(outcome.level),
             outcome.met,
             not outcome.met,
-            took,
+            latency,
             outcome.messages,
             ended - int(times[version - 1]),
-            max(0, behind),
+            max(0, versions_behind),
         )

@@ -1,4 +1,4 @@
-# Types for engine/traffic.py, once it is compiled.
+# Cython declarations for engine/traffic.py.
 
 cimport cython
 
@@ -10,18 +10,18 @@ cdef class Traffic:
     cdef readonly list budgets
     cdef readonly long long streams
     cdef LongRow _sent, _received, _datagrams, _frames, _trace
-    cdef object _trace_memory, _hash
-    cdef int _traced
+    cdef object _trace_buffer, _hash
+    cdef int _trace_length
     cpdef count_datagram(self, int node, long long size)
     cpdef count_stream(self, int node, long long size)
     cpdef count_received(self, int node, long long size)
     cpdef trace_delivery(self, long long now, long long source, long long target, long long size)
-    cdef _take_trace(self)
+    cdef _hash_trace_buffer(self)
 
 cdef class DeliveryLog:
-    cdef object _take, _memory
+    cdef object _consume, _buffer
     cdef Row _tracks, _held
-    cdef LongRow _lines
+    cdef LongRow _cells
     cdef int _count
-    @cython.locals(first=cython.Py_ssize_t, track=cython.Py_ssize_t, at=cython.Py_ssize_t)
+    @cython.locals(first=cython.Py_ssize_t, track=cython.Py_ssize_t, offset=cython.Py_ssize_t)
     cdef record(self, long long now, int observer, int source, Row versions)

@@ -1,1 +1,1 @@
-"""What goes wrong in a run, and when."""
+"""The building blocks of faults: actions, target selectors and clock skew."""

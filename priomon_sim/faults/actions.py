@@ -1,5 +1,7 @@
-"""What can happen to nodes and links in a run: the steps that faults are made of, in a simulation
-and to real agents.
+"""The actions that faults consist of, for simulated nodes and real agents alike.
+
+The orchestrator sends actions to agents as JSON. `json_type` and the field names are part of that
+format, and must not change.
 """
 
 from __future__ import annotations
@@ -12,7 +14,7 @@ from priomon_sim.network.links import LinkModel, Links
 
 @dataclass(frozen=True, slots=True)
 class StopNode:
-    """The node stops and loses what it knows, without a word or `announced` by a goodbye."""
+    """Stop a node, which loses its state. If `announced`, it leaves gracefully."""
 
     json_type: ClassVar[str] = "Stops"
     node: int
@@ -21,7 +23,7 @@ class StopNode:
 
 @dataclass(frozen=True, slots=True)
 class StartNode:
-    """The node starts again, as this generation."""
+    """Start a stopped node as the given generation."""
 
     json_type: ClassVar[str] = "Starts"
     node: int
@@ -30,7 +32,7 @@ class StartNode:
 
 @dataclass(frozen=True, slots=True)
 class PauseNode:
-    """The node stands still, by a fault of this kind."""
+    """Pause a node. `kind` is the kind of fault that causes the pause."""
 
     json_type: ClassVar[str] = "Freezes"
     node: int
@@ -39,7 +41,7 @@ class PauseNode:
 
 @dataclass(frozen=True, slots=True)
 class ResumeNode:
-    """The node goes on."""
+    """Resume a paused node."""
 
     json_type: ClassVar[str] = "Thaws"
     node: int
@@ -47,7 +49,7 @@ class ResumeNode:
 
 @dataclass(frozen=True, slots=True)
 class CutLinks:
-    """No datagram passes from `sources` to `targets` any more."""
+    """Drop all traffic from `sources` to `targets`. `cut` is an ID for `HealLinks`."""
 
     json_type: ClassVar[str] = "Cuts"
     cut: int
@@ -57,7 +59,7 @@ class CutLinks:
 
 @dataclass(frozen=True, slots=True)
 class HealLinks:
-    """The cut of this number is over."""
+    """Undo the `CutLinks` with this ID."""
 
     json_type: ClassVar[str] = "Mends"
     cut: int
@@ -65,7 +67,7 @@ class HealLinks:
 
 @dataclass(frozen=True, slots=True)
 class DegradeLinks:
-    """Links that begin or end at `nodes` get this model."""
+    """Apply `model` to all links of `nodes`. `change` is an ID for `RestoreLinks`."""
 
     json_type: ClassVar[str] = "Alters"
     change: int
@@ -75,7 +77,7 @@ class DegradeLinks:
 
 @dataclass(frozen=True, slots=True)
 class RestoreLinks:
-    """The change of this number is over."""
+    """Undo the `DegradeLinks` with this ID."""
 
     json_type: ClassVar[str] = "Restores"
     change: int
@@ -83,7 +85,7 @@ class RestoreLinks:
 
 @dataclass(frozen=True, slots=True)
 class SkewClock:
-    """The node's clock runs at this rate from now on."""
+    """Make a node's clock run `rate` times as fast as real time."""
 
     json_type: ClassVar[str] = "Skews"
     node: int
@@ -101,11 +103,11 @@ Action = (
     | RestoreLinks
     | SkewClock
 )
-TimedAction = tuple[int, Action]  # when (ns), what
+TimedAction = tuple[int, Action]  # the time is in ns
 
 
 def change_links(links: Links, action: Action) -> None:
-    """Let an action change the links; one that strikes a node leaves them as they are."""
+    """Apply an action to the links. Actions on nodes are ignored."""
     match action:
         case CutLinks(cut, sources, targets):
             links.cut(cut, sources, targets)

@@ -1,14 +1,13 @@
-"""Clocks of nodes, which may run at another rate than the simulation's."""
+"""Clock skew: node clocks that run faster or slower than the simulation's."""
 
 from __future__ import annotations
 
 
 class SkewedClock:
-    """A clock that shows `local` when the simulation's shows `now` (ns), and runs on from there,
-    `rate` times as fast.
+    """A clock that reads `local` at the simulation time `now` (ns), and runs `rate` times as fast.
 
-    Only a node's timers notice: the protocol compares no times of different nodes, and ages travel
-    as durations.
+    Skew affects only a node's timers. The protocol never compares timestamps of different nodes,
+    and sends ages as durations.
     """
 
     def __init__(self, rate: float, now: int, local: int) -> None:
@@ -17,43 +16,42 @@ class SkewedClock:
         self._local_since = local
 
     def to_local(self, now: int) -> int:
-        """What the node's clock shows when the simulation's shows `now`."""
+        """Convert simulation time to this clock's time."""
         return self._local_since + int((now - self._since) * self.rate)
 
     def to_global(self, local: int) -> int:
-        """When the node's clock shows `local` or more, first."""
+        """Return the earliest simulation time at which this clock reads at least `local`."""
         now = self._since + int((local - self._local_since) / self.rate)
         return now if self.to_local(now) >= local else now + 1
 
 
 class NodeClocks:
-    """The clocks of all nodes: a `SkewedClock` each, or None for one that shows the time of the
-    simulation.
-    """
+    """The clocks of all nodes. `skews[i]` is None while node i's clock is exact."""
 
     def __init__(self, count: int) -> None:
         self.skews: list[SkewedClock | None] = [None] * count
 
     def to_local(self, node: int, now: int) -> int:
-        """What the clock of a node shows when the simulation's shows `now`."""
+        """Convert simulation time to a node's time."""
         skew = self.skews[node]
         return now if skew is None else skew.to_local(now)
 
     def to_global(self, node: int, local: int) -> int:
-        """The time of the simulation (ns) at which the clock of a node shows `local`."""
+        """Convert a node's time to simulation time."""
         skew = self.skews[node]
         return local if skew is None else skew.to_global(local)
 
     def rate(self, node: int) -> float:
-        """How fast the clock of a node runs."""
+        """Return the rate of a node's clock; 1.0 is exact."""
         skew = self.skews[node]
         return 1.0 if skew is None else skew.rate
 
     def set_rate(self, node: int, rate: float, now: int) -> None:
-        """Let the clock of a node run at another rate from now on."""
+        """Change the rate of a node's clock from `now` on, without a jump."""
         self.skews[node] = SkewedClock(rate, now, self.to_local(node, now))
 
     def resync(self, node: int, now: int) -> None:
-        """Set the clock of a node by the simulation's. Its rate stays as it is."""
+        """Set a node's clock to the simulation time, and keep its rate."""
         skew = self.skews[node]
-        self.skews[node] = None if skew is None else SkewedClock(skew.rate, now, now)
+        if skew is not None:
+            self.skews[node] = SkewedClock(skew.rate, now, now)

@@ -1,5 +1,6 @@
-"""Whom a fault strikes, as people write it: `node3`, `node1*, node2*`, `3`, `20 %`, `3 of node1*`,
-`20 % of not node3`, `all`, `down`.
+"""Node selectors, with which a scenario says which nodes a fault or a setting applies to.
+
+Examples: `node3`, `node1*, node2*`, `3`, `20%`, `3 of node1*`, `20% of not node3`, `all`, `down`.
 """
 
 from __future__ import annotations
@@ -15,68 +16,58 @@ from priomon_core.errors import SettingError
 
 AMOUNT_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*(%?)(?:\s+of\s+(.+))?")
 LEADING_ZEROS = re.compile(r"(?<!\d)0+(?=\d+$)")
-EXAMPLES = "expected nodes such as node3, node1*, 3, 20 %, 3 of node1*, not node3, all or down"
+EXAMPLES = "expected nodes such as node3, node1*, 3, 20%, 3 of node1*, not node3, all or down"
 
 
 @dataclass(frozen=True, slots=True)
 class Targets:
-    """Nodes whose name matches one of `patterns` (none of them if `excluded`); `down`: those that
-    do not run.
+    """A parsed node selector."""
 
-    Of these as many as `count`, or the `share`, drawn at random among those that run (or are down);
-    all if both are None.
-    """
-
-    patterns: tuple[str, ...] = ("*",)
-    excluded: bool = False
-    down: bool = False
-    count: int | None = None
-    share: float | None = None
+    patterns: tuple[str, ...] = ("*",)  # a node's name must match one of these
+    excluded: bool = False  # if true, it must match none of them
+    down: bool = False  # select among the stopped nodes
+    count: int | None = None  # pick this many at random, among the running nodes unless `down`
+    share: float | None = None  # or pick this fraction of them
 
     def choose(self, names: Sequence[str], running: Sequence[bool], random: Random) -> list[int]:
-        """The indexes of the nodes, in order.
+        """Return the indexes of the selected nodes, in ascending order.
 
-        Raises `SettingError` as `check` does, and if there are too few to draw from.
+        Raises `SettingError` if a pattern matches no node, or there are too few nodes to pick from.
         """
-        named = {i for pattern in self.patterns for i in match_nodes(pattern, names)}
-        matching = [i for i in range(len(names)) if (i in named) != self.excluded]
-        if not (self.down or self.count is not None or self.share is not None):
-            return matching
-        candidates = [i for i in matching if running[i] != self.down]
-        if self.count is None and self.share is None:
-            return candidates
-        wanted = (
-            self.count if self.count is not None else round((self.share or 0.0) * len(candidates))
-        )
+        named = {index for pattern in self.patterns for index in match_nodes(pattern, names)}
+        matching = [index for index in range(len(names)) if (index in named) != self.excluded]
+        candidates = [index for index in matching if running[index] != self.down]
+        if self.count is not None:
+            wanted = self.count
+        elif self.share is not None:
+            wanted = round(self.share * len(candidates))
+        else:
+            return candidates if self.down else matching
         if wanted > len(candidates):
-            there = "are down" if self.down else "run"
+            state = "down" if self.down else "running"
             raise SettingError(
-                f"found {wanted} nodes to draw, but only {len(candidates)} of them {there} then"
+                f"cannot pick {wanted} nodes: only {len(candidates)} are {state} at that time"
             )
         return sorted(random.sample(candidates, wanted))
 
     def check(self, names: Sequence[str]) -> None:
-        """Raises `SettingError` if a pattern matches nobody."""
+        """Raise `SettingError` if a pattern matches no node."""
         for pattern in self.patterns:
             match_nodes(pattern, names)
 
 
 def match_nodes(pattern: str, names: Sequence[str]) -> list[int]:
-    """The indexes of the names that match a pattern, where `node3` is also `node03`.
+    """Return the indexes of the nodes that match a glob pattern. Raises `SettingError` if none do.
 
-    Raises `SettingError` if none does.
+    `node3` also matches `node03`, and it works even if the graph has node names of its own.
     """
-    # node3 works beside a graph's own names.
-    found = _matching(pattern, names) or _matching(pattern, numbered_names(len(names)))
-    if not found:
-        near = get_close_matches(pattern, names, 1)
-        hint = (
-            f"; did you mean {near[0]}?"
-            if near
-            else f"; names go from {min(names)} to {max(names)}"
-        )
-        raise SettingError(f"no node is called {pattern!r}{hint}")
-    return found
+    found = _match_names(pattern, names) or _match_names(pattern, numbered_names(len(names)))
+    if found:
+        return found
+    similar = get_close_matches(pattern, names, 1)
+    if similar:
+        raise SettingError(f"no node is called {pattern!r}; did you mean {similar[0]}?")
+    raise SettingError(f"no node is called {pattern!r}; names go from {min(names)} to {max(names)}")
 
 
 def numbered_names(count: int) -> list[str]:
@@ -85,33 +76,33 @@ def numbered_names(count: int) -> list[str]:
     return [f"node{number:0{digits}}" for number in range(count)]
 
 
-def _matching(pattern: str, names: Sequence[str]) -> list[int]:
-    found = [i for i, name in enumerate(names) if fnmatchcase(name, pattern)]
-    return found or [
-        i
-        for i, name in enumerate(names)
-        if LEADING_ZEROS.sub("", name) == LEADING_ZEROS.sub("", pattern)
-    ]
+def _match_names(pattern: str, names: Sequence[str]) -> list[int]:
+    found = [index for index, name in enumerate(names) if fnmatchcase(name, pattern)]
+    if found:
+        return found
+    unpadded = LEADING_ZEROS.sub("", pattern)
+    return [index for index, name in enumerate(names) if LEADING_ZEROS.sub("", name) == unpadded]
 
 
 def parse_targets(text: str) -> Targets:
-    """Read targets. Raises `SettingError` that says what would be right."""
+    """Parse a node selector. Raises `SettingError` if it is invalid."""
     text = text.strip()
     amount = AMOUNT_PATTERN.fullmatch(text)
     if amount is None:
-        return _group(text)
+        return _parse_group(text)
     number, percent, rest = amount.groups()
-    group = Targets() if rest is None else _group(rest)
+    group = Targets() if rest is None else _parse_group(rest)
     if percent:
         if float(number) > 100:
-            raise SettingError(f"found {text!r}, expected at most 100 %")
+            raise SettingError(f"found {text!r}, expected at most 100%")
         return Targets(group.patterns, group.excluded, group.down, share=float(number) / 100)
     if not number.isdecimal():
         raise SettingError(f"found {text!r}, {EXAMPLES}")
     return Targets(group.patterns, group.excluded, group.down, count=int(number))
 
 
-def _group(text: str) -> Targets:
+def _parse_group(text: str) -> Targets:
+    """Parse a selector without an amount: patterns, `not` and patterns, `all` or `down`."""
     excluded = text.startswith("not ")
     patterns = tuple(part.strip() for part in text.removeprefix("not ").split(","))
     if not all(re.fullmatch(r"[^\s,%]+", pattern) for pattern in patterns):

@@ -1,15 +1,13 @@
-"""How truthfully a cluster tells people of its incidents: a simulation that does its worst to the
-nodes that tell them.
+"""A chaos test of alerting: does the cluster send each notification exactly once?
 
-Nodes crash, alone or several at once, and come back. Partitions cut off less than half of the
-cluster. Messages to people take their time, and some fail. Some nodes die at the worst moments:
-before their message leaves, after it has arrived, and as soon as they have noted that. Meanwhile
-all nodes restart one after the other, as for an upgrade. At last the power fails, and some nodes do
-not come back with it.
+Nodes crash, alone or in groups, and restart. Partitions cut off a minority. Notifications take time
+to send, and some fail. Some senders crash at the worst moments: before the notification leaves,
+just after it arrives, and just after they record it as sent. Meanwhile, a rolling upgrade restarts
+every node. Finally the power fails, and some nodes do not come back.
 
-An incident begins when the majority cannot reach a node any more, or when the power is back and the
-node is not. People should hear once that it is down, and once that it is back. No node may show all
-as fine while one is missing, nor hold one dead that nothing was wrong with.
+An incident starts when the majority loses contact with a node, or when the power returns without
+it. Recipients should get one "down" notification and one "resolved" notification. No node may show
+the cluster as healthy while a node is missing, or declare a healthy node dead.
 """
 
 from __future__ import annotations
@@ -32,69 +30,73 @@ from priomon_core.compat.notes import STARTUP_ROUNDS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.liveness import Died
 from priomon_core.metrics import BUILT_IN
+from priomon_core.node import GossipNode
 from priomon_core.shared.entry import Entry
 from priomon_core.strategy import create_strategy
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
-from priomon_sim.faults.actions import CutLinks, HealLinks, change_links
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
 
 NODES = 20
 LOSS = 0.2
-LATENCY = (UNIFORM, SECOND * 3 // 100, SECOND * 9 // 100)  # of datagrams: 30 to 120 ms
-MAX_CRASHES_PER_NODE = 2  # of each node in a run after which it comes back
-GENERATIONS_PER_NODE = MAX_CRASHES_PER_NODE + 3  # with those after an upgrade and a power cut
-# Seconds until the first fault and between two, and their number.
-FIRST_FAULT_SECONDS, FAULT_INTERVAL_SECONDS, FAULT_COUNT = 15.0, 15.0, 20
-# Seconds between two restarts for an upgrade, and for each.
-UPGRADE_INTERVAL_SECONDS, RESTART_SECONDS = 3.0, 2.0
-# Seconds without power, and within which machines have started after that.
-OUTAGE_SECONDS, MAX_BOOT_SECONDS = (10.0, 600.0), 60.0
-MAX_LOST_NODES = 4  # nodes at most that do not come back with the power
-AFTER_OUTAGE_SECONDS = 250.0  # seconds after a power cut, in which people must have heard of those
-START_UNIX_TIME = 1_800_000_000  # when a run begins (Unix seconds)
-# Between two partitions: nobody could know who belongs to a majority without having met the others
-# again.
+LATENCY = (UNIFORM, SECOND * 3 // 100, SECOND * 9 // 100)  # 30 to 120 ms
+
+# Faults
+FIRST_FAULT_SECONDS = 15.0
+FAULT_INTERVAL_SECONDS = 15.0
+FAULT_COUNT = 20
+MAX_CRASHES_PER_NODE = 2  # after more crashes, a node stays down until the power returns
+GENERATIONS_PER_NODE = MAX_CRASHES_PER_NODE + 3  # the first start, the upgrade, the power outage
+PARTITION_SHARE = 0.15  # of the faults
+MULTI_CRASH_SHARE = 0.15  # of the faults
+# The minimum time between partitions. Nodes must meet again to know which side is the majority.
 PARTITION_GAP_NS = 10 * SECOND
-# Shares of faults that cut off nodes, and that crash several.
-PARTITION_SHARE, MULTI_CRASH_SHARE = 0.15, 0.15
-SEND_FAILURE_SHARE = 0.05  # share of messages that a channel refuses
-NOTIFIER_CRASH_SHARE = 0.04  # share of faults after which the next node that tells people dies,
-CRASH_POINTS = ("claimed", "sent", "arrived", "noted")  # at one of these moments
-DETECTION_GRACE_NS = 8 * SECOND  # for so long nobody can know that a node has gone, or is back
-NOTIFY_DEADLINE_NS = 30 * SECOND  # after which people must have heard of an incident,
-OUTAGE_NOTIFY_DEADLINE_NS = 240 * SECOND  # and of a node that does not come back with the power
-SETTLE_NS = 60 * SECOND  # after its last fault, nothing is wrong with a node
+SEND_FAILURE_SHARE = 0.05  # of the notifications
+NOTIFIER_CRASH_SHARE = 0.04  # of the faults also make the next sender crash, at a crash point
+CRASH_POINTS = ("claimed", "sent", "arrived", "noted")
+
+# The rolling upgrade and the power outage
+UPGRADE_INTERVAL_SECONDS = 3.0
+RESTART_SECONDS = 2.0
+OUTAGE_SECONDS = (10.0, 600.0)  # the range of its length
+MAX_BOOT_SECONDS = 60.0
+MAX_LOST_NODES = 4  # that stay down after the outage
+AFTER_OUTAGE_SECONDS = 250.0  # until the run ends
+START_UNIX_TIME = 1_800_000_000
+
+# Expectations
+DETECTION_GRACE_NS = 8 * SECOND  # a notification may be this far behind the truth
+NOTIFY_DEADLINE_NS = 30 * SECOND
+OUTAGE_NOTIFY_DEADLINE_NS = 240 * SECOND  # for a node that stays down after the outage
+SETTLE_NS = 60 * SECOND  # a node counts as healthy this long after its last fault
+
+# The keys of `AlertingResult.counts` are part of the JSON output.
 FLAWS = {
-    "lost": "never told",
-    "false": "not true",
-    "twice": "told twice",
-    "twice, unnoted": "told twice because a node died or was cut off while it told people",
+    "lost": "never sent",
+    "false": "false",
+    "twice": "sent twice",
+    "twice, unnoted": "sent twice because the sender crashed or was cut off while sending",
 }
-FALSE_DEATHS = "buried alive"  # in the counts, for nodes held dead that nothing was wrong with
+FALSE_DEATHS = "buried alive"
 
 
 @dataclass
 class AlertingResult:
-    """What people heard in one run or many.
+    """The outcome of one or more runs. Delays are seconds from an incident to its notification."""
 
-    `delays` are seconds from the beginning of an incident until they heard of it; `direct` are
-    those of incidents whose first message got through, and `powerless` those of nodes that did not
-    come back with the power, which are in neither. `fine` is for how many seconds, at most, a node
-    showed all as fine while one was missing. `counts` has the messages and what was wrong with
-    them, by `FLAWS`, with "end " before those of ends, and `FALSE_DEATHS`. `findings` say where.
-    """
-
-    delays: list[float] = field(default_factory=list)
-    first_try_delays: list[float] = field(default_factory=list)
-    outage_delays: list[float] = field(default_factory=list)
+    delays: list[float] = field(default_factory=list)  # without those of the power outage
+    first_try_delays: list[float] = field(default_factory=list)  # where no attempt failed
+    outage_delays: list[float] = field(default_factory=list)  # of nodes that stayed down
+    # The longest time for which a node showed the cluster as healthy while a node was missing.
     max_false_ok_seconds: float = 0.0
+    # Counts of "messages", of `FALSE_DEATHS`, and of each key of `FLAWS`. For "resolved"
+    # notifications, that key has the prefix "end ".
     counts: Counter[str] = field(default_factory=Counter)
-    findings: list[str] = field(default_factory=list)
+    findings: list[str] = field(default_factory=list)  # the seed, time and node of each flaw
 
     def add(self, other: AlertingResult) -> None:
-        """Add what people heard in other runs."""
+        """Merge the outcome of other runs into this one."""
         self.delays += other.delays
         self.first_try_delays += other.first_try_delays
         self.outage_delays += other.outage_delays
@@ -104,108 +106,116 @@ class AlertingResult:
 
 
 class Recipients:
-    """Compares what people are told with what is so. All times are in ns."""
+    """Checks the notifications that arrive against what really happened. Times are in ns."""
 
     def __init__(self, seed: int) -> None:
         self.result = AlertingResult()
         self._seed = seed
-        self._gone: dict[str, int] = {}  # nodes that the majority cannot reach, since when
-        self._back: dict[str, int] = {}  # when nodes came back
-        self._believed: set[str] = set()  # to be down
-        self._times: Counter[str] = Counter()  # how often people were told that a node is down
-        # Incidents of which a node told people that could not note it.
-        self._unnoted: set[str] = set()
-        self._hindered: set[str] = set()  # incidents with a message that failed or may have failed
-        self._powerless: set[str] = set()  # nodes that did not come back with the power
-        self._away: set[str] = set()  # nodes that said goodbye
+        # By node name.
+        self._unreachable_since: dict[str, int] = {}
+        self._returned_at: dict[str, int] = {}
+        self._reported_down: set[str] = set()
+        self._down_reports: Counter[str] = Counter()
+        self._lost_in_outage: set[str] = set()
+        self._left_gracefully: set[str] = set()
+        # By incident.
+        self._unrecorded: set[str] = set()  # the sender could not record whether it was sent
+        self._retried: set[str] = set()  # an attempt failed, or may have failed
 
-    def node_lost(self, name: str, now: int, powerless: bool = False, away: bool = False) -> None:
-        """A node is out of reach, or has not come back with the power that returns now.
+    def node_lost(
+        self, name: str, now: int, in_outage: bool = False, graceful: bool = False
+    ) -> None:
+        """Record that a node has become unreachable.
 
-        It may be `away`: it said goodbye, and nobody has met it since. People need not hear of
-        that.
+        `in_outage` means that the power has just returned without it. `graceful` means that the
+        cluster last saw it leave on purpose, in which case a notification is optional.
         """
-        if name not in self._gone and powerless:
-            self._powerless.add(name)
-        if away:
-            self._away.add(name)
-        self._gone.setdefault(name, now)
+        if in_outage and name not in self._unreachable_since:
+            self._lost_in_outage.add(name)
+        if graceful:
+            self._left_gracefully.add(name)
+        self._unreachable_since.setdefault(name, now)
 
     def power_failed(self) -> None:
-        """The power fails, so nobody is left to tell what has just happened."""
-        for name in self._gone.keys() - self._believed:
-            del self._gone[name]
+        """Excuse the incidents that are not reported yet, because no node is left to do so."""
+        for name in self._unreachable_since.keys() - self._reported_down:
+            del self._unreachable_since[name]
 
     def node_returned(self, name: str, now: int) -> None:
-        """A node is back, or the run is over."""
-        since = self._gone.pop(name, now)  # it was there if it only restarted
-        self._back[name] = now
-        if name not in self._believed | self._away and now - since > (
-            OUTAGE_NOTIFY_DEADLINE_NS if name in self._powerless else NOTIFY_DEADLINE_NS
-        ):
-            self._find("lost", name, since)
-        self._powerless.discard(name)
-        self._away.discard(name)
+        """Record that a node is reachable again, and check that its absence was reported."""
+        since = self._unreachable_since.pop(name, now)  # an upgraded node was never lost
+        self._returned_at[name] = now
+        deadline = OUTAGE_NOTIFY_DEADLINE_NS if name in self._lost_in_outage else NOTIFY_DEADLINE_NS
+        needs_report = name not in self._reported_down and name not in self._left_gracefully
+        if needs_report and now - since > deadline:
+            self._add_flaw("lost", name, since)
+        self._lost_in_outage.discard(name)
+        self._left_gracefully.discard(name)
 
     def finish(self, now: int) -> None:
-        """The run is over."""
-        # A node that was away waits anew before it tells an end.
-        undisturbed = now - max(self._back.values(), default=0)
-        for name in sorted(self._believed - self._gone.keys()):
-            if undisturbed > (RESOLVE_DELAY_NS << self._times[name] - 1) + NOTIFY_DEADLINE_NS:
-                self._find("end lost", name, self._back.get(name, 0))
-        for name in list(self._gone):
+        """Check for notifications that are still missing at the end of the run."""
+        # A sender that restarts begins the resolve delay again, so count from the last restart.
+        quiet_for = now - max(self._returned_at.values(), default=0)
+        for name in sorted(self._reported_down - self._unreachable_since.keys()):
+            resolve_delay = RESOLVE_DELAY_NS << (self._down_reports[name] - 1)  # doubles each time
+            if quiet_for > resolve_delay + NOTIFY_DEADLINE_NS:
+                self._add_flaw("end lost", name, self._returned_at.get(name, 0))
+        for name in list(self._unreachable_since):
             self.node_returned(name, now)
 
-    def receive(self, changes: Sequence[Change], now: int, unnoted: bool = False) -> None:
-        """A message arrives.
-
-        Its sender may be cut off, so that it is `unnoted` that people have heard.
-        """
+    def receive(self, changes: Sequence[Change], now: int, unrecorded: bool = False) -> None:
+        """Check a notification. `unrecorded` means that its sender is cut off from the majority."""
         self.result.counts["messages"] += 1
         for incident, firing in changes:
             if rule_of(incident) == DOWN:
-                self._judge(incident, firing, now)
-                if unnoted:
-                    self._unnoted.add(incident)
+                self._check_change(incident, firing, now)
+                if unrecorded:
+                    self._unrecorded.add(incident)
 
-    def send_failed(self, changes: Sequence[Change], unnoted: bool) -> None:
-        """A message fails, or its sender dies or is cut off, so that it is `unnoted` whether people
-        have heard.
-        """
+    def send_failed(self, changes: Sequence[Change], unrecorded: bool) -> None:
+        """Record a failed attempt. `unrecorded` means that its sender crashed or was cut off."""
         incidents = {incident for incident, _ in changes}
-        self._hindered |= incidents
-        if unnoted:
-            self._unnoted |= incidents
+        self._retried |= incidents
+        if unrecorded:
+            self._unrecorded |= incidents
 
-    def _judge(self, incident: str, firing: bool, now: int) -> None:
-        name, what = incident.partition(" ")[2], "" if firing else "end "
-        since = self._gone.get(name)
-        if firing == (name in self._believed):
-            self._find(f"{what}twice{', unnoted' if incident in self._unnoted else ''}", name, now)
-        elif firing and since is None and now - self._back.get(name, 0) > DETECTION_GRACE_NS:
-            self._find("false", name, now)
-        elif not firing and since is not None and now - since > DETECTION_GRACE_NS:
-            self._find("end false", name, now)
-        elif firing and since is not None:
-            delay = (now - since) / SECOND
-            (self.result.outage_delays if name in self._powerless else self.result.delays).append(
-                delay
-            )
-            if incident not in self._hindered and name not in self._powerless:
-                self.result.first_try_delays.append(delay)
-        self._unnoted.discard(incident)
-        self._hindered.discard(incident)
-        self._times[name] += firing
-        (self._believed.add if firing else self._believed.discard)(name)
+    def _check_change(self, incident: str, firing: bool, now: int) -> None:
+        name = incident.partition(" ")[2]
+        since = self._unreachable_since.get(name)
+        if firing == (name in self._reported_down):
+            flaw = "twice, unnoted" if incident in self._unrecorded else "twice"
+            self._add_flaw(flaw if firing else f"end {flaw}", name, now)
+        elif since is None:
+            if firing and now - self._returned_at.get(name, 0) > DETECTION_GRACE_NS:
+                self._add_flaw("false", name, now)
+        elif firing:
+            self._add_delay(incident, name, (now - since) / SECOND)
+        elif now - since > DETECTION_GRACE_NS:
+            self._add_flaw("end false", name, now)
 
-    def _find(self, what: str, name: str, at: int) -> None:
-        self.result.counts[what] += 1
-        self.result.findings.append(f"seed {self._seed}, {at / SECOND:.1f} s, {name}: {what}")
+        self._unrecorded.discard(incident)
+        self._retried.discard(incident)
+        if firing:
+            self._reported_down.add(name)
+            self._down_reports[name] += 1
+        else:
+            self._reported_down.discard(name)
+
+    def _add_delay(self, incident: str, name: str, seconds: float) -> None:
+        if name in self._lost_in_outage:
+            self.result.outage_delays.append(seconds)
+            return
+        self.result.delays.append(seconds)
+        if incident not in self._retried:
+            self.result.first_try_delays.append(seconds)
+
+    def _add_flaw(self, flaw: str, name: str, at: int) -> None:
+        self.result.counts[flaw] += 1
+        self.result.findings.append(f"seed {self._seed}, {at / SECOND:.1f} s, {name}: {flaw}")
 
 
 class SavedState(NamedTuple):
-    """What a node finds again after a restart: members, and the stores as they were at `now` (ns)."""
+    """The members and shared stores that a node saved to disk at the time `now` (ns)."""
 
     members: Sequence[Member] = ()
     stores: Mapping[str, Sequence[Entry]] = MappingProxyType({})
@@ -213,295 +223,314 @@ class SavedState(NamedTuple):
 
 
 class ChaosRun:
-    """One cluster, its faults, and its channels to `people`. `log` tells the story."""
+    """One cluster with its random faults. `log` lists what happened, for debugging."""
 
     def __init__(self, seed: int) -> None:
-        self.people = Recipients(seed)
+        self.recipients = Recipients(seed)
         self.log: list[str] = []
-        self._faults, self._luck = Random(f"{seed} faults"), Random(f"{seed} channels")
-        links = Links(NODES, seed, LinkModel(LATENCY, Loss(LOSS)))
-        peers = [[peer for peer in range(NODES) if peer != node] for node in range(NODES)]
-        series = [np.array([(20.0, 20.0, 200_000.0, 10.0)])] * NODES
-        settings, detection, lives = (
-            GossipSettings(),
-            DetectionSettings(),
-            [GENERATIONS_PER_NODE] * NODES,
-        )
-        self._driver = Driver(
-            Clock(),
-            BUILT_IN,
-            settings,
-            create_strategy,
-            peers,
-            links,
-            series,
-            SECOND,
-            seed,
-            detection=detection,
-            generations=lives,
-        )
-        self._driver.introduce_all()
+        self._fault_random = Random(f"{seed} faults")
+        self._channel_random = Random(f"{seed} channels")
+        self._driver = _build_cluster(seed)
         self._names = self._driver.generations.names
-        self._cut: frozenset[int] = frozenset()
-        self._healed = 0  # when the last partition did (ns)
-        self._dies = ""  # when the next node that tells people dies
-        self._telling: dict[int, Sequence[Change]] = {}
-        self._disks = [SavedState()] * NODES
-        self._rolls: dict[int, MemberRegistry] = {}  # of the present or last life of each node
+
+        self._minority: frozenset[int] = frozenset()  # the nodes that are cut off
+        self._healed_at = 0
+        self._next_crash_point = ""  # for the next sender, if any
+        self._power_changes = 0
+
+        # By node.
+        self._in_flight: dict[int, Sequence[Change]] = {}
+        self._saved = [SavedState()] * NODES
+        self._registries: dict[int, MemberRegistry] = {}
         self._crashes = [0] * NODES
-        self._polite: set[int] = set()  # nodes that said goodbye when they stopped last
-        self._era = 0  # how often the power has come or gone
-        self._left = [0] * NODES  # when each node stopped or was cut off last (ns),
-        self._sound = [-SETTLE_NS] * NODES  # and since when nothing is wrong with it
+        self._left_gracefully: set[int] = set()  # at their latest stop
+        self._lost_at = [0] * NODES  # when it last stopped or was cut off
+        self._healthy_since = [-SETTLE_NS] * NODES
+
         for node in range(NODES):
-            self._listen_to(node)
-        for fault in range(FAULT_COUNT):
-            self._after(
-                FIRST_FAULT_SECONDS + fault * FAULT_INTERVAL_SECONDS + self._faults.random(),
-                self._strike,
-            )
-        upgrade = FIRST_FAULT_SECONDS + FAULT_INTERVAL_SECONDS * self._faults.randrange(
-            FAULT_COUNT - 4
-        )
-        for turn, node in enumerate(self._faults.sample(range(NODES), NODES)):
-            self._after(upgrade + turn * UPGRADE_INTERVAL_SECONDS, partial(self._upgrade, node))
+            self._start_alerting(node)
+        self._schedule_faults()
 
     def run(self) -> AlertingResult:
-        """Let everything happen."""
-        self._wait(FIRST_FAULT_SECONDS + FAULT_COUNT * FAULT_INTERVAL_SECONDS)
+        """Run the faults and the power outage, and return the outcome."""
+        self._run_for(FIRST_FAULT_SECONDS + FAULT_COUNT * FAULT_INTERVAL_SECONDS)
         self._fail_power()
-        self._wait(self._faults.uniform(*OUTAGE_SECONDS))
-        self._return_power()
-        self._wait(AFTER_OUTAGE_SECONDS)
-        self.people.finish(self._driver.now)
-        return self.people.result
+        self._run_for(self._fault_random.uniform(*OUTAGE_SECONDS))
+        self._restore_power()
+        self._run_for(AFTER_OUTAGE_SECONDS)
+        self.recipients.finish(self._driver.now)
+        return self.recipients.result
 
-    def _wait(self, seconds: float) -> None:
+    def _run_for(self, seconds: float) -> None:
         self._driver.clock.run_to(self._driver.now + round(seconds * SECOND))
 
-    def _after(self, seconds: float, act: Callable[[], None]) -> None:
-        self._driver.clock.call_at(self._driver.now + round(seconds * SECOND), lambda _: act())
+    def _call_after(self, seconds: float, callback: Callable[[], None]) -> None:
+        self._driver.clock.call_at(self._driver.now + round(seconds * SECOND), lambda _: callback())
 
-    def _say(self, what: str) -> None:
-        self.log.append(f"{self._driver.now / SECOND:7.2f} {what}")
+    def _log(self, text: str) -> None:
+        self.log.append(f"{self._driver.now / SECOND:7.2f} {text}")
 
-    # What goes wrong
+    def _is_in_majority(self, node: int) -> bool:
+        return self._driver.running[node] and node not in self._minority
 
-    def _strike(self) -> None:
-        faults = self._faults
-        there = [
-            node for node in range(NODES) if self._driver.running[node] and node not in self._cut
-        ]
-        room = len(there) - NODES // 2 - 1  # how many more may go
-        if faults.random() < NOTIFIER_CRASH_SHARE:
-            self._dies = faults.choice(CRASH_POINTS)
-        kind = faults.random()
-        if (
-            kind < PARTITION_SHARE
-            and not self._cut
-            and room > 0
-            and self._driver.now - self._healed >= PARTITION_GAP_NS
-        ):
-            self._partition(faults.sample(there, faults.randint(1, room)))
+    def _is_running(self, node: int, instance: GossipNode) -> bool:
+        """Return whether `instance` is still the running generation of a node."""
+        return self._driver.nodes[node] is instance and self._driver.running[node]
+
+    # Faults
+
+    def _schedule_faults(self) -> None:
+        random = self._fault_random
+        for number in range(FAULT_COUNT):
+            start = FIRST_FAULT_SECONDS + number * FAULT_INTERVAL_SECONDS + random.random()
+            self._call_after(start, self._inject_fault)
+        # The upgrade takes four intervals, and must be over before the power fails.
+        start = FIRST_FAULT_SECONDS + FAULT_INTERVAL_SECONDS * random.randrange(FAULT_COUNT - 4)
+        for position, node in enumerate(random.sample(range(NODES), NODES)):
+            delay = start + position * UPGRADE_INTERVAL_SECONDS
+            self._call_after(delay, partial(self._upgrade, node))
+
+    def _inject_fault(self) -> None:
+        """Start a random partition or crash that leaves a majority of the nodes connected."""
+        random = self._fault_random
+        majority = [node for node in range(NODES) if self._is_in_majority(node)]
+        spare = len(majority) - NODES // 2 - 1
+        if random.random() < NOTIFIER_CRASH_SHARE:
+            self._next_crash_point = random.choice(CRASH_POINTS)
+        kind = random.random()
+        has_healed = not self._minority and self._driver.now - self._healed_at >= PARTITION_GAP_NS
+        if kind < PARTITION_SHARE and has_healed and spare > 0:
+            self._partition(random.sample(majority, random.randint(1, spare)))
             return
-        mortal = [node for node in there if self._crashes[node] < MAX_CRASHES_PER_NODE]
-        count = faults.randint(2, 5) if kind < PARTITION_SHARE + MULTI_CRASH_SHARE else 1
-        for node in faults.sample(mortal, max(0, min(count, room, len(mortal)))):
+        candidates = [node for node in majority if self._crashes[node] < MAX_CRASHES_PER_NODE]
+        count = random.randint(2, 5) if kind < PARTITION_SHARE + MULTI_CRASH_SHARE else 1
+        for node in random.sample(candidates, max(0, min(count, spare, len(candidates)))):
             self._crash(node)
 
     def _crash(self, node: int) -> None:
-        self._say(f"{self._names[node]} crashes")
-        self.people.node_lost(self._names[node], self._driver.now, away=self._is_away(node))
+        self._log(f"{self._names[node]} crashes")
+        self._report_lost(node)
         self._stop(node)
         self._crashes[node] += 1
         if self._crashes[node] <= MAX_CRASHES_PER_NODE:
-            self._after(self._faults.uniform(20, 80), partial(self._restart, node, self._era))
+            self._restart_after(self._fault_random.uniform(20, 80), node)
 
-    def _is_away(self, node: int) -> bool:
-        """Whether a node said goodbye, and the others may not have met it since."""
-        return node in self._polite and self._driver.now - self._sound[node] < DETECTION_GRACE_NS
+    def _report_lost(self, node: int) -> None:
+        now = self._driver.now
+        # Shortly after an upgrade, the others may not know yet that the node had come back.
+        just_returned = now - self._healthy_since[node] < DETECTION_GRACE_NS
+        graceful = node in self._left_gracefully and just_returned
+        self.recipients.node_lost(self._names[node], now, graceful=graceful)
 
     def _stop(self, node: int, announced: bool = False) -> None:
-        (self._polite.add if announced else self._polite.discard)(node)
-        self.people.send_failed(self._telling.pop(node, ()), unnoted=True)
         now = self._driver.now
-        self._disks[node] = SavedState(
-            self._rolls[node].snapshot(START_UNIX_TIME + now // SECOND),
-            self._driver.nodes[node].stores.snapshot(now),
-            now,
-        )
+        if announced:
+            self._left_gracefully.add(node)
+        else:
+            self._left_gracefully.discard(node)
+        self.recipients.send_failed(self._in_flight.pop(node, ()), unrecorded=True)
+        members = self._registries[node].snapshot(START_UNIX_TIME + now // SECOND)
+        self._saved[node] = SavedState(members, self._driver.nodes[node].stores.snapshot(now), now)
         self._driver.stop(node, announced)
-        self._left[node] = self._driver.now
+        self._lost_at[node] = now
 
-    def _restart(self, node: int, era: int) -> None:
-        if era != self._era:
-            return  # it comes back with the power
-        self._say(f"{self._names[node]} restarts")
-        self._driver.start(
-            node, self._driver.generations.origins[self._driver.slots[node]].generation + 1
-        )
-        self._driver.nodes[node].notes.young = STARTUP_ROUNDS
-        self._sound[node] = self._driver.now
-        self._listen_to(node)
-        if node not in self._cut:
-            self.people.node_returned(self._names[node], self._driver.now)
+    def _restart_after(self, seconds: float, node: int) -> None:
+        """Restart a node later, unless the power fails in the meantime."""
+        power_changes = self._power_changes
+
+        def restart() -> None:
+            if power_changes == self._power_changes:
+                self._restart(node)
+
+        self._call_after(seconds, restart)
+
+    def _restart(self, node: int) -> None:
+        driver = self._driver
+        self._log(f"{self._names[node]} restarts")
+        driver.start(node, driver.generations.origins[driver.slots[node]].generation + 1)
+        driver.nodes[node].notes.young = STARTUP_ROUNDS
+        self._healthy_since[node] = driver.now
+        self._start_alerting(node)
+        if node not in self._minority:
+            self.recipients.node_returned(self._names[node], driver.now)
 
     def _upgrade(self, node: int) -> None:
-        if self._driver.running[node] and node not in self._cut:
-            self._say(f"{self._names[node]} is upgraded")
+        if self._is_in_majority(node):
+            self._log(f"{self._names[node]} is upgraded")
             self._stop(node, announced=True)
-            self._after(RESTART_SECONDS, partial(self._restart, node, self._era))
+            self._restart_after(RESTART_SECONDS, node)
 
     def _partition(self, nodes: Sequence[int]) -> None:
-        self._say(f"{', '.join(self._names[node] for node in nodes)} are cut off")
-        self._cut = frozenset(nodes)
-        others = frozenset(range(NODES)) - self._cut
-        change_links(self._driver.links, CutLinks(1, self._cut, others))
-        change_links(self._driver.links, CutLinks(2, others, self._cut))
+        self._log(f"{', '.join(self._names[node] for node in nodes)} are cut off")
+        self._minority = frozenset(nodes)
+        others = frozenset(range(NODES)) - self._minority
+        self._driver.links.cut(1, self._minority, others)
+        self._driver.links.cut(2, others, self._minority)
         for node in nodes:
-            self._left[node] = self._driver.now
-            self.people.node_lost(self._names[node], self._driver.now, away=self._is_away(node))
-            self.people.send_failed(self._telling.get(node, ()), unnoted=True)
-        self._after(self._faults.uniform(2, 60), self._heal)
+            self._lost_at[node] = self._driver.now
+            self._report_lost(node)
+            self.recipients.send_failed(self._in_flight.get(node, ()), unrecorded=True)
+        self._call_after(self._fault_random.uniform(2, 60), self._heal)
 
     def _heal(self) -> None:
-        if self._cut:
-            self._say("the partition heals")
-            healed, self._cut, self._healed = self._cut, frozenset(), self._driver.now
-            for number in (1, 2):
-                change_links(self._driver.links, HealLinks(number))
-            for node in healed:
-                self._sound[node] = self._driver.now
-                if self._driver.running[node]:
-                    self.people.node_returned(self._names[node], self._driver.now)
+        if not self._minority:
+            return
+        self._log("the partition heals")
+        now = self._driver.now
+        self._driver.links.heal(1)
+        self._driver.links.heal(2)
+        for node in self._minority:
+            self._healthy_since[node] = now
+            if self._driver.running[node]:
+                self.recipients.node_returned(self._names[node], now)
+        self._minority = frozenset()
+        self._healed_at = now
 
     def _fail_power(self) -> None:
-        self._say("the power fails")
+        self._log("the power fails")
         self._heal()
-        self._era += 1
+        self._power_changes += 1
         for node in range(NODES):
             if self._driver.running[node]:
                 self._stop(node)
-        self.people.power_failed()
+        self.recipients.power_failed()
 
-    def _return_power(self) -> None:
-        self._say("the power is back")
-        self._era += 1
-        first, *others = self._faults.sample(
-            range(NODES), NODES - self._faults.randint(1, MAX_LOST_NODES)
-        )
-        for node in {*range(NODES)} - {first, *others}:
-            self._say(f"{self._names[node]} stays away")
-            self.people.node_lost(self._names[node], self._driver.now, powerless=True)
-        self._restart(first, self._era)
-        for node in others:
-            self._after(
-                self._faults.uniform(0, MAX_BOOT_SECONDS), partial(self._restart, node, self._era)
-            )
+    def _restore_power(self) -> None:
+        self._log("the power is back")
+        random = self._fault_random
+        self._power_changes += 1
+        returning = random.sample(range(NODES), NODES - random.randint(1, MAX_LOST_NODES))
+        for node in set(range(NODES)) - set(returning):
+            self._log(f"{self._names[node]} stays down")
+            self.recipients.node_lost(self._names[node], self._driver.now, in_outage=True)
+        self._restart(returning[0])
+        for node in returning[1:]:
+            self._restart_after(random.uniform(0, MAX_BOOT_SECONDS), node)
 
-    # Who tells people
+    # Alerting
 
-    def _listen_to(self, node: int) -> None:
-        """Ask the present life of a node once a second what it has to tell, and what its page
-        shows.
-        """
-        life, disk = self._driver.nodes[node], self._disks[node]
-        roll = self._rolls[node] = MemberRegistry(life, disk.members)
-        life.stores.restore(disk.stores, self._driver.now, (self._driver.now - disk.now) // SECOND)
-        outages = Outages(life, roll)
-        notifier = Notifier(life, outages)
+    def _start_alerting(self, node: int) -> None:
+        """Restore a node's saved state, and evaluate its alerts once a second until it stops."""
+        instance = self._driver.nodes[node]
+        saved = self._saved[node]
         started = self._driver.now
+        registry = MemberRegistry(instance, saved.members)
+        self._registries[node] = registry
+        instance.stores.restore(saved.stores, started, (started - saved.now) // SECOND)
+        outages = Outages(instance, registry)
+        notifier = Notifier(instance, outages)
 
-        def ask() -> None:
-            if not self._lives(node, life):
+        def evaluate() -> None:
+            if not self._is_running(node, instance):
                 return
             now = self._driver.now
-            roll.update(now, START_UNIX_TIME + now // SECOND, tells=not outages.lacks_majority)
-            if due := notifier.due_changes(opinions := outages.evaluate(now), now):
-                self._send(node, notifier, due)
+            registry.update(now, START_UNIX_TIME + now // SECOND, not outages.lacks_majority)
+            states = outages.evaluate(now)
+            changes = notifier.due_changes(states, now)
+            if changes:
+                self._send(node, notifier, changes)
             self._driver.flush(node)
-            self._look_at(node, True not in opinions.values() and outages.sees_all(now), started)
-            self._after(1.0, ask)
+            if True not in states.values() and outages.sees_all(now):
+                self._check_all_clear(node, started)
+            self._count_false_deaths()
+            self._call_after(1.0, evaluate)
 
-        self._after(self._luck.random(), ask)
+        self._call_after(self._channel_random.random(), evaluate)
 
-    def _look_at(self, node: int, is_fine: bool, started: int) -> None:
-        """Check what a node shows on its page, and whom it holds dead."""
-        now, lives = self._driver.now, self._driver.generations
-        heard = self.people.result
-        if is_fine:
-            missing = [
-                other
-                for other in range(NODES)
-                if not self._driver.running[other] or (other in self._cut) != (node in self._cut)
-            ]
-            since = [
-                max(started, self._left[node if node in self._cut else other]) for other in missing
-            ]
-            heard.max_false_ok_seconds = max(
-                [heard.max_false_ok_seconds, *((now - each) / SECOND for each in since)]
-            )
-        for at, slot, event in self._driver.take_membership_events():
-            if (
-                isinstance(event, Died)
-                and (dead := self._driver.publications.find(event.key)) is not None
-            ):
-                both = lives.node[slot], lives.node[dead]
-                if all(
-                    self._driver.running[each]
-                    and each not in self._cut
-                    and at - self._sound[each] > SETTLE_NS
-                    for each in both
-                ):
-                    heard.counts[FALSE_DEATHS] += 1
-                    self._say(f"{self._names[both[0]]} holds {event.name} dead: {event.rule}")
+    def _check_all_clear(self, node: int, started: int) -> None:
+        """Measure for how long a node that shows the cluster as healthy has been wrong."""
+        result = self.recipients.result
+        is_cut_off = node in self._minority
+        for other in range(NODES):
+            if self._driver.running[other] and (other in self._minority) == is_cut_off:
+                continue
+            since = max(started, self._lost_at[node if is_cut_off else other])
+            seconds = (self._driver.now - since) / SECOND
+            result.max_false_ok_seconds = max(result.max_false_ok_seconds, seconds)
 
-    def _lives(self, node: int, life: object) -> bool:
-        return self._driver.nodes[node] is life and self._driver.running[node]
+    def _count_false_deaths(self) -> None:
+        """Count the cases in which one healthy node has declared another one dead."""
+        node_of = self._driver.generations.node
+        for at, observer_slot, event in self._driver.take_membership_events():
+            if not isinstance(event, Died):
+                continue
+            subject_slot = self._driver.publications.find(event.key)
+            if subject_slot is None:
+                continue
+            observer = node_of[observer_slot]
+            if self._is_healthy(observer, at) and self._is_healthy(node_of[subject_slot], at):
+                self.recipients.result.counts[FALSE_DEATHS] += 1
+                self._log(f"{self._names[observer]} declares {event.name} dead: {event.rule}")
+
+    def _is_healthy(self, node: int, at: int) -> bool:
+        return self._is_in_majority(node) and at - self._healthy_since[node] > SETTLE_NS
 
     def _send(self, node: int, notifier: Notifier, changes: list[Change]) -> None:
-        """Send a message to people, which may fail, and during which the node may die."""
-        self._telling[node] = changes
-        life, fails = self._driver.nodes[node], self._luck.random() < SEND_FAILURE_SHARE
-        arrives = self._luck.uniform(0.05, 1.0)
-        answered = arrives + self._luck.uniform(0.02, 0.1)
+        """Send a notification. The attempt may fail, and the sender may crash during it."""
+        random = self._channel_random
+        instance = self._driver.nodes[node]
+        self._in_flight[node] = changes
+        fails = random.random() < SEND_FAILURE_SHARE
+        arrival_delay = random.uniform(0.05, 1.0)
+        response_delay = arrival_delay + random.uniform(0.02, 0.1)
+        self._log(f"{self._names[node]} sends {changes}")
         if fails:
-            self.people.send_failed(changes, unnoted=False)
-        dies, self._dies = self._dies, ""
-        self._say(
-            f"{self._names[node]} tells "
-            f"{changes}{', which fails' if fails else ''}{dies and f', and dies when it is {dies}'}"
-        )
+            self._log("the attempt will fail")
+            self.recipients.send_failed(changes, unrecorded=False)
 
         def arrive() -> None:
-            if self._lives(node, life) and not fails:
-                self._say(f"people hear {changes}")
-                self.people.receive(changes, self._driver.now, unnoted=node in self._cut)
+            if self._is_running(node, instance) and not fails:
+                self._log(f"recipients get {changes}")
+                is_cut_off = node in self._minority
+                self.recipients.receive(changes, self._driver.now, unrecorded=is_cut_off)
 
-        def answer() -> None:
-            if self._lives(node, life):
-                self._telling.pop(node, None)
-                (notifier.mark_failed if fails else notifier.mark_sent)(changes, self._driver.now)
-                self._driver.flush(node)
+        def handle_response() -> None:
+            if not self._is_running(node, instance):
+                return
+            self._in_flight.pop(node, None)
+            if fails:
+                notifier.mark_failed(changes, self._driver.now)
+            else:
+                notifier.mark_sent(changes, self._driver.now)
+            self._driver.flush(node)
 
-        def die() -> None:
-            if self._lives(node, life):
+        def crash() -> None:
+            if self._is_running(node, instance):
                 self._crash(node)
 
-        self._after(arrives, arrive)
-        self._after(answered, answer)
-        if dies:
-            self._after(
-                {
-                    "claimed": 0.0,
-                    "sent": arrives - 0.001,
-                    "arrived": arrives + 0.001,
-                    "noted": answered + 0.001,
-                }[dies],
-                die,
-            )
+        self._call_after(arrival_delay, arrive)
+        self._call_after(response_delay, handle_response)
+        if self._next_crash_point:
+            crash_delays = {
+                "claimed": 0.0,
+                "sent": arrival_delay - 0.001,
+                "arrived": arrival_delay + 0.001,
+                "noted": response_delay + 0.001,
+            }
+            self._log(f"the sender will crash at the point {self._next_crash_point!r}")
+            self._call_after(crash_delays[self._next_crash_point], crash)
+            self._next_crash_point = ""
+
+
+def _build_cluster(seed: int) -> Driver:
+    """Build a fully connected cluster with constant metrics, whose nodes know each other."""
+    driver = Driver(
+        Clock(),
+        BUILT_IN,
+        GossipSettings(),
+        create_strategy,
+        [[peer for peer in range(NODES) if peer != node] for node in range(NODES)],
+        Links(NODES, seed, LinkModel(LATENCY, Loss(LOSS))),
+        [np.array([(20.0, 20.0, 200_000.0, 10.0)])] * NODES,
+        SECOND,
+        seed,
+        detection=DetectionSettings(),
+        generations=[GENERATIONS_PER_NODE] * NODES,
+    )
+    driver.introduce_all()
+    return driver
 
 
 def run_chaos_test(seed: int) -> AlertingResult:
-    """What people heard in the run of a seed."""
+    """Run the chaos test with one seed, and return its outcome."""
     return ChaosRun(seed).run()

@@ -1,1 +1,1 @@
-"""TODO: say what network is about."""
+"""The simulated network: topologies, links, latency, packet loss and bandwidth."""

@@ -1,8 +1,8 @@
-"""How long one datagram travels: delay distributions as inverse functions of one uniform number.
+"""The representation of latency distributions.
 
-A distribution is a row of numbers: its kind, then its parameters. `delay` (rng.py) turns a row and
-a uniform number into a delay, so one function serves every link whatever its distribution. Delays
-are in nanoseconds and never negative.
+A distribution is a tuple of numbers: its kind, followed by its parameters. `delay_quantile` in
+rng.py turns such a tuple and a uniform random number into a delay, so one function serves every
+link. Delays are in nanoseconds and are never negative.
 """
 
 from __future__ import annotations
@@ -16,29 +16,31 @@ CONSTANT, UNIFORM, NORMAL, LOGNORMAL, EMPIRICAL = range(5)
 
 Distribution = tuple[float, ...]
 
+_PARAMETER_COUNTS: dict[float, int] = {CONSTANT: 1, UNIFORM: 2, NORMAL: 3, LOGNORMAL: 2}
+# With a sigma of 2, the largest of 2**52 draws is e**16 times the median. Much larger values would
+# overflow 64 bits.
+_MAX_SIGMA = 2
 
-def check_distribution(row: Distribution) -> None:
-    """Raise `SettingError` for a row that is no distribution."""
-    if not _is_sound(row):
+
+def check_distribution(distribution: Distribution) -> None:
+    """Raise `SettingError` unless the tuple describes a valid latency distribution."""
+    if not _is_valid(distribution):
         raise SettingError(
-            f"latency: found {shortened(list(row))}, expected in ns [{CONSTANT}, value], "
-            f"[{UNIFORM}, low, high - low], "
-            f"[{NORMAL}, mean, deviation, minimum], [{LOGNORMAL}, ln(median), "
-            f"sigma] or [{EMPIRICAL}, delays in ascending order...]"
+            f"latency: found {shortened(list(distribution))}, expected in ns [{CONSTANT}, value], "
+            f"[{UNIFORM}, low, high - low], [{NORMAL}, mean, deviation, minimum], "
+            f"[{LOGNORMAL}, ln(median), sigma] or [{EMPIRICAL}, delays in ascending order...]"
         )
 
 
-def _is_sound(row: Distribution) -> bool:
-    if not row or not all(0 <= number < 2**63 for number in row):
+def _is_valid(distribution: Distribution) -> bool:
+    if not distribution or not all(0 <= number < 2**63 for number in distribution):
         return False
-    kind, numbers = row[0], [*row[1:]]
+    kind, *parameters = distribution
     if kind == EMPIRICAL:
-        return len(numbers) >= 2 and numbers == sorted(numbers)
-    if (
-        len(numbers) != {CONSTANT: 1, UNIFORM: 2, NORMAL: 3, LOGNORMAL: 2}.get(int(kind))
-        or kind % 1
-    ):
+        return len(parameters) >= 2 and parameters == sorted(parameters)
+    if len(parameters) != _PARAMETER_COUNTS.get(kind):
         return False
-    # At a sigma of 2 the largest of 2**52 draws is e**16 medians; far beyond, delays overflow 64
-    # bits and mean nothing.
-    return kind != LOGNORMAL or (numbers[0] < math.log(2**63) and numbers[1] <= 2)
+    if kind == LOGNORMAL:
+        log_median, sigma = parameters
+        return log_median < math.log(2**63) and sigma <= _MAX_SIGMA
+    return True

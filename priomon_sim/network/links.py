@@ -1,13 +1,13 @@
-"""The links between nodes: when each datagram arrives, if it does. Each link has one direction.
+"""The network model: it decides whether and when each datagram arrives.
 
-*Lines.* A bandwidth is that of a line, and all that crosses the line shares it: first come, first
-served, and what finds the queue full is dropped. In an overlay, every node has a line of its own
-into the network and one out of it. In an underlay, the lines are the cables of the graph. A
-datagram crosses them on a shortest path, and each passes it on when it has all of it.
+A *link* is one direction between two nodes, and has latency and packet loss. A *line* has a
+bandwidth and a drop-tail FIFO queue, shared by all traffic that crosses it. In an overlay, each
+node has one uplink and one downlink. In an underlay, the lines are the edges of the graph (cables),
+and a datagram follows a shortest path with store-and-forward at each hop.
 
-*Chance.* The simulator applies links to messages in flight, and an agent in an experiment to what
-it sends. Both draw the same random numbers (see rng.py), so the n-th datagram of a link has the
-same fate in either.
+The simulator applies this model to messages in flight, and real agents in an experiment apply it to
+the messages that they send. Both use the same random numbers (see rng.py), so the nth datagram on a
+link is lost or delayed in the same way in both.
 """
 
 from __future__ import annotations
@@ -38,171 +38,166 @@ from priomon_sim.network.rng import (
 )
 
 MAX_NODES = 1 << 16
-UNREACHABLE = 65535  # hops between nodes that no path joins
-# Ns for which a router lets answers in: what Linux grants a first call, and less than it grants a
-# conversation.
+UNREACHABLE = 65535  # the hop count of two nodes without a path between them
+# How long a NAT router lets replies in. Linux uses this for a new UDP flow, and more for an
+# established one.
 NAT_TIMEOUT_NS = 30_000_000_000
-MTU = 1500  # bytes of a message over TCP that a cable passes on at once
-NS_PER_DATAGRAM = 1_000_000_000  # ns, in the time that the datagrams of a link count
-MIN_TABLE_ENTRIES = 1 << 10  # in the table of links, a power of 2
-_SPREAD = 0x2545F491  # odd, and small enough that its product with the number of a link has 63 bits
-STREAM = -1  # in place of a datagram's number: a message over TCP
-# Above the numbers of nodes: what else has lines and bursts.
+MTU = 1500  # bytes of a TCP message that a cable forwards at a time
+NS_PER_DATAGRAM = 1_000_000_000  # the time that one datagram stands for; see `Loss.counted`
+MIN_TABLE_ENTRIES = 1 << 10  # a power of 2
+_HASH_MULTIPLIER = 0x2545F491  # odd, and small enough that its product with a link ID fits 63 bits
+STREAM = -1  # the sequence number of a TCP message in `Links.cross`
+# The ID of a link is `source << 16 | target`. These flags keep the IDs of cables, links and groups
+# apart from each other and from node indexes.
 CABLE, LINK, GROUP, ALL = (1 << bit for bit in range(32, 36))
 
 Step = tuple[int, int]
-"""When (ns) a datagram is somewhere, and where: at a node, or, as `~node`, before the line that
-leads to it.
-"""
+"""A time (ns) and a datagram's position then: a node, or `~node` for the queue of its downlink."""
 
 
-def _require_share(name: str, value: float) -> None:
+def _check_fraction(name: str, value: float) -> None:
     if not 0 <= value <= 1:
-        raise SettingError(f"{name} is a share from 0 to 1, got {shortened(value)}")
+        raise SettingError(f"{name} must be between 0 and 1, got {shortened(value)}")
 
 
 @dataclass(frozen=True, slots=True)
 class Loss:
-    """A link loses each datagram with probability `usual` on every hop, and more during bursts, as
-    Gilbert (1960) and Elliott (1963) describe them.
+    """Packet loss: independent loss on every hop, plus bursts in the Gilbert-Elliott model.
 
-    What crosses something that has a burst is lost with probability `heavy`. Bursts take `lasts` ns
-    on average, and the time between them `apart` (0: there are none), however much is sent. Each
-    node's line has bursts of its own, each link, or each of `groups`: what any of its nodes sends
-    or receives. If `together`, all of them have the same ones. Bursts that are `counted` are in the
-    time that a link's datagrams count, each `NS_PER_DATAGRAM`.
+    See Gilbert (1960) and Elliott (1963). A *channel* is anything that has bursts of its own: a
+    node's line, a link, or a group of nodes.
     """
 
-    usual: float = 0.0
-    heavy: float = 1.0
-    lasts: int = 0
-    apart: int = 0
-    of: Literal["node", "link"] = "node"
-    groups: tuple[frozenset[int], ...] = ()
-    together: bool = False
-    counted: bool = False
+    usual: float = 0.0  # the probability of loss on each hop
+    heavy: float = 1.0  # the probability of loss on a channel during a burst
+    lasts: int = 0  # the mean length of a burst (ns)
+    apart: int = 0  # the mean time between bursts (ns); 0 for no bursts
+    of: Literal["node", "link"] = "node"  # what the channels are, unless there are `groups`
+    groups: tuple[frozenset[int], ...] = ()  # each is one channel for all traffic of its nodes
+    together: bool = False  # whether all channels have their bursts at the same time
+    counted: bool = False  # whether time is counted in datagrams, each `NS_PER_DATAGRAM` long
 
     def __post_init__(self) -> None:
         for name in ("usual", "heavy"):
-            _require_share(f"loss.{name}", getattr(self, name))
+            _check_fraction(f"loss.{name}", getattr(self, name))
 
     @property
     def burst_fraction(self) -> float:
-        """The share of the time in which there is a burst."""
+        """The fraction of the time that a channel spends in bursts."""
         return self.lasts / (self.lasts + self.apart) if self.apart else 0.0
 
     def channels(self, source: int, target: int) -> list[int]:
-        """Numbers of what a datagram crosses that can have a burst.
-
-        Equal ones have it at the same time.
-        """
+        """Return the IDs of the channels that a datagram crosses. Equal IDs burst together."""
         if self.groups:
             crossed = [
-                GROUP | at
-                for at, nodes in enumerate(self.groups)
+                GROUP | index
+                for index, nodes in enumerate(self.groups)
                 if source in nodes or target in nodes
             ]
+        elif self.of == "node":
+            crossed = [source, target]
         else:
-            crossed = [source, target] if self.of == "node" else [LINK | source << 16 | target]
+            crossed = [LINK | source << 16 | target]
         return [ALL] * len(crossed) if self.together else crossed
 
     def mean_loss(self, source: int, target: int) -> float:
-        """The share of datagrams that is lost on one hop between two nodes."""
-        crossed, heavy = self.channels(source, target), self.burst_fraction
-        passes = 1 - self.usual
-        for channel in {*crossed}:
-            passes *= 1 - heavy + heavy * (1 - self.heavy) ** crossed.count(channel)
-        return 1 - passes
+        """Return the long-run fraction of datagrams lost on one hop between two nodes."""
+        crossed = self.channels(source, target)
+        bursting = self.burst_fraction
+        survival = 1 - self.usual
+        for channel in set(crossed):
+            survival *= 1 - bursting + bursting * (1 - self.heavy) ** crossed.count(channel)
+        return 1 - survival
 
 
 class BurstSchedule:
-    """When something has bursts: good and lossy spells in turn, of exponential length. Each is
-    drawn by its number, so that it does not matter in which order times are asked for."""
+    """The bursts of one channel: good and bad periods alternate, with exponential lengths.
 
-    def __init__(self, chance: int, loss: Loss) -> None:
-        self._chance = chance
-        self._means = loss.apart, loss.lasts
-        self._first = uniform(chance, 0) < loss.burst_fraction  # whether it begins with a burst
-        self._ends = array("q")
+    A period's length depends only on its number, so times can be queried in any order.
+    """
+
+    def __init__(self, state: int, loss: Loss) -> None:
+        self._state = state
+        self._loss = loss
+        self._starts_in_burst = uniform(state, 0) < loss.burst_fraction
+        self._ends = array("q")  # of the periods drawn so far (ns)
 
     def in_burst(self, now: int) -> bool:
-        """Whether there is a burst."""
+        """Return whether the channel is in a burst at the time `now` (ns)."""
         ends = self._ends
         while not ends or ends[-1] < now:
-            number = len(ends) + 1
-            mean = self._means[self._first ^ (number % 2 == 0)]
-            ends.append(
-                (ends[-1] if ends else 0) - int(math.log(uniform(self._chance, number)) * mean)
-            )
-        return self._first ^ (bisect_left(ends, now) % 2 == 1)
+            period = len(ends)
+            start = ends[-1] if ends else 0
+            mean = self._loss.lasts if self._is_burst(period) else self._loss.apart
+            ends.append(start - int(math.log(uniform(self._state, period + 1)) * mean))
+        return self._is_burst(bisect_left(ends, now))
+
+    def _is_burst(self, period: int) -> bool:
+        return self._starts_in_burst == (period % 2 == 0)
 
 
 class MessageCounter:
-    """How many messages each link was given: a hash table of nothing but numbers, because every
-    message looks here.
+    """The number of messages sent on each link.
+
+    Every message needs a lookup, so this is an open-addressing hash table of plain integers
+    instead of a dict.
     """
 
     def __init__(self) -> None:
-        # In pairs: 1 more than the number of a link, 0 where none is, and its count.
+        # Each entry is two cells: the link ID plus 1 (0 if the entry is empty), and the count.
         self._table = LongRow(2 * MIN_TABLE_ENTRIES)
         self._used = 0
         self.total = 0
 
     def next_number(self, link: int) -> int:
-        """The number of one more message on a link, from 0 on."""
-        place = self._place(link)
-        if not self._table.cells[place]:
+        """Count a message on a link and return its sequence number, starting at 0."""
+        entry = self._find_entry(link)
+        if not self._table.cells[entry]:
             self._used += 1
-            if 4 * self._used > self._table.length:
+            if 4 * self._used > self._table.length:  # more than half full
                 self._grow()
-                place = self._place(link)
-            self._table.cells[place] = link + 1
-        number: int = self._table.cells[place + 1]
-        self._table.cells[place + 1] = number + 1
+                entry = self._find_entry(link)
+            self._table.cells[entry] = link + 1
+        number: int = self._table.cells[entry + 1]
+        self._table.cells[entry + 1] = number + 1
         self.total += 1
         return number
 
-    def _place(self, link: int) -> int:
-        """Where a link is, or could be."""
-        table, last = self._table.cells, self._table.length - 2
-        place = (link * _SPREAD >> 19) & last
-        while table[place] and table[place] != link + 1:
-            place = (place + 2) & last
-        return place
+    def _find_entry(self, link: int) -> int:
+        """Return the offset of a link's entry, or of the empty entry where it belongs."""
+        table = self._table.cells
+        mask = self._table.length - 2
+        entry = (link * _HASH_MULTIPLIER >> 19) & mask
+        while table[entry] and table[entry] != link + 1:
+            entry = (entry + 2) & mask
+        return entry
 
     def _grow(self) -> None:
-        former, self._table = self._table, LongRow(2 * self._table.length)
-        for at in range(0, former.length, 2):
-            if former.cells[at]:
-                place = self._place(former.cells[at] - 1)
-                self._table.cells[place], self._table.cells[place + 1] = (
-                    former.cells[at],
-                    former.cells[at + 1],
-                )
+        old = self._table
+        self._table = LongRow(2 * old.length)
+        for offset in range(0, old.length, 2):
+            if old.cells[offset]:
+                entry = self._find_entry(old.cells[offset] - 1)
+                self._table.cells[entry] = old.cells[offset]
+                self._table.cells[entry + 1] = old.cells[offset + 1]
 
 
 @dataclass(frozen=True, slots=True)
 class LinkModel:
-    """One direction of a link. `latency` is a row, as latency.py describes it.
-
-    `bandwidth` is that of a line in bit/s (None: unlimited). A datagram that finds the line busy is
-    dropped if the unsent bytes, its own included, would exceed `queue`. A share `duplicate` of what
-    arrives does so twice; a share `reorder` arrives `reorder_delay` ns later than it would, and so
-    behind its successors.
-    """
+    """The conditions on one direction of a link."""
 
     latency: Distribution
     loss: Loss = Loss()
-    bandwidth: int | None = None
-    queue: int = 65_536
-    duplicate: float = 0.0
-    reorder: float = 0.0
-    reorder_delay: int = 0
+    bandwidth: int | None = None  # of the line, in bit/s; None for unlimited
+    queue: int = 65_536  # a busy line drops a datagram that would take its backlog above this (B)
+    duplicate: float = 0.0  # the fraction of delivered datagrams that arrive twice
+    reorder: float = 0.0  # the fraction that arrive `reorder_delay` late
+    reorder_delay: int = 0  # ns
 
     def __post_init__(self) -> None:
         check_distribution(self.latency)
-        _require_share("duplicate", self.duplicate)
-        _require_share("reorder", self.reorder)
+        _check_fraction("duplicate", self.duplicate)
+        _check_fraction("reorder", self.reorder)
         if self.bandwidth is not None and self.bandwidth <= 0:
             raise SettingError(f"bandwidth must be above 0 bit/s, got {self.bandwidth}")
         if self.queue < 0:
@@ -212,29 +207,30 @@ class LinkModel:
 
     @property
     def simple(self) -> bool:
-        """Whether a datagram's fate is one draw of loss and one of latency."""
+        """Whether the link has only independent loss and latency, which allows a fast path."""
         return not (self.loss.apart or self.bandwidth or self.duplicate or self.reorder)
 
 
 class Links:
-    """All links of a run. `overrides` has models for single links, by (source, target). Raises
-    `SettingError`.
+    """All links of a run. Raises `SettingError` for invalid arguments.
 
-    `lines` has the models of nodes whose line is not like the others: by `node` for what it sends,
-    by `~node` for what it receives. A link in `overrides` with another bandwidth than `default` has
-    a line to itself, beside those of its nodes.
+    Arguments:
 
-    Over an underlay, a datagram crosses `hops(source, target)` hops, each with a latency and a loss
-    of its own; None: always one. Its lines are the cables between `neighbours`, which are needed
-    only if a bandwidth is limited. With `per_cable`, each hop has the latency and loss of its own
-    cable in `overrides`.
+    - `default`: the model of every link and line that has no model of its own.
+    - `overrides`: the models of single links, by (source, target). A link whose bandwidth differs
+      from the default gets a dedicated line and bypasses the lines of its nodes.
+    - `hops(source, target)`: the path length in an underlay. Each hop adds latency and loss.
+    - `nat_groups[i]`: the NAT router that node i is behind, or 0. Nodes behind the same router
+      reach each other, but from outside only replies get in.
+    - `lines`: the models of single lines, by `node` for an uplink and `~node` for a downlink.
+    - `neighbours`: the graph of an underlay. It is needed only if a bandwidth is limited.
+    - `per_cable`: whether each hop uses the latency and loss of its cable in `overrides`.
 
-    `homes` says behind which router each node is (0: none); nodes with the same one reach each
-    other, and from elsewhere only answers come in. `lost` counts datagrams by cause; messages over
-    TCP are retransmitted and not counted.
+    Attributes:
 
-    `limited` says whether there is a limited bandwidth. Then a datagram arrives only after several
-    steps, see `cross`.
+    - `lost`: the number of lost datagrams, by cause. TCP segments are retransmitted instead.
+    - `limited`: whether datagrams must be moved step by step with `cross`, because a bandwidth is
+      limited or cables differ.
     """
 
     def __init__(
@@ -244,13 +240,13 @@ class Links:
         default: LinkModel,
         overrides: Mapping[tuple[int, int], LinkModel] | None = None,
         hops: Callable[[int, int], int] | None = None,
-        homes: Sequence[int] | None = None,
+        nat_groups: Sequence[int] | None = None,
         lines: Mapping[int, LinkModel] | None = None,
         neighbours: Sequence[Sequence[int]] | None = None,
         per_cable: bool = False,
     ) -> None:
         if not 0 < nodes <= MAX_NODES:
-            raise SettingError(f"links join 1 to {MAX_NODES} nodes, got {nodes}")
+            raise SettingError(f"a network must have 1 to {MAX_NODES} nodes, got {nodes}")
         overrides = overrides or {}
         for source, target in overrides:
             if not (0 <= source < nodes and 0 <= target < nodes):
@@ -261,7 +257,7 @@ class Links:
         self.lost = {"loss": 0, "queue": 0, "unreachable": 0}
         self._seed = seed & 0xFFFFFFFFFFFFFFFF
         self._default = default
-        self._row = tuple(map(float, default.latency))  # compiled code takes longer over integers
+        self._latency = tuple(map(float, default.latency))  # floats are faster in compiled code
         self._loss = default.loss.usual
         self._overrides = {
             source << 16 | target: (model, model.latency)
@@ -271,260 +267,282 @@ class Links:
         self._hops = hops
         self._neighbours = neighbours
         self._per_cable = per_cable
-        self._homes = homes
-        # When a node behind a router last sent something over each link to the outside (ns).
-        self._called: dict[int, int] = {}
+        self._nat_groups = nat_groups
+        # By link: when a node behind NAT last sent a datagram out over it (ns).
+        self._last_outbound: dict[int, int] = {}
         self._cuts: dict[int, tuple[Set[int], Set[int]]] = {}
         self._changes: dict[int, tuple[Set[int], LinkModel, Sequence[float]]] = {}
         self._sent = MessageCounter()
-        self._spells: dict[tuple[int, int, int], BurstSchedule] = {}
-        self._free: dict[int, int] = {}  # when each line has sent all it was given
-        self._refused: dict[int, int] = {}  # bytes that each node's own line has dropped
-        self._judge()
+        self._burst_schedules: dict[tuple[int, int, int], BurstSchedule] = {}
+        self._busy_until: dict[int, int] = {}  # by line: when its queue will be empty (ns)
+        self._dropped_bytes: dict[int, int] = {}  # by node: dropped by its own uplink
+        self._update_flags()
 
     def cut(self, number: int, sources: Set[int], targets: Set[int]) -> None:
-        """Drop everything from `sources` to `targets` until `mend(number)`."""
+        """Drop all traffic from `sources` to `targets` until `heal(number)` is called."""
         self._cuts[number] = sources, targets
-        self._judge()
+        self._update_flags()
 
     def heal(self, number: int) -> None:
-        """End a cut."""
+        """Undo a `cut`."""
         del self._cuts[number]
-        self._judge()
+        self._update_flags()
 
     def degrade(self, number: int, nodes: Set[int], model: LinkModel) -> None:
-        """Give links that begin or end at `nodes`, and the lines of these nodes, another model
-        until `restore(number)`; of several changes the latest counts."""
+        """Apply `model` to all links and lines of `nodes` until `restore(number)` is called.
+
+        Where changes overlap, the latest one wins.
+        """
         self._changes[number] = nodes, model, model.latency
-        self._judge()
+        self._update_flags()
 
     def restore(self, number: int) -> None:
-        """End a change."""
+        """Undo a `degrade`."""
         del self._changes[number]
-        self._judge()
+        self._update_flags()
 
-    def _judge(self) -> None:
-        """Find out what has to be looked at for every datagram."""
-        models = [
-            self._default,
-            *(model for model, _ in self._overrides.values()),
-            *self._lines.values(),
-        ]
+    def _update_flags(self) -> None:
+        """Work out whether datagrams can take the fast path, or must be moved step by step."""
+        models = [self._default, *self._lines.values()]
+        models += [model for model, _ in self._overrides.values()]
         models += [model for _, model, _ in self._changes.values()]
         self.limited = self._per_cable or any(model.bandwidth is not None for model in models)
-        usual = (
-            not (self._overrides or self._cuts or self._changes)
-            and self._hops is None
-            and self._homes is None
-        )
-        self._simple = usual and not self.limited and self._default.simple
+        has_exceptions = bool(self._overrides or self._cuts or self._changes)
+        is_flat = self._hops is None and self._nat_groups is None
+        self._simple = is_flat and not has_exceptions and not self.limited and self._default.simple
 
     def _is_cut(self, source: int, target: int) -> bool:
         return any(
             source in sources and target in targets for sources, targets in self._cuts.values()
         )
 
-    def _is_shut_out(self, source: int, target: int, now: int) -> bool:
-        """Whether the router in front of the target drops a datagram. One that goes out makes room
-        for the answers.
+    def _is_blocked_by_nat(self, source: int, target: int, now: int) -> bool:
+        """Return whether the target's NAT drops a datagram. Otherwise, open the source's NAT.
 
-        Two that call each other from behind routers of their own do not meet: each router gives
-        every call another port.
+        The routers are symmetric NATs, so hole punching between two of them does not work.
         """
-        if self._homes is None or self._homes[source] == self._homes[target]:
+        groups = self._nat_groups
+        if groups is None or groups[source] == groups[target]:
             return False
-        if (
-            self._homes[target]
-            and now - self._called.get(target << 16 | source, -NAT_TIMEOUT_NS) >= NAT_TIMEOUT_NS
-        ):
-            return True
-        if self._homes[source]:
-            self._called[source << 16 | target] = now
+        if groups[target]:
+            opened = self._last_outbound.get(target << 16 | source, -NAT_TIMEOUT_NS)
+            if now - opened >= NAT_TIMEOUT_NS:
+                return True
+        if groups[source]:
+            self._last_outbound[source << 16 | target] = now
         return False
 
-    def _model(self, link: int) -> tuple[LinkModel, Sequence[float]]:
+    def _link_model(self, link: int) -> tuple[LinkModel, Sequence[float]]:
+        """Return the current model of a link, and its latency distribution."""
         source, target = link >> 16, link & 0xFFFF
-        for nodes, model, row in reversed(self._changes.values()):
+        for nodes, model, latency in reversed(self._changes.values()):
             if source in nodes or target in nodes:
-                return model, row
-        return self._overrides.get(link, (self._default, self._row))
+                return model, latency
+        return self._overrides.get(link, (self._default, self._latency))
 
     @property
     def sent(self) -> int:
-        """How many datagrams and stream messages the links were given."""
+        """The total number of datagrams and TCP messages sent."""
         return self._sent.total
 
     def next_number(self, source: int, target: int) -> int:
-        """The number of one more message on a link."""
+        """Count a message on a link and return its sequence number."""
         return self._sent.next_number(source << 16 | target)
 
     def arrivals(self, source: int, target: int, size: int, now: int) -> tuple[int, ...]:
-        """When (ns) a datagram of `size` bytes on the wire, sent at `now`, arrives: empty if it is
-        lost, two times if it is duplicated.
+        """Send a datagram of `size` bytes on the wire, and return its arrival times (ns).
 
-        Where a bandwidth is limited, this is the first step of `cross`, and `now` must not decrease
-        from call to call.
+        The result is empty if the datagram is lost, and has two times if it is duplicated. If the
+        links are `limited`, this is only the first step of `cross`, and `now` must not decrease
+        between calls.
         """
         link = source << 16 | target
         number = self.next_number(source, target)
         if not self._simple:
             return tuple([at for at, _ in self.cross(source, target, number, source, size, now)])
-        taken = datagram_delay(self._seed, link, number, 1, self._loss, self._row)
-        if taken < 0:
+        delay = datagram_delay(self._seed, link, number, 1, self._loss, self._latency)
+        if delay < 0:
             self.lost["loss"] += 1
             return ()
-        return (now + taken,)
+        return (now + delay,)
 
     def stream_arrival(self, source: int, target: int, size: int, now: int) -> tuple[int, int]:
-        """When (ns) a message of `size` bytes has arrived in full over TCP, and the bytes its
-        retransmissions add to the wire.
+        """Send a TCP message, and return its arrival time (ns) and the bytes retransmitted.
 
-        Every segment is lost on its own, with the mean loss of the link, and sent again after a
-        time-out that doubles. The arrival is -1 if the pair is not joined or a segment is lost so
-        often that TCP gives up. A message has a connection of its own. Where a bandwidth is
-        limited, it still has to `cross` the lines then.
+        Each message has its own connection. Segments are lost independently, at the link's mean
+        loss rate, and are resent with exponential backoff. The time is -1 if the target is
+        unreachable or TCP gives up. If the links are `limited`, the message must still `cross` the
+        lines from that time on.
         """
         link = source << 16 | target
         number = self.next_number(source, target)
-        model, row = self._model(link)
+        model, latency = self._link_model(link)
         hops = self._distance(source, target)
-        is_behind = self._homes is not None and self._homes[target] not in (0, self._homes[source])
-        if is_behind or hops == UNREACHABLE or self._is_cut(source, target):
+        groups = self._nat_groups
+        is_behind_nat = groups is not None and groups[target] not in (0, groups[source])
+        if is_behind_nat or hops == UNREACHABLE or self._is_cut(source, target):
             return -1, 0
-        taken, extra = tcp_delay(
-            self._seed, link, number, size, hops, model.loss.mean_loss(source, target), row
-        )
-        return -1 if taken < 0 else now + taken, extra
+        loss = model.loss.mean_loss(source, target)
+        delay, retransmitted = tcp_delay(self._seed, link, number, size, hops, loss, latency)
+        if delay < 0:
+            return -1, retransmitted
+        return now + delay, retransmitted
 
     def cross(
-        self, source: int, target: int, number: int, place: int, size: int, now: int
+        self, source: int, target: int, number: int, position: int, size: int, now: int
     ) -> tuple[Step, ...]:
-        """Where the datagram with this number on a link, which is at `place` now, is next: nowhere
-        if it is lost, twice if duplicated.
+        """Move a datagram on from `position`, and return when and where it will be next.
 
-        It begins at its source and has arrived when it is at its target. Times must not decrease
-        from call to call.
+        `number` is its sequence number on the link. It starts at `source` and has arrived when it
+        reaches `target`. The result is empty if it is lost, and has two steps if it is duplicated.
+        `now` must not decrease between calls.
         """
-        if place < 0:
-            leave = self._through(place, self._line(place), size, now, number, False)
-            return ((leave, target),) if leave >= 0 else ()
-        hops, first = self._distance(source, target), 0
-        if place == source and (
+        if position < 0:  # only the target's downlink is left
+            departure = self._transmit(
+                position, self._line_model(position), size, now, number, False
+            )
+            return ((departure, target),) if departure >= 0 else ()
+
+        at_source = position == source
+        hops = self._distance(source, target)
+        if at_source and (
             hops == UNREACHABLE
             or self._is_cut(source, target)
-            or self._is_shut_out(source, target, now)
+            or self._is_blocked_by_nat(source, target, now)
         ):
             self.lost["unreachable"] += 1
             return ()
-        leave, onward = now, target
+
+        # Queueing and transmission on the next line.
+        departure = now
+        next_position = target
+        first_hop = 0
         if self.limited:
-            line, limits, onward = self._next_line(source, target, place)
-            leave = self._through(line, limits, size, now, number, place == source)
-            if leave < 0:
-                if place == source:
-                    self._refused[source] = self._refused.get(source, 0) + size
+            line, line_model, next_position = self._next_line(source, target, position)
+            departure = self._transmit(line, line_model, size, now, number, at_source)
+            if departure < 0:
+                if at_source:
+                    self._dropped_bytes[source] = self._dropped_bytes.get(source, 0) + size
                 return ()
-            if self._neighbours is not None:
-                first, hops = hops - self._distance(place, target), 1
-        if number == STREAM:
-            return ((leave, onward),)
-        model, row = self._model(place << 16 | onward if self._per_cable else source << 16 | target)
-        state = child_state(child_state(self._seed, source << 16 | target), number)
-        taken = path_delay(state, hops, model.loss.usual, row, first)
-        when = number * NS_PER_DATAGRAM if model.loss.counted else leave
-        if taken < 0 or (
-            model.loss.apart
-            and place == source
-            and uniform(state, BURST) < self._loss_by_bursts(source, target, model.loss, when)
-        ):
+            if self._neighbours is not None:  # an underlay is crossed one hop at a time
+                first_hop = hops - self._distance(position, target)
+                hops = 1
+        if number == STREAM:  # `stream_arrival` has already applied latency and loss
+            return ((departure, next_position),)
+
+        # Latency and loss. Burst loss applies once per datagram, at its source.
+        link = source << 16 | target
+        model, latency = self._link_model(
+            position << 16 | next_position if self._per_cable else link
+        )
+        state = child_state(child_state(self._seed, link), number)
+        delay = path_delay(state, hops, model.loss.usual, latency, first_hop)
+        is_lost = delay < 0
+        if not is_lost and at_source and model.loss.apart:
+            when = number * NS_PER_DATAGRAM if model.loss.counted else departure
+            is_lost = uniform(state, BURST) < self._burst_loss(source, target, model.loss, when)
+        if is_lost:
             self.lost["loss"] += 1
             return ()
-        if onward not in (target, ~target):
-            return ((leave + taken, onward),)
+        if next_position not in (target, ~target):
+            return ((departure + delay, next_position),)
+
+        # Reordering and duplication apply on the last hop.
         if model.reorder and uniform(state, REORDER) < model.reorder:
-            taken += model.reorder_delay
+            delay += model.reorder_delay
         if model.duplicate and uniform(state, DUPLICATE) < model.duplicate:
-            return (leave + taken, onward), (
-                leave + path_delay(child_state(state, COPY), hops, 0.0, row, first),
-                onward,
-            )
-        return ((leave + taken, onward),)
+            copy_delay = path_delay(child_state(state, COPY), hops, 0.0, latency, first_hop)
+            return (departure + delay, next_position), (departure + copy_delay, next_position)
+        return ((departure + delay, next_position),)
 
     def unsent_bytes(self, node: int, now: int) -> int:
-        """Bytes that a node has sent and its line has not: they still wait, or were dropped.
+        """Return the bytes that a node's uplink has dropped or still has in its queue.
 
-        Over an underlay, only those dropped.
+        In an underlay, this counts only the dropped bytes.
         """
-        if not self._free:  # no bandwidth was ever limited
+        if not self._busy_until:  # no bandwidth was ever limited
             return 0
-        line = self._line(node)
-        waits = max(0, self._free.get(node, now) - now) * (line.bandwidth or 0) // 8_000_000_000
-        return waits + self._refused.get(node, 0)
+        backlog_ns = max(0, self._busy_until.get(node, now) - now)
+        queued = backlog_ns * (self._line_model(node).bandwidth or 0) // 8_000_000_000
+        return queued + self._dropped_bytes.get(node, 0)
 
     def _distance(self, source: int, target: int) -> int:
         return 1 if self._hops is None else self._hops(source, target)
 
-    def _loss_by_bursts(self, source: int, target: int, loss: Loss, now: int) -> float:
-        """The probability that a datagram is lost because something that it crosses has a burst."""
-        passes = 1.0
+    def _burst_loss(self, source: int, target: int, loss: Loss, now: int) -> float:
+        """Return the probability that bursts on a datagram's channels drop it."""
+        survival = 1.0
         for channel in loss.channels(source, target):
             address = channel, loss.lasts, loss.apart
-            if address not in self._spells:
+            if address not in self._burst_schedules:
                 state = child_state(self._seed, BURSTS)
                 for number in address:
                     state = child_state(state, number)
-                self._spells[address] = BurstSchedule(state, loss)
-            if self._spells[address].in_burst(now):
-                passes *= 1 - loss.heavy
-        return 1 - passes
+                self._burst_schedules[address] = BurstSchedule(state, loss)
+            if self._burst_schedules[address].in_burst(now):
+                survival *= 1 - loss.heavy
+        return 1 - survival
 
-    def _next_line(self, source: int, target: int, place: int) -> tuple[int, LinkModel, int]:
-        """The next line that a datagram crosses, as a number, its model, and where it ends."""
+    def _next_line(self, source: int, target: int, position: int) -> tuple[int, LinkModel, int]:
+        """Return the ID and model of the next line that a datagram crosses, and where it ends."""
         link = source << 16 | target
         if self._neighbours is not None:
-            left = self._distance(place, target)
+            remaining = self._distance(position, target)
             nearer = [
-                node for node in self._neighbours[place] if self._distance(node, target) == left - 1
+                node
+                for node in self._neighbours[position]
+                if self._distance(node, target) == remaining - 1
             ]
-            # Of several shortest paths, a link keeps to one.
-            onward = nearer[child_state(child_state(self._seed, ROUTES), link) % len(nearer)]
-            return CABLE | place << 16 | onward, self._model(place << 16 | onward)[0], onward
-        own = self._overrides.get(link, (self._default, self._row))[0]
-        if (own.bandwidth, own.queue) != (self._default.bandwidth, self._default.queue):
-            return CABLE | link, self._model(link)[0], target
-        return (
-            source,
-            self._line(source),
-            target if self._line(~target).bandwidth is None else ~target,
-        )
+            # If there are several shortest paths, a link always takes the same one.
+            next_node = nearer[child_state(child_state(self._seed, ROUTES), link) % len(nearer)]
+            cable = position << 16 | next_node
+            return CABLE | cable, self._link_model(cable)[0], next_node
 
-    def _line(self, place: int) -> LinkModel:
-        """The model of the line out of a node, or, for `~node`, of that into it."""
-        node = place if place >= 0 else ~place
+        override = self._overrides.get(link, (self._default, self._latency))[0]
+        if (override.bandwidth, override.queue) != (self._default.bandwidth, self._default.queue):
+            return CABLE | link, self._link_model(link)[0], target  # a dedicated line
+
+        has_limited_downlink = self._line_model(~target).bandwidth is not None
+        return source, self._line_model(source), ~target if has_limited_downlink else target
+
+    def _line_model(self, line: int) -> LinkModel:
+        """Return the current model of an uplink (`node`) or a downlink (`~node`)."""
+        node = line if line >= 0 else ~line
         for nodes, model, _ in reversed(self._changes.values()):
             if node in nodes:
                 return model
-        return self._lines.get(place, self._default)
+        return self._lines.get(line, self._default)
 
-    def _through(
-        self, line: int, model: LinkModel, size: int, now: int, number: int, first: bool
+    def _transmit(
+        self, line: int, model: LinkModel, size: int, now: int, number: int, is_first_line: bool
     ) -> int:
-        """When (ns) a line has passed on all of a datagram; -1 if it drops it.
+        """Queue a message on a line. Return when its last byte leaves (ns), or -1 if it is dropped.
 
-        A message over TCP is not dropped. Unless this is its `first` line, much of it has been
-        passed on when its end arrives.
+        TCP messages are never dropped.
         """
         if model.bandwidth is None:
             return now
-        free, takes = self._free.get(line, 0), -(-size * 8_000_000_000 // model.bandwidth)
-        leave = max(free, now) + takes
+        busy_until = self._busy_until.get(line, 0)
+        duration = _transmission_time(size, model.bandwidth)
+        departure = max(busy_until, now) + duration
         if number == STREAM:
-            if not first:
-                leave = max(
-                    free + takes, now - (-min(size, MTU) * 8_000_000_000 // model.bandwidth)
-                )
-        elif free > now and (free - now) * model.bandwidth > (model.queue - size) * 8_000_000_000:
+            if not is_first_line:
+                # Earlier segments were forwarded as they came in, so only the last one is left.
+                last_segment = _transmission_time(min(size, MTU), model.bandwidth)
+                departure = max(busy_until + duration, now + last_segment)
+        elif busy_until > now and _overflows_queue(busy_until - now, size, model):
             self.lost["queue"] += 1
             return -1
-        self._free[line] = leave
-        return leave
+        self._busy_until[line] = departure
+        return departure
+
+
+def _transmission_time(size: int, bandwidth: int) -> int:
+    """Return the time to send `size` bytes at `bandwidth` bit/s, in ns, rounded up."""
+    return -(-size * 8_000_000_000 // bandwidth)
+
+
+def _overflows_queue(backlog_ns: int, size: int, model: LinkModel) -> bool:
+    """Return whether `size` more bytes would exceed the queue of a line that is this far behind."""
+    # Both sides are in bits times 1e9, which avoids rounding.
+    return backlog_ns * (model.bandwidth or 0) > (model.queue - size) * 8_000_000_000

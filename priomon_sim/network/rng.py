@@ -1,15 +1,14 @@
-"""Chance on the links: what is drawn for a datagram, and for a message over TCP.
+"""Counter-based random numbers for the network model.
 
-Chance is *addressed*, not drawn from a generator with a state: every random number is a function of
-the seed, the link, the number of the datagram on that link, and its purpose. So a run does not
-depend on the order in which links are asked, and two settings under the same seed meet the same
-losses and delays. An address is a path in a tree whose every step is one output of SplitMix64
-(Steele, Lea and Flood, 2014): from a state, child i is the i-th number of the stream that starts
-there.
+Each random number is a pure function of the seed, the link, the datagram's sequence number on that
+link, and the number's purpose. A run therefore does not depend on the order in which links are
+used, and two configurations with the same seed see the same losses and delays.
 
-Words are masked to 64 bits, where compiled code wraps by itself, and both give the same numbers.
+These inputs form a path in a tree of states. Child i of a state is the ith output of SplitMix64
+(Steele, Lea and Flood, 2014) seeded with that state. Values are masked to 64 bits, so plain Python
+gives the same numbers as compiled code.
 
-Not modelled: congestion control, acknowledgements and fast retransmission of TCP.
+The TCP model leaves out congestion control, acknowledgements and fast retransmit.
 """
 
 from __future__ import annotations
@@ -28,85 +27,95 @@ except ImportError:
 if not cython.compiled:
     from priomon_core.arrays import exponential, truncate
 
-SEGMENT_BYTES = 1448  # payload bytes of a TCP segment on Ethernet: 1,500 less the headers
-SEGMENT_HEADER_BYTES = 52  # IPv4 20, TCP 20, time stamps 12
-MIN_RTO_NS = 200_000_000  # ns; the least retransmission time-out of Linux, where RFC 6298 says 1 s
+SEGMENT_BYTES = 1448  # the payload of a TCP segment on Ethernet: 1,500 minus the headers
+SEGMENT_HEADER_BYTES = 52  # IPv4 20, TCP 20, timestamps 12
+MIN_RTO_NS = 200_000_000  # Linux's minimum retransmission timeout; RFC 6298 says 1 s
 MAX_RTO_NS = 120_000_000_000
-MAX_RETRIES = 15  # then Linux gives the connection up (tcp_retries2)
+MAX_RETRIES = 15  # Linux then drops the connection (tcp_retries2)
 
-# What a datagram's random numbers decide: the index of each below its state.
+# The children of a datagram's state, one for each purpose.
 LOSS, LATENCY, COPY, DUPLICATE, REORDER, BURST, SEGMENTS = range(7)
-# In place of a link, below the seed: when there are bursts; which of several shortest paths a link
-# takes.
+# The children of the seed that are not links: burst schedules, and the choice of shortest paths.
 BURSTS, ROUTES = 1 << 40, 1 << 41
 
-# C integers, once compiled.
+# Private copies, which become C integers when this module is compiled.
 _CONSTANT, _UNIFORM, _NORMAL, _LOGNORMAL = CONSTANT, UNIFORM, NORMAL, LOGNORMAL
 _LOSS, _LATENCY = LOSS, LATENCY
-_WORD = 0xFFFFFFFFFFFFFFFF
-_GOLDEN, _FIRST, _SECOND = 0x9E3779B97F4A7C15, 0xBF58476D1CE4E5B9, 0x94D049BB133111EB
+
+# The constants of SplitMix64.
+_MASK_64 = 0xFFFFFFFFFFFFFFFF
+_GOLDEN_GAMMA = 0x9E3779B97F4A7C15
+_MIX_1 = 0xBF58476D1CE4E5B9
+_MIX_2 = 0x94D049BB133111EB
 
 
 def child_state(state: int, index: int) -> int:
-    """The 64-bit state under `state` with this index."""
-    z = (state + index * _GOLDEN + _GOLDEN) & _WORD
-    z = ((z ^ (z >> 30)) * _FIRST) & _WORD
-    z = ((z ^ (z >> 27)) * _SECOND) & _WORD
+    """Return child number `index` of a 64-bit state."""
+    z = (state + index * _GOLDEN_GAMMA + _GOLDEN_GAMMA) & _MASK_64
+    z = ((z ^ (z >> 30)) * _MIX_1) & _MASK_64
+    z = ((z ^ (z >> 27)) * _MIX_2) & _MASK_64
     return z ^ (z >> 31)
 
 
 def uniform(state: int, index: int) -> float:
-    """A number in (0, 1), never 0 or 1: the top 52 bits of a child, and half a step."""
+    """Return a uniform random number strictly between 0 and 1, from the top 52 bits of a child."""
     return (float(child_state(state, index) >> 12) + 0.5) * 2.0**-52
 
 
-def path_delay(state: int, hops: int, loss: float, row: Sequence[float], first: int = 0) -> int:
-    """Nanoseconds that a datagram takes over `hops` hops from the `first` on, each with its own
-    luck; -1 if one of them loses it.
+def path_delay(
+    state: int, hops: int, loss: float, latency: Sequence[float], first_hop: int = 0
+) -> int:
+    """Return the delay (ns) of a datagram over `hops` hops, or -1 if it is lost.
+
+    Each hop, numbered from `first_hop`, draws its own loss and latency.
     """
     losses, delays = child_state(state, _LOSS), child_state(state, _LATENCY)
     total = 0
-    for hop in range(first, first + hops):
+    for hop in range(first_hop, first_hop + hops):
         if uniform(losses, hop) < loss:
             return -1
-        total += delay_quantile(row, uniform(delays, hop))
+        total += delay_quantile(latency, uniform(delays, hop))
     return total
 
 
 def datagram_delay(
-    seed: int, link: int, message: int, hops: int, loss: float, row: Sequence[float]
+    seed: int, link: int, message: int, hops: int, loss: float, latency: Sequence[float]
 ) -> int:
-    """`path_delay` of the datagram with this number on this link."""
-    return path_delay(child_state(child_state(seed, link), message), hops, loss, row)
+    """Return the delay (ns) of datagram number `message` on a link, or -1 if it is lost."""
+    return path_delay(child_state(child_state(seed, link), message), hops, loss, latency)
 
 
 def tcp_delay(
-    seed: int, link: int, message: int, size: int, hops: int, loss: float, row: Sequence[float]
+    seed: int, link: int, message: int, size: int, hops: int, loss: float, latency: Sequence[float]
 ) -> tuple[int, int]:
-    """Nanoseconds until the last segment of a message is there (-1: given up) and the bytes of all
-    retransmissions.
+    """Return the delay (ns) of a TCP message's last segment, and the bytes retransmitted.
+
+    The delay is -1 if TCP gives up.
     """
-    segments = child_state(child_state(child_state(seed, link), message), SEGMENTS)
-    last = extra = 0
+    message_state = child_state(child_state(child_state(seed, link), message), SEGMENTS)
+    slowest = 0
+    retransmitted = 0
     for segment in range(max(1, -(-size // SEGMENT_BYTES))):
         length = min(SEGMENT_BYTES, size - segment * SEGMENT_BYTES)
-        waited, timeout, attempt = 0, MIN_RTO_NS, 0
-        tries = child_state(segments, segment)
-        taken = path_delay(child_state(tries, attempt), hops, loss, row)
-        while taken < 0:
+        segment_state = child_state(message_state, segment)
+        waited = 0
+        timeout = MIN_RTO_NS
+        attempt = 0
+        delay = path_delay(child_state(segment_state, attempt), hops, loss, latency)
+        while delay < 0:
             if attempt == MAX_RETRIES:
-                return -1, extra
+                return -1, retransmitted
             attempt += 1
             waited += timeout
             timeout = min(2 * timeout, MAX_RTO_NS)
-            extra += length + SEGMENT_HEADER_BYTES
-            taken = path_delay(child_state(tries, attempt), hops, loss, row)
-        last = max(last, waited + taken)
-    return last, extra
+            retransmitted += length + SEGMENT_HEADER_BYTES
+            delay = path_delay(child_state(segment_state, attempt), hops, loss, latency)
+        slowest = max(slowest, waited + delay)
+    return slowest, retransmitted
 
 
-# P. J. Acklam's rational approximation of the inverse normal distribution (2003), relative error
-# under 1.2e-9, in Horner's form.
+# P. J. Acklam's rational approximation of the inverse normal distribution (2003). Its relative
+# error is below 1.2e-9. The coefficients are in the order of Horner's method.
 _A = (
     -3.969683028665376e01,
     2.209460984245205e02,
@@ -136,35 +145,38 @@ _TAIL = 0.02425
 
 
 def normal_quantile(u: float) -> float:
-    """The value below which a share `u`, 0 < u < 1, of the standard normal distribution lies."""
+    """Return the `u` quantile of the standard normal distribution, for 0 < u < 1."""
     tail = min(u, 1.0 - u)
-    above = below = 0.0
+    numerator = denominator = 0.0
     if tail < _TAIL:
         x = math.sqrt(-2.0 * math.log(tail))
-        for factor in _C:
-            above = above * x + factor
-        for factor in _D:
-            below = below * x + factor
-        return above / below if u < 0.5 else -above / below
+        for coefficient in _C:
+            numerator = numerator * x + coefficient
+        for coefficient in _D:
+            denominator = denominator * x + coefficient
+        return numerator / denominator if u < 0.5 else -numerator / denominator
     x = u - 0.5
-    for factor in _A:
-        above = above * x * x + factor
-    for factor in _B:
-        below = below * x * x + factor
-    return x * above / below
+    for coefficient in _A:
+        numerator = numerator * x * x + coefficient
+    for coefficient in _B:
+        denominator = denominator * x * x + coefficient
+    return x * numerator / denominator
 
 
-def delay_quantile(row: Sequence[float], u: float) -> int:
-    """The delay (ns) below which a share `u`, 0 < u < 1, of the distribution `row` lies."""
-    kind, start, width = row[0], row[1], row[2] if len(row) > 2 else 0.0
+def delay_quantile(latency: Sequence[float], u: float) -> int:
+    """Return the `u` quantile (ns) of a latency distribution, for 0 < u < 1."""
+    kind = latency[0]
+    location = latency[1]
     if kind == _CONSTANT:
-        return truncate(start)
+        return truncate(location)
+    scale = latency[2]
     if kind == _UNIFORM:
-        return truncate(start + width * u)
+        return truncate(location + scale * u)
     if kind == _NORMAL:
-        return truncate(max(start + width * normal_quantile(u), row[3]))
+        return truncate(max(location + scale * normal_quantile(u), latency[3]))
     if kind == _LOGNORMAL:
-        return truncate(exponential(start + width * normal_quantile(u)))
-    place = 1.0 + u * (len(row) - 2)
-    below = min(int(place), len(row) - 2)  # a share next to 1 is rounded up to the last value
-    return truncate(row[below] + (row[below + 1] - row[below]) * (place - below))
+        return truncate(exponential(location + scale * normal_quantile(u)))
+    # An empirical distribution: interpolate between its sorted samples.
+    rank = 1.0 + u * (len(latency) - 2)
+    lower = min(int(rank), len(latency) - 2)  # `rank` can round up to the last sample
+    return truncate(latency[lower] + (latency[lower + 1] - latency[lower]) * (rank - lower))

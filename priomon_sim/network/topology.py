@@ -1,7 +1,6 @@
-"""Graphs of nodes 0 to n-1: reading them from files, their distances, and a place for every node in
-a picture.
+"""Graphs of nodes numbered from 0: connectivity, hop counts, and layouts for plots.
 
-`scenario/topology.py` generates them.
+`scenario/topology.py` generates the graphs that scenarios describe.
 """
 
 from __future__ import annotations
@@ -19,11 +18,10 @@ from numpy.typing import NDArray
 from priomon_core.errors import PriomonError
 from priomon_sim.network.links import UNREACHABLE
 
-LANDMARKS = 50
-# Pairs of nodes whose forces are computed at once: as many as fit the processor's caches.
-FORCE_BLOCK_PAIRS = 16_384
-MAX_SEARCH_BYTES = 1 << 26  # bytes that a search from many roots at once may take
-MAX_CIRCLE_NODES = 200  # nodes of which more do not fit a circle
+LANDMARKS = 50  # the number of nodes from which the initial layout measures distances
+FORCE_BLOCK_PAIRS = 16_384  # node pairs per block of the force layout, sized for the CPU cache
+MAX_SEARCH_BYTES = 1 << 26  # memory for one batch of a breadth-first search from many roots
+MAX_CIRCLE_NODES = 200  # a circular layout of more nodes is unreadable
 
 Positions = NDArray[np.float64]  # x and y of every node
 Edge = tuple[int, int]
@@ -31,7 +29,7 @@ Edge = tuple[int, int]
 
 @dataclass(frozen=True, slots=True)
 class OtherNodes(Sequence[int]):
-    """All `nodes` but one, without a list of them: for each of 10,000 nodes it would take 80 kB."""
+    """All indexes below `nodes` except `node`. A list would take 80 kB for each of 10,000 nodes."""
 
     nodes: int
     node: int
@@ -42,8 +40,8 @@ class OtherNodes(Sequence[int]):
     def __getitem__(self, index: Any) -> Any:
         if isinstance(index, slice):
             return [*self][index]
-        at = range(self.nodes - 1)[index]
-        return at + (at >= self.node)
+        position = range(self.nodes - 1)[index]
+        return position if position < self.node else position + 1
 
     def __iter__(self) -> Iterator[int]:
         return chain(range(self.node), range(self.node + 1, self.nodes))
@@ -51,27 +49,25 @@ class OtherNodes(Sequence[int]):
 
 @dataclass(frozen=True, slots=True)
 class Graph:
-    """The neighbours of every node, in ascending order, and their places if they have some, as in a
-    grid or on a circle.
-    """
+    """A topology as adjacency lists."""
 
-    neighbours: Sequence[Sequence[int]]
-    positions: Positions | None = None
-    names: Sequence[str] | None = None  # of a user's graph
-    # Latency (ns), loss and bandwidth (B/s), by direction.
+    neighbours: Sequence[Sequence[int]]  # of each node, in ascending order
+    positions: Positions | None = None  # if the graph has a natural layout, such as a grid
+    names: Sequence[str] | None = None  # the node names of a user's graph
+    # The latency (ns), loss and bandwidth (B/s) of directed edges.
     conditions: Mapping[Edge, Mapping[str, float]] = field(default_factory=dict)
     # In a directed graph, the neighbours that each node can send to.
     successors: Sequence[Sequence[int]] | None = None
-    notes: Sequence[str] = ()  # what was ignored in a user's graph
+    notes: Sequence[str] = ()  # warnings about parts of a user's graph that were ignored
 
     @staticmethod
-    def from_edges(nodes: int, edges: Iterable[Edge], places: Positions | None = None) -> Graph:
-        """The graph with these links, each given at least once."""
+    def from_edges(nodes: int, edges: Iterable[Edge], positions: Positions | None = None) -> Graph:
+        """Build an undirected graph from its edges. Duplicates are ignored."""
         neighbours: list[set[int]] = [set() for _ in range(nodes)]
         for a, b in edges:
             neighbours[a].add(b)
             neighbours[b].add(a)
-        return Graph([sorted(row) for row in neighbours], places)
+        return Graph([sorted(row) for row in neighbours], positions)
 
     @property
     def edge_count(self) -> int:
@@ -79,59 +75,63 @@ class Graph:
         return sum(map(len, self.neighbours)) // 2
 
     def edges(self) -> Iterator[Edge]:
-        """Every pair of neighbours once, but none of a large complete graph: they would fill stores
-        and hide the nodes in pictures.
+        """Yield each edge once.
+
+        A large complete graph yields none, because its edges would fill the store and hide the
+        nodes in plots.
         """
         nodes = len(self.neighbours)
-        if nodes <= MAX_CIRCLE_NODES or self.edge_count < nodes * (nodes - 1) // 2:
-            yield from (
-                (node, other)
-                for node, row in enumerate(self.neighbours)
-                for other in row
-                if node < other
-            )
+        if nodes > MAX_CIRCLE_NODES and self.edge_count >= nodes * (nodes - 1) // 2:
+            return
+        for node, neighbours in enumerate(self.neighbours):
+            for other in neighbours:
+                if node < other:
+                    yield node, other
 
 
 class TopologyError(PriomonError, ValueError):
-    """A graph cannot be read from its file or cannot carry the run."""
+    """A graph file is invalid, or the graph is unsuitable for the run."""
 
 
 def check_connected(graph: Graph, allow: bool) -> None:
-    """Raises `TopologyError` if the graph falls into parts, unless that is allowed."""
-    rows = graph.successors or graph.neighbours
-    # Some node is linked to all others.
-    if allow or (graph.successors is None and max(map(len, rows)) == len(rows) - 1):
+    """Raise `TopologyError` if the graph is disconnected, unless `allow` is true."""
+    if allow:
         return
+    adjacency = graph.successors or graph.neighbours
+    if graph.successors is None and max(map(len, adjacency)) == len(adjacency) - 1:
+        return  # one node is linked to all others, so there is no need to import networkx
 
     import networkx as nx
 
-    parts = [
-        sorted(part) for part in nx.strongly_connected_components(nx.DiGraph(dict(enumerate(rows))))
-    ]
-    if len(parts) < 2:
+    digraph = nx.DiGraph(dict(enumerate(adjacency)))
+    components = [sorted(nodes) for nodes in nx.strongly_connected_components(digraph)]
+    if len(components) < 2:
         return
-    members = min(parts, key=len)
-    shown = ", ".join(map(str, members[:8])) + (", ..." if len(members) > 8 else "")
+    smallest = min(components, key=len)
+    listed = ", ".join(map(str, smallest[:8]))
+    if len(smallest) > 8:
+        listed += ", ..."
+    noun = "nodes" if len(smallest) > 1 else "node"
     raise TopologyError(
-        f"the topology falls into {len(parts)} parts, one of them only "
-        f"node{'s' if len(members) > 1 else ''} {shown}; "
-        "add links, take another seed, or set topology.allow_disconnected: true"
+        f"the topology has {len(components)} disconnected parts, and the smallest has only "
+        f"{noun} {listed}; add links, use another seed, or set topology.allow_disconnected: true"
     )
 
 
 def hop_counts(graph: Graph) -> NDArray[np.uint16]:
-    """The lengths of all shortest paths, uint16 [nodes, nodes]; `UNREACHABLE` where there is none."""
-    return np.asarray(distances(np.arange(len(graph.neighbours)), *_links(graph)))
+    """Return all shortest path lengths, uint16 [nodes, nodes], or `UNREACHABLE` for no path."""
+    return np.asarray(distances(np.arange(len(graph.neighbours)), *_adjacency_arrays(graph)))
 
 
 def layout(graph: Graph, seed: int) -> list[tuple[float, float]]:
-    """A place for every node in a picture, within -1 to 1: the graph's own places, else what forces
-    make of it.
+    """Return an (x, y) position between -1 and 1 for every node.
+
+    A graph without positions of its own gets a force-directed layout.
     """
-    places = _spread(graph, seed) if graph.positions is None else graph.positions
-    places = places - (places.max(axis=0) + places.min(axis=0)) / 2
-    places /= max(float(np.abs(places).max()), 1e-9)
-    return [(float(x), float(y)) for x, y in places]
+    positions = _force_layout(graph, seed) if graph.positions is None else graph.positions
+    positions = positions - (positions.max(axis=0) + positions.min(axis=0)) / 2
+    positions /= max(float(np.abs(positions).max()), 1e-9)
+    return [(float(x), float(y)) for x, y in positions]
 
 
 def read_graph(path: Path, nodes: int, attributes: Mapping[str, str] | None = None) -> Graph:
@@ -145,116 +145,116 @@ def read_graph(path: Path, nodes: int, attributes: Mapping[str, str] | None = No
     return import_graph(read_graph_file(path), nodes, str(path), attributes)
 
 
-def _links(graph: Graph) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
-    """The graph as two rows: the neighbours of node i are targets[starts[i]:starts[i + 1]]."""
-    lists = graph.neighbours
-    return np.cumsum([0, *map(len, lists)]), np.fromiter(
-        (target for row in lists for target in row), np.int64
-    )
+def _adjacency_arrays(graph: Graph) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
+    """Return the graph in CSR form: node i's neighbours are targets[starts[i]:starts[i + 1]]."""
+    starts = np.cumsum([0, *map(len, graph.neighbours)])
+    targets = np.fromiter(chain.from_iterable(graph.neighbours), np.int64)
+    return starts, targets
 
 
 def distances(
     roots: NDArray[np.int64], starts: NDArray[np.int64], targets: NDArray[np.int64]
 ) -> NDArray[np.uint16]:
-    """The lengths of the shortest paths from each root to all nodes, by breadth-first search from
-    many roots at once.
+    """Return the hop counts from each root to every node, uint16 [roots, nodes].
+
+    This is a breadth-first search from many roots at once, on a graph in CSR form.
     """
-    at_once = max(1, MAX_SEARCH_BYTES // max(1, len(targets)))
-    far = np.full((len(roots), len(starts) - 1), UNREACHABLE, dtype=np.uint16)
-    linked = np.diff(starts) > 0
-    for first in range(0, len(roots), at_once):
-        part = far[first : first + at_once]
-        frontier = np.zeros(part.shape, bool)
-        frontier[np.arange(len(part)), roots[first : first + at_once]] = True
-        step = 0
+    batch_size = max(1, MAX_SEARCH_BYTES // max(1, len(targets)))
+    hops = np.full((len(roots), len(starts) - 1), UNREACHABLE, dtype=np.uint16)
+    has_neighbours = np.diff(starts) > 0
+    for first in range(0, len(roots), batch_size):
+        batch = hops[first : first + batch_size]
+        frontier = np.zeros(batch.shape, bool)
+        frontier[np.arange(len(batch)), roots[first : first + batch_size]] = True
+        depth = 0
         while frontier.any():
-            part[frontier] = step
-            step += 1
-            beside = np.zeros(part.shape, bool)
-            if linked.any():
-                beside[:, linked] = np.logical_or.reduceat(
-                    frontier[:, targets], starts[:-1][linked], axis=1
+            batch[frontier] = depth
+            depth += 1
+            adjacent = np.zeros(batch.shape, bool)
+            if has_neighbours.any():
+                adjacent[:, has_neighbours] = np.logical_or.reduceat(
+                    frontier[:, targets], starts[:-1][has_neighbours], axis=1
                 )
-            frontier = beside & (part == UNREACHABLE)
-    return far
+            frontier = adjacent & (batch == UNREACHABLE)
+    return hops
 
 
 def circle_layout(nodes: int) -> Positions:
-    """Places on a circle."""
-    turn = 2 * np.pi * np.arange(nodes) / nodes
-    return np.column_stack((np.sin(turn), np.cos(turn)))
+    """Place the nodes on a circle."""
+    angle = 2 * np.pi * np.arange(nodes) / nodes
+    return np.column_stack((np.sin(angle), np.cos(angle)))
 
 
 def disc_layout(nodes: int) -> Positions:
-    """Places in a disc, as seeds lie in a sunflower."""
-    turn, reach = np.arange(nodes) * np.pi * (3 - math.sqrt(5)), np.sqrt(np.arange(nodes) + 0.5)
-    return np.column_stack((reach * np.sin(turn), reach * np.cos(turn)))
+    """Fill a disc evenly with the nodes, in a sunflower spiral from the centre outwards."""
+    angle = np.arange(nodes) * np.pi * (3 - math.sqrt(5))
+    radius = np.sqrt(np.arange(nodes) + 0.5)
+    return np.column_stack((radius * np.sin(angle), radius * np.cos(angle)))
 
 
 def distance_layout(graph: Graph) -> Positions:
-    """Places in a disc, the nearer to its middle the fewer hops from node 0: a picture for graphs
-    that look alike from all sides.
+    """Place the nodes in a disc, sorted outwards by their hop count from node 0.
+
+    This suits graphs without visible structure, such as random regular ones.
     """
-    places = disc_layout(len(graph.neighbours))
-    places[np.argsort(distances(np.zeros(1, np.int64), *_links(graph))[0], kind="stable")] = (
-        places.copy()
-    )
-    return places
+    spiral = disc_layout(len(graph.neighbours))
+    hops = distances(np.zeros(1, np.int64), *_adjacency_arrays(graph))[0]
+    positions = np.empty_like(spiral)
+    positions[np.argsort(hops, kind="stable")] = spiral
+    return positions
 
 
-def _spread(graph: Graph, seed: int) -> Positions:
-    """Places whose distances resemble the path lengths, then evened out by forces.
+def _force_layout(graph: Graph, seed: int) -> Positions:
+    """Compute a layout in which distances resemble hop counts.
 
-    The start is the landmark scaling of Brandes and Pich (2007), which keeps a lattice a lattice;
-    the forces are those of Fruchterman and Reingold (1991), for as many rounds as take about a
-    second.
+    It starts with pivot MDS (Brandes and Pich, 2007), which keeps a lattice looking like one. It
+    then applies the forces of Fruchterman and Reingold (1991) for up to about a second.
     """
     generator = np.random.default_rng(seed)
     nodes = len(graph.neighbours)
-    links = _links(graph)
-    far = distances(generator.permutation(nodes)[:LANDMARKS], *links).T.astype(np.float64)
-    far[far == UNREACHABLE] = 1.5 * far[far != UNREACHABLE].max()
-    centred = far**2
+    starts, targets = _adjacency_arrays(graph)
+    landmarks = generator.permutation(nodes)[:LANDMARKS]
+    hops = distances(landmarks, starts, targets).T.astype(np.float64)
+    hops[hops == UNREACHABLE] = 1.5 * hops[hops != UNREACHABLE].max()
+    centred = hops**2
     centred -= centred.mean(axis=0) + centred.mean(axis=1, keepdims=True) - centred.mean()
-    places = centred @ np.linalg.eigh(centred.T @ centred)[1][:, -2:]
-    # An eigenvector has no sign of its own.
-    places *= np.where(places[np.abs(places).argmax(axis=0), [0, 1]] < 0, -1.0, 1.0)
-    places /= max(float(np.abs(places).max()), 1e-9)
-    # Forces cannot part nodes in one place.
-    places += 0.01 * generator.standard_normal(places.shape)
-    return _evened(places, *links, min(100, 100_000_000 // (nodes**2 + len(links[1]))))
+    positions = centred @ np.linalg.eigh(centred.T @ centred)[1][:, -2:]
+    # The sign of an eigenvector is arbitrary, so make each axis's largest coordinate positive.
+    positions *= np.where(positions[np.abs(positions).argmax(axis=0), [0, 1]] < 0, -1.0, 1.0)
+    positions /= max(float(np.abs(positions).max()), 1e-9)
+    # Add jitter, because forces cannot separate nodes that are at exactly the same position.
+    positions += 0.01 * generator.standard_normal(positions.shape)
+    iterations = min(100, 100_000_000 // (nodes**2 + len(targets)))
+    return _apply_forces(positions, starts, targets, iterations)
 
 
-def _evened(
-    places: NDArray[np.float64], starts: NDArray[np.int64], targets: NDArray[np.int64], rounds: int
-) -> NDArray[np.float64]:
-    """`places`, float64 [nodes, 2], after `rounds` of linked nodes attracting and all nodes
-    repelling each other.
+def _apply_forces(
+    positions: Positions, starts: NDArray[np.int64], targets: NDArray[np.int64], iterations: int
+) -> Positions:
+    """Let neighbours attract and all nodes repel each other, and return the new positions.
 
-    In numpy, not compiled: forces magnify a difference in the last bit, and places shall be the
-    same on every machine.
+    This uses numpy instead of compiled code. The forces amplify differences in the last bit, and
+    the layout must be the same on every machine.
     """
-    nodes = len(places)
-    ideal = 2.0 / math.sqrt(nodes)
+    nodes = len(positions)
+    ideal_length = 2.0 / math.sqrt(nodes)
     sources = np.repeat(np.arange(nodes), np.diff(starts))
-    height = max(1, FORCE_BLOCK_PAIRS // nodes)
-    x, y = places.T.copy()
-    for turn in range(rounds):
-        longest = 0.2 * (1.0 - turn / rounds)
-        right, up = x[targets] - x[sources], y[targets] - y[sources]
-        pull = np.hypot(right, up) / ideal
-        moves_x, moves_y = (
-            np.bincount(sources, right * pull, nodes),
-            np.bincount(sources, up * pull, nodes),
-        )
-        for first in range(0, nodes, height):
-            block = slice(first, first + height)
-            right, up = x[block, None] - x, y[block, None] - y
-            push = ideal * ideal / np.maximum(right * right + up * up, 1e-9)
-            moves_x[block] += (right * push).sum(axis=1)
-            moves_y[block] += (up * push).sum(axis=1)
-        length = np.maximum(np.hypot(moves_x, moves_y), 1e-9)
-        step = np.minimum(length, longest) / length
-        x += moves_x * step
-        y += moves_y * step
+    block_rows = max(1, FORCE_BLOCK_PAIRS // nodes)
+    x, y = positions.T.copy()
+    for iteration in range(iterations):
+        dx, dy = x[targets] - x[sources], y[targets] - y[sources]
+        attraction = np.hypot(dx, dy) / ideal_length
+        force_x = np.bincount(sources, dx * attraction, nodes)
+        force_y = np.bincount(sources, dy * attraction, nodes)
+        for first in range(0, nodes, block_rows):
+            block = slice(first, first + block_rows)
+            dx, dy = x[block, None] - x, y[block, None] - y
+            repulsion = ideal_length * ideal_length / np.maximum(dx * dx + dy * dy, 1e-9)
+            force_x[block] += (dx * repulsion).sum(axis=1)
+            force_y[block] += (dy * repulsion).sum(axis=1)
+        max_move = 0.2 * (1.0 - iteration / iterations)
+        force = np.maximum(np.hypot(force_x, force_y), 1e-9)
+        scale = np.minimum(force, max_move) / force
+        x += force_x * scale
+        y += force_y * scale
     return np.column_stack((x, y))

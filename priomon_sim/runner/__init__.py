@@ -1,1 +1,1 @@
-"""TODO: say what runner is about."""
+"""Building, observing and storing one run, and the process pools that execute many."""

@@ -1,10 +1,10 @@
-"""How fast the simulator is: the exchange benchmark, its clock alone, and its store.
+"""Benchmarks of the simulator: gossip exchanges, the bare clock, and the result store.
 
-In an exchange every node has 16 random neighbours and contacts one of them a second, latency is 10
-to 100 ms, and every node publishes four metrics in every round, so almost every exchange carries
-almost every origin. The datagram limit is lifted: a whole digest travels at once. It is the
-workload of hand-written lower bounds for anti-entropy, so the ratio to one, taken in the same
-minute on the same machine, says how much the product's nodes cost.
+In the exchange benchmark, every node has 16 random neighbours and contacts one per second, with a
+latency of 10 to 100 ms. Every node publishes four metrics in every round, so almost every exchange
+carries almost every origin. There is no datagram size limit, so a digest is always one message. A
+minimal hand-written anti-entropy loop can run the same workload. The ratio between the two,
+measured on the same machine, is the overhead of PrioMon's nodes.
 """
 
 from __future__ import annotations
@@ -29,10 +29,12 @@ from priomon_sim.engine.clock import Call, Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
+from priomon_sim.network.topology import OtherNodes
 
 DEGREE = 16
-MESSAGES_PER_EXCHANGE = 3  # messages of a whole exchange
-MIN_LATENCY_NS, MAX_LATENCY_NS = SECOND // 100, SECOND // 10  # delays
+MESSAGES_PER_EXCHANGE = 3
+MIN_LATENCY_NS = SECOND // 100
+MAX_LATENCY_NS = SECOND // 10
 HEADER = RunHeader(
     mode="sim",
     scenario="bench",
@@ -48,20 +50,17 @@ VALUES = (20.0, 20.0, 200_000.0, 10.0)
 
 
 def exchange(nodes: int, seconds: int, loss: float, seed: int = 1) -> dict[str, Any]:
-    """Run the benchmark; returns its figures.
-
-    The event loop is timed, building the cluster is not.
-    """
-    _driver(min(nodes, 50), loss, seed).clock.run_to(5 * SECOND)
-    driver = _driver(nodes, loss, seed)
+    """Run the exchange benchmark and return its results. Building the cluster is not timed."""
+    _build_cluster(min(nodes, 50), loss, seed).clock.run_to(5 * SECOND)  # warm-up
+    driver = _build_cluster(nodes, loss, seed)
     gc.collect()
     gc.disable()
-    began = time.perf_counter()
+    started = time.perf_counter()
     try:
         driver.clock.run_to(seconds * SECOND)
     finally:
         gc.enable()
-    wall = time.perf_counter() - began
+    wall = time.perf_counter() - started
     return {
         "nodes": nodes,
         "seconds": seconds,
@@ -78,45 +77,44 @@ def exchange(nodes: int, seconds: int, loss: float, seed: int = 1) -> dict[str, 
 
 
 def clock(nodes: int, seconds: int, loss: float, seed: int = 1) -> dict[str, Any]:
-    """Time the events of the exchange benchmark with nothing in them: timers, and three messages in
-    a row until one is lost.
+    """Time the events of the exchange benchmark with empty handlers.
 
-    It says what the clock costs before the first line of the protocol runs.
+    Each timer starts a chain of three messages, which ends early if one is lost. This measures the
+    cost of the event queue without the protocol.
     """
     random = Random(f"{seed} clock")
-    idle = Clock()
+    bare_clock = Clock()
 
     def send(leg: int) -> None:
         if leg <= MESSAGES_PER_EXCHANGE and random.random() >= loss:
             delay = MIN_LATENCY_NS + int(random.random() * (MAX_LATENCY_NS - MIN_LATENCY_NS))
-            idle.call_at(idle.event_queue.now + delay, lambda _: send(leg + 1))
+            bare_clock.call_at(bare_clock.event_queue.now + delay, lambda _: send(leg + 1))
 
     def tick(timer: Call) -> None:
         send(1)
-        idle.put(timer, idle.event_queue.now + SECOND)
+        bare_clock.put(timer, bare_clock.event_queue.now + SECOND)
 
     for _ in range(nodes):
-        idle.call_at(int(random.random() * SECOND), tick)
-    began = time.perf_counter()
-    idle.run_to(seconds * SECOND)
-    wall = time.perf_counter() - began
+        bare_clock.call_at(int(random.random() * SECOND), tick)
+    started = time.perf_counter()
+    bare_clock.run_to(seconds * SECOND)
+    wall = time.perf_counter() - started
     return {
         "wall_seconds": wall,
-        "events": idle.events,
-        "microseconds_per_event": wall / idle.events * 1e6,
+        "events": bare_clock.events,
+        "microseconds_per_event": wall / bare_clock.events * 1e6,
     }
 
 
 def store(nodes: int, seconds: int, folder: Path) -> dict[str, Any]:
-    """Store one row per node and second, as runs do in batches and with a commit for each row;
-    `folder` must be empty.
+    """Time writing one row per node per second, once in batches and once with a commit per row.
 
-    Bytes are what the process gave to the kernel to write, from /proc/self/io; None where there is
-    no such file.
+    `folder` must be empty. `bytes_written` comes from /proc/self/io, and is None without that file.
     """
     figures: dict[str, Any] = {"rows": nodes * seconds}
     for name, batch in (("batched", nodes), ("row_by_row", 1)):
-        before, began = _bytes_written(), time.perf_counter()
+        before = _bytes_written()
+        started = time.perf_counter()
         with Store(folder / f"{name}.db") as target, target.begin(HEADER) as writer:
             for t in range(seconds):
                 rows = [
@@ -128,7 +126,7 @@ def store(nodes: int, seconds: int, folder: Path) -> dict[str, Any]:
                         writer.flush()
         after = _bytes_written()
         figures[name] = {
-            "wall_seconds": time.perf_counter() - began,
+            "wall_seconds": time.perf_counter() - started,
             "commits": writer.commits,
             "bytes_written": None if before is None or after is None else after - before,
         }
@@ -142,27 +140,15 @@ def _bytes_written() -> int | None:
         return None
 
 
-def _driver(nodes: int, loss: float, seed: int) -> Driver:
+def _build_cluster(nodes: int, loss: float, seed: int) -> Driver:
     random = Random(f"{seed} neighbours")
-    peers = [
-        [peer + (peer >= node) for peer in (random.randrange(nodes - 1) for _ in range(DEGREE))]
-        for node in range(nodes)
-    ]
-    links = Links(
-        nodes,
-        seed,
-        LinkModel((UNIFORM, MIN_LATENCY_NS, MAX_LATENCY_NS - MIN_LATENCY_NS), Loss(loss)),
-    )
+    peers = []
+    for node in range(nodes):
+        others = OtherNodes(nodes, node)
+        peers.append([others[random.randrange(nodes - 1)] for _ in range(DEGREE)])
+    latency = (UNIFORM, MIN_LATENCY_NS, MAX_LATENCY_NS - MIN_LATENCY_NS)
+    links = Links(nodes, seed, LinkModel(latency, Loss(loss)))
     metrics = [replace(metric, filter="none") for metric in BUILT_IN]
     settings = GossipSettings(datagram_limit=NO_LIMIT, burst=1)
-    return Driver(
-        Clock(),
-        metrics,
-        settings,
-        Scuttlebutt,
-        peers,
-        links,
-        [np.array([VALUES])] * nodes,
-        SECOND,
-        seed,
-    )
+    series = [np.array([VALUES])] * nodes
+    return Driver(Clock(), metrics, settings, Scuttlebutt, peers, links, series, SECOND, seed)

@@ -1,4 +1,4 @@
-"""Builds a cluster in virtual time from a scenario: its graph, links, workload and nodes."""
+"""Builds a simulated cluster from a scenario: its topology, links, workload, nodes and faults."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from priomon_core.metrics import Metric
 from priomon_core.strategy import create_strategy, needs_streams
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
+from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.queries import QueryLoad
 from priomon_sim.engine.workload import true_values
 from priomon_sim.faults.actions import (
@@ -39,48 +40,41 @@ from priomon_sim.scenario.timeline import Timeline
 from priomon_sim.scenario.workload import Synthetic
 
 Series = Sequence[NDArray[np.float64]]
-# Bytes for what one life knows of another, and for a life itself: measured with `tree`, which takes
-# most.
-PAIR_BYTES, GENERATION_BYTES = 32, 80_000
+LinkOverrides = dict[tuple[int, int], links.LinkModel]  # by (source, target)
+
+# Estimates of memory use. The first two were measured with `tree`, the strategy that needs most.
+PAIR_BYTES = 32  # per pair of generations
+GENERATION_BYTES = 80_000  # per generation
 PROCESS_BYTES = 100_000_000  # the interpreter and its libraries
-# For each value that a node samples: the workload, and its publication in the ledger.
-SAMPLE_BYTES = 64
-PROBE_BYTES = 100  # for each node at each probe: its row, which the plots read back
-EDGE_BYTES = 1000  # for each edge of a random graph while networkx builds and checks it
-MAX_HISTORY_BYTES = 10**12  # bytes of samples above which a scenario is refused on any machine
+SAMPLE_BYTES = 64  # per sampled value: in the workload and in the publication log
+PROBE_BYTES = 100  # per node and probe: the stored row, which the plots read back
+EDGE_BYTES = 1000  # per edge of a random graph, while networkx builds and checks it
+MAX_HISTORY_BYTES = 10**12  # a scenario whose samples need more is refused on any machine
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterPlan:
-    """The plan of a scenario's cluster, simulated or of real agents.
-
-    `peers[i]` are the indexes of the nodes that node i gossips with; `series` the true values of
-    every node, float64 [samples, metrics] (None: what the machines themselves measure); `link` the
-    model of all links except those in `links`, by (source, target); `lines`, `hops` and `homes` as
-    in `Links`, `older` as in `Driver`. `timeline` has the faults, `overhead` is the size of a
-    datagram beside its payload (B). `notes` tell a reader of the results what the numbers alone
-    would not. `budgets[i]` is the data budget of node i (B a month, 0: none).
-    """
+    """Everything that a scenario specifies about its cluster, for simulated or real nodes."""
 
     metrics: tuple[Metric, ...]
     gossip: GossipSettings
-    overhead: int
+    overhead: int  # the bytes that each datagram adds to its payload
     graph: topology.Graph
-    peers: Sequence[Sequence[int]]
-    sample_every: int
+    peers: Sequence[Sequence[int]]  # by node: the nodes that it gossips with
+    sample_every: int  # ns
+    # By node: its true values, float64 [samples, metrics]. None if agents measure their machines.
     series: Series | None
-    link: links.LinkModel
-    lines: dict[int, links.LinkModel]
-    links: dict[tuple[int, int], links.LinkModel]
-    hops: Callable[[int, int], int] | None
-    nat_groups: list[int] | None
-    legacy_nodes: frozenset[int]
+    link: links.LinkModel  # the default model
+    lines: dict[int, links.LinkModel]  # see `Links`
+    links: LinkOverrides
+    hops: Callable[[int, int], int] | None  # see `Links`
+    nat_groups: list[int] | None  # see `Links`
+    legacy_nodes: frozenset[int]  # see `Driver`
     timeline: Timeline
-    notes: list[str]
-    budgets: list[int]
-
+    notes: list[str]  # caveats for readers of the results
+    budgets: list[int]  # by node: its data budget in bytes per month, or 0
     names: Sequence[str] = ()
-    history_bytes: int = 0  # what grows with the duration: samples, publications and stored rows
+    history_bytes: int = 0  # the memory that grows with the duration of the run
 
     @property
     def per_cable(self) -> bool:
@@ -89,19 +83,19 @@ class ClusterPlan:
 
     @property
     def peak_memory(self) -> int:
-        """An estimate of the peak memory of a process that runs this simulation, in bytes."""
-        lives = sum(self.timeline.generations)
+        """The estimated peak memory of a process that runs this simulation, in bytes."""
+        generations = sum(self.timeline.generations)
         return (
             PROCESS_BYTES
-            + PAIR_BYTES * lives**2
-            + GENERATION_BYTES * lives
-            + self.history_bytes * lives // len(self.peers)
+            + PAIR_BYTES * generations**2
+            + GENERATION_BYTES * generations
+            + self.history_bytes * generations // len(self.peers)
         )
 
 
 @dataclass(frozen=True, slots=True)
 class Simulation:
-    """All parts of a run, and the `plan` that they were built from."""
+    """A simulated cluster that is ready to run, with the scenario and plan it was built from."""
 
     scenario: Scenario
     plan: ClusterPlan
@@ -111,192 +105,104 @@ class Simulation:
 
 
 def plan_cluster(scenario: Scenario, series: Series | None = None) -> ClusterPlan:
-    """The blueprint of a scenario. Raises `PriomonError` for a graph, link, trace or fan-out that
-    cannot carry it.
+    """Work out the cluster that a scenario describes.
 
-    Nodes replay `series` instead of the workload, if it is given: what live nodes measured, float64
-    [samples, metrics] for each.
+    `series`, if given, replaces the workload: for each node, the values that a real agent measured,
+    float64 [samples, metrics]. Raises `PriomonError` if the graph, links, recording or fan-out are
+    invalid.
     """
-    _check_size(scenario, series is None and scenario.workload is not None)
+    _check_size(scenario, has_workload=series is None and scenario.workload is not None)
     graph = scenario.topology.graph(scenario.nodes, scenario.seed, scenario.locate)
     topology.check_connected(graph, scenario.topology.allow_disconnected)
+    names = graph.names or scenario.node_names()
     metrics = scenario.enabled_metrics()
     sample_every = scenario.sample_every or scenario.gossip.period
-    note = (
-        "there is no workload: real agents measure their machines, "
-        "and simulated ones follow the built-in models"
-    )
+
     if series is not None:
-        note = _fitting(series, scenario.nodes, len(metrics))
+        _check_series(series, scenario.nodes, len(metrics))
+        note = (
+            "Instead of a workload, nodes replay the values that real agents measured "
+            f"(at least {min(map(len, series)):,} samples each)."
+        )
     elif scenario.workload is not None:
         series, note = true_values(scenario, scenario.workload, metrics, sample_every)
+    else:
+        note = (
+            "there is no workload: real agents measure their machines, "
+            "and simulated nodes use the built-in models"
+        )
+
     gossip = scenario.gossip.settings()
-    names = graph.names or scenario.node_names()
-    homes = scenario.network.nat_groups(names, scenario.seed)
-    link = scenario.network.model(scenario.locate, scenario.topology.hop_latency, names)
-    overrides, lines = _exceptions(scenario, names, link)
-    overrides = _edge_models(scenario, graph, link) | overrides
     seal = SEAL_OVERHEAD if scenario.gossip.sealed else 0
+    nat_groups = scenario.network.nat_groups(names, scenario.seed)
+    link = scenario.network.model(scenario.locate, scenario.topology.hop_latency, names)
+    overrides, lines = _link_overrides(scenario, names, link)
+    overrides = _edge_models(scenario, graph, link) | overrides
+    budgets = [0] * scenario.nodes
+    if scenario.data is not None:
+        budgets = scenario.data.budgets_by_node(names, scenario.seed)
+
     return ClusterPlan(
         metrics=metrics,
         gossip=replace(gossip, datagram_limit=gossip.datagram_limit - seal),
         overhead=UDP_IPV4_HEADERS + seal,
         graph=graph,
-        peers=_peers(scenario, graph),
+        peers=_gossip_peers(scenario, graph),
         sample_every=sample_every,
         series=series,
         link=link,
         links=overrides,
         lines=lines,
         hops=topology.hop_counts(graph).item if scenario.topology.role == "underlay" else None,
-        nat_groups=homes,
-        legacy_nodes=frozenset(scenario.older_nodes(names, homes)),
+        nat_groups=nat_groups,
+        legacy_nodes=frozenset(scenario.older_nodes(names, nat_groups)),
         timeline=Timeline(
             scenario.faults,
             names,
             scenario.seed,
             scenario.duration,
-            lambda changed: changed.model(scenario.locate, names=names),
+            lambda conditions: conditions.model(scenario.locate, names=names),
         ),
-        notes=[*filter(None, [note]), *graph.notes],
+        notes=[note, *graph.notes] if note else list(graph.notes),
         names=names,
         history_bytes=_history_bytes(scenario),
-        budgets=[0] * scenario.nodes
-        if scenario.data is None
-        else scenario.data.budgets_by_node(names, scenario.seed),
+        budgets=budgets,
     )
-
-
-def available_memory() -> int:
-    """Bytes that a program may still take on this machine."""
-    left = int(psutil.virtual_memory().available + psutil.swap_memory().free)
-    if hasattr(psutil, "RLIMIT_AS"):  # ulimit -v
-        process = psutil.Process()
-        limit, _ = process.rlimit(psutil.RLIMIT_AS)
-        if limit != psutil.RLIM_INFINITY:
-            left = min(left, limit - process.memory_info().vms)
-    return left
-
-
-def _history_bytes(scenario: Scenario) -> int:
-    samples = scenario.duration // (scenario.sample_every or scenario.gossip.period)
-    probes = scenario.duration // scenario.measure.every
-    return scenario.nodes * (
-        samples * len(scenario.enabled_metrics()) * SAMPLE_BYTES + probes * PROBE_BYTES
-    )
-
-
-def _check_size(scenario: Scenario, has_workload: bool) -> None:
-    """Raise `SettingError` if the samples or the graph alone exceed the memory, before anything is
-    built.
-    """
-    left = available_memory()
-    history = _history_bytes(scenario)
-    if history > (max(left, PROCESS_BYTES) if has_workload else MAX_HISTORY_BYTES):
-        raise SettingError(
-            f"{scenario.name}: {scenario.nodes:,} nodes for {scenario.duration / 1e9:g} s need "
-            f"{history / 1e9:,.1f} GB of memory for their "
-            f"samples, and {left / 1e9:.1f} GB are available; shorten the duration, "
-            "or raise sample_every and measure.every"
-        )
-    edges = (
-        scenario.nodes
-        * getattr(scenario.topology, "degree", 2 * getattr(scenario.topology, "attach", 0))
-        // 2
-    )
-    if edges * EDGE_BYTES > max(left, PROCESS_BYTES):
-        raise SettingError(
-            f"{scenario.name}: a graph of {edges:,} edges does not fit into {left / 1e9:.1f} GB "
-            "of memory; lower its degree"
-        )
-
-
-def _edge_models(
-    scenario: Scenario, graph: topology.Graph, usual: links.LinkModel
-) -> dict[tuple[int, int], links.LinkModel]:
-    """Return the models of the links that edge attributes change.
-
-    The missing direction of a directed edge loses everything.
-    """
-    if scenario.topology.role == "underlay":
-        if graph.successors is not None:
-            raise SettingError(
-                "topology: an underlay cannot be directed; use role: overlay, "
-                "or an undirected graph"
-            )
-        if graph.conditions and needs_streams(scenario.gossip.strategy):
-            raise SettingError(
-                f"topology: {scenario.gossip.strategy} uses TCP, "
-                "for which an underlay cannot have edge attributes"
-            )
-    models = {}
-    for edge, values in graph.conditions.items():
-        model = usual
-        if "latency" in values:
-            model = replace(model, latency=(CONSTANT, values["latency"]))
-        if "loss" in values:
-            model = replace(model, loss=links.Loss(values["loss"]))
-        if "bandwidth" in values:
-            model = replace(model, bandwidth=round(values["bandwidth"] * 8))
-        models[edge] = model
-    blocked = replace(usual, loss=links.Loss(1.0))
-    for source, targets in enumerate(graph.successors or ()):
-        models |= {(source, target): blocked for target in {*graph.neighbours[source]} - {*targets}}
-    return models
 
 
 def build_simulation(
     scenario: Scenario, series: Series | None = None, restarts: int = 0
 ) -> Simulation:
-    """The world of a scenario; `series` and errors are those of `plan_cluster`. Raises
-    `SettingError`, too, if it takes too much memory.
+    """Build the simulation of a scenario. See `plan_cluster` for `series` and the errors.
 
-    `restarts` reserves that many more generations of each node, for processes to start.
+    `restarts` reserves that many extra generations of each node, for SimPy processes to start.
+    Raises `SettingError` if the simulation would not fit in memory.
     """
     _check_size(scenario, has_workload=True)
     plan = plan_cluster(scenario, series)
     plan.timeline.generations = [planned + restarts for planned in plan.timeline.generations]
-    measured = plan.series
-    if measured is None:
-        usual = Synthetic.model_validate({"kind": "synthetic"})
-        if unknown := [metric.name for metric in plan.metrics if metric.name not in usual.metrics]:
-            raise SettingError(
-                f"{scenario.name}: there is no built-in model of {join_words(unknown)}; "
-                "give workload: to simulate it"
-            )
-        measured, _ = true_values(scenario, usual, plan.metrics, plan.sample_every)
-    needed, left = plan.peak_memory - PROCESS_BYTES, available_memory()
-    if needed > left:
-        lives = sum(plan.timeline.generations)
-        per_life = GENERATION_BYTES + plan.history_bytes // scenario.nodes
-        size = (
-            f"{scenario.nodes:,} "
-            f"nodes{f' that start {lives:,} times' if lives > scenario.nodes else ''}"
-        )
-        raise SettingError(
-            f"{scenario.name}: {size} take {needed / 1e9:.1f} GB of memory, "
-            f"and this machine has {left / 1e9:.1f} GB left, "
-            "which is enough for "
-            f"{(isqrt(per_life**2 + 4 * PAIR_BYTES * left) - per_life) // (2 * PAIR_BYTES):,}"
-        )
+    series = plan.series if plan.series is not None else _default_series(scenario, plan)
+    _check_memory(scenario, plan)
+
+    network = links.Links(
+        scenario.nodes,
+        scenario.seed,
+        plan.link,
+        overrides=plan.links,
+        hops=plan.hops,
+        nat_groups=plan.nat_groups,
+        lines=plan.lines,
+        neighbours=None if plan.hops is None else plan.graph.neighbours,
+        per_cable=plan.per_cable,
+    )
     driver = Driver(
         Clock(),
         plan.metrics,
         plan.gossip,
         create_strategy,
         plan.peers,
-        links.Links(
-            scenario.nodes,
-            scenario.seed,
-            plan.link,
-            plan.links,
-            plan.hops,
-            plan.nat_groups,
-            plan.lines,
-            None if plan.hops is None else plan.graph.neighbours,
-            plan.per_cable,
-        ),
-        measured,
+        network,
+        series,
         plan.sample_every,
         scenario.seed,
         scenario.together,
@@ -304,32 +210,39 @@ def build_simulation(
         detection=scenario.detection.settings(),
         generations=plan.timeline.generations,
         reads=scenario.queries is not None,
-        homes=plan.nat_groups,
-        older=plan.legacy_nodes,
+        nat_groups=plan.nat_groups,
+        legacy_nodes=plan.legacy_nodes,
         budgets=plan.budgets,
         names=plan.names,
     )
     schedule_faults(driver, plan.timeline)
     if scenario.start == "known":
         driver.introduce_all()
-    lately = max_suspicion_time(driver.detection, scenario.nodes, plan.gossip.period)
-    chronicle = EventDispatcher(plan.timeline.actions, driver.generations, lately)
-    queries = (
-        None
-        if scenario.queries is None
-        else QueryLoad(driver, scenario.queries, scenario.seed, scenario.duration)
-    )
-    return Simulation(scenario, replace(plan, series=driver.series), driver, chronicle, queries)
+
+    dispatcher = create_dispatcher(scenario, plan, driver.generations)
+    queries = None
+    if scenario.queries is not None:
+        queries = QueryLoad(driver, scenario.queries, scenario.seed, scenario.duration)
+    # The driver has copied the series. Refer to its copy, so that the originals can be freed.
+    return Simulation(scenario, replace(plan, series=driver.series), driver, dispatcher, queries)
+
+
+def create_dispatcher(
+    scenario: Scenario, plan: ClusterPlan, generations: Generations
+) -> EventDispatcher:
+    """Create the event dispatcher of a simulated or live run."""
+    grace = max_suspicion_time(scenario.detection.settings(), scenario.nodes, plan.gossip.period)
+    return EventDispatcher(plan.timeline.actions, generations, grace)
 
 
 def schedule_faults(driver: Driver, timeline: Timeline) -> None:
-    """Schedule the actions of a timeline."""
+    """Schedule the actions of a timeline on the driver's clock."""
     for when, action in timeline.actions:
         driver.clock.call_at(when, partial(apply_action, driver, action))
 
 
 def apply_action(driver: Driver, action: Action, event: Any = None) -> None:
-    """Carry out an action now."""
+    """Apply an action now. `event` is ignored; the clock passes it to its callbacks."""
     match action:
         case StopNode(node, announced):
             driver.stop(node, announced)
@@ -345,59 +258,174 @@ def apply_action(driver: Driver, action: Action, event: Any = None) -> None:
             change_links(driver.links, action)
 
 
-def _peers(scenario: Scenario, graph: topology.Graph) -> Sequence[Sequence[int]]:
-    """Whom each node gossips with: its neighbours in an overlay, everybody over an underlay."""
+# Workload
+
+
+def _check_series(series: Series, nodes: int, metrics: int) -> None:
+    """Raise `SettingError` unless there is one non-empty series of the right width per node."""
+    bad_shapes = [
+        values.shape
+        for values in series
+        if values.ndim != 2 or len(values) == 0 or values.shape[1] != metrics
+    ]
+    if len(series) != nodes or bad_shapes:
+        detail = f", one of shape {bad_shapes[0]}" if bad_shapes else ""
+        raise SettingError(
+            f"series: found {len(series)}{detail}; "
+            f"expected one for each of {nodes} nodes, with at least one sample of {metrics} metrics"
+        )
+
+
+def _default_series(scenario: Scenario, plan: ClusterPlan) -> Series:
+    """Generate values from the built-in models, for a scenario without a workload."""
+    workload = Synthetic.model_validate({"kind": "synthetic"})
+    unknown = [metric.name for metric in plan.metrics if metric.name not in workload.metrics]
+    if unknown:
+        raise SettingError(
+            f"{scenario.name}: there is no built-in model of {join_words(unknown)}; "
+            "add a workload section to simulate it"
+        )
+    series, _ = true_values(scenario, workload, plan.metrics, plan.sample_every)
+    return series
+
+
+# Network
+
+
+def _gossip_peers(scenario: Scenario, graph: topology.Graph) -> Sequence[Sequence[int]]:
+    """Return each node's peers: its neighbours in an overlay, or all other nodes in an underlay."""
     if scenario.topology.role == "underlay":
         return [topology.OtherNodes(scenario.nodes, node) for node in range(scenario.nodes)]
     peers = graph.successors or graph.neighbours
-    poorest = min(range(len(peers)), key=lambda node: len(peers[node]))
-    if len(peers[poorest]) < scenario.gossip.fanout and not scenario.topology.allow_disconnected:
+    least_connected = min(range(len(peers)), key=lambda node: len(peers[node]))
+    degree = len(peers[least_connected])
+    if degree < scenario.gossip.fanout and not scenario.topology.allow_disconnected:
         raise SettingError(
             f"gossip.fanout: found {scenario.gossip.fanout}, "
-            f"but node {poorest} of the topology has {len(peers[poorest])} neighbours; "
-            "expected no more than the fewest neighbours of a node"
+            f"but node {least_connected} of the topology has {degree} neighbours; "
+            "lower the fan-out or add links"
         )
     return peers
 
 
-def _exceptions(
-    scenario: Scenario, names: Sequence[str], usual: links.LinkModel
-) -> tuple[dict[tuple[int, int], links.LinkModel], dict[int, links.LinkModel]]:
-    """Links that are not like the others, by (source, target), and nodes' lines that are not, as in
-    `Links`.
-    """
-    overrides: dict[tuple[int, int], links.LinkModel] = {}
+def _link_overrides(
+    scenario: Scenario, names: Sequence[str], default: links.LinkModel
+) -> tuple[LinkOverrides, dict[int, links.LinkModel]]:
+    """Return the link models and line models that `network.links` defines; see `Links`."""
+    overrides: LinkOverrides = {}
     lines: dict[int, links.LinkModel] = {}
-
     for link in scenario.network.links:
         model = link.model(scenario.locate, names=names)
-        sources, targets = match_nodes(link.source, names), match_nodes(link.target, names)
-        # The bandwidth is that of lines, not of each link.
+        sources = match_nodes(link.source, names)
+        targets = match_nodes(link.target, names)
         if scenario.topology.role == "overlay" and "*" in (link.source, link.target):
-            lines |= dict.fromkeys(
-                sources if link.target == "*" else [~target for target in targets], model
-            )
-            model = replace(model, bandwidth=usual.bandwidth, queue=usual.queue)
+            # With "*" at one end, the bandwidth limits the uplinks or downlinks of the nodes at the
+            # other end, and not each link separately.
+            line_ids = sources if link.target == "*" else [~target for target in targets]
+            lines |= dict.fromkeys(line_ids, model)
+            model = replace(model, bandwidth=default.bandwidth, queue=default.queue)
         overrides |= {
             (source, target): model for source in sources for target in targets if target != source
         }
     return overrides, lines
 
 
-def _fitting(series: Series, nodes: int, metrics: int) -> str:
-    """A note about series that were measured elsewhere. Raises `SettingError` unless they fit."""
-    misfits = [
-        found.shape
-        for found in series
-        if found.ndim != 2 or len(found) == 0 or found.shape[1] != metrics
-    ]
-    if len(series) != nodes or misfits:
+def _edge_models(
+    scenario: Scenario, graph: topology.Graph, default: links.LinkModel
+) -> LinkOverrides:
+    """Return the link models that the graph's edge attributes and directions define."""
+    if scenario.topology.role == "underlay":
+        if graph.successors is not None:
+            raise SettingError(
+                "topology: an underlay cannot be directed; use role: overlay, "
+                "or an undirected graph"
+            )
+        if graph.conditions and needs_streams(scenario.gossip.strategy):
+            raise SettingError(
+                f"topology: {scenario.gossip.strategy} uses TCP, "
+                "which is not supported in an underlay with edge attributes"
+            )
+    models = {}
+    for edge, attributes in graph.conditions.items():
+        model = default
+        if "latency" in attributes:
+            model = replace(model, latency=(CONSTANT, attributes["latency"]))
+        if "loss" in attributes:
+            model = replace(model, loss=links.Loss(attributes["loss"]))
+        if "bandwidth" in attributes:
+            model = replace(model, bandwidth=round(attributes["bandwidth"] * 8))
+        models[edge] = model
+
+    # The reverse direction of a directed edge drops everything.
+    blocked = replace(default, loss=links.Loss(1.0))
+    for source, successors in enumerate(graph.successors or ()):
+        for target in set(graph.neighbours[source]) - set(successors):
+            models[source, target] = blocked
+    return models
+
+
+# Memory
+
+
+def available_memory() -> int:
+    """Return the bytes that this process can still allocate, including swap space."""
+    available = int(psutil.virtual_memory().available + psutil.swap_memory().free)
+    if hasattr(psutil, "RLIMIT_AS"):  # ulimit -v
+        process = psutil.Process()
+        limit, _ = process.rlimit(psutil.RLIMIT_AS)
+        if limit != psutil.RLIM_INFINITY:
+            available = min(available, limit - process.memory_info().vms)
+    return available
+
+
+def _history_bytes(scenario: Scenario) -> int:
+    """Estimate the memory for a run's samples, publications and stored rows."""
+    samples = scenario.duration // (scenario.sample_every or scenario.gossip.period)
+    probes = scenario.duration // scenario.measure.every
+    per_node = samples * len(scenario.enabled_metrics()) * SAMPLE_BYTES + probes * PROBE_BYTES
+    return scenario.nodes * per_node
+
+
+def _check_size(scenario: Scenario, has_workload: bool) -> None:
+    """Raise `SettingError` if the samples or the graph alone would not fit in memory.
+
+    This runs before either is built.
+    """
+    available = available_memory()
+    limit = max(available, PROCESS_BYTES)
+    history = _history_bytes(scenario)
+    if history > (limit if has_workload else MAX_HISTORY_BYTES):
         raise SettingError(
-            f"series: found {len(series)}{f', one of shape {misfits[0]}' if misfits else ''}; "
-            f"expected one for each of {nodes} nodes, with at least one sample of {metrics} metrics"
+            f"{scenario.name}: {scenario.nodes:,} nodes for {scenario.duration / 1e9:g} s need "
+            f"{history / 1e9:,.1f} GB of memory for their samples, "
+            f"and {available / 1e9:.1f} GB are available; "
+            "shorten the duration, or raise sample_every and measure.every"
         )
-    shortest = min(map(len, series))
-    return (
-        f"Nodes replay what live nodes measured, at least {shortest:,} samples each, "
-        "instead of a workload."
+    # Only random graphs have `degree` or `attach`. The others are sparse or are not materialised.
+    mean_degree = getattr(scenario.topology, "degree", 2 * getattr(scenario.topology, "attach", 0))
+    edges = scenario.nodes * mean_degree // 2
+    if edges * EDGE_BYTES > limit:
+        raise SettingError(
+            f"{scenario.name}: a graph of {edges:,} edges does not fit into "
+            f"{available / 1e9:.1f} GB of memory; lower its degree"
+        )
+
+
+def _check_memory(scenario: Scenario, plan: ClusterPlan) -> None:
+    """Raise `SettingError` if the whole simulation would not fit in memory."""
+    needed = plan.peak_memory - PROCESS_BYTES
+    available = available_memory()
+    if needed <= available:
+        return
+    size = f"{scenario.nodes:,} nodes"
+    generations = sum(plan.timeline.generations)
+    if generations > scenario.nodes:
+        size += f" that start {generations:,} times"
+    # Solve PAIR_BYTES * n**2 + per_node * n = available for the number of nodes n.
+    per_node = GENERATION_BYTES + plan.history_bytes // scenario.nodes
+    max_nodes = (isqrt(per_node**2 + 4 * PAIR_BYTES * available) - per_node) // (2 * PAIR_BYTES)
+    raise SettingError(
+        f"{scenario.name}: {size} take {needed / 1e9:.1f} GB of memory, "
+        f"and this machine has {available / 1e9:.1f} GB left, "
+        f"which is enough for {max_nodes:,} nodes"
     )

@@ -1,13 +1,9 @@
-"""Tells a run's story: to its verdicts what happens and what nodes notice, in the order of time; to
-its store the faults.
-"""
+"""Merges a run's faults and membership events in time order, to measure failure detection."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from itertools import takewhile
 from math import log10
-from typing import Any
 
 from priomon_core.config import DetectionSettings
 from priomon_core.liveness import Died, Event, Left, Refuted, Restarted, Suspected
@@ -21,71 +17,79 @@ from priomon_sim.faults.actions import (
     DegradeLinks,
     HealLinks,
     PauseNode,
-    RestoreLinks,
     ResumeNode,
     SkewClock,
     StartNode,
     StopNode,
     TimedAction,
 )
+from priomon_sim.faults.intervals import StartingAction, fault_intervals
 
-MAX_LISTED_NODES = 3  # nodes that a row names one by one
+MAX_LISTED_NODES = 3  # a fault row gives only the count of a larger group
 
 FaultRow = tuple[int, float, float | None, str, str]
-"""Number, begin and end (s; None if it has not ended), kind, and who was struck."""
-ObserversOf = Callable[[int], Iterable[int]]  # from a life to the lives that know it
+"""A fault's number, start (s), end (s, or None if it has not ended), kind and affected nodes."""
+ObserversOf = Callable[[int], Iterable[int]]
+"""Returns the slots of the generations that know the generation in a given slot."""
 
 
 class EventDispatcher:
-    """The story of a run with these `actions` of a timeline; `lately` (ns) is as in
-    `DetectionTracker`.
+    """Passes fault actions and membership events to `verdicts`, a `DetectionTracker`.
 
-    A `recorder` is told verdicts too.
+    `grace` (ns) is how long after a fault a verdict may still be caused by it. If `recorder` is
+    set, it also receives the verdicts, for the replay.
     """
 
-    def __init__(self, actions: Sequence[TimedAction], lives: Generations, lately: int) -> None:
-        self.verdicts = DetectionTracker(lives.node, [slots[0] for slots in lives.slots], lately)
-        self._actions = actions
-        self._told = 0
-        self._pending: list[MembershipEvent] = []
-        self._lives = lives
-        self._slots = {identity.key: slot for slot, identity in enumerate(lives.origins)}
+    def __init__(
+        self, actions: Sequence[TimedAction], generations: Generations, grace: int
+    ) -> None:
+        first_slots = [slots[0] for slots in generations.slots]
+        self.verdicts = DetectionTracker(generations.node, first_slots, grace)
         self.recorder: Recorder | None = None
+        self._actions = actions
+        self._next_action = 0
+        self._pending: list[MembershipEvent] = []
+        self._generations = generations
+        self._slots = {identity.key: slot for slot, identity in enumerate(generations.origins)}
 
     def dispatch_until(
-        self, now: int, noticed: Iterable[MembershipEvent], knowing: ObserversOf
+        self, now: int, events: Iterable[MembershipEvent], observers_of: ObserversOf
     ) -> None:
-        """Go on up to `now` (ns) with what was noticed, in any order; what is noticed later waits."""
-        self._pending = sorted([*self._pending, *noticed], key=lambda one: one[0])
-        told = 0
-        for at, observer, event in takewhile(lambda one: one[0] <= now, self._pending):
-            self._happen(at, knowing)
-            self._notice(at, observer, event)
-            told += 1
-        del self._pending[:told]
-        self._happen(now, knowing)
+        """Dispatch all actions and events up to the time `now` (ns).
+
+        `events` may be in any order. Those later than `now` are kept for the next call.
+        """
+        self._pending = sorted([*self._pending, *events], key=lambda event: event[0])
+        dispatched = 0
+        for at, observer, event in self._pending:
+            if at > now:
+                break
+            self._dispatch_actions(at, observers_of)
+            self._dispatch_event(at, observer, event)
+            dispatched += 1
+        del self._pending[:dispatched]
+        self._dispatch_actions(now, observers_of)
 
     def fault_rows(self) -> list[FaultRow]:
-        """What has gone wrong so far."""
-        return fault_rows(self._actions[: self._told], self._lives.names)
+        """Return the rows of the faults that have started so far."""
+        return fault_rows(self._actions[: self._next_action], self._generations.names)
 
-    def _happen(self, now: int, knowing: ObserversOf) -> None:
-        while self._told < len(self._actions) and self._actions[self._told][0] <= now:
-            self._act(*self._actions[self._told], knowing)
-            self._told += 1
+    def _dispatch_actions(self, now: int, observers_of: ObserversOf) -> None:
+        while self._next_action < len(self._actions):
+            when, action = self._actions[self._next_action]
+            if when > now:
+                break
+            self._dispatch_action(when, action, observers_of)
+            self._next_action += 1
 
-    def _act(self, when: int, action: Action, knowing: ObserversOf) -> None:
+    def _dispatch_action(self, when: int, action: Action, observers_of: ObserversOf) -> None:
         verdicts = self.verdicts
         match action:
             case StopNode(node, announced):
-                verdicts.on_stop(
-                    node,
-                    when,
-                    announced=announced,
-                    knowing=knowing(verdicts.current_instance(node)),
-                )
+                observers = observers_of(verdicts.current_instance(node))
+                verdicts.on_stop(node, when, announced=announced, knowing=observers)
             case StartNode(node, generation):
-                verdicts.on_start(self._lives.slots[node][generation - 1], when)
+                verdicts.on_start(self._generations.slots[node][generation - 1], when)
             case PauseNode(node):
                 verdicts.on_pause(node)
             case ResumeNode(node):
@@ -95,15 +99,12 @@ class EventDispatcher:
             case HealLinks(cut):
                 verdicts.on_heal(cut, when)
 
-    def _notice(self, at: int, observer: int, event: Event) -> None:
+    def _dispatch_event(self, at: int, observer: int, event: Event) -> None:
         subject = self._slots[event.before if isinstance(event, Restarted) else event.key]
         if self.recorder is not None and not isinstance(event, Suspected):
-            self.recorder.record_verdict(
-                at,
-                self._lives.node[observer],
-                self._lives.node[subject],
-                isinstance(event, Died | Left),
-            )
+            node = self._generations.node
+            is_dead = isinstance(event, Died | Left)
+            self.recorder.record_verdict(at, node[observer], node[subject], is_dead)
         match event:
             case Suspected():
                 self.verdicts.on_suspicion(at, observer, subject)
@@ -116,60 +117,31 @@ class EventDispatcher:
 
 
 def max_suspicion_time(settings: DetectionSettings, nodes: int, period: int) -> int:
-    """For how long (ns) a node may be suspected, and old news of that be under way, in a cluster of
-    so many.
-    """
+    """Return the longest time (ns) that a suspicion can last in a cluster of this size."""
     return round(settings.suspicion * settings.longest_suspicion * max(1.0, log10(nodes)) * period)
 
 
 def fault_rows(actions: Sequence[TimedAction], names: Sequence[str]) -> list[FaultRow]:
-    """The faults that these actions make, in their order; `names` are those of all nodes."""
-    rows: list[list[Any]] = []
-    going_on: dict[tuple[str, int], list[Any]] = {}  # rows without an end
-    for when, action in actions:
-        ends: tuple[str, int] | None = None
-        begins: tuple[str, int, str, str] | None = None
-        match action:
-            case StopNode(node, announced):
-                ends, begins = (
-                    ("still", node),
-                    ("down", node, "leave" if announced else "crash", names[node]),
-                )
-            case StartNode(node):
-                ends = "down", node
-            case PauseNode(node, kind):
-                begins = "still", node, kind, names[node]
-            case ResumeNode(node):
-                ends = "still", node
-            case CutLinks(number, sources, targets):
-                begins = (
-                    "cut",
-                    number,
-                    "partition",
-                    f"{_listed(sources, names)} to {_listed(targets, names)}",
-                )
-            case HealLinks(number):
-                ends = "cut", number
-            case DegradeLinks(number, nodes):
-                begins = "change", number, "degrade", _listed(nodes, names)
-            case RestoreLinks(number):
-                ends = "change", number
-            case SkewClock(node, rate):
-                ends, begins = (
-                    ("skew", node),
-                    ("skew", node, "skew", f"{names[node]} at rate {rate:g}"),
-                )
-        if ends in going_on:
-            going_on.pop(ends)[2] = when / 1e9
-        if begins:
-            rows.append([len(rows), when / 1e9, None, *begins[2:]])
-            going_on[begins[:2]] = rows[-1]
-    return [(*row,) for row in rows]
+    """Return the rows of the `fault` table for these actions. `names` are all nodes' names."""
+    return [
+        (number, fault.start, fault.end, fault.kind, _describe_targets(fault.action, names))
+        for number, fault in enumerate(fault_intervals(actions))
+    ]
 
 
-def _listed(nodes: Collection[int], names: Sequence[str]) -> str:
-    return (
-        ", ".join(names[node] for node in sorted(nodes))
-        if len(nodes) <= MAX_LISTED_NODES
-        else f"{len(nodes)} nodes"
-    )
+def _describe_targets(action: StartingAction, names: Sequence[str]) -> str:
+    match action:
+        case CutLinks(_, sources, targets):
+            return f"{_format_nodes(sources, names)} to {_format_nodes(targets, names)}"
+        case DegradeLinks(_, nodes):
+            return _format_nodes(nodes, names)
+        case SkewClock(node, rate):
+            return f"{names[node]} at rate {rate:g}"
+        case _:
+            return names[action.node]
+
+
+def _format_nodes(nodes: Collection[int], names: Sequence[str]) -> str:
+    if len(nodes) > MAX_LISTED_NODES:
+        return f"{len(nodes)} nodes"
+    return ", ".join(names[node] for node in sorted(nodes))

@@ -1,9 +1,7 @@
-"""Runs scenarios and keeps what they came to: rows in a store, the scenario beside it, plots and a
-report.
+"""Runs scenarios and saves their results: the database, a copy of the scenario, plots and a report.
 
-All that belongs to a scenario lies in one folder, so it can be copied or deleted as one. The code
-version in results is a hash of the source, because a git commit says nothing about changes that
-were not committed.
+All output of a scenario goes into one folder, which can be copied or deleted as a whole. Results
+identify the code by a hash of its source, because a git commit does not cover uncommitted changes.
 """
 
 from __future__ import annotations
@@ -42,8 +40,9 @@ from priomon_sim.runner.processes import Processes
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import INPUTS_FOLDER, Scenario, find_source_file
 
-PACKAGES = ("priomon_core", "priomon_sim", "priomon_results")  # whose code a result depends on
+PACKAGES = ("priomon_core", "priomon_sim", "priomon_results")  # the code that results depend on
 LIBRARIES = ("numpy", "simpy", "networkx")
+# A scenario and its baseline must agree in these.
 BASELINE_SETTINGS = (
     "nodes",
     "duration",
@@ -55,19 +54,20 @@ BASELINE_SETTINGS = (
     "seed",
 )
 
-Progress = Callable[[int], None]  # told the run's time (ns) now and then
+Progress = Callable[[int], None]  # called at each probe with the simulation time (ns)
 ProgressDisplay = Callable[[Scenario], AbstractContextManager[Progress]]
 
 
 class InterruptedRunError(PriomonError):
-    """Ctrl-C ended a run; what it had computed is stored and marked as interrupted."""
+    """Ctrl-C stopped a run. Its partial results are stored and marked as interrupted."""
 
 
 @contextmanager
 def gc_disabled() -> Iterator[None]:
-    """Let the collector of cycles rest.
+    """Disable the cyclic garbage collector.
 
-    A world makes none until it ends, and looking through it would take a third of the time.
+    A simulation creates no garbage cycles until it ends, and scanning it would take a third of the
+    run time.
     """
     was_enabled = gc.isenabled()
     gc.disable()
@@ -86,49 +86,45 @@ def run_all(
     watch: ProgressDisplay,
     command: Sequence[str],
 ) -> list[Summary]:
-    """Run scenarios one after another, each after its baseline if there are any; returns their
-    summaries.
+    """Run the scenarios one after another, each after its baseline if any, and return summaries.
 
-    Rows go to one store in `folder`, where plots and a report of all runs are drawn at the end. A
-    baseline that this store has from the same code is not run again. Raises `PriomonError`.
+    All runs go into one database in `folder`, followed by plots and a report. A baseline is not run
+    again if the database already has it from the same code. Raises `PriomonError`.
     """
     for scenario, baseline in zip(scenarios, baselines, strict=False):
         check_baseline(scenario, baseline)
-    report = folder / "report.html"
+    save_inputs = partial(_save_inputs, scenarios[0], folder)
     summaries: list[Summary] = []
     runs: list[int] = []
     with Store(folder / f"{scenarios[0].name}.db") as store:
         for scenario, baseline in zip_longest(scenarios, baselines):
-            compared = None
+            baseline_summary = None
             if baseline is not None:
-                number, compared = find_stored_run(baseline, store) or _watched(
-                    baseline, store, watch
-                )
-                runs.append(number)
-            number, summary = _watched(
-                scenario, store, watch, compared, partial(_keep, scenarios[0], folder)
+                stored = find_stored_run(baseline, store)
+                run, baseline_summary = stored or _execute_with_progress(baseline, store, watch)
+                runs.append(run)
+            run, summary = _execute_with_progress(
+                scenario, store, watch, baseline_summary, save_inputs
             )
-            runs.append(number)
-            summaries.append(
-                summary
-                | {
-                    "database": str(store.path),
-                    "report": str(report),
-                    "notes": [*store.run(number).notes],
-                }
-            )
+            runs.append(run)
+            outputs = {
+                "database": str(store.path),
+                "report": str(folder / "report.html"),
+                "notes": list(store.run(run).notes),
+            }
+            summaries.append(summary | outputs)
         write_outputs(store, runs, folder, command)
     return summaries
 
 
-def _watched(
+def _execute_with_progress(
     scenario: Scenario,
     store: Store,
-    watch: ProgressDisplay,
+    display: ProgressDisplay,
     baseline: Summary | None = None,
     begun: Callable[[], None] = lambda: None,
 ) -> tuple[int, Summary]:
-    with watch(scenario) as progress:
+    with display(scenario) as progress:
         return execute(scenario, store, progress, baseline, begun=begun, witness=ReplayRecorder())
 
 
@@ -144,57 +140,63 @@ def execute(
     known_as: Scenario | None = None,
     processes: Processes | None = None,
 ) -> tuple[int, Summary]:
-    """Run a scenario to its end; returns the id of the stored run and its summary. `series`
-    replaces its workload (see `world.build_simulation`). It is stored as a run of the scenario
-    `known_as`, if that is given. `processes` run beside the nodes.
+    """Run a scenario to its end, store it, and return the run's ID and summary.
 
-    `begun` is called when the scenario has proved to be sound, and the store has accepted the run.
-    With a `witness` the run can be watched later. Raises `PriomonError` if it cannot be built or
-    stored, and `InterruptedRunError`.
+    - `baseline`: the summary of a run to compute the saving against.
+    - `series`: values that replace the workload; see `plan_cluster`.
+    - `begun`: called once the simulation is built and the store has accepted the run.
+    - `witness`: records the run, so that it can be replayed.
+    - `known_as`: the scenario under whose name and hash the run is stored.
+    - `processes`: the user's SimPy processes.
+
+    Raises `InterruptedRunError` after Ctrl-C, and `PriomonError` if the run cannot be built or
+    stored.
     """
-    began = time.perf_counter()
-    # What the run before has left is young; looking at everything takes longer than a short run.
+    started = time.perf_counter()
+    # Free the previous run. Its objects are still young, and a full collection would take longer
+    # than a short run.
     gc.collect(1)
-    world = build_simulation(scenario, series, 0 if processes is None else processes.restarts)
+    restarts = 0 if processes is None else processes.restarts
+    simulation = build_simulation(scenario, series, restarts)
     if witness is not None:
-        witness.attach(world)
-    header = run_header(known_as or scenario, "sim", world.plan.notes)
+        witness.attach(simulation)
+    header = run_header(known_as or scenario, "sim", simulation.plan.notes)
     if processes is not None:
-        header = _with_processes(header, processes)
+        header = _mark_processes(header, processes)
+
     with store.begin(header) as writer:
         begun()
-        watch = probes.Prober(world, writer, lambda: progress(world.driver.now))
-        observer = watch.observer
+        prober = probes.Prober(simulation, writer, lambda: progress(simulation.driver.now))
         if processes is not None:
-            processes.start(world, watch)
+            processes.start(simulation, prober)
+        finish = partial(_finish, simulation, prober.observer, writer, started, baseline, witness)
         try:
-            run_to(world, world.scenario.duration)
+            run_to(simulation, scenario.duration)
         except KeyboardInterrupt:
-            _finish("interrupted", world, observer, writer, began, baseline, witness)
+            finish("interrupted")
             raise InterruptedRunError(
-                f"{scenario.name}: interrupted at {world.driver.now / 1e9:g} s of "
-                f"{scenario.duration / 1e9:g} s; "
-                f"what was computed is kept in {store.path} as run {writer.run}, "
-                "marked as interrupted"
+                f"{scenario.name}: interrupted at {simulation.driver.now / 1e9:g} s of "
+                f"{scenario.duration / 1e9:g} s; the partial results are in {store.path} "
+                f"as run {writer.run}, marked as interrupted"
             ) from None
-        return writer.run, _finish("complete", world, observer, writer, began, baseline, witness)
+        return writer.run, finish("complete")
 
 
 @gc_disabled()
 def record_replay(scenario: Scenario, progress: Progress) -> bytes:
-    """Run a scenario for its recording alone. Raises `PriomonError` if it cannot be built."""
-    witness = ReplayRecorder()
-    world = build_simulation(scenario)
-    witness.attach(world)
-    while world.driver.now < scenario.duration:
-        run_to(world, min(world.driver.now + scenario.measure.every, scenario.duration))
-        probes.dispatch_events(world)
-        progress(world.driver.now)
-    return witness.finish(layout(world.plan.graph, scenario.seed), code_version())
+    """Run a scenario without storing it, and return its replay. Raises `PriomonError`."""
+    recorder = ReplayRecorder()
+    simulation = build_simulation(scenario)
+    recorder.attach(simulation)
+    while simulation.driver.now < scenario.duration:
+        run_to(simulation, min(simulation.driver.now + scenario.measure.every, scenario.duration))
+        probes.dispatch_events(simulation)
+        progress(simulation.driver.now)
+    return recorder.finish(layout(simulation.plan.graph, scenario.seed), code_version())
 
 
 def run_header(scenario: Scenario, mode: Literal["sim", "live"], notes: Sequence[str]) -> RunHeader:
-    """What is stored of a run before it starts."""
+    """Return the metadata that is stored when a run starts."""
     return RunHeader(
         mode=mode,
         scenario=scenario.name,
@@ -209,9 +211,10 @@ def run_header(scenario: Scenario, mode: Literal["sim", "live"], notes: Sequence
     )
 
 
-def _with_processes(header: RunHeader, processes: Processes) -> RunHeader:
-    """Give a run with processes a hash of its own: they can do anything, so it must neither replace
-    nor stand for another run.
+def _mark_processes(header: RunHeader, processes: Processes) -> RunHeader:
+    """Give a run with SimPy processes a unique hash and a note.
+
+    Processes can do anything, so the run must never replace another run or be reused for one.
     """
     names = ", ".join(
         getattr(function, "__name__", type(function).__name__) for function in processes.functions
@@ -223,44 +226,43 @@ def _with_processes(header: RunHeader, processes: Processes) -> RunHeader:
     )
 
 
-def run_to(world: Simulation, horizon: int) -> None:
-    """Move time to `horizon` (ns)."""
+def run_to(simulation: Simulation, horizon: int) -> None:
+    """Advance the simulation to the time `horizon` (ns)."""
     with gc_disabled():
-        world.driver.clock.run_to(horizon)
+        simulation.driver.clock.run_to(horizon)
 
 
 def _finish(
-    status: Status,
-    world: Simulation,
+    simulation: Simulation,
     observer: Observer,
     writer: RunWriter,
-    began: float,
+    started: float,
     baseline: Summary | None,
-    witness: ReplayRecorder | None,
+    recorder: ReplayRecorder | None,
+    status: Status,
 ) -> Summary:
-    places = probes.write_ending(world, observer)
-    if witness is not None:
-        writer.keep(witness.finish(places, code_version()))
-    summary = probes.summarise_run(world, observer)
-    summary["saving_vs_baseline"] = (
-        None if baseline is None else compare_with_baseline(summary, baseline)
-    )
-    summary["wall_seconds"] = time.perf_counter() - began
+    """Store the final tables, the replay and the summary of a run, and return the summary."""
+    positions = probes.write_ending(simulation, observer)
+    if recorder is not None:
+        writer.keep(recorder.finish(positions, code_version()))
+    summary = probes.summarise_run(simulation, observer)
+    saving = None if baseline is None else compare_with_baseline(summary, baseline)
+    summary["saving_vs_baseline"] = saving
+    summary["wall_seconds"] = time.perf_counter() - started
     writer.finish(
         status,
         summary=summary,
-        **{name: summary[name] for name in ("wall_seconds", "virtual_seconds", "trace_hash")},
+        wall_seconds=summary["wall_seconds"],
+        virtual_seconds=summary["virtual_seconds"],
+        trace_hash=summary["trace_hash"],
     )
     return summary
 
 
 def check_baseline(scenario: Scenario, baseline: Scenario) -> None:
-    """Raises `SettingError` unless both scenarios put the same load on the same network, so that a
-    comparison means something.
-    """
+    """Raise `SettingError` unless both scenarios run the same workload on the same network."""
     for name in BASELINE_SETTINGS:
-        ours, theirs = getattr(scenario, name), getattr(baseline, name)
-        if ours != theirs:
+        if getattr(scenario, name) != getattr(baseline, name):
             raise SettingError(
                 f"--baseline {baseline.name}: its {name} differs from that of {scenario.name}; "
                 "a comparison needs the same nodes, duration, topology, network, workload, "
@@ -269,7 +271,7 @@ def check_baseline(scenario: Scenario, baseline: Scenario) -> None:
 
 
 def find_stored_run(scenario: Scenario, store: Store) -> tuple[int, Summary] | None:
-    """A complete run of this scenario and seed by this code, if the store has one."""
+    """Return the ID and summary of a complete run with the same scenario, seed and code."""
     wanted = (scenario.hash, scenario.seed, code_version(), "complete")
     for run in reversed(store.runs()):
         if (run.scenario_hash, run.seed, run.code_version, run.status) == wanted:
@@ -278,60 +280,51 @@ def find_stored_run(scenario: Scenario, store: Store) -> tuple[int, Summary] | N
 
 
 def write_scenario(scenario: Scenario, path: Path, about: Iterable[str] = ()) -> None:
-    """Write a scenario with all its settings, so that results say what they are results of.
-
-    Raises `OutputError`.
-    """
+    """Write a scenario as YAML with every setting spelled out. Raises `OutputError`."""
     write_settings(scenario.dump(path.parent), path, about)
 
 
-def _keep(scenario: Scenario, folder: Path) -> None:
-    """Write a scenario with copies of the files and modules that it names, so that whoever has the
-    results can repeat the run.
-    """
-    files: dict[Path, Path] = {}
+def _save_inputs(scenario: Scenario, folder: Path) -> None:
+    """Save a scenario with copies of its input files and modules, so that it can be run again."""
+    inputs = folder / INPUTS_FOLDER
+    copies: dict[Path, Path] = {}
 
-    def copy_of(file: Path) -> Path:
+    def plan_copy(file: Path) -> Path:
         with file.open("rb") as opened:
             digest = file_digest(opened, partial(blake2b, digest_size=4)).hexdigest()
-        return files.setdefault(file, folder / INPUTS_FOLDER / f"{digest}-{file.name}")
+        return copies.setdefault(file, inputs / f"{digest}-{file.name}")
 
-    settings = scenario.dump(folder, copy_of)
-    for name, chosen in scenario.classes.items():
-        # Others are installed.
-        if (
-            ":" in name
-            and (source := find_source_file(chosen)) is not None
-            and chosen.__module__ != "__main__"
-        ):
-            files[source] = (
-                folder / INPUTS_FOLDER / Path(*chosen.__module__.split(".")).with_suffix(".py")
-            )
-    for file, copy in files.items():
+    settings = scenario.dump(folder, plan_copy)
+    for name, plugin in scenario.classes.items():
+        # A name without a module belongs to an installed package, which need not be copied.
+        if ":" not in name or plugin.__module__ == "__main__":
+            continue
+        source = find_source_file(plugin)
+        if source is not None:
+            copies[source] = inputs / Path(*plugin.__module__.split(".")).with_suffix(".py")
+    for file, copy in copies.items():
         copy.parent.mkdir(parents=True, exist_ok=True)
-        draft = copy.with_name(f".{copy.name}.draft")
-        shutil.copyfile(file, draft)  # piece by piece: a recording may be larger than the memory
-        draft.replace(copy)
+        temporary = copy.with_name(f".{copy.name}.draft")
+        shutil.copyfile(file, temporary)  # in chunks, because a recording may not fit in memory
+        temporary.replace(copy)
     write_settings(settings, folder / "scenario.yaml")
 
 
 def write_settings(settings: dict[str, Any], path: Path, about: Iterable[str] = ()) -> None:
-    """Write settings as YAML, under comments. Raises `OutputError`."""
+    """Write settings as YAML, below the comment lines `about`. Raises `OutputError`."""
     comments = "".join(f"# {line}\n" for line in about)
-    replace_file(
-        path, (comments + yaml.safe_dump(settings, sort_keys=False, allow_unicode=True)).encode()
-    )
+    text = yaml.safe_dump(settings, sort_keys=False, allow_unicode=True)
+    replace_file(path, (comments + text).encode())
 
 
 def write_outputs(store: Store, runs: Sequence[int], folder: Path, command: Sequence[str]) -> Path:
-    """Draw the plots and the report of these runs, and the page that plays the last; returns the
-    report's path.
-    """
-    from priomon_results.plots.run import draw_all  # which the runs of a sweep do without
+    """Write the plots and report of these runs and the last one's replay. Return the report."""
+    # These are imported here, because the runs of a sweep do not need them.
+    from priomon_results.plots.run import draw_all
     from priomon_results.recording import write_run_player
     from priomon_results.report import write_report
 
-    # Half of the time; the verb `plot` draws both.
+    # Leaving out the PNG files halves the time. The `plot` command writes them.
     pictures = draw_all(store, runs, folder / "plots", png=False)
     report = folder / "report.html"
     film = write_run_player(store, runs[-1], folder / "play.html")
@@ -341,9 +334,7 @@ def write_outputs(store: Store, runs: Sequence[int], folder: Path, command: Sequ
 
 @cache
 def code_version() -> str:
-    """The version and eight digits of a hash of the source, so that two states of the code never
-    pass for one.
-    """
+    """Return the release number plus a hash of the source, which changes with every edit."""
     root = Path(__file__).parents[2]
     digest = blake2b(digest_size=4)
     for package in PACKAGES:
@@ -353,29 +344,28 @@ def code_version() -> str:
 
 
 @cache
-def _commit() -> str:
-    """The commit of a checkout, with "-dirty" if it was changed since; empty elsewhere."""
+def _git_commit() -> str:
+    """Return the checkout's commit, with "-dirty" if it has changes, or "" outside a checkout."""
     root = Path(__file__).parents[2]
+    if not (root / ".git").exists():
+        return ""
     command = ["git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*"]
     try:
-        return (
-            subprocess.run(
-                command, cwd=root, capture_output=True, text=True, timeout=5
-            ).stdout.strip()
-            if (root / ".git").exists()
-            else ""
-        )
+        result = subprocess.run(command, cwd=root, capture_output=True, text=True, timeout=5)
     except (OSError, subprocess.SubprocessError):
         return ""
+    return result.stdout.strip()
 
 
 def machine_info() -> dict[str, str]:
-    """The machine, the interpreter and the libraries that results may depend on."""
-    return {
+    """Describe the machine, the interpreter and the libraries that results may depend on."""
+    info = {
         "system": f"{platform.system()} {platform.release()} {platform.machine()}",
         "processors": str(os.cpu_count()),
         "python": platform.python_version(),
         "core": "compiled" if IS_COMPILED else "plain Python",
-        **({"commit": commit} if (commit := _commit()) else {}),
-        **{name: version(name) for name in LIBRARIES},
     }
+    commit = _git_commit()
+    if commit:
+        info["commit"] = commit
+    return info | {name: version(name) for name in LIBRARIES}

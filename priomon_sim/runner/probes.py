@@ -1,17 +1,18 @@
-"""Shows a running world to the observer: looks at fixed intervals, what arrives between them, and
-what is told at the end.
+"""Feeds a running simulation to the `Observer`, which measures it and stores the results.
 
-Probes keep out of step with rounds, because news are under way at the same moments of each second.
-In 30 s of quick.yaml, the lag p99 was 0 s with a probe a second, 0.22 s with twenty a second, and
-0.56 s with the default of 900 ms, whose few probes weigh more each. At random times, runs and their
-live twins could not be compared probe by probe.
+A probe is a snapshot of the whole cluster, taken at a fixed interval. That interval is deliberately
+out of step with the gossip rounds, because updates are in flight at the same moments of every
+round. In 30 s of quick.yaml, the p99 lag was 0 s with one probe per second, 0.22 s with twenty per
+second, and 0.56 s with the default interval of 900 ms, where each of the few probes has more
+weight. Random probe times would avoid this bias, but simulated and live runs could then not be
+compared probe by probe.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from dataclasses import replace
-from typing import Any
+from typing import Any, TypeVar
 
 import numpy as np
 import simpy
@@ -28,128 +29,141 @@ from priomon_sim.engine.traffic import DeliveryLog
 from priomon_sim.faults.actions import Action, PauseNode, ResumeNode, StartNode, StopNode
 from priomon_sim.network import topology
 from priomon_sim.runner.build import ClusterPlan, Simulation
+from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.scenario.document import Scenario
 
 MILLISECOND = 1_000_000  # ns
 
+ObserverT = TypeVar("ObserverT", bound=Observer)
+
+
+def create_observer(
+    observer_class: type[ObserverT],
+    scenario: Scenario,
+    plan: ClusterPlan,
+    dispatcher: EventDispatcher,
+    writer: RunWriter,
+) -> ObserverT:
+    """Create the observer of a run.
+
+    Simulated and live runs both use this, so they measure alike.
+    """
+    actions = plan.timeline.actions
+    first_fault = actions[0][0] if actions else None
+    windows = Windows(len(plan.metrics), scenario.measure.after, first_fault)
+    tracked = scenario.measure.spread_origins
+    return observer_class(
+        writer, plan.metrics, scenario.nodes, tracked, dispatcher.verdicts, windows
+    )
+
 
 class Prober:
-    """Shows a world to an `observer` while time moves. `progress` is called at each probe."""
+    """Schedules the probes of a simulation. `progress` is called after each one."""
 
-    def __init__(self, world: Simulation, writer: RunWriter, progress: Callable[[], None]) -> None:
-        driver, settings = world.driver, world.scenario.measure
-        actions = world.plan.timeline.actions
-        stretches = Windows(
-            len(world.plan.metrics), settings.after, actions[0][0] if actions else None
-        )
-        verdicts = world.dispatcher.verdicts
-        self.observer = Observer(
-            writer,
-            world.plan.metrics,
-            world.scenario.nodes,
-            settings.spread_origins,
-            verdicts,
-            stretches,
-        )
-        self._world = world
+    def __init__(
+        self, simulation: Simulation, writer: RunWriter, progress: Callable[[], None]
+    ) -> None:
+        scenario, plan, driver = simulation.scenario, simulation.plan, simulation.driver
+        self.observer = create_observer(Observer, scenario, plan, simulation.dispatcher, writer)
+        self._simulation = simulation
         self._writer = writer
         self._progress = progress
-        self._origins = np.array(self.observer.dissemination.origins)
-        self._tracks = [
-            driver.generations.slots[origin][0] for origin in self.observer.dissemination.origins
-        ]
-        self._held: NDArray[np.int32] = np.zeros(
-            (world.scenario.nodes, len(self._tracks)), np.int32
-        )
-        self._heard: list[NDArray[np.int64]] = []
-        self._log = DeliveryLog(self._tracks, self._held, self._hear)
-        self._follow(take_snapshot(world))
+
+        # Between probes, log every delivery of the origins whose updates the observer tracks.
+        origins = self.observer.dissemination.origins
+        self._origins = np.array(origins)
+        self._tracks = [driver.generations.slots[origin][0] for origin in origins]
+        self._versions: NDArray[np.int32] = np.zeros((scenario.nodes, len(origins)), np.int32)
+        self._arrivals: list[NDArray[np.int64]] = []
+        self._log = DeliveryLog(self._tracks, self._versions, self._buffer_arrivals)
         driver.delivery_logs.append(self._log)
-        for when, action in actions:
-            # After them, others are to hold an update.
+        self._track_updates()
+
+        # These actions change which nodes an update has to reach.
+        for when, action in plan.timeline.actions:
             if isinstance(action, StopNode | StartNode | PauseNode | ResumeNode):
-                driver.clock.call_at(when, lambda _: self._follow(take_snapshot(world)))
-        driver.clock.process(_repeat(world, settings.every, self._probe))
-        driver.clock.process(_repeat(world, world.plan.gossip.period, self._count))
+                driver.clock.call_at(when, self._on_membership_change)
+        driver.clock.process(_repeat(simulation, scenario.measure.every, self._probe))
+        driver.clock.process(_repeat(simulation, plan.gossip.period, self._record_bytes_sent))
         driver.clock.process(self._await_convergence())
 
     def note_fault(self, action: Action) -> None:
-        """Take account of an action that a process has just carried out."""
-        self.observer.windows.note_fault(self._world.driver.now)
+        """Inform the observer of an action that a SimPy process has just applied."""
+        self.observer.windows.note_fault(self._simulation.driver.now)
         if isinstance(action, StopNode | StartNode):
-            self._follow(take_snapshot(self._world))
+            self._track_updates()
+
+    def _on_membership_change(self, event: object) -> None:
+        self._track_updates()
 
     def _probe(self) -> None:
-        world, seen = self._world, take_snapshot(self._world)
-        self._follow(seen)
-        _tell(world, self.observer)
-        # It takes the trace in, which would else grow with every delivery.
-        world.driver.traffic.trace_hash()
-        self.observer.probe(
-            replace(seen, believed_alive=live_counts(world.driver)),
-            world.driver.true_values(),
-            _traffic(world),
-        )
-        self._writer.add("custom_sample", world.driver.measures.take_rows(world.driver.now))
+        simulation = self._simulation
+        driver = simulation.driver
+        snapshot = self._track_updates()
+        _flush_queries_and_events(simulation, self.observer)
+        snapshot = replace(snapshot, believed_alive=live_counts(driver))
+        self.observer.probe(snapshot, driver.true_values(), _total_traffic(simulation))
+        self._writer.add("custom_sample", driver.measures.take_rows(driver.now))
         self._progress()
 
-    def _count(self) -> None:
-        driver = self._world.driver
+    def _record_bytes_sent(self) -> None:
+        driver = self._simulation.driver
         self.observer.windows.record_bytes_sent(driver.now, sum(driver.traffic.bytes_sent))
 
-    def _hear(self, rows: NDArray[np.int64]) -> None:
-        self._heard.append(
-            np.column_stack((rows[:, :2], self._origins[rows[:, 4]], rows[:, 5], rows[:, 3]))
-        )
+    def _buffer_arrivals(self, rows: NDArray[np.int64]) -> None:
+        """Convert rows of the delivery log to the observer's format, and keep them."""
+        at, observer, _, version, track, previous = rows.T
+        origin = self._origins[track]
+        self._arrivals.append(np.column_stack((at, observer, origin, previous, version)))
 
-    def _follow(self, seen: ClusterSnapshot) -> None:
-        """Let the observer know which updates have arrived where since the last time."""
+    def _track_updates(self) -> ClusterSnapshot:
+        """Pass a snapshot and the deliveries since the last one to the observer, and return it."""
+        driver = self._simulation.driver
+        snapshot = take_snapshot(self._simulation)
         self._log.flush()
-        self.observer.track_updates(seen, np.concatenate(self._heard))
-        self._heard.clear()
-        # A new life has forgotten all.
-        self._held[:] = self._world.driver.versions[np.ix_(self._world.driver.slots, self._tracks)]
+        self.observer.track_updates(snapshot, np.concatenate(self._arrivals))
+        self._arrivals.clear()
+        # A restarted node has lost its versions, which the log cannot see.
+        self._versions[:] = driver.versions[np.ix_(driver.slots, self._tracks)]
+        return snapshot
 
     def _await_convergence(self) -> Generator[simpy.Event, Any, None]:
-        """Look often until all nodes know each other: every millisecond at first, and later at a
-        thousandth of the time.
+        """Poll until all nodes know each other, to within 1 ms or 0.1% of the elapsed time.
+
+        A snapshot is expensive, so this watches one node that had not converged, and takes the next
+        snapshot only when that node knows all others.
         """
-        driver, missing = self._world.driver, 0  # a node that one of the others lacked
+        driver = self._simulation.driver
+        unknown = 0  # a node that the watched node did not know at the last poll
         while self.observer.converged_at is None:
             yield driver.clock.timeout(max(MILLISECOND, driver.now // 1000))
-            unaware = driver.slots[self.observer.unconverged_node]
-            if driver.is_awake(missing) and not driver.versions[unaware, driver.slots[missing]]:
+            watched = driver.slots[self.observer.unconverged_node]
+            if driver.is_awake(unknown) and not driver.versions[watched, driver.slots[unknown]]:
                 continue
-            slots = np.array(driver.slots)
-            lacking = np.flatnonzero(driver.awake_mask() & (driver.versions[unaware, slots] == 0))
-            if len(lacking):
-                missing = int(lacking[-1])
+            versions = driver.versions[watched, np.array(driver.slots)]
+            still_unknown = np.flatnonzero(driver.awake_mask() & (versions == 0))
+            if len(still_unknown):
+                unknown = int(still_unknown[-1])
             else:
-                self._follow(take_snapshot(self._world))
+                self._track_updates()
 
 
-def write_ending(world: Simulation, observer: Observer) -> list[tuple[float, float]]:
-    """Let the observer store what is known only at the end; returns the nodes' places in pictures."""
-    _tell(world, observer)
-    places = topology.layout(world.plan.graph, world.scenario.seed)
+def write_ending(simulation: Simulation, observer: Observer) -> list[tuple[float, float]]:
+    """Store the tables that are complete only at the end of a run. Return the nodes' positions."""
+    _flush_queries_and_events(simulation, observer)
+    driver, graph = simulation.driver, simulation.plan.graph
+    positions = topology.layout(graph, simulation.scenario.seed)
     samples = [
         [(published, filtered) for published, filtered in node]
-        for node in world.driver.sample_counts().tolist()
+        for node in driver.sample_counts().tolist()
     ]
-    observer.write_final_tables(
-        world.driver.generations.names,
-        places,
-        world.plan.graph.edges(),
-        samples,
-        world.dispatcher.fault_rows(),
-    )
-    return places
+    faults = simulation.dispatcher.fault_rows()
+    observer.write_final_tables(driver.generations.names, positions, graph.edges(), samples, faults)
+    return positions
 
 
 def make_ending(scenario: Scenario, **counted: Any) -> RunFacts:
-    """What a summary of a run needs beside its observer: what was run, and what its driver
-    `counted`.
-    """
+    """Combine a scenario's settings with the totals of its run, as input for the summary."""
     return RunFacts(
         scenario=scenario.name,
         seed=scenario.seed,
@@ -166,113 +180,107 @@ def make_ending(scenario: Scenario, **counted: Any) -> RunFacts:
 
 
 def line_bandwidths(scenario: Scenario, plan: ClusterPlan) -> list[Bandwidth]:
-    """Return the speed of each node's line.
+    """Return each node's uplink and downlink bandwidth.
 
     In an underlay, bandwidths belong to the cables instead, and the list is empty.
     """
     if scenario.topology.role == "underlay":
         return []
-    nodes = range(scenario.nodes)
-    return [
-        Bandwidth(
-            plan.lines.get(node, plan.link).bandwidth, plan.lines.get(~node, plan.link).bandwidth
-        )
-        for node in nodes
-    ]
+    bandwidths = []
+    for node in range(scenario.nodes):
+        uplink = plan.lines.get(node, plan.link)
+        downlink = plan.lines.get(~node, plan.link)
+        bandwidths.append(Bandwidth(uplink.bandwidth, downlink.bandwidth))
+    return bandwidths
 
 
-def summarise_run(world: Simulation, observer: Observer) -> Summary:
-    """What a simulated run came to so far."""
-    driver = world.driver
-    counted = {
-        "lost": driver.links.lost,
-        "faults": len(world.dispatcher.fault_rows()),
-        "events": driver.clock.events,
-    }
-    budgets, spent, share = (
-        driver.traffic.budgets,
-        driver.traffic.budget_spent,
-        driver.traffic.budget_allowance,
-    )
-    counted["budget_used"] = [
-        100 * spent(i) / share(i, driver.now)
-        for i, budget in enumerate(budgets)
+def summarise_run(simulation: Simulation, observer: Observer) -> Summary:
+    """Return the summary of a simulation up to its current time."""
+    driver = simulation.driver
+    traffic = driver.traffic
+    budget_percentages = [
+        100 * traffic.budget_spent(node) / traffic.budget_allowance(node, driver.now)
+        for node, budget in enumerate(traffic.budgets)
         if budget and driver.now
     ]
-    counted["bandwidths"] = line_bandwidths(world.scenario, world.plan)
-    about = make_ending(
-        world.scenario,
+    facts = make_ending(
+        simulation.scenario,
         now=driver.now,
-        traffic=_traffic(world),
-        trace_hash=driver.traffic.trace_hash(),
-        **counted,
+        traffic=_total_traffic(simulation),
+        trace_hash=traffic.trace_hash(),
+        lost=driver.links.lost,
+        faults=len(simulation.dispatcher.fault_rows()),
+        events=driver.clock.events,
+        budget_used=budget_percentages,
+        bandwidths=line_bandwidths(simulation.scenario, simulation.plan),
     )
-    return summarise(observer, about) | {"custom_measures": driver.measures.summary()}
+    return summarise(observer, facts) | {"custom_measures": driver.measures.summary()}
 
 
-def _repeat(
-    world: Simulation, interval: int, act: Callable[[], None]
-) -> Generator[simpy.Event, Any, None]:
-    """Act after every interval, and at the end of the run."""
-    clock, end = world.driver.clock, world.scenario.duration
-    while world.driver.now < end:
-        yield clock.timeout(min(interval, end - world.driver.now))
-        act()
-
-
-def take_snapshot(world: Simulation) -> ClusterSnapshot:
-    """What all nodes know now."""
-    driver, ledger = world.driver, world.driver.publications
-    publications = Publications(
-        ledger.newest.copy(), ledger.times, ledger.last_change, ledger.levels
-    )
+def take_snapshot(simulation: Simulation) -> ClusterSnapshot:
+    """Return the versions that the latest generations of all nodes have of each other."""
+    driver = simulation.driver
+    log = driver.publications
+    publications = Publications(log.newest.copy(), log.times, log.last_change, log.levels)
+    awake = driver.awake_mask()
     if not driver.generations.has_restarts:
-        return ClusterSnapshot(driver.now, driver.versions, publications, driver.awake_mask())
+        return ClusterSnapshot(driver.now, driver.versions, publications, awake)
     slots = np.array(driver.slots)
-    return ClusterSnapshot(
-        driver.now,
-        driver.versions[np.ix_(slots, slots)],
-        publications.select(slots),
-        driver.awake_mask(),
-        slots,
-    )
+    versions = driver.versions[np.ix_(slots, slots)]
+    return ClusterSnapshot(driver.now, versions, publications.select(slots), awake, slots)
 
 
 def live_counts(driver: Driver) -> NDArray[np.int64] | None:
-    """How many nodes each node considers alive, including itself; None without failure detection."""
-    live = [
+    """Return how many nodes each node considers alive, including itself; None without detection."""
+    counts = [
         node.detection.membership.live_count for node in driver.nodes if node.detection is not None
     ]
-    return np.array(live) if live else None
+    return np.array(counts) if counts else None
 
 
-def _tell(world: Simulation, observer: Observer) -> None:
-    if world.queries is not None:
-        observer.record_queries(world.queries.take_finished())
-    dispatch_events(world)
+def dispatch_events(simulation: Simulation) -> None:
+    """Dispatch the faults and membership events up to the current time."""
+    driver = simulation.driver
+
+    def observers_of(slot: int) -> list[int]:
+        observers: list[int] = np.flatnonzero(driver.versions[:, slot]).tolist()
+        return observers
+
+    simulation.dispatcher.dispatch_until(driver.now, driver.take_membership_events(), observers_of)
 
 
-def dispatch_events(world: Simulation) -> None:
-    """Let the run's story go on up to now."""
-    driver = world.driver
-    world.dispatcher.dispatch_until(
-        driver.now,
-        driver.take_membership_events(),
-        lambda life: np.flatnonzero(driver.versions[:, life]).tolist(),
-    )
+def _flush_queries_and_events(simulation: Simulation, observer: Observer) -> None:
+    if simulation.queries is not None:
+        observer.record_queries(simulation.queries.take_finished())
+    dispatch_events(simulation)
 
 
-def _traffic(world: Simulation) -> Traffic:
-    driver = world.driver
+def _repeat(
+    simulation: Simulation, interval: int, callback: Callable[[], None]
+) -> Generator[simpy.Event, Any, None]:
+    """Call `callback` after every `interval` ns, and at the end of the run."""
+    driver = simulation.driver
+    end = simulation.scenario.duration
+    while driver.now < end:
+        yield driver.clock.timeout(min(interval, end - driver.now))
+        callback()
+
+
+def _total_traffic(simulation: Simulation) -> Traffic:
+    """Return the traffic and sample counts since the start of the run."""
+    driver = simulation.driver
     totals = driver.sample_counts().sum(axis=0).tolist()
     samples = {
         metric.name: (published, filtered)
-        for metric, (published, filtered) in zip(world.plan.metrics, totals, strict=True)
+        for metric, (published, filtered) in zip(simulation.plan.metrics, totals, strict=True)
     }
-    now, unsent = driver.now, driver.links.unsent_bytes
-    left = [sent - unsent(node, now) for node, sent in enumerate(driver.traffic.bytes_sent)]
+    # Count only the bytes that have left each node's uplink.
+    bytes_sent = [
+        sent - driver.links.unsent_bytes(node, driver.now)
+        for node, sent in enumerate(driver.traffic.bytes_sent)
+    ]
     return Traffic(
-        left,
+        bytes_sent,
         driver.traffic.datagrams_sent,
         driver.traffic.bytes_received,
         driver.traffic.messages_sent,

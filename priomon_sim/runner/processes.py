@@ -1,9 +1,10 @@
-"""Runs a user's SimPy processes inside a simulation. A process is a generator function of an
-environment and a `Cluster`:
+"""Runs a user's SimPy processes inside a simulation.
 
-def outage(env, cluster):
-    yield env.timeout(10)
-    cluster.crash("node3")
+A process is a generator function that takes an environment and a `Cluster`:
+
+    def outage(env, cluster):
+        yield env.timeout(10)
+        cluster.crash("node3")
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from bisect import insort
 from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 import simpy
@@ -36,22 +37,17 @@ from priomon_sim.faults.actions import (
 )
 from priomon_sim.faults.targets import match_nodes
 from priomon_sim.runner.build import Simulation, apply_action
+from priomon_sim.runner.probes import Prober
 from priomon_sim.scenario.errors import unknown_name_message
 from priomon_sim.scenario.graph_import import vertex_name
 from priomon_sim.scenario.network import Conditions
 
-if TYPE_CHECKING:
-    from priomon_sim.runner.probes import Prober
-
 Process = Callable[[simpy.Environment, "Cluster"], Generator[simpy.Event, Any, Any]]
-FIRST_CHANGE_ID = 1 << 40  # of link changes by processes: above those of a scenario's faults
+FIRST_CHANGE_ID = 1 << 40  # link changes by processes get IDs above those of the scenario's faults
 
 
 class SecondsEnvironment(simpy.Environment):
-    """The simulation's clock as SimPy users expect it, in seconds.
-
-    Its events go into the simulation's own queue.
-    """
+    """A SimPy environment that counts in seconds and uses the simulation's event queue."""
 
     def __init__(self, clock: Clock) -> None:
         super().__init__()
@@ -68,7 +64,7 @@ class SecondsEnvironment(simpy.Environment):
             self._clock.schedule(event, priority, round(delay * SECOND))
 
     def step(self) -> None:
-        """Refuse to run: the simulation moves the clock."""
+        """Raise `SettingError`, because only the simulation may advance the clock."""
         raise SettingError(
             "a process must not call env.run or env.step; yield env.timeout(seconds) instead"
         )
@@ -76,50 +72,47 @@ class SecondsEnvironment(simpy.Environment):
 
 @dataclass(frozen=True, slots=True)
 class Processes:
-    """The processes of a run.
+    """The SimPy processes of a run.
 
-    They may restart each node up to `restarts` times; the simulator reserves memory for that in
+    They may restart each node up to `restarts` times. The simulator reserves memory for that in
     advance.
     """
 
     functions: Sequence[Process]
     restarts: int = 1
 
-    def start(self, world: Simulation, watch: Prober) -> None:
-        """Start the processes in a world.
-
-        Raises `SettingError` for a function that is not a generator function.
-        """
-        env = SecondsEnvironment(world.driver.clock)
-        cluster = Cluster(world, watch, self.restarts)
+    def start(self, simulation: Simulation, prober: Prober) -> None:
+        """Start the processes. Raises `SettingError` if one is not a generator function."""
+        env = SecondsEnvironment(simulation.driver.clock)
+        cluster = Cluster(simulation, prober, self.restarts)
         for function in self.functions:
             generator: Any = function(env, cluster) if callable(function) else None
             if not isinstance(generator, Generator):
                 raise SettingError(
-                    f"processes: found {function!r}, expected a function of (env, "
-                    "cluster) that yields SimPy events"
+                    f"processes: found {function!r}, "
+                    "expected a function of (env, cluster) that yields SimPy events"
                 )
             env.process(generator)
 
 
 class Cluster:
-    """A process's handle on the cluster.
+    """A handle with which a process inspects the cluster and injects faults.
 
-    Give a node by its name, or as a vertex of the graph. Methods raise `SettingError`.
+    Specify a node by its name, or as a vertex of the graph. Invalid arguments raise `SettingError`.
     """
 
-    def __init__(self, world: Simulation, watch: Prober, restarts: int) -> None:
-        self._world = world
-        self._driver = world.driver
-        self._watch = watch
+    def __init__(self, simulation: Simulation, prober: Prober, restarts: int) -> None:
+        self._simulation = simulation
+        self._driver = simulation.driver
+        self._prober = prober
         self._restarts = restarts
-        self._names = world.driver.generations.names
+        self._names = simulation.driver.generations.names
         self._indexes = {name: index for index, name in enumerate(self._names)}
-        self._numbers = count(FIRST_CHANGE_ID)
-        # The original series of the nodes whose values were set.
-        self._workload: dict[int, Any] = {}
-        actions = world.plan.timeline.actions
-        self._struck_by_scenario = {
+        self._change_ids = count(FIRST_CHANGE_ID)
+        # Copies of the series that `set_value` has changed, by node.
+        self._original_series: dict[int, Any] = {}
+        actions = simulation.plan.timeline.actions
+        self._scenario_targets = {
             action.node for _, action in actions if isinstance(action, StopNode | PauseNode)
         }
 
@@ -137,13 +130,14 @@ class Cluster:
         return self._driver.measured(self._index(node))
 
     def view(self, observer: object, origin: object) -> dict[str, float]:
-        """Return the values that `observer` holds of the current generation of `origin`, by metric;
-        empty if it holds none.
+        """Return the values that `observer` has of `origin`, by metric.
+
+        The result is empty if `observer` has none from the current generation of `origin`.
         """
         driver = self._driver
         slot = driver.slots[self._index(origin)]
         version = int(driver.versions[driver.slots[self._index(observer)], slot])
-        metrics = self._world.plan.metrics
+        metrics = self._simulation.plan.metrics
         levels = driver.publications.changes(slot, 0, version)
         return {
             metrics[index].name: metrics[index].value(level)
@@ -153,15 +147,16 @@ class Cluster:
 
     def crash(self, node: object) -> None:
         """Stop a node without notice. This does nothing if it is already down."""
-        index = self._controlled(node)
+        index = self._controllable_index(node)
         if self._driver.running[index]:
             self._apply(StopNode(index))
 
     def restart(self, node: object) -> None:
         """Start a node again with an empty state, after crashing it if it is running."""
-        index = self._controlled(node)
+        index = self._controllable_index(node)
         slots = self._driver.generations.slots[index]
-        generation = slots.index(self._driver.slots[index]) + 2
+        current = slots.index(self._driver.slots[index]) + 1  # generations are numbered from 1
+        generation = current + 1
         if generation > len(slots):
             raise SettingError(
                 f"{self._names[index]} has used up its restarts; "
@@ -177,52 +172,44 @@ class Cluster:
 
         Return a function that heals the partition.
         """
-        inside = self._group(nodes)
-        outside = (
-            frozenset(range(len(self._names))) if peers is None else self._group(peers)
-        ) - inside
+        inside = self._indexes_of(nodes)
+        outside = self._indexes_of(self._names if peers is None else peers) - inside
         if not inside or not outside:
             raise SettingError("partition: expected nodes on both sides")
-        outward, inward = next(self._numbers), next(self._numbers)
+        outward, inward = next(self._change_ids), next(self._change_ids)
         self._apply(CutLinks(outward, inside, outside))
         self._apply(CutLinks(inward, outside, inside))
-        return self._undo(HealLinks(outward), HealLinks(inward))
+        return self._make_undo(HealLinks(outward), HealLinks(inward))
 
     def degrade(self, nodes: Sequence[object], **conditions: Any) -> Callable[[], None]:
-        """Give all links of `nodes` other conditions, as the fault `degrade` does.
+        """Change the conditions on all links of `nodes`, as a `degrade` fault does.
 
         Return a function that restores them.
         """
         try:
             model = Conditions.model_validate(conditions).model(
-                self._world.scenario.locate, names=self._names
+                self._simulation.scenario.locate, names=self._names
             )
         except ValidationError as error:
             problem = error.errors()[0]
             raise SettingError(
                 f"degrade: {problem['loc'][0]}: {problem['msg'].removeprefix('Value error, ')}"
             ) from None
-        number = next(self._numbers)
-        self._apply(DegradeLinks(number, self._group(nodes), model))
-        return self._undo(RestoreLinks(number))
+        number = next(self._change_ids)
+        self._apply(DegradeLinks(number, self._indexes_of(nodes), model))
+        return self._make_undo(RestoreLinks(number))
 
     def set_value(self, node: object, metric: str, value: float | None) -> None:
-        """Make a node measure `value` from its next sample on.
-
-        None returns the metric to the workload.
-        """
+        """Make a node measure `value` from its next sample on. None restores the workload."""
         index = self._index(node)
-        metrics = [known.name for known in self._world.plan.metrics]
+        metrics = [known.name for known in self._simulation.plan.metrics]
         if metric not in metrics:
             raise SettingError(unknown_name_message("metric", metric, metrics))
-        series, column, first = (
-            self._driver.series[index],
-            metrics.index(metric),
-            self._driver.samples[index],
-        )
-        if index not in self._workload:
-            self._workload[index] = series.copy()
-        series[first:, column] = self._workload[index][first:, column] if value is None else value
+        series = self._driver.series[index]
+        if index not in self._original_series:
+            self._original_series[index] = series.copy()
+        future = (slice(self._driver.samples[index], None), metrics.index(metric))
+        series[future] = self._original_series[index][future] if value is None else value
 
     def count_event(self, name: str, amount: float = 1, unit: str = "") -> None:
         """Add to a custom counter, as `Protocol.count_event` does."""
@@ -238,14 +225,14 @@ class Cluster:
             return self._indexes[name]
         return match_nodes(name, self._names)[0]
 
-    def _group(self, nodes: Sequence[object]) -> frozenset[int]:
+    def _indexes_of(self, nodes: Sequence[object]) -> frozenset[int]:
         if isinstance(nodes, str | int | np.integer):
             return frozenset([self._index(nodes)])
         return frozenset(map(self._index, nodes))
 
-    def _controlled(self, node: object) -> int:
+    def _controllable_index(self, node: object) -> int:
         index = self._index(node)
-        if index in self._struck_by_scenario:
+        if index in self._scenario_targets:
             raise SettingError(
                 f"the scenario's faults stop or pause {self._names[index]}, "
                 "so a process cannot crash or restart it"
@@ -253,15 +240,16 @@ class Cluster:
         return index
 
     def _apply(self, action: Action) -> None:
-        """Carry out an action now, and put it in the timeline, which the fault table and the player
-        are made from.
-        """
+        """Apply an action now, and add it to the timeline for the fault table and the replay."""
         now = self._driver.now
-        insort(self._world.plan.timeline.actions, (now, action), key=lambda planned: planned[0])
+        insort(
+            self._simulation.plan.timeline.actions, (now, action), key=lambda planned: planned[0]
+        )
         apply_action(self._driver, action)
-        self._watch.note_fault(action)
+        self._prober.note_fault(action)
 
-    def _undo(self, *actions: Action) -> Callable[[], None]:
+    def _make_undo(self, *actions: Action) -> Callable[[], None]:
+        """Return a function that applies the actions on its first call, and then does nothing."""
         pending = list(actions)
 
         def undo() -> None:

@@ -1,8 +1,4 @@
-"""Watches a simulated run for a recorder: which message taught a node what, and what all nodes know
-as time goes by.
-
-It changes nothing.
-"""
+"""Records a simulated run for the replay page, without affecting the run."""
 
 from __future__ import annotations
 
@@ -13,92 +9,73 @@ import numpy as np
 import simpy
 
 from priomon_results.recording import Recorder, select_tracked_slots, snapshot_interval
+from priomon_sim.engine.generations import Generations
 from priomon_sim.engine.publications import PublicationLog
 from priomon_sim.engine.traffic import DeliveryLog
-from priomon_sim.faults.actions import (
-    CutLinks,
-    DegradeLinks,
-    HealLinks,
-    PauseNode,
-    RestoreLinks,
-    ResumeNode,
-    SkewClock,
-    StartNode,
-    StopNode,
-    TimedAction,
-)
+from priomon_sim.faults.actions import CutLinks, DegradeLinks, SkewClock, TimedAction
+from priomon_sim.faults.intervals import fault_intervals
 from priomon_sim.runner import probes
-from priomon_sim.runner.build import Simulation
+from priomon_sim.runner.build import ClusterPlan, Simulation
+from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.scenario.document import Scenario
 
 
-class ReplayRecorder:
-    """The witness of a run, which begins to record when `attach` is called."""
+def create_recorder(
+    plan: ClusterPlan, generations: Generations, dispatcher: EventDispatcher
+) -> Recorder:
+    """Create the recorder of a simulated or live run, and subscribe it to the verdicts."""
+    recorder = Recorder(plan.metrics, generations.node, select_tracked_slots(generations.slots))
+    dispatcher.recorder = recorder
+    return recorder
 
-    def attach(self, world: Simulation) -> None:
-        """Record a world from its start on."""
-        self._world, driver = world, world.driver
-        self.recorder = Recorder(
-            world.plan.metrics,
-            driver.generations.node,
-            select_tracked_slots(driver.generations.slots),
-        )
-        world.dispatcher.recorder = self.recorder
+
+class ReplayRecorder:
+    """Feeds a simulation's deliveries and periodic snapshots to a `Recorder`."""
+
+    def attach(self, simulation: Simulation) -> None:
+        """Start recording. Call this before the simulation runs."""
+        scenario, plan, driver = simulation.scenario, simulation.plan, simulation.driver
+        recorder = create_recorder(plan, driver.generations, simulation.dispatcher)
+        self.recorder = recorder
+        self._simulation = simulation
         self._log = DeliveryLog(
-            self.recorder.tracks.tolist(), self.recorder.versions, self.recorder.record_arrivals
+            recorder.tracks.tolist(), recorder.versions, recorder.record_arrivals
         )
         driver.delivery_logs.append(self._log)
-        driver.clock.process(
-            self._look_again(
-                snapshot_interval(
-                    world.scenario.duration, world.scenario.nodes, len(world.plan.metrics)
-                )
-            )
-        )
+        interval = snapshot_interval(scenario.duration, scenario.nodes, len(plan.metrics))
+        driver.clock.process(self._take_snapshots(interval))
 
-    def _look_again(self, every: int) -> Generator[simpy.Event, Any, None]:
-        driver = self._world.driver
+    def _take_snapshots(self, interval: int) -> Generator[simpy.Event, Any, None]:
+        driver = self._simulation.driver
         while True:
             self._log.flush()
-            held = driver.versions[np.ix_(np.array(driver.slots), self.recorder.tracks)]
-            # What no message explains: knowledge of the start, or a new life without any.
-            self.recorder.record_versions(driver.now, held)
-            self.recorder.record_snapshot(probes.take_snapshot(self._world), driver.true_values())
-            yield driver.clock.timeout(every)
+            # Pick up the changes that no message caused: a warm start, or a restart.
+            versions = driver.versions[np.ix_(np.array(driver.slots), self.recorder.tracks)]
+            self.recorder.record_versions(driver.now, versions)
+            snapshot = probes.take_snapshot(self._simulation)
+            self.recorder.record_snapshot(snapshot, driver.true_values())
+            yield driver.clock.timeout(interval)
 
-    def finish(self, places: Sequence[tuple[float, float]], code: str) -> bytes:
-        """The recording so far, as bytes.
-
-        `places` are those of the nodes in a picture, `code` is the version that ran.
-        """
-        world = self._world
+    def finish(self, positions: Sequence[tuple[float, float]], code: str) -> bytes:
+        """Return the recording so far. `positions` is the layout, and `code` the code version."""
+        simulation = self._simulation
+        scenario, plan, driver = simulation.scenario, simulation.plan, simulation.driver
         self._log.flush()
-        about = replay_header(
-            world.scenario,
-            "sim",
-            world.driver.generations.names,
-            world.plan.timeline.actions,
-            world.driver.now,
-            code,
-        )
-        about["cost"] = (
-            sum(world.driver.traffic.bytes_sent)
-            / world.scenario.nodes
-            / max(1, world.driver.now)
-            * 1e9
-        )
-        return self.recorder.finish(
-            about,
-            publications_of(world.driver.publications, self.recorder.tracks),
-            places,
-            list(world.plan.graph.edges()),
-        )
+        names = driver.generations.names
+        header = replay_header(scenario, "sim", names, plan.timeline.actions, driver.now, code)
+        bytes_per_node = sum(driver.traffic.bytes_sent) / scenario.nodes
+        header["cost"] = bytes_per_node / max(1, driver.now) * 1e9
+        publications = publications_of(driver.publications, self.recorder.tracks)
+        return self.recorder.finish(header, publications, positions, list(plan.graph.edges()))
 
 
-def publications_of(ledger: PublicationLog, slots: Iterable[int]) -> list[tuple[Any, Any]]:
-    """The times and levels of all publications of some lives, as `Recorder.finish` takes them."""
-    ends = [(slot, int(ledger.newest[slot]) + 1) for slot in slots]
-    return [(ledger.times[slot, 1:end], ledger.levels[slot, 1:end]) for slot, end in ends]
+def publications_of(log: PublicationLog, slots: Iterable[int]) -> list[tuple[Any, Any]]:
+    """Return the (times, levels) of all publications of each slot, for `Recorder.finish`."""
+    publications = []
+    for slot in slots:
+        end = int(log.newest[slot]) + 1
+        publications.append((log.times[slot, 1:end], log.levels[slot, 1:end]))
+    return publications
 
 
 def replay_header(
@@ -109,90 +86,60 @@ def replay_header(
     now: int,
     code: str,
 ) -> dict[str, Any]:
-    """What a recording of `now` ns says of its run."""
+    """Return the metadata of a replay that ends at the time `now` (ns)."""
     return {
-        **{
-            "name": scenario.name,
-            "description": scenario.description,
-            "nodes": scenario.nodes,
-            "seed": scenario.seed,
-        },
-        **{
-            "strategy": scenario.gossip.strategy,
-            "period": scenario.gossip.period / 1e9,
-            "start": scenario.start,
-            "mode": mode,
-        },
-        **{
-            "detects": scenario.detection.detector != "none",
-            "code": code,
-            "duration": now,
-            "names": list(names),
-        },
+        "name": scenario.name,
+        "description": scenario.description,
+        "nodes": scenario.nodes,
+        "seed": scenario.seed,
+        "strategy": scenario.gossip.strategy,
+        "period": scenario.gossip.period / 1e9,
+        "start": scenario.start,
+        "mode": mode,
+        "detects": scenario.detection.detector != "none",
+        "code": code,
+        "duration": now,
+        "names": list(names),
         "faults": replay_faults(actions, now, len(names)),
     }
 
 
 def replay_faults(actions: Sequence[TimedAction], now: int, count: int) -> list[dict[str, Any]]:
-    """What goes wrong up to `now` (ns) in a run of `count` nodes: {kind, from, until, nodes} each,
-    in seconds.
+    """Return the faults up to the time `now` (ns) in the replay's format, for `count` nodes.
 
-    `until` is None for what does not end. Of a partition, `nodes` are the smaller side, and both
-    directions are one trouble. They are `apart` if nothing passes between them and all others, so
-    that no news finds another way.
+    Each has `kind`, `from` and `until` (s, or None if it has not ended), and `nodes`. Both
+    directions of a partition form one fault, whose `nodes` are the smaller side. Its `apart` is
+    true if that side is cut off from all other nodes in both directions.
     """
-    found: list[dict[str, Any]] = []
-    open_: dict[tuple[str, int], dict[str, Any]] = {}
-
-    def begin(
-        key: tuple[str, int], when: int, kind: str, nodes: Sequence[int], **more: Any
-    ) -> None:
-        open_[key] = {"kind": kind, "from": when / 1e9, "until": None, "nodes": [*nodes], **more}
-        found.append(open_[key])
-
-    def end(key: tuple[str, int], when: int) -> None:
-        if key in open_:
-            open_.pop(key)["until"] = when / 1e9
-
-    for when, action in actions:
-        if when > now:
-            break
-        match action:
-            case StopNode(node, announced):
-                end(("still", node), when)
-                begin(("down", node), when, "leave" if announced else "crash", [node])
-            case StartNode(node):
-                end(("down", node), when)
-            case PauseNode(node, kind):
-                begin(("still", node), when, kind, [node])
-            case ResumeNode(node):
-                end(("still", node), when)
-            case CutLinks(number, sources, targets):
-                inside = sorted(
-                    sources
-                    if (len(sources), min(sources)) < (len(targets), min(targets))
-                    else targets
-                )
-                other = next(
-                    (
-                        one
-                        for one in found
-                        if one["from"] == when / 1e9
-                        and one.get("apart") is False
-                        and one["nodes"] == inside
-                    ),
-                    None,
-                )
-                if other is None:
-                    begin(("cut", number), when, "partition", inside, apart=False)
+    faults: list[dict[str, Any]] = []
+    for interval in fault_intervals(timed for timed in actions if timed[0] <= now):
+        fault = {"kind": interval.kind, "from": interval.start, "until": interval.end}
+        match interval.action:
+            case CutLinks(_, sources, targets):
+                smaller = min(sorted(targets), sorted(sources), key=_size_and_first_node)
+                reverse = _find_open_partition(faults, interval.start, smaller)
+                if reverse is None:
+                    faults.append({**fault, "nodes": smaller, "apart": False})
                 else:
-                    other["apart"] = len(sources) + len(targets) == count
-            case HealLinks(number):
-                end(("cut", number), when)
-            case DegradeLinks(number, nodes):
-                begin(("change", number), when, "degrade", sorted(nodes))
-            case RestoreLinks(number):
-                end(("change", number), when)
-            case SkewClock(node):
-                begin(("skew", node), when, "skew", [node])
-    return found
+                    reverse["apart"] = len(sources) + len(targets) == count
+            case DegradeLinks(_, nodes):
+                faults.append({**fault, "nodes": sorted(nodes)})
+            case SkewClock(node):  # a clock stays skewed when its rate changes again
+                faults.append({**fault, "until": None, "nodes": [node]})
+            case action:
+                faults.append({**fault, "nodes": [action.node]})
+    return faults
+
+
+def _find_open_partition(
+    faults: Iterable[dict[str, Any]], start: float, nodes: list[int]
+) -> dict[str, Any] | None:
+    """Return a partition with this start and side that some traffic still gets through."""
+    for fault in faults:
+        if fault.get("apart") is False and fault["from"] == start and fault["nodes"] == nodes:
+            return fault
+    return None
+
+
+def _size_and_first_node(side: list[int]) -> tuple[int, int]:
+    return len(side), side[0]

@@ -1,9 +1,7 @@
-"""From the faults of a scenario to a timeline of single actions, the same for the simulator and for
-real agents.
+"""Expands a scenario's faults into a timeline of actions, for the simulator and for real agents.
 
-Who is struck, and when a random fault happens, depends on the seed and on earlier faults, never on
-what the protocol does. So the whole timeline is known before the run, and with it every generation
-that a node will ever have.
+Random targets and times depend on the seed and on earlier faults, but never on what the protocol
+does. The whole timeline is therefore known before the run, including every restart of every node.
 """
 
 from __future__ import annotations
@@ -48,26 +46,23 @@ from priomon_sim.scenario.network import Conditions
 from priomon_sim.scenario.units import DURATION
 
 NOT_PAUSED = -1
-MAX_STEPS = 1_000_000  # that the faults of one run may schedule
+MAX_STEPS = 1_000_000  # the most actions that the faults of one run may have pending
 
 
 class TimelineError(SettingError):
-    """Faults that cannot strike: `findings` says by their numbers, from 0 on, what is wrong with
-    them.
-    """
+    """Some faults are impossible. `findings` maps each one's index to the reason."""
 
     def __init__(self, findings: Mapping[int, str]) -> None:
         self.findings = findings
-        super().__init__(
-            "; ".join(
-                f"faults[{number}]: {message}" for number, message in sorted(findings.items())
-            )
-        )
+        messages = [f"faults[{index}]: {reason}" for index, reason in sorted(findings.items())]
+        super().__init__("; ".join(messages))
 
 
 class Timeline:
-    """All `actions` of a run in their order, as (when in ns, action), and how many `generations`
-    each node has in it.
+    """The schedule of a run's faults.
+
+    `actions` has (time in ns, action) pairs in time order. `generations[i]` is the number of times
+    that node i starts.
     """
 
     def __init__(
@@ -78,51 +73,55 @@ class Timeline:
         duration: int,
         model: Callable[[Conditions], LinkModel],
     ) -> None:
-        """Raises `TimelineError` for faults that cannot strike."""
+        """Expand the faults. Raises `TimelineError` if any of them is impossible."""
         self.actions: list[TimedAction] = []
         self.generations = [1] * len(names)
         self._names = names
         self._running = [True] * len(names)
-        self._frozen_until = [NOT_PAUSED] * len(names)
+        self._paused_until = [NOT_PAUSED] * len(names)
         self._model = model
         self._duration = duration
-        self._due: list[tuple[int, int, int, Callable[[int], None]]] = []
+        self._pending: list[tuple[int, int, int, Callable[[int], None]]] = []
         self._numbers = count(1)
-        self._fault = 0  # which fault acts
+        self._fault_index = 0  # of the fault that is being expanded
         findings: dict[int, str] = {}
-        for self._fault, fault in enumerate(faults):
+        for index, fault in enumerate(faults):
+            self._fault_index = index
             if fault.at >= duration:
-                findings[self._fault] = (
-                    f"found at: {DURATION.format(fault.at)}, expected before the end, "
+                findings[index] = (
+                    f"starts at {DURATION.format(fault.at)}, but the run ends at "
                     f"{DURATION.format(duration)}"
                 )
-            self._at(fault.at, partial(self._begin, fault, Random(f"{seed} fault {self._fault}")))
-        while self._due:
-            now, _, self._fault, act = heappop(self._due)
+            self._schedule(fault.at, partial(self._expand, fault, Random(f"{seed} fault {index}")))
+        while self._pending:
+            now, _, self._fault_index, step = heappop(self._pending)
             try:
-                act(now)
+                step(now)
             except SettingError as error:
-                findings.setdefault(self._fault, str(error))
+                findings.setdefault(self._fault_index, str(error))
         if findings:
             raise TimelineError(findings)
 
-    def _at(self, when: int, act: Callable[[int], None]) -> None:
-        if len(self._due) > MAX_STEPS:
-            self._due.clear()
+    def _schedule(self, when: int, step: Callable[[int], None]) -> None:
+        """Call `step(when)` in time order, unless `when` is past the end of the run."""
+        if len(self._pending) > MAX_STEPS:
+            self._pending.clear()
             raise SettingError(
-                f"found faults that strike more than {MAX_STEPS:,} times; "
+                f"the faults would occur more than {MAX_STEPS:,} times; "
                 "lower their rate or shorten the run"
             )
         if when < self._duration:
-            heappush(self._due, (when, next(self._numbers), self._fault, act))
+            heappush(self._pending, (when, next(self._numbers), self._fault_index, step))
 
-    def _do(self, action: Action, now: int) -> None:
+    def _emit(self, action: Action, now: int) -> None:
         self.actions.append((now, action))
 
-    def _begin(self, fault: Fault, random: Random, now: int) -> None:
-        end = now + fault.lasts if isinstance(fault, TimedFault) and fault.lasts else self._duration
+    def _expand(self, fault: Fault, random: Random, now: int) -> None:
+        end = self._duration
+        if isinstance(fault, TimedFault) and fault.lasts:
+            end = now + fault.lasts
         if isinstance(fault, Churn):
-            self._churn(fault, random, now, min(end, self._duration))
+            self._expand_churn(fault, random, now, min(end, self._duration))
             return
         nodes = self._choose(fault.nodes, random)
         match fault:
@@ -130,93 +129,107 @@ class Timeline:
                 for node in nodes:
                     self._stop(node, isinstance(fault, Leave), now)
                     if fault.back_after is not None:
-                        self._at(now + fault.back_after, partial(self._start, node))
+                        self._schedule(now + fault.back_after, partial(self._start, node))
             case Restart():
                 for node in nodes:
                     self._start(node, now)
             case Pause():
                 for node in nodes:
-                    self._freeze(node, end, "pause", now)
+                    self._pause(node, end, "pause", now)
             case Starve():
                 for node in nodes:
-                    for begin, until in _spells(now, end, fault.running, fault.blocked, random):
-                        self._at(begin, partial(self._freeze, node, until, "starve"))
+                    for begin, until in _starved_intervals(
+                        now, end, fault.running, fault.blocked, random
+                    ):
+                        self._schedule(begin, partial(self._pause, node, until, "starve"))
             case Partition():
                 inside = frozenset(nodes)
-                others = frozenset(self._choose(fault.peers, random)) - inside
-                if not inside or not others:
-                    raise SettingError(
-                        "found a partition with nobody on one side, expected nodes on both"
-                    )
-                for sources, targets, spared in ((inside, others, "in"), (others, inside, "out")):
-                    if fault.direction != spared:
-                        number = next(self._numbers)
-                        self._do(CutLinks(number, sources, targets), now)
-                        self._at(end, partial(self._do, HealLinks(number)))
+                outside = frozenset(self._choose(fault.peers, random)) - inside
+                if not inside or not outside:
+                    raise SettingError("a partition needs at least one node on each side")
+                if fault.direction != "in":
+                    self._cut(inside, outside, now, end)
+                if fault.direction != "out":
+                    self._cut(outside, inside, now, end)
             case Degrade():
                 number = next(self._numbers)
-                self._do(DegradeLinks(number, frozenset(nodes), self._model(fault.conditions)), now)
-                self._at(end, partial(self._do, RestoreLinks(number)))
+                self._emit(
+                    DegradeLinks(number, frozenset(nodes), self._model(fault.conditions)), now
+                )
+                self._schedule(end, partial(self._emit, RestoreLinks(number)))
             case Skew():
                 for node in nodes:
-                    self._do(SkewClock(node, fault.rate), now)
+                    self._emit(SkewClock(node, fault.rate), now)
 
     def _choose(self, targets: str | int, random: Random) -> list[int]:
         return parse_targets(str(targets)).choose(self._names, self._running, random)
 
+    def _cut(self, sources: frozenset[int], targets: frozenset[int], now: int, end: int) -> None:
+        number = next(self._numbers)
+        self._emit(CutLinks(number, sources, targets), now)
+        self._schedule(end, partial(self._emit, HealLinks(number)))
+
     def _stop(self, node: int, announced: bool, now: int) -> None:
         if self._running[node]:
             self._running[node] = False
-            self._do(StopNode(node, announced), now)
+            self._emit(StopNode(node, announced), now)
 
     def _start(self, node: int, now: int) -> None:
         if not self._running[node]:
             self._running[node] = True
-            self._frozen_until[node] = NOT_PAUSED
+            self._paused_until[node] = NOT_PAUSED
             self.generations[node] += 1
-            self._do(StartNode(node, self.generations[node]), now)
+            self._emit(StartNode(node, self.generations[node]), now)
 
-    def _freeze(self, node: int, until: int, kind: Literal["pause", "starve"], now: int) -> None:
-        """Freeze a node that runs, or keep it frozen for longer."""
+    def _pause(self, node: int, until: int, kind: Literal["pause", "starve"], now: int) -> None:
+        """Pause a running node, or extend its current pause."""
         if self._running[node]:
-            if self._frozen_until[node] == NOT_PAUSED:
-                self._do(PauseNode(node, kind), now)
-            self._frozen_until[node] = max(self._frozen_until[node], until)
-            self._at(until, partial(self._thaw, node, self.generations[node]))
+            if self._paused_until[node] == NOT_PAUSED:
+                self._emit(PauseNode(node, kind), now)
+            self._paused_until[node] = max(self._paused_until[node], until)
+            self._schedule(until, partial(self._resume, node, self.generations[node]))
 
-    def _thaw(self, node: int, generation: int, now: int) -> None:
+    def _resume(self, node: int, generation: int, now: int) -> None:
+        """Resume a node, unless it has stopped or its pause was extended in the meantime."""
         if (
             self._running[node]
             and self.generations[node] == generation
-            and self._frozen_until[node] == now
+            and self._paused_until[node] == now
         ):
-            self._frozen_until[node] = NOT_PAUSED
-            self._do(ResumeNode(node), now)
+            self._paused_until[node] = NOT_PAUSED
+            self._emit(ResumeNode(node), now)
 
-    def _churn(self, fault: Churn, random: Random, now: int, end: int) -> None:
+    def _expand_churn(self, fault: Churn, random: Random, now: int, end: int) -> None:
+        """Stop random nodes as a Poisson process, and restart each after a random downtime."""
         parse_targets(str(fault.nodes)).check(self._names)
-        mean = 60e9 / fault.per_minute
+        mean_interval = 60e9 / fault.per_minute
 
-        def strike(then: int) -> None:
-            if there := [node for node in self._choose(fault.nodes, random) if self._running[node]]:
-                node = random.choice(there)
-                self._stop(node, random.random() < fault.leave, then)
-                self._at(
-                    then + round(random.expovariate(1 / fault.down)), partial(self._start, node)
-                )
+        def stop_random_node(when: int) -> None:
+            running = [node for node in self._choose(fault.nodes, random) if self._running[node]]
+            if running:
+                node = random.choice(running)
+                self._stop(node, random.random() < fault.leave, when)
+                downtime = _exponential(fault.down, random)
+                self._schedule(when + downtime, partial(self._start, node))
 
-        while (now := now + round(random.expovariate(1 / mean))) < end:
-            self._at(now, strike)
+        now += _exponential(mean_interval, random)
+        while now < end:
+            self._schedule(now, stop_random_node)
+            now += _exponential(mean_interval, random)
 
 
-def _spells(
+def _starved_intervals(
     now: int, end: int, running: int, blocked: int, random: Random
 ) -> Iterator[tuple[int, int]]:
-    """(Begin, end) of the times in which a starved node stands still."""
+    """Yield the (start, end) of each pause of a starved node. `running` and `blocked` are means."""
     while True:
-        now += round(random.expovariate(1 / running))
-        until = min(now + round(random.expovariate(1 / blocked)), end)
+        now += _exponential(running, random)
+        until = min(now + _exponential(blocked, random), end)
         if now >= end:
             return
         yield now, until
         now = until
+
+
+def _exponential(mean: float, random: Random) -> int:
+    return round(random.expovariate(1 / mean))

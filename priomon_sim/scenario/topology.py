@@ -15,8 +15,8 @@ import numpy as np
 from pydantic import Field, field_validator
 
 from priomon_core.errors import SettingError
-from priomon_sim.engine.generations import node_identities
 from priomon_sim.faults.targets import numbered_names
+from priomon_sim.network.identities import node_identities
 from priomon_sim.network.topology import (
     MAX_CIRCLE_NODES,
     Graph,

@@ -1,4 +1,4 @@
-"""Strategies, detectors and filters that exist to compare with.
+"""Alternative strategies, failure detectors and filters, kept as baselines for comparison.
 
-Agents can run them too, but for `demon`.
+Real agents can run all of them except `demon`.
 """

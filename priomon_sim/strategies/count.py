@@ -1,8 +1,8 @@
-"""Considers a node dead after some exchanges with it have failed in a row, as the prototype meant
-to.
+"""The `count` failure detector, which is the rule that the prototype was designed to use.
 
-There is no suspicion and nobody else is asked. With N nodes a node meets the same partner once in N
-rounds, so three failures take three passes; the first of all nodes to get there tells the others.
+There is no suspicion phase and no indirect probing. In a cluster of N nodes, a node contacts the
+same peer once in N rounds, so three failures take three full passes. The first node to reach the
+limit informs all others.
 """
 
 from __future__ import annotations
@@ -10,49 +10,49 @@ from __future__ import annotations
 from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.swim import Means
 
-MAX_TRACKED_NODES = 4096  # nodes whose failures are counted
+MAX_TRACKED_NODES = 4096  # beyond this, the oldest failure counts are dropped
 
 
 class Count:
-    """See the top of this file."""
+    """A detector that declares a node dead after `failures` consecutive failed exchanges."""
 
-    __slots__ = ("_failed", "_means", "_most", "_open", "_patience", "deadline")
+    __slots__ = ("_deadlines", "_failures", "_max_failures", "_means", "_timeout", "deadline")
     probes = True
 
     def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
         self._means = means
-        self._patience = max(period, 2 * settings.probe_timeout)
-        self._most = settings.failures
-        self._open: dict[int, int] = {}  # key -> when the exchange counts as failed, in this order
-        self._failed: dict[int, int] = {}
+        self._timeout = max(period, 2 * settings.probe_timeout)
+        self._max_failures = settings.failures
+        self._deadlines: dict[int, int] = {}  # by key: when its pending exchange times out
+        self._failures: dict[int, int] = {}  # by key: its consecutive failures
         self.deadline = NEVER
 
     def contacted(self, key: int, now: int) -> None:
-        """See `Detector.contacted`."""
-        self._open.setdefault(key, now + self._patience)
-        self.deadline = min(self.deadline, now + self._patience)
+        """Start the timeout of an exchange with a node."""
+        self._deadlines.setdefault(key, now + self._timeout)
+        self.deadline = min(self.deadline, now + self._timeout)
 
     def heard(self, key: int, now: int) -> None:
-        """See `Detector.heard`."""
-        self._open.pop(key, None)
-        self._failed.pop(key, None)
+        """Reset the timeout and the failure count of a node that has answered."""
+        self._deadlines.pop(key, None)
+        self._failures.pop(key, None)
 
     def wake(self, now: int) -> None:
-        """See `Detector.wake`."""
+        """Count the exchanges that have timed out, and declare nodes dead at the limit."""
         if now < self.deadline:
             return
-        for key in [key for key, end in self._open.items() if end <= now]:
-            del self._open[key]
-            failures = self._failed.pop(key, 0) + 1
-            if failures >= self._most:
+        for key in [key for key, deadline in self._deadlines.items() if deadline <= now]:
+            del self._deadlines[key]
+            failures = self._failures.pop(key, 0) + 1
+            if failures >= self._max_failures:
                 self._means.condemn(key, now, f"{failures} exchanges with it failed in a row")
                 continue
-            self._failed[key] = failures
-            if len(self._failed) > MAX_TRACKED_NODES:
-                del self._failed[next(iter(self._failed))]
-        self.deadline = min(self._open.values(), default=NEVER)
+            self._failures[key] = failures
+            if len(self._failures) > MAX_TRACKED_NODES:
+                del self._failures[next(iter(self._failures))]
+        self.deadline = min(self._deadlines.values(), default=NEVER)
 
     def stalled(self, late: int) -> None:
-        """See `Detector.stalled`."""
-        self._open.clear()
+        """Cancel all timeouts, because this node was not running to see the answers."""
+        self._deadlines.clear()
         self.deadline = NEVER

@@ -1,17 +1,15 @@
-"""The exchange of the prototype, as the baseline that its users know: all counters plus the own
-record, all newer records back.
+"""The `demon` strategy: a model of the prototype's full-state exchange, as a baseline.
 
-A round with a peer is two HTTP requests. A posts the counter of every node it knows, and its own
-record. B returns the records that are not older at B, equal ones included, and the names of those
-that are. A sends the named records. So every exchange carries every record once, in one direction
-or the other, and its cost grows with the number of nodes whether or not anything changed.
+An exchange is two HTTP requests. A posts its version counter for every known node, plus its own
+record. B returns every record for which its own counter is at least as high, and the names of the
+rest. A then sends the named records. Every exchange therefore carries every record once, so its
+cost grows with the cluster size even if nothing has changed.
 
-It runs over TCP, so messages are streams: never lost, but late where segments are. Only the
-simulator speaks it; nothing here goes on a real wire. What is counted is calibrated on the
-prototype, measured at the network interfaces of 3, 5, 10 and 20 containers
-(results/reference/seed_traffic.csv): an exchange took 2,780 B plus 648 B per node, within 1 % in
-all four. Its loss of values is not imitated: here every record carries all values, which flatters
-it.
+The exchange runs over TCP, so packet loss delays messages but does not drop them. It exists only in
+the simulator. The sizes are calibrated against the prototype, measured at the network interfaces of
+3, 5, 10 and 20 containers (results/reference/seed_traffic.csv): an exchange took 2,780 B plus 648 B
+per node, to within 1% in all four cases. The prototype also loses values. The model does not, which
+favours the baseline.
 """
 
 from __future__ import annotations
@@ -22,24 +20,24 @@ from priomon_core.messages import Delta, Digest, Message
 from priomon_core.strategy import Peer, Strategy
 from priomon_core.table import Row, answer_digest, compute_roster, copy_versions, serve_requests
 
-# Bytes of one HTTP request or response with its TCP connection, without the body: four of them make
-# an exchange.
-REQUEST_BYTES = 695
-COUNTER_BYTES = 27  # bytes of one counter in JSON, with the node's address as its key
-RECORD_BYTES = 615  # bytes of one node's record in JSON, with its share of the segments' headers
-NAME_BYTES = 22  # bytes of one requested address
-LAST_LEG = 4
+REQUEST_BYTES = 695  # one HTTP request or response with its TCP overhead, without the body
+COUNTER_BYTES = 27  # one counter in JSON, keyed by the node's address
+RECORD_BYTES = 615  # one node's record in JSON, including its share of the TCP/IP headers
+NAME_BYTES = 22  # one requested address
+LAST_LEG = 4  # an exchange has four messages
 
 
 class Counters(Digest):
-    """The counters that begin an exchange."""
+    """The first message of an exchange: all version counters, and the sender's record."""
 
     stream = True
 
 
 class Records(Delta):
-    """Records on their way: in the answer to the counters (leg 2), as the second request (3), or
-    none, as its answer (4).
+    """A later message of an exchange.
+
+    Leg 2 answers the counters, leg 3 carries the requested records, and leg 4 is its empty
+    response.
     """
 
     stream = True
@@ -47,58 +45,53 @@ class Records(Delta):
 
 
 class Demon(Strategy):
-    """See the top of this file."""
+    """A strategy that exchanges the full state over TCP in every round."""
 
     streams = True
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Post all counters and the own record to each peer."""
+        """Post all counters and this node's record to each peer."""
         replica = self.replica
         count = len(replica.versions)
         row = Row(count)
         known, _ = copy_versions(replica.versions, row)
-        post = Counters(
-            replica.key,
-            0,
-            count,
-            row,
-            (known, 0),
-            REQUEST_BYTES + RECORD_BYTES + COUNTER_BYTES * (known - 1),
-        )
+        size = REQUEST_BYTES + RECORD_BYTES + COUNTER_BYTES * (known - 1)
+        post = Counters(replica.key, 0, count, row, (known, 0), size)
         self.outbox += [(peer, post) for peer in peers]
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Answer the counters, or take records and serve the requested ones."""
+        """Answer a peer's counters, or store its records and send the ones that it requests."""
         if isinstance(message, Counters):
-            self._answer(message, source, now)
+            self._answer_counters(message, source, now)
         elif isinstance(message, Records) and message.recipient == self.replica.key:
-            self._take(message, source, now)
+            self._receive_records(message, source, now)
 
-    def _answer(self, post: Counters, source: Peer, now: int) -> None:
+    def _answer_counters(self, post: Counters, source: Peer, now: int) -> None:
         replica, versions = self.replica, post.versions
         assert versions is not None and post.roster is not None, "a post always has counters"
         sender = replica.values.find(post.sender)
-        assert sender is not None, "every simulated life has a slot"
-        own_record = versions.part(sender, 1)
-        replica.learn(
-            Delta(post.sender, replica.key, sender, 1, own_record, own_record, 0, 1, 0, 0), now
-        )
+        assert sender is not None, "every simulated generation has a slot"
+        record = versions.part(sender, 1)
+        replica.learn(Delta(post.sender, replica.key, sender, 1, record, record, 0, 1, 0, 0), now)
+
         row = Row(post.count)
         news, introductions, requests, _ = answer_digest(replica.versions, versions, row)
+        # The reply has a record for every known node, except the sender and the nodes for which the
+        # sender has a newer version.
         known, _ = compute_roster(replica.versions, replica.values.keys, 0)
-        requests_of_unknown = post.roster[0] - (known - introductions)
-        records = known - 1 - (requests - requests_of_unknown)
+        requests_for_unknown = post.roster[0] - (known - introductions)
+        records = known - 1 - (requests - requests_for_unknown)
         reply = Records(
-            replica.key,
-            post.sender,
-            0,
-            post.count,
-            row,
-            versions,
-            introductions,
-            news - introductions,
-            requests,
-            0,
+            sender=replica.key,
+            recipient=post.sender,
+            start=0,
+            count=post.count,
+            row=row,
+            since=versions,
+            introductions=introductions,
+            news=news - introductions,
+            requests=requests,
+            size=0,
         )
         reply.leg = 2
         replica.drop_withheld(reply)
@@ -106,7 +99,7 @@ class Demon(Strategy):
         reply.size = REQUEST_BYTES + RECORD_BYTES * records + NAME_BYTES * requests
         self.outbox.append((source, reply))
 
-    def _take(self, records: Records, source: Peer, now: int) -> None:
+    def _receive_records(self, records: Records, source: Peer, now: int) -> None:
         replica = self.replica
         if records.introductions or records.news:
             replica.learn(records, now)
@@ -115,16 +108,16 @@ class Demon(Strategy):
         row = Row(records.count)
         news, introductions, _ = serve_requests(replica.versions, records.row, row)
         reply = Records(
-            replica.key,
-            records.sender,
-            0,
-            records.count,
-            row,
-            records.row,
-            introductions,
-            news - introductions,
-            0,
-            0,
+            sender=replica.key,
+            recipient=records.sender,
+            start=0,
+            count=records.count,
+            row=row,
+            since=records.row,
+            introductions=introductions,
+            news=news - introductions,
+            requests=0,
+            size=0,
         )
         reply.leg = records.leg + 1
         replica.drop_withheld(reply)

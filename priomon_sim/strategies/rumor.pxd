@@ -1,15 +1,15 @@
-# Types for rumor.py, once it is compiled.
+# Cython declarations for rumor.py.
 
 cimport cython
 
 from priomon_core.update_log cimport Entries, new_entries
 from priomon_core.table cimport Row
 
-@cython.locals(j=cython.Py_ssize_t, known=int, n=int)
-cpdef int mark_known(Row own, Entries told, Row out)
+@cython.locals(j=cython.Py_ssize_t, known=int, count=int)
+cpdef int mark_known(Row own, Entries entries, Row out)
 
-@cython.locals(j=cython.Py_ssize_t, i=int)
-cpdef reset_counters(Entries told, Row counters, Row out)
+@cython.locals(j=cython.Py_ssize_t, slot=int)
+cpdef reset_counters(Entries entries, Row counters, Row out)
 
-@cython.locals(j=cython.Py_ssize_t, i=int)
-cpdef Entries apply_feedback(Row own, Entries told, Row before, Row marks, int hot, Row counters)
+@cython.locals(j=cython.Py_ssize_t, slot=int)
+cpdef Entries apply_feedback(Row own, Entries entries, Row before, Row marks, int hot, Row counters)

@@ -1,15 +1,18 @@
-"""Rumour mongering, after Demers et al., Epidemic Algorithms for Replicated Database Maintenance
-(PODC 1987), with repair.
+"""The `rumor` strategy: rumour mongering, backed by anti-entropy.
 
-An update that a node has just learnt is *hot*: the node pushes it to random peers, `flushes` times
-a round, until `hot` pushes in a row were useless. The peer answers which entries of a push were no
-news to it; this is the paper's rule "feedback, counter". What pushes do not reach (the *residue*, 4
-% of the nodes with a counter of 2) is repaired by comparing hashes with the round's peer
-(repair.py): every round while nothing changes, else every `repair` rounds.
+See Demers et al., Epidemic Algorithms for Replicated Database Maintenance (PODC 1987). An update
+that a node has just received is *hot*. The node pushes it to random peers, `flushes` times per
+round, until `hot` consecutive pushes were redundant. Each peer reports which entries it already
+had; this is the paper's "feedback, counter" variant.
 
-A hot origin has a *base*: the version that the node held when it became hot. A push carries what
-changed after it; a peer that holds less asks for the rest. Low-priority updates are pushed only in
-rounds. A critical one leaves at once, from its own node and from every node that hears of it.
+Pushes miss some nodes (the *residue*, 4% with a counter of 2). Comparing hashes with the round's
+peer repairs that (see repair.py): in every round while nothing changes, and otherwise every
+`repair` rounds.
+
+A hot origin has a *base*, the version that the node had before the origin became hot. A push
+carries the changes since the base, and a peer with an older version requests the rest. Low-priority
+updates are pushed only once per round. Critical updates are pushed at once, by their origin and by
+every node that receives them.
 """
 
 from __future__ import annotations
@@ -27,162 +30,157 @@ from priomon_core.strategy import Peer, Strategy
 from priomon_core.table import Row
 from priomon_core.update_log import Entries, new_entries
 
-MAX_PENDING_PUSHES = 16  # pushes whose feedback is awaited
-NO_LINK = -1
+MAX_PENDING_PUSHES = 16  # feedback on older pushes is ignored
+NO_LINK = -1  # pushes go to random peers, and not over a link of the tree
 
 
 class Rumor(Strategy):
-    """See the top of this file."""
+    """A strategy that pushes new updates to random peers until most of them have it."""
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
         self._repair = Repair(replica, settings)
         self._flow = Flow(replica, settings)
-        self._peers = self._flow.start_child_log()
-        # How often each hot update was pushed in vain, in a row.
+        self._hot_log = self._flow.start_child_log()
+        # By slot: the number of consecutive redundant pushes of a hot update.
         self._counters = replica.companion()
         self._layout = replica.values.layout
-        # Pushes by number, with the counters before them.
-        self._awaiting: OrderedDict[int, tuple[Push, Row]] = OrderedDict()
+        # By number: the pushes that await feedback, and their counters before the push.
+        self._pending_pushes: OrderedDict[int, tuple[Push, Row]] = OrderedDict()
         self._interval = settings.period // settings.flushes
         self.outbox = self._repair.outbox
         self.deadline = 0
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Compare with each peer if that is due, and push what is hot."""
+        """Compare hashes with each peer if that is due, and push all hot updates."""
         compare = self._repair.due(False)
-        for peer in peers:  # a round must begin with a message to each peer: see `Strategy`
+        for peer in peers:  # the failure detector uses this first message as its probe
             if compare:
                 self._repair.compare(peer, self._repair.firm)
             else:
                 self.outbox.append((peer, Summary(self.replica.key, None)))
-        self._spread(Priority.LOW, peers, now)
+        self._push_periodic(Priority.LOW, peers, now)
 
     def greet(self, peer: Peer, now: int) -> None:
-        """See `Strategy.greet`."""
+        """Start a full exchange with a newly discovered peer."""
         self._repair.greet(peer, now)
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """See `Strategy.request`."""
+        """Ask the node `key` at `peer` for its newer versions of the origins in `slots`."""
         self._repair.request(slots, peer, key, now)
 
     def flush(self, now: int) -> None:
-        """Push what is hot, except low-priority updates."""
-        self._spread(Priority.MEDIUM, self.choose(), now)
+        """Push the hot updates, except those of low priority."""
+        self._push_periodic(Priority.MEDIUM, self.choose(), now)
 
     def published(self, now: int) -> None:
-        """Let a critical update of the node itself leave at once."""
+        """Push this node's new update at once if it is critical."""
         if self.replica.values.has_critical:
             self._push(Priority.CRITICAL, self.choose(), now)
 
     def assume_told(self) -> None:
-        """See `Strategy.assume_told`."""
+        """Treat all current updates as delivered, for a warm start."""
         self._flow.mark_all_sent()
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a message that arrived from `source`."""
         if isinstance(message, Push):
-            self._take(message, source, now)
+            self._receive_push(message, source, now)
         elif isinstance(message, Feedback):
-            self._judge(message)
+            self._receive_feedback(message)
         else:
             self._repair.receive(message, source, now)
 
-    def _spread(self, worst: Priority, peers: Sequence[Peer], now: int) -> None:
-        self._push(worst, peers, now)
+    def _push_periodic(self, lowest: Priority, peers: Sequence[Peer], now: int) -> None:
+        self._push(lowest, peers, now)
         self.deadline = now + self._interval
 
-    def _push(self, worst: Priority, peers: Sequence[Peer], now: int) -> None:
-        """Push what is hot, of class `worst` or better, to each peer."""
-        flow, since = self._flow, self._flow.number
-        for push in flow.build_pushes(
-            flow.pending(self._peers, worst, now, not self._repair.is_stable()), NO_LINK, since
-        ):
-            push.size += 1  # for `got`, which is always 0 here
+    def _push(self, lowest: Priority, peers: Sequence[Peer], now: int) -> None:
+        """Push the hot updates of priority `lowest` or higher to each peer."""
+        flow = self._flow
+        since = flow.number
+        hot = flow.pending(self._hot_log, lowest, now, not self._repair.is_stable())
+        for push in flow.build_pushes(hot, NO_LINK, since):
+            push.size += 1  # for the acknowledgement field, which is always 0 here
             before = Row(push.entries.count)
             reset_counters(push.entries, self._counters, before)
-            self._awaiting[push.number] = push, before
-            if len(self._awaiting) > MAX_PENDING_PUSHES:
-                self._awaiting.popitem(last=False)
+            self._pending_pushes[push.number] = push, before
+            if len(self._pending_pushes) > MAX_PENDING_PUSHES:
+                self._pending_pushes.popitem(last=False)
             self.outbox += [(peer, push) for peer in peers]
 
-    def _take(self, push: Push, peer: Peer, now: int) -> None:
-        """Take what is news, ask for what would leave a gap, and tell the sender which entries were
-        no news.
-        """
+    def _receive_push(self, push: Push, peer: Peer, now: int) -> None:
+        """Store a push, request any missing versions, and report the redundant entries."""
         replica = self.replica
         if push.positional and push.checksum != replica.roster_checksum:
             self._repair.send_digest((peer,))
             return
         count = push.entries.count
         marks = Row(count)
-        in_vain = mark_known(self._state(), push.entries, marks)
+        redundant = mark_known(self._state(), push.entries, marks)
         gaps = replica.take(push, 0, now)
-        if in_vain:
+        if redundant:
             self.outbox.append((peer, Feedback(replica.key, push.number, marks, count)))
         if gaps is not None:
             self._repair.request(gaps, peer, push.sender, now)
-        if self.replica.values.has_critical and in_vain < count:
+        if self.replica.values.has_critical and redundant < count:
             self._push(Priority.CRITICAL, self.choose(), now)
 
     def _state(self) -> Row:
-        """The versions on which a push is judged."""
+        """Return the versions that decide whether an entry of a push is redundant."""
         return self.replica.versions
 
-    def _judge(self, feedback: Feedback) -> None:
-        """Count the entries of a push that were no news."""
-        if self._layout != self.replica.values.layout:  # slots have moved
+    def _receive_feedback(self, feedback: Feedback) -> None:
+        """Count the redundant entries of a push, and stop pushing those that reach the limit."""
+        if self._layout != self.replica.values.layout:  # slots have moved since the pushes
             self._layout = self.replica.values.layout
-            self._awaiting.clear()
-        push, before = self._awaiting.pop(feedback.number, (None, None))
-        if push is None or before is None or feedback.count != push.entries.count:
+            self._pending_pushes.clear()
+        if feedback.number not in self._pending_pushes:
             return
-        self._peers.mark_known(
-            apply_feedback(
-                self.replica.versions,
-                push.entries,
-                before,
-                feedback.marks,
-                self.settings.hot,
-                self._counters,
-            )
+        push, before = self._pending_pushes.pop(feedback.number)
+        if feedback.count != push.entries.count:
+            return
+        versions = self.replica.versions
+        cold = apply_feedback(
+            versions, push.entries, before, feedback.marks, self.settings.hot, self._counters
         )
+        self._hot_log.mark_known(cold)
 
 
-def mark_known(own: Row, told: Entries, out: Row) -> int:
-    """Mark in `out` (1, else 0) the entries of a push that are no news; returns how many."""
-    n = 0
-    for j in range(told.count):
-        known = told.versions[j] <= own.cells[told.slots[j]]
+def mark_known(own: Row, entries: Entries, out: Row) -> int:
+    """Set `out` to 1 for each entry that `own` already has, else to 0. Return the count of 1s."""
+    count = 0
+    for j in range(entries.count):
+        known = entries.versions[j] <= own.cells[entries.slots[j]]
         out.cells[j] = known
-        n += known
-    return n
+        count += known
+    return count
 
 
-def reset_counters(told: Entries, counters: Row, out: Row) -> None:
-    """Move the counters of the entries of a push to `out`, and begin again at 0: it was useful
-    until feedback says otherwise.
+def reset_counters(entries: Entries, counters: Row, out: Row) -> None:
+    """Save the counters of a push's entries in `out`, and reset them.
+
+    A push counts as useful unless feedback says otherwise.
     """
-    for j in range(told.count):
-        i = told.slots[j]
-        out.cells[j] = counters.cells[i]
-        counters.cells[i] = 0
+    for j in range(entries.count):
+        slot = entries.slots[j]
+        out.cells[j] = counters.cells[slot]
+        counters.cells[slot] = 0
 
 
 def apply_feedback(
-    own: Row, told: Entries, before: Row, marks: Row, hot: int, counters: Row
+    own: Row, entries: Entries, before: Row, marks: Row, hot: int, counters: Row
 ) -> Entries:
-    """Take feedback on a push. An entry that was no news counts one more than `before`. Returns
-    those that have reached `hot`.
+    """Set each redundant entry's counter to `before` plus 1, and return those that reach `hot`.
 
-    Entries of which the node has published or learnt a newer version since stay as they are.
+    Entries for which the node has since got a newer version are left alone.
     """
-    cold = new_entries(told.count)
-    for j in range(told.count):
-        i = told.slots[j]
-        if marks.cells[j] and own.cells[i] == told.versions[j]:
-            counters.cells[i] = before.cells[j] + 1
-            if counters.cells[i] >= hot:
-                cold.put(i, 0, told.versions[j], 0)
-                counters.cells[i] = 0
+    cold = new_entries(entries.count)
+    for j in range(entries.count):
+        slot = entries.slots[j]
+        if marks.cells[j] and own.cells[slot] == entries.versions[j]:
+            counters.cells[slot] = before.cells[j] + 1
+            if counters.cells[slot] >= hot:
+                cold.put(slot, 0, entries.versions[j], 0)
+                counters.cells[slot] = 0
     return cold

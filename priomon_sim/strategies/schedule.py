@@ -1,8 +1,9 @@
-"""The filter `schedule`, the prototype's rule, to compare with.
+"""The `schedule` filter: the prototype's rule, as a baseline.
 
-It publishes by priority every 1st, 1st, 5th or 10th sample, and in between when the sample differs
-by a bound from the *previous sample*. A slow drift never does, so between two scheduled samples its
-error has no limit.
+It publishes every sample of a critical or high-priority metric, every 5th of a medium one and every
+10th of a low one. In between, it publishes a sample that differs from the *previous sample* by the
+error bound or more. A slow drift never does, so the error between two scheduled samples is
+unbounded.
 """
 
 from __future__ import annotations
@@ -12,23 +13,24 @@ from math import inf
 from priomon_core.filter import Filter
 from priomon_core.metrics import Metric, Priority
 
-# At the latest every n-th sample.
+# At least every nth sample is published.
 SCHEDULE = {Priority.CRITICAL: 1, Priority.HIGH: 1, Priority.MEDIUM: 5, Priority.LOW: 10}
 
 
 class Schedule(Filter):
-    """The filter `schedule`."""
+    """A filter that publishes on a fixed schedule, and after sudden changes."""
 
     def __init__(self, metric: Metric) -> None:
         self._every = SCHEDULE[metric.priority]
-        self._since = 0  # samples since the last one worth publishing
+        self._skipped = 0  # samples since the last published one
         self._previous = 0.0
 
     def worth(self, position: float, held: float, now: int) -> bool:
-        """See `Filter.worth`."""
-        step, self._previous = abs(position - self._previous), position
-        self._since += 1
-        if self._since < self._every and step < 1.0 and held != inf:
+        """Return whether to publish this sample. `position` is in units of the error bound."""
+        step = abs(position - self._previous)
+        self._previous = position
+        self._skipped += 1
+        if self._skipped < self._every and step < 1.0 and held != inf:
             return False
-        self._since = 0
+        self._skipped = 0
         return True

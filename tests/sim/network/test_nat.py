@@ -20,7 +20,7 @@ SERVER, EAST, EAST_TOO, WEST = range(4)
 
 
 def test_a_router_lets_answers_in_for_a_while_and_nothing_else() -> None:
-    links = Links(4, 1, LinkModel((CONSTANT, 1)), homes=[0, 1, 1, 2])
+    links = Links(4, 1, LinkModel((CONSTANT, 1)), nat_groups=[0, 1, 1, 2])
 
     def arrives(source: int, target: int, now: int) -> bool:
         return links.arrivals(source, target, 100, now) != ()

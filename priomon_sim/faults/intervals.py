@@ -1,0 +1,87 @@
+"""Pairs the action that starts a fault with the action that ends it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from priomon_sim.faults.actions import (
+    Action,
+    CutLinks,
+    DegradeLinks,
+    HealLinks,
+    PauseNode,
+    RestoreLinks,
+    ResumeNode,
+    SkewClock,
+    StartNode,
+    StopNode,
+    TimedAction,
+)
+
+StartingAction = StopNode | PauseNode | CutLinks | DegradeLinks | SkewClock
+_Key = tuple[type, int]  # the class of the starting action, and its node or ID
+
+
+@dataclass(slots=True)
+class FaultInterval:
+    """A fault that `action` started. Times are in seconds; `end` is None if it has not ended."""
+
+    action: StartingAction
+    start: float
+    end: float | None = None
+
+    @property
+    def kind(self) -> str:
+        """The kind of fault, as scenarios name it."""
+        match self.action:
+            case StopNode(announced=announced):
+                return "leave" if announced else "crash"
+            case PauseNode(kind=kind):
+                return kind
+            case CutLinks():
+                return "partition"
+            case DegradeLinks():
+                return "degrade"
+            case SkewClock():
+                return "skew"
+
+
+def fault_intervals(actions: Iterable[TimedAction]) -> list[FaultInterval]:
+    """Return the faults that a sequence of actions causes, in order of their start."""
+    intervals = []
+    active: dict[_Key | None, FaultInterval] = {}
+    for when, action in actions:
+        ended = active.pop(_key_of_ended_fault(action), None)
+        if ended is not None:
+            ended.end = when / 1e9
+        if isinstance(action, StartingAction):
+            interval = FaultInterval(action, when / 1e9)
+            intervals.append(interval)
+            active[_key_of_started_fault(action)] = interval
+    return intervals
+
+
+def _key_of_started_fault(action: StartingAction) -> _Key:
+    match action:
+        case CutLinks(cut):
+            return CutLinks, cut
+        case DegradeLinks(change):
+            return DegradeLinks, change
+        case _:
+            return type(action), action.node
+
+
+def _key_of_ended_fault(action: Action) -> _Key | None:
+    match action:
+        case StartNode(node):
+            return StopNode, node
+        case ResumeNode(node) | StopNode(node):  # stopping a paused node ends its pause
+            return PauseNode, node
+        case HealLinks(cut):
+            return CutLinks, cut
+        case RestoreLinks(change):
+            return DegradeLinks, change
+        case SkewClock(node):  # a new rate replaces the previous one
+            return SkewClock, node
+    return None

@@ -1,0 +1,20 @@
+"""The names and addresses of simulated nodes."""
+
+from __future__ import annotations
+
+from priomon_core.identity import Address, Identity
+
+PORT = 7946
+
+
+def node_identities(count: int) -> list[Identity]:
+    """Return the first-generation identities of `count` nodes.
+
+    They are sorted by key, and a node's index is its position in that order.
+    """
+    digits = len(str(count - 1))
+    identities = []
+    for number in range(count):
+        host = ".".join(map(str, (10, *(number + 1).to_bytes(3))))
+        identities.append(Identity(f"node{number:0{digits}}", 1, Address(host, PORT)))
+    return sorted(identities, key=lambda identity: identity.key)
