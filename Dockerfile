@@ -1,4 +1,4 @@
-# One image for agents and for the orchestrator; docs/deploy.md says how to run it and what it weighs.
+# One image for the agents and the orchestrator. See docs/deploy.md.
 
 FROM python:3.11-slim AS libraries
 
@@ -9,7 +9,8 @@ COPY priomon_core/__init__.py priomon_core/
 ARG PIP_INDEX_URL
 RUN python -m venv --without-pip /opt/priomon \
  && python -m pip --python /opt/priomon/bin/python install --no-cache-dir --no-compile --constraint constraints.txt '.[sim]'
-# What no run reads. The libraries in *.libs keep their symbols, because strip breaks those whose headers the wheel's maker moved.
+# Remove files that are not needed at run time. Do not strip *.libs: that breaks libraries that were
+# patched for the wheel.
 RUN cd /opt/priomon/lib/python3.11/site-packages \
  && rm -r pip pip-*.dist-info priomon_core Cython cython* setuptools* _distutils_hack distutils-precedence.pth \
  && find . -depth -type d -name tests -exec rm -r {} + \
@@ -28,17 +29,18 @@ ENV PATH=/opt/priomon/bin:$PATH \
     MPLCONFIGDIR=/var/cache/priomon \
     XDG_CONFIG_HOME=/etc \
     XDG_STATE_HOME=/var/lib
-# The folders are there for volumes, which take over the owner of the folder they cover.
+# Create the mount points, because a new volume inherits the owner of its folder.
 RUN useradd --uid 10001 priomon \
  && mkdir --mode 777 /var/cache/priomon \
  && install --directory --owner priomon /etc/priomon /var/lib/priomon
 WORKDIR /priomon
 COPY --from=libraries /opt/priomon /opt/priomon
 COPY --from=libraries /build .
-# A run shows that nothing is missing, and leaves a list of fonts.
+# A short run checks that nothing is missing, and fills matplotlib's font cache.
 RUN python -m priomon_sim scenarios/quick.yaml --output /tmp/quick --quiet \
  && rm -r /tmp/quick && chmod -R a+rwX /var/cache/priomon
-# Keeps what agents and health checks compile: else every start would do so again, for four times as long and with 2 MB more.
+# Keep the bytecode of the agent and the health check. Without it, each start takes four times as
+# long and 2 MB more.
 RUN export PYTHONDONTWRITEBYTECODE= && ! priomon healthcheck \
  && python -c "import priomon_node.cli.up, priomon_node.history.service, priomon_node.network.seal, priomon_node.web.api"
 

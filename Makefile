@@ -1,15 +1,15 @@
-# make demo           install into .venv and run one scenario from start to end; the last line says where the report is
-# make test           install; lint, types, and all quick tests
-# make check          lint, types, and the tests that concern the files you changed; or name some: make check FILE=priomon_core/node.py
-# make verify         what takes minutes: theory, reference figures, long searches for bugs, clusters of real agents
-# make test-plain     the tests of the core as plain Python, and compiled with checks of every access to memory
-# make test-browser   the pages in a real browser; needs Debian's chromium and chromium-driver, or the like
-# make test-containers   docker-compose.yml, brought up; needs a Docker engine and port 4000
-# make packages       a wheel, a source distribution and Debian packages in dist/
-# make test-packages   install them as users do
-# make lint           lint and types only
-# make compile        compile the core and the simulator again, after a change of their source; until then they run as plain Python
-# make clean          remove what make made
+# make demo           install into .venv, run one scenario, and print the path of its report
+# make test           install, then run the linters and all quick tests
+# make check          run the linters and the tests of the modified files, or of FILE=path
+# make verify         run the slow tests: theory, reference figures, fuzzing, clusters of real agents
+# make test-plain     test the core as plain Python, and compiled with AddressSanitizer
+# make test-browser   test the web pages; needs chromium and chromedriver
+# make test-containers   test docker-compose.yml; needs a Docker engine and port 4000
+# make packages       build a wheel, a source distribution and Debian packages in dist/
+# make test-packages   test that the packages install and run
+# make lint           run ruff and mypy
+# make compile        recompile the core and the simulator; changed modules run as plain Python until then
+# make clean          remove the environment and all build output
 #
 # PYTHON=/path/to/python chooses another interpreter (3.11 to 3.14).
 
@@ -22,7 +22,7 @@ PYTEST = $(BIN)/python -m pytest --quiet
 ON_ALL_CORES = --numprocesses logical --dist worksteal
 TYPED := $(shell find priomon_* -name '*.pxd')
 
-# uv trusts the authorities that the machine trusts, as pip does.
+# Make uv use the system's CA certificates, as pip does.
 export UV_SYSTEM_CERTS = true
 
 .DELETE_ON_ERROR:
@@ -74,17 +74,17 @@ lint: .venv/test.stamp
 compile: .venv/compiled.stamp
 
 .venv/compiled.stamp: setup.py priomon_sim/compiling.py $(TYPED) $(TYPED:.pxd=.py) | .venv/test.stamp
-	@for built in $$(find priomon_* -name '*.so'); do test -e "$${built%%.*}.pxd" || rm "$$built"; done  # of modules that are gone
+	@for built in $$(find priomon_* -name '*.so'); do test -e "$${built%%.*}.pxd" || rm "$$built"; done  # left by deleted modules
 	PRIOMON_COMPILE=1 $(BIN)/python setup.py --quiet build_ext --inplace
 	@touch $@
 
-# uv takes a sixth of pip's time. It does not read pip's settings, so pip does it where only these lead to the packages.
+# uv is six times faster than pip, but ignores pip's configuration, so pip is the fallback.
 define install
 	$(PIP) uv
 	export PRIOMON_COMPILE=1; $(UV) --editable '.[$(1)]' || $(PIP) --editable '.[$(1)]'
 endef
 
-# A stamp remembers that its extras are installed; a change of what they need makes it stale.
+# A stamp file records that an extra is installed, until the dependencies change.
 .venv/demo.stamp: .venv/bin/python setup.cfg pyproject.toml constraints.txt
 	$(call install,sim)
 	@touch $@

@@ -1,6 +1,6 @@
 """Builds the package with setuptools.
 
-If PRIOMON_COMPILE is set, asks PyPI for Cython, and for a C compiler where the machine has none.
+If PRIOMON_COMPILE is set, it also requires Cython, and a C compiler if the machine has none.
 """
 
 import os

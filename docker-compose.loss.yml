@@ -1,6 +1,7 @@
-# Drops a fifth of the gossip that arrives at each node, by iptables and so from outside the program, to check the link model of
-# scenarios against. Its image is made from the agent's, so: docker-compose build key, then
-# docker-compose -f docker-compose.yml -f docker-compose.loss.yml up
+# Drops 20% of the gossip that arrives at each node with iptables, as an independent check of the
+# simulator's link model. Its image is based on the agent's, so build that first:
+#   docker-compose build key
+#   docker-compose -f docker-compose.yml -f docker-compose.loss.yml up
 
 services:
   node:

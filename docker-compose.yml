@@ -1,8 +1,8 @@
 # `docker-compose up` builds the image, starts ten agents and an orchestrator, runs scenarios/live10.yaml, and shows it at
-# http://localhost:4000. What it finds is left in ./results. docs/deploy.md explains; docker-compose 1.29 and the plugin both take this.
+# http://localhost:4000. The results are written to ./results. See docs/deploy.md.
 
 services:
-  # Makes the cluster's key and the token of the agents' HTTP, once.
+  # Creates the cluster's key and the agents' HTTP token on the first start.
   key:
     image: priomon
     build: .
@@ -26,8 +26,8 @@ services:
       PRIOMON_HTTP_COMMAND_TOKEN_FILE: /etc/priomon/http.token
       PRIOMON_KEY_FILE: /etc/priomon/cluster.key
       PRIOMON_LOG_LEVEL: warning  # so that the orchestrator's link to the results is the last line
-      PRIOMON_SEEDS: gossip-node  # a name of the gossip network alone, so that the address which leads there is the one to advertise
-      PRIOMON_TAGS: guest=yes  # `--scale` takes agents away that nobody has to miss
+      PRIOMON_SEEDS: gossip-node  # resolves only on the gossip network, so agents advertise their address there
+      PRIOMON_TAGS: guest=yes  # no alert when `--scale` removes an agent
     deploy: {replicas: 10}
     depends_on:
       key: {condition: service_completed_successfully}
@@ -39,7 +39,7 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
 
-  # Starts as root only to become the owner of ./results, so that whoever cloned this also owns what it leaves there.
+  # Starts as root only to switch to the owner of ./results, so that this user owns the output.
   orchestrator:
     image: priomon
     entrypoint:
@@ -50,7 +50,7 @@ services:
     command: [orchestrate, scenarios/live10.yaml, --http, "0.0.0.0:4000", --open, --agents, "node:7947", --token-file, /etc/priomon/http.token]
     user: root
     depends_on:
-      node: {condition: service_started}  # it waits for the agents itself, and can tell which one does not come
+      node: {condition: service_started}  # it waits for the agents itself, and reports those that are missing
     healthcheck:
       test: [CMD, priomon, healthcheck, --url, "http://127.0.0.1:4000"]
     networks: [control]
@@ -65,7 +65,7 @@ services:
 
 networks:
   control:
-  gossip: {internal: true}  # what an agent sends here is gossip and nothing else
+  gossip: {internal: true}  # carries only gossip, so its counters can be compared
 
 volumes:
   secrets:

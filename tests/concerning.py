@@ -1,8 +1,7 @@
-"""Prints the tests that concern the files named, or else those that git sees changed: `make check`
-runs these tests.
+"""Print the tests that cover the given files, or the modified files. `make check` runs these tests.
 
-A test concerns the files that it imports or names. If no test names a file, the tests of the
-modules that do are taken.
+A test covers the files that it imports or names. If no test names a file, the tests of the modules
+that import it are used.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from pathlib import Path
 
 
 def mention(path: Path) -> str:
-    """A pattern that finds where Python code imports or names a file."""
+    """Return a pattern that matches imports and mentions of `path` in Python code."""
     if path.suffix != ".py":
         return rf"\b{re.escape(path.name)}\b"
     *package, name = (path.parent if path.name == "__init__.py" else path.with_suffix("")).parts
@@ -22,9 +21,7 @@ def mention(path: Path) -> str:
 
 
 def mirror(path: Path) -> Path:
-    """The folder of tests that mirrors the folder of a file; without one, the tests of the
-    documentation.
-    """
+    """Return the test folder that mirrors the folder of `path`, or else the docs test."""
     for folder in path.parents[:-1]:
         mirrored = (
             folder
@@ -37,7 +34,7 @@ def mirror(path: Path) -> Path:
 
 
 def concerning(path: Path, sources: dict[Path, str]) -> set[Path]:
-    """The tests that concern a file; `sources` maps the paths of Python files to their texts."""
+    """Return the tests that cover `path`. `sources` maps Python files to their text."""
     found, seen = {path}, set[Path]()
     while found:
         if tests := {each for each in found if each.name.startswith("test_")}:

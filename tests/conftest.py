@@ -1,4 +1,4 @@
-"""What holds for every test."""
+"""Settings and fixtures for all tests."""
 
 import gc
 import os
@@ -11,13 +11,11 @@ from typing import IO, Any
 import pytest
 from hypothesis import settings
 
-# No deadline: a slow machine is no failure. Derandomised: a commit passes or fails alike for
-# everyone.
+# No deadline, so that slow machines pass. No randomness, so that results are reproducible.
 settings.register_profile("priomon", deadline=None, derandomize=True)
 settings.load_profile("priomon")
 
-# What is loaded with the tests stays: looking for garbage in it again and again takes a quarter of
-# their time.
+# Exclude imported modules from garbage collection, which would take a quarter of the test time.
 gc.disable()
 
 
@@ -35,9 +33,7 @@ for number in (signal.SIGINT, signal.SIGHUP):
 
 @pytest.fixture(scope="module")
 def empty_pictures() -> Iterator[None]:
-    """Pictures are written with nothing in them, which takes a tenth of the time: for tests of what
-    leads to them.
-    """
+    """Write empty files instead of plots. This is ten times faster where plots do not matter."""
     from matplotlib.figure import Figure
     from matplotlib.layout_engine import ConstrainedLayoutEngine
 
@@ -55,7 +51,7 @@ def empty_pictures() -> Iterator[None]:
 
 @pytest.fixture(scope="session")
 def screenshots(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Where pictures of what a browser saw are kept: the folder that SCREENSHOTS names, if it does."""
+    """Return the folder for screenshots: $SCREENSHOTS if it is set, or a temporary one."""
     folder = (
         Path(os.environ["SCREENSHOTS"])
         if "SCREENSHOTS" in os.environ
@@ -67,7 +63,7 @@ def screenshots(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def visitor(screenshots: Path) -> Iterator[Any]:
-    """See visitor.py."""
+    """Yield a headless browser."""
     from tests.visitor import visiting  # needs selenium, which only the tests with a browser do
 
     with visiting(screenshots) as visitor:
@@ -76,7 +72,7 @@ def visitor(screenshots: Path) -> Iterator[Any]:
 
 @pytest.fixture
 def last_source(tmp_path: Path) -> Path:
-    """A folder with the code of the last release."""
+    """Return a folder with the source code of the previous release."""
     from tests.released.make import last_release, unpack
 
     commit, source = last_release()["commit"], tmp_path / "last release"

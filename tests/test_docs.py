@@ -1,13 +1,11 @@
-"""The documentation says what the product does: generated pages are fresh, links lead somewhere,
-and examples work.
+"""The docs match the product: generated pages are current, links resolve, and examples work.
 
-In docs, a line `$ command` in a ```console block is a command that a reader may type. All of them
-must parse; those in a block marked ```console run are run, one after another, in a folder with the
-scenarios and the page's ```yaml run blocks, each a file that its first line names. A ```python run
-block is run likewise.
+Every `$ command` in a ```console block must parse. The commands in a ```console run block are also
+run, in a folder that holds the scenarios and the page's ```yaml run blocks, each under the file
+name in its first line. ```python run blocks are run in the same way.
 """
 
-import importlib.util
+import importlib
 import re
 import shlex
 import sys
@@ -33,11 +31,12 @@ from priomon_node.web.streams import EventSource
 from priomon_sim.cli.main import main as sim_cli
 from priomon_sim.scenario.document import schema
 from priomon_sim.scenario.error_messages import TAG_KEYS
+from tools import generate_reference as generator
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
 ROOT = Path(__file__).parent.parent
-FOLDERS = (".", "docs", "results", "results/reference", "scenarios/traces")
+FOLDERS = (".", "docs", "docs/reference", "results", "results/reference", "scenarios/traces")
 PAGES = sorted(page for folder in FOLDERS for page in (ROOT / folder).glob("*.md"))
 CLIS: dict[str, click.Group] = {
     "priomon": main,
@@ -48,47 +47,48 @@ CLIS: dict[str, click.Group] = {
 REFERENCE = {"priomon": node_cli, "priomon sim": sim_cli, "priomon lab": lab_cli}
 BLOCK = re.compile(r"^```(console|python|yaml)( run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"!?\[[^\]]*\]\(([^)\s]+)\)")
-# NAME is a placeholder.
 SOURCE = re.compile(
-    r"`((?:tests|docs|scenarios|results/reference|priomon_\w+)/[a-z0-9_./-]+)(?:::(\w+))?`"
+    r"`((?:tests|docs|tools|benchmarks|scenarios|results/reference|priomon_\w+)/[a-z0-9_./-]+)"
+    r"(?:::(\w+))?`"
 )
 HEADING = re.compile(r"^#+ (.*)$", re.MULTILINE)
 
 
-@pytest.fixture(scope="module")
-def generator() -> ModuleType:
-    spec = importlib.util.spec_from_file_location(
-        "generate_settings", ROOT / "docs/generate_settings.py"
-    )
-    assert spec and spec.loader
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+def test_generated_files_are_up_to_date() -> None:
+    assert generator.main(["--check"]) == 0, f"run {generator.COMMAND}"
 
 
-def test_the_reference_is_fresh(generator: ModuleType) -> None:
-    assert generator.TARGET.read_text("utf-8") == generator.page(), (
-        "run python docs/generate_settings.py"
-    )
-
-
-def test_the_generator_tells_a_stale_page(
-    generator: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(generator, "TARGET", tmp_path / "settings.md")
+def test_generator_detects_an_edited_page(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(generator, "ROOT", tmp_path)
     assert generator.main(["--check"]) == 1
     assert generator.main([]) == 0
     assert generator.main(["--check"]) == 0
-    generator.TARGET.write_text(generator.page() + "edited by hand\n", "utf-8")
+    (tmp_path / "docs/reference/tables.md").write_text("edited by hand\n", "utf-8")
     assert generator.main(["--check"]) == 1
     assert generator.main(["--chekc"]) == 2
 
 
-def test_the_citation_names_this_version() -> None:
+def reference(pattern: str) -> str:
+    """Return the text of the reference pages whose names match `pattern`."""
+    pages = sorted(ROOT.glob(f"docs/reference/{pattern}.md"))
+    return "\n".join(page.read_text("utf-8") for page in pages)
+
+
+@pytest.mark.parametrize("module_name", ["priomon", "priomon_sim", "priomon.plugins"])
+def test_api_page_lists_exactly_the_exported_names(module_name: str) -> None:
+    page = (ROOT / "docs/api.md").read_text("utf-8")
+    section = page.partition(f"\n## `{module_name}`\n")[2].partition("\n## ")[0]
+    listed = re.findall(r"^\| `(\w+)` \|", section, re.MULTILINE)
+    module = importlib.import_module(module_name)
+    assert sorted(listed) == sorted(module.__all__)
+    assert all(hasattr(module, name) for name in listed)
+
+
+def test_citation_names_the_current_version() -> None:
     assert f"\nversion: {__version__}\n" in (ROOT / "CITATION.cff").read_text("utf-8")
 
 
-def test_the_readme_shows_the_four_uses() -> None:
+def test_readme_shows_the_four_uses() -> None:
     readme = (ROOT / "README.md").read_text("utf-8")
     for command in (
         "priomon_sim scenarios/loss20.yaml",
@@ -110,12 +110,10 @@ def commands(program: str, command: click.Command) -> Iterator[tuple[str, click.
 @pytest.mark.parametrize(
     ("title", "command"), [one for name, cli in REFERENCE.items() for one in commands(name, cli)]
 )
-def test_every_verb_and_option_is_in_the_reference(
-    generator: ModuleType, title: str, command: click.Command
-) -> None:
-    _, heading, rest = generator.page().partition(f"### {title}\n")
+def test_reference_lists_every_command_and_option(title: str, command: click.Command) -> None:
+    _, heading, rest = reference("*-commands").partition(f"## {title}\n")
     assert heading
-    section = rest.partition("\n### ")[0]
+    section = rest.partition("\n## ")[0]
     for parameter in command.params:
         if parameter.name in deprecated.SETTINGS:
             continue
@@ -125,9 +123,9 @@ def test_every_verb_and_option_is_in_the_reference(
             assert f"`{name}`" in section
 
 
-def test_every_setting_of_a_scenario_is_in_the_reference(generator: ModuleType) -> None:
+def test_reference_lists_every_scenario_setting() -> None:
     described: dict[str, Any] = schema()
-    page = generator.page()
+    page = reference("scenarios")
     names = {
         name
         for part in [described, *described["$defs"].values()]
@@ -140,8 +138,8 @@ def test_every_setting_of_a_scenario_is_in_the_reference(generator: ModuleType) 
             assert f"({tag}: {shape['properties'][tag]['const']})\n" in page
 
 
-def test_every_setting_of_an_agent_is_in_the_reference(generator: ModuleType) -> None:
-    section = generator.page().partition("\n## Agents\n")[2].partition("\n## ")[0]
+def test_reference_lists_every_agent_setting() -> None:
+    section = reference("agent-settings")
     options = {parameter.name: parameter.opts[0] for parameter in node_cli.commands["run"].params}
     for name in READERS:
         (row,) = [line for line in section.splitlines() if line.startswith(f"| `{name}` |")]
@@ -151,15 +149,17 @@ def test_every_setting_of_an_agent_is_in_the_reference(generator: ModuleType) ->
         assert f"| `{options[name]}`" in row
         (variable,) = re.findall(r"`(PRIOMON_\w+)` \|", row)
         try:
-            told = collect_warnings(lambda: load({}, {variable: "::"}), str)[1][name]  # noqa: B023
+            message = collect_warnings(lambda: load({}, {variable: "::"}), str)[1][name]  # noqa: B023
         except SettingsError as error:
-            told = str(error)
-        assert f"environment {variable}" in told
-        assert "there is no setting" not in told
+            message = str(error)
+        assert f"environment {variable}" in message
+        assert "there is no setting" not in message
 
 
-def test_every_path_and_every_key_of_a_metric_is_told_to_those_who_run_agents() -> None:
-    page = (ROOT / "docs/agents.md").read_text("utf-8")
+def test_docs_list_every_route_and_every_metric_key() -> None:
+    page = (ROOT / "docs/http-api.md").read_text("utf-8") + (ROOT / "docs/metrics.md").read_text(
+        "utf-8"
+    )
     agent: Any = SimpleNamespace(metrics=())
     paths = {
         re.sub(r":\w+", "", getattr(route, "path", ""))
@@ -177,21 +177,21 @@ def test_every_path_and_every_key_of_a_metric_is_told_to_those_who_run_agents() 
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_links_lead_somewhere(generator: ModuleType, page: Path) -> None:
+def test_links_resolve(page: Path) -> None:
     for target in LINK.findall(page.read_text("utf-8")):
         if target.startswith(("https://", "http://")):
             continue
         path, _, anchor = target.partition("#")
-        goal = page.parent / path if path else page
-        assert goal.exists(), f"{page.name}: {target}"
+        target_file = page.parent / path if path else page
+        assert target_file.exists(), f"{page.name}: {target}"
         if anchor:
             assert anchor in {
-                generator.slug(title) for title in HEADING.findall(goal.read_text("utf-8"))
+                generator.slug(title) for title in HEADING.findall(target_file.read_text("utf-8"))
             }, f"{page.name}: {target}"
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
-def test_files_and_tests_that_are_named_exist(page: Path) -> None:
+def test_mentioned_files_and_tests_exist(page: Path) -> None:
     for path, test in SOURCE.findall(page.read_text("utf-8")):
         assert (ROOT / path).exists(), path
         assert not test or f"def {test}(" in (ROOT / path).read_text("utf-8"), f"{path}::{test}"
@@ -200,7 +200,7 @@ def test_files_and_tests_that_are_named_exist(page: Path) -> None:
 @pytest.mark.parametrize(
     "picture", sorted(ROOT.glob("docs/pictures/*")), ids=lambda picture: picture.name
 )
-def test_every_picture_is_shown_somewhere(picture: Path) -> None:
+def test_every_picture_is_used(picture: Path) -> None:
     assert any(f"pictures/{picture.name})" in page.read_text("utf-8") for page in PAGES)
 
 
@@ -212,7 +212,7 @@ def examples(page: Path, language: str, *, only_run: bool = False) -> list[str]:
     ]
 
 
-def typed(blocks: list[str]) -> list[list[str]]:
+def parse_commands(blocks: list[str]) -> list[list[str]]:
     return [
         shlex.split(line[2:], comments=True)
         for text in blocks
@@ -223,7 +223,7 @@ def typed(blocks: list[str]) -> list[list[str]]:
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(ROOT)))
 def test_every_command_in_the_docs_parses(page: Path) -> None:
-    for words in typed(examples(page, "console")):
+    for words in parse_commands(examples(page, "console")):
         for path in re.findall(r"\bscenarios/[\w./-]+", " ".join(words)):
             assert (ROOT / path).exists(), path
         for start in programs(words):
@@ -235,10 +235,7 @@ def test_every_command_in_the_docs_parses(page: Path) -> None:
 
 
 def programs(words: list[str]) -> list[int]:
-    """Where a command line calls PrioMon, perhaps behind time or strace.
-
-    The word may also name an image or a service.
-    """
+    """Return the positions at which a command line runs PrioMon, as opposed to naming an image."""
     return [
         i
         for i, word in enumerate(words)
@@ -246,8 +243,8 @@ def programs(words: list[str]) -> list[int]:
     ]
 
 
-def lay_out(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Make `folder` the place where a reader of the page types."""
+def prepare_folder(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Fill `folder` with the files that the page's examples need, and change into it."""
     (folder / "scenarios").symlink_to(ROOT / "scenarios")
     for text in examples(page, "yaml", only_run=True):
         (folder / text.splitlines()[0].removeprefix("# ")).write_text(text, "utf-8")
@@ -259,13 +256,13 @@ def lay_out(page: Path, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     [page for page in PAGES if examples(page, "console", only_run=True)],
     ids=lambda page: page.name,
 )
-def test_the_commands_that_are_marked_work(
+def test_runnable_commands_succeed(
     page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lay_out(page, tmp_path, monkeypatch)
-    for words in typed(examples(page, "console", only_run=True)):
+    prepare_folder(page, tmp_path, monkeypatch)
+    for words in parse_commands(examples(page, "console", only_run=True)):
         (program,) = programs(words)
-        monkeypatch.setattr(sys, "argv", words[program:])  # the report tells how to repeat a run
+        monkeypatch.setattr(sys, "argv", words[program:])  # the report quotes the command line
         done = CliRunner().invoke(CLIS[words[program]], words[program + 1 :])
         assert done.exit_code == 0, (words, done.output)
 
@@ -275,10 +272,10 @@ def test_the_commands_that_are_marked_work(
     [page for page in PAGES if examples(page, "python", only_run=True)],
     ids=lambda page: page.name,
 )
-def test_the_python_examples_that_are_marked_work(
+def test_runnable_python_examples_succeed(
     page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    lay_out(page, tmp_path, monkeypatch)
+    prepare_folder(page, tmp_path, monkeypatch)
     for text in examples(page, "python", only_run=True):
         monkeypatch.setitem(sys.modules, "example", module := ModuleType("example"))
         exec(compile(text, str(page), "exec"), vars(module))

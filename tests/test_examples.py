@@ -1,6 +1,4 @@
-"""The examples: a strategy, a filter and a detector of one's own, each by its name and through a
-scenario; a program; notebooks.
-"""
+"""Tests of examples/: a custom strategy, filter and detector, a script and the notebooks."""
 
 import json
 import os
@@ -33,7 +31,7 @@ ROOT = Path(__file__).parent.parent
 
 @pytest.fixture
 def run(tmp_path: Path) -> Run:
-    """A function that runs a scenario with `path=value` settings changed, and returns its summary."""
+    """Return a function that runs a small scenario with overrides and returns its summary."""
     path = tmp_path / "small.yaml"
     path.write_text(SCENARIO)
 
@@ -49,23 +47,23 @@ def run(tmp_path: Path) -> Run:
 
 
 @pytest.mark.parametrize("detector", ["none", "swim"])
-def test_a_strategy_of_ones_own(run: Run, detector: str) -> None:
+def test_example_strategy_spreads_faster_than_scuttlebutt(run: Run, detector: str) -> None:
     eager, usual = (
-        run(f"gossip.strategy={it}", f"detection.detector={detector}")
-        for it in ("examples.eager:Eager", "scuttlebutt")
+        run(f"gossip.strategy={strategy}", f"detection.detector={detector}")
+        for strategy in ("examples.eager:Eager", "scuttlebutt")
     )
     assert eager["strategy"] == "examples.eager:Eager" and eager["coverage_final"] == 1
     assert eager["dissemination_seconds"]["t99"] < usual["dissemination_seconds"]["t99"] / 2
     assert detector == "none" or not any(eager["detection"]["false_suspicions"].values())
 
 
-def test_a_filter_of_ones_own(run: Run) -> None:
+def test_example_filter_publishes_less(run: Run) -> None:
     steady, usual = run("filter=examples.steady:Steady"), run()
     assert 0 < steady["published"]["cpu"] < usual["published"]["cpu"]
     assert steady["error_in_bounds"]["cpu"]["max"] > 1  # while a change waits for the second sample
 
 
-def test_a_detector_of_ones_own(run: Run) -> None:
+def test_example_detector_finds_a_crash(run: Run) -> None:
     found = run(
         "detection.detector=examples.impatient:Impatient",
         "faults=[{kind: crash, at: 5 s, nodes: 1}]",
@@ -74,7 +72,7 @@ def test_a_detector_of_ones_own(run: Run) -> None:
     assert found["seconds"]["suspected"]["max"] > 2
 
 
-def test_a_command_runs_on_the_least_busy_machine(
+def test_elsewhere_runs_a_command_on_the_least_busy_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     ssh, agent = tmp_path / "ssh", FakeAgent()
@@ -88,7 +86,7 @@ def test_a_command_runs_on_the_least_busy_machine(
         runpy.run_path(str(ROOT / "examples/elsewhere.py"))
     assert capfd.readouterr() == (
         "ssh 10.0.0.1 echo 'two words'\n",
-        "me is 20 % busy and runs: echo 'two words'\n",
+        "me is 20% busy and runs: echo 'two words'\n",
     )
 
 
@@ -103,9 +101,9 @@ def test_a_command_runs_on_the_least_busy_machine(
         for path in sorted(ROOT.glob("examples/*.ipynb"))
     ],
 )
-def test_all_cells_of_a_notebook_run(notebook: Path, tmp_path: Path) -> None:
+def test_notebook_runs_and_shows_its_stored_kinds_of_output(notebook: Path, tmp_path: Path) -> None:
     copy = tmp_path / notebook.name
-    command = [sys.executable, ROOT / "docs/run_notebook.py", notebook, copy]
+    command = [sys.executable, ROOT / "tools/run_notebook.py", notebook, copy]
     done = subprocess.run(
         command,
         cwd=notebook.parent,
@@ -115,12 +113,15 @@ def test_all_cells_of_a_notebook_run(notebook: Path, tmp_path: Path) -> None:
     )
     assert done.returncode == 0, done.stderr
     stored, shown = (
-        [[*map(form, cell.get("outputs", []))] for cell in json.loads(path.read_text())["cells"]]
+        [
+            [*map(output_kinds, cell.get("outputs", []))]
+            for cell in json.loads(path.read_text())["cells"]
+        ]
         for path in (notebook, copy)
     )
-    assert stored == shown, f"run python docs/run_notebook.py examples/{notebook.name}"
+    assert stored == shown, f"run python tools/run_notebook.py examples/{notebook.name}"
 
 
-def form(output: dict[str, Any]) -> list[str]:
-    """What kind of thing a cell shows: numbers and pictures differ between versions of the code."""
+def output_kinds(output: dict[str, Any]) -> list[str]:
+    """Return the types of a cell's output. The values differ between versions of the code."""
     return [output["output_type"], *output.get("data", {})]

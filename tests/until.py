@@ -1,4 +1,4 @@
-"""How tests wait: until something has happened, however long a busy machine takes."""
+"""Waiting for a condition, however long a busy machine takes."""
 
 from __future__ import annotations
 
@@ -6,17 +6,17 @@ import time
 from collections.abc import Callable
 from typing import Literal, TypeVar
 
-# Seconds until a test gives up on what it waits for; pass this wherever a limit is asked for.
+# The timeout for anything that a test waits for, in seconds.
 PATIENCE = 300.0
-PAUSE = 0.01  # seconds between two attempts
+POLL_SECONDS = 0.01
 
 Found = TypeVar("Found")
 
 
-def until(look: Callable[[], Found | Literal[False] | None]) -> Found:
-    """What `look` finds, as soon as it finds something true."""
+def until(probe: Callable[[], Found | Literal[False] | None]) -> Found:
+    """Call `probe` until it returns a true value, and return that value."""
     deadline = time.monotonic() + PATIENCE
-    while not (found := look()):
-        assert time.monotonic() < deadline, f"nothing came of {look} in {PATIENCE:g} s"
-        time.sleep(PAUSE)
+    while not (found := probe()):
+        assert time.monotonic() < deadline, f"{probe} was still false after {PATIENCE:g} s"
+        time.sleep(POLL_SECONDS)
     return found

@@ -1,4 +1,4 @@
-"""Somebody with a browser: a real Chromium that tests drive, and what they look at."""
+"""A headless Chromium for the browser tests."""
 
 from __future__ import annotations
 
@@ -20,17 +20,18 @@ from selenium.webdriver.support.wait import WebDriverWait
 
 from tests.until import PATIENCE, until
 
-OPTIONS = [  # what speaks to the network by itself is turned off
+OPTIONS = [  # the second group turns off Chromium's own network requests
     *("headless=new", "disable-gpu", "no-first-run", "window-size=1280,900"),
     *("disable-quic", "disable-background-networking", "disable-component-update", "disable-sync"),
 ]
 NOT_FOUND = "Failed to load resource: the server responded with a status of 404 (Not Found)"
 PHONE = {"width": 375, "height": 740, "deviceScaleFactor": 2, "mobile": True}
 
-# Text that is harder to read than WCAG's AA allows: contrast below 4.5.
-FAINT = """
+# Returns the texts whose contrast is below 4.5, the minimum of WCAG level AA.
+LOW_CONTRAST_SCRIPT = """
 const parse = (colour) => colour.match(/[\\d.]+/g).map(Number);
-const light = ([r, g, b]) => [r, g, b].map((c) => c / 255).map((c) => (c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4))
+const light = ([r, g, b]) => [r, g, b].map((c) => c / 255)
+  .map((c) => (c <= 0.04045 ? c / 12.92 : ((c + 0.055) / 1.055) ** 2.4))
   .reduce((sum, c, i) => sum + c * [0.2126, 0.7152, 0.0722][i], 0);
 const ground = (element) => {
   for (let at = element; at; at = at.parentElement) {
@@ -43,17 +44,19 @@ const words = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
 const found = [];
 while (words.nextNode()) {
   const element = words.currentNode.parentElement;
-  if (!words.currentNode.data.trim() || !element.getClientRects().length || element.closest("noscript, script, style")) continue;
-  if (getComputedStyle(element).fontSize === "0px") continue; // for those who listen
+  if (!words.currentNode.data.trim() || !element.getClientRects().length) continue;
+  if (element.closest("noscript, script, style")) continue;
+  if (getComputedStyle(element).fontSize === "0px") continue; // only for screen readers
   const [a, b] = [light(parse(getComputedStyle(element).color)), light(ground(element))];
-  if ((Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05) < 4.5) found.push(words.currentNode.data.trim());
+  const contrast = (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
+  if (contrast < 4.5) found.push(words.currentNode.data.trim());
 }
 return found;
 """
 
 
 class Visitor:
-    """Somebody with a browser at the pages of `site`; `folder` gets what they saw."""
+    """A browser that opens the pages at `site` and saves screenshots in `folder`."""
 
     def __init__(self, driver: webdriver.Chrome, folder: Path) -> None:
         self.driver = driver
@@ -64,7 +67,7 @@ class Visitor:
         self.driver.get(self.site + path)
 
     def press(self, words: str) -> None:
-        """Press the link or the button that bears these words."""
+        """Click the link or button with this text."""
         self.driver.find_element(
             By.XPATH, f"//main//*[(self::a or self::button) and normalize-space()='{words}']"
         ).click()
@@ -73,8 +76,8 @@ class Visitor:
         return self.driver.find_element(By.CSS_SELECTOR, selector).text
 
     def until(self, selector: str, words: str) -> None:
-        """Wait until an element says something that begins with `words`."""
-        # The page may just change.
+        """Wait until the text of an element begins with `words`."""
+        # The page may replace the element at any time.
         wait = WebDriverWait(
             self.driver, PATIENCE, ignored_exceptions=[StaleElementReferenceException]
         )
@@ -83,9 +86,7 @@ class Visitor:
         )
 
     def tab_to(self, words: str) -> None:
-        """Go to the element that bears these words by the Tab key alone; whatever has the focus on
-        the way shows that.
-        """
+        """Press Tab until this text has the focus, checking that the focus is always visible."""
         for _ in range(60):
             self.strike(Keys.TAB)
             focused = self.driver.switch_to.active_element
@@ -99,11 +100,11 @@ class Visitor:
         raise AssertionError(f"no press of Tab leads to {words!r}")
 
     def strike(self, key: str) -> None:
-        """Strike a key, which goes to whatever has the focus."""
+        """Send a key to the focused element."""
         webdriver.ActionChains(self.driver).send_keys(key).perform()
 
     def pictures(self) -> int:
-        """How many pictures there are. Fails for one that does not show."""
+        """Wait until all images have loaded, and return the number of figures."""
         pictures = self.driver.find_elements(By.CSS_SELECTOR, "figure img")
         for picture in pictures:
             WebDriverWait(self.driver, PATIENCE).until(
@@ -122,24 +123,24 @@ class Visitor:
             self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", device)
 
     def until_legible(self) -> None:
-        """Wait until no text is too faint: colours take a moment to change."""
-        until(lambda: not self.driver.execute_script(FAINT))
+        """Wait until all text has enough contrast. Colour transitions take a moment."""
+        until(lambda: not self.driver.execute_script(LOW_CONTRAST_SCRIPT))
 
     def keep(self, name: str) -> None:
-        """Keep a picture of the page."""
+        """Save a screenshot of the whole page."""
         shot = self.driver.execute_cdp_cmd(
             "Page.captureScreenshot", {"captureBeyondViewport": True}
         )
         (self._folder / f"{name}.png").write_bytes(b64decode(shot["data"]))
 
     def complaints(self) -> list[str]:
-        """What the browser's console has said since it was asked last."""
+        """Return the messages in the browser's console since the last call."""
         return [entry["message"] for entry in self.driver.get_log("browser")]
 
 
 @contextmanager
 def visiting(screenshots: Path) -> Iterator[Visitor]:
-    """A visitor whose pictures go to this folder."""
+    """Start Chromium, and yield a visitor that saves screenshots in `screenshots`."""
     chromium, driver = shutil.which("chromium"), shutil.which("chromedriver")
     if chromium is None or driver is None:
         pytest.fail("these tests need a browser: apt install chromium chromium-driver")
@@ -147,7 +148,7 @@ def visiting(screenshots: Path) -> Iterator[Visitor]:
     options.binary_location = chromium
     for option in [*OPTIONS, *(["no-sandbox"] if os.geteuid() == 0 else [])]:
         options.add_argument(f"--{option}")
-    options.accept_insecure_certs = True  # those of tests sign themselves
+    options.accept_insecure_certs = True  # the tests use self-signed certificates
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     with webdriver.Chrome(options, Service(driver)) as chrome:
         yield Visitor(chrome, screenshots)

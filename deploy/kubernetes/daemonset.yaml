@@ -11,7 +11,7 @@ spec:
       labels:
         app: priomon
     spec:
-      hostNetwork: true  # so that the network it measures is the node's
+      hostNetwork: true  # to measure the node's network
       dnsPolicy: ClusterFirstWithHostNet
       automountServiceAccountToken: false
       tolerations:
@@ -36,10 +36,10 @@ spec:
             - {name: PRIOMON_HTTP_TOKEN_FILE, value: /etc/priomon/http.token}
             - {name: PRIOMON_KEY_FILE, value: /etc/priomon/cluster.key}
             - {name: PRIOMON_LOG_FORMAT, value: json}
-            - {name: PRIOMON_SCOPE, value: machine}  # the node, not the limits below
+            - {name: PRIOMON_SCOPE, value: machine}  # measure the node, not the limits below
             - {name: PRIOMON_SEEDS, value: priomon}
             - {name: PRIOMON_STATE_DIR, value: /var/lib/priomon}
-            - {name: PRIOMON_TAGS, value: guest=yes}  # nodes that are scaled away are not missed
+            - {name: PRIOMON_TAGS, value: guest=yes}  # no alert when a node is scaled away
           ports:
             - {name: gossip, containerPort: 7946, protocol: UDP}
             - {name: http, containerPort: 7947, protocol: TCP}

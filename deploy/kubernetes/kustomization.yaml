@@ -1,4 +1,4 @@
-# An agent on each node of a Kubernetes cluster. docs/deploy.md says how to make the two files of the secret.
+# An agent on each node of a Kubernetes cluster. docs/deploy.md shows how to create the secret's two files.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: priomon
@@ -10,5 +10,5 @@ secretGenerator:
   - name: priomon
     files: [cluster.key, http.token]
 images:
-  - name: priomon  # newName and newTag say in which registry it is
+  - name: priomon  # set newName and newTag to your registry's image
     newTag: latest

@@ -1,4 +1,4 @@
-# Its name stands for the addresses of all agents, which find one another by it.
+# A headless service. Its name resolves to all agents, which use it as their seed.
 apiVersion: v1
 kind: Service
 metadata:

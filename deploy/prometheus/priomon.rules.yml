@@ -1,15 +1,15 @@
 groups:
-  # Each node once, however many agents are scraped.
+  # One series per node, however many agents are scraped.
   - name: priomon-nodes
     rules:
-      # A cut-off agent holds everybody dead, so what it says of others does not count.
+      # An isolated agent considers all other nodes dead, so its view is ignored.
       - record: node:priomon_node_up:max
         expr: max by (node) (priomon_node_up unless on (instance) priomon_agent_cut_off == 1)
       - record: node:priomon_node_up:min
         expr: min by (node) (priomon_node_up unless on (instance) priomon_agent_cut_off == 1)
       - record: node:priomon_node_age_seconds:min
         expr: min by (node) (priomon_node_age_seconds)
-      # Of each node, the agent that heard of it last: its values are the newest.
+      # For each node, select the agent with the newest values.
       - record: instance_node:priomon_node_age_seconds:newest
         expr: priomon_node_age_seconds == on (node) group_left () node:priomon_node_age_seconds:min
       - record: node:priomon_node_cpu_ratio:newest
@@ -29,28 +29,28 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.node }} is down."
-          description: It answers no agent. It crashed, or the network cuts it off.
+          description: No agent can reach it. It has crashed or lost its network connection.
       - alert: PrioMonNodeLeft
         expr: node:priomon_node_up:max == 0 and on (node) priomon_node_state{state="left"} == 1
         for: 5m
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.node }} has left the cluster."
-          description: Somebody stopped its agent, and nobody watches the machine now. This ends when the agent starts again, or after a day.
+          description: Its agent was stopped, so the machine is not monitored. This resolves when the agent starts again, or after a day.
       - alert: PrioMonNodeSilent
         expr: min by (node) (priomon_node_age_seconds unless on (instance, node) priomon_node_up == 0) > 60
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Nothing new is known of {{ $labels.node }} for {{ $value | humanizeDuration }}."
-          description: Where the agents run without a failure detector, it may be down. 60 s is twice the longest silence of cpu.
+          summary: "No update from {{ $labels.node }} for {{ $value | humanizeDuration }}."
+          description: If the agents run without a failure detector, it may be down. A live node publishes cpu at least every 30 s.
       - alert: PrioMonAgentCutOff
         expr: priomon_agent_cut_off == 1
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "The agent at {{ $labels.instance }} reaches no other node."
-          description: Either all others are down, or it is cut off. Are its seeds right, does UDP pass, does it have the cluster's key?
+          description: Either all other nodes are down, or this one is isolated. Check its seeds, its firewall and its key.
       - alert: PrioMonClusterSplit
         expr: count(node:priomon_node_up:max != node:priomon_node_up:min) > 0
         for: 5m
@@ -64,7 +64,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} has the same name as another machine."
-          description: It shows its address until the other one has left. Give each a name of its own with --name.
+          description: It is shown with its address until the other one leaves. Give each machine a unique --name.
       - alert: PrioMonAgentDown
         expr: up{job="priomon"} == 0
         for: 2m
@@ -78,13 +78,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The agent at {{ $labels.instance }} refuses datagrams: {{ $labels.cause }}."
-          description: unknown_key is a node that missed a rotation; other_cluster one with other metrics or another cluster's name.
+          description: unknown_key means that a node missed a key rotation. other_cluster means a different cluster name or different metrics.
       - alert: PrioMonMetricMissing
         expr: min by (node, metric) (priomon_node_metric_missing_seconds) > 300
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.node }} has not measured {{ $labels.metric }} for {{ $value | humanizeDuration }}."
-          description: The log of its agent says why.
+          description: See the log of its agent for the reason.
       - alert: PrioMonStorageFull
         expr: node:priomon_node_storage_ratio:newest > 0.9
         for: 5m

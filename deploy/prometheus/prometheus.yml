@@ -1,4 +1,4 @@
-# Every agent tells about the whole cluster, so two or three targets are enough: more than one, so that one may fail.
+# Every agent exports the whole cluster. Scrape two or three, so that one may fail.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -9,6 +9,6 @@ rule_files:
 scrape_configs:
   - job_name: priomon
     authorization:
-      credentials_file: http.token  # one of the agents' tokens and nothing else; leave this out where they have none
+      credentials_file: http.token  # holds one token; omit this if the agents need none
     static_configs:
       - targets: [10.0.0.1:7947, 10.0.0.2:7947]

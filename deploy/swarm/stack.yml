@@ -1,4 +1,4 @@
-# An agent on each node of a Docker swarm. docs/deploy.md says how to make the two secrets.
+# An agent on each node of a Docker swarm. docs/deploy.md shows how to create the two secrets.
 version: "3.8"
 
 services:
@@ -12,10 +12,10 @@ services:
       PRIOMON_HTTP_TOKEN_FILE: /run/secrets/priomon_http_token
       PRIOMON_KEY_FILE: /run/secrets/priomon_cluster_key
       PRIOMON_LOG_FORMAT: json
-      PRIOMON_SCOPE: machine  # the node, not the limits below
-      PRIOMON_SEEDS: tasks.node  # the name of the service itself would lead to a balancer
+      PRIOMON_SCOPE: machine  # measure the node, not the limits below
+      PRIOMON_SEEDS: tasks.node  # the plain service name resolves to a load balancer
       PRIOMON_STATE_DIR: /var/lib/priomon
-      PRIOMON_TAGS: guest=yes  # machines that are scaled away are not missed
+      PRIOMON_TAGS: guest=yes  # no alert when a machine is scaled away
     networks: [gossip]
     ports:
       - {target: 7947, published: 7947, mode: host}
@@ -23,7 +23,7 @@ services:
     secrets:
       - {source: priomon_cluster_key, uid: "10001", mode: 0400}
       - {source: priomon_http_token, uid: "10001", mode: 0400}
-    healthcheck: {interval: 10s}  # tasks.node leads to a task only once it is healthy
+    healthcheck: {interval: 10s}  # tasks.node lists only healthy tasks
     read_only: true
     cap_drop: [ALL]
     deploy:

@@ -1,6 +1,4 @@
-"""The alerts for Prometheus fire when they should and only then: `promtool test rules`, fed with
-what agents export in virtual time.
-"""
+"""The Prometheus alerting rules, checked by promtool on the metrics of virtual agents."""
 
 from __future__ import annotations
 
@@ -36,9 +34,9 @@ pytestmark = pytest.mark.skipif(
 
 
 class Scrapes:
-    """What a Prometheus stores that scrapes some nodes of a cluster.
+    """The series that Prometheus would store when scraping some nodes of a cluster.
 
-    `mute` are nodes whose agents gossip but answer no scrape.
+    The nodes in `mute` gossip, but do not answer scrapes.
     """
 
     def __init__(self, cluster: VirtualCluster, *targets: str) -> None:
@@ -50,7 +48,7 @@ class Scrapes:
         self._questions: list[dict[str, object]] = []
 
     def take(self, minutes: int) -> None:
-        """Let time pass, with a scrape at the end of each interval."""
+        """Advance the time, and scrape at the end of each interval."""
         for _ in range(minutes * MINUTE):
             self.cluster.wait(INTERVAL)
             for target in self.targets:
@@ -60,7 +58,7 @@ class Scrapes:
                     self._scrape(target)
             self.count += 1
             for values in self._series.values():
-                # What a scrape no longer has, Prometheus marks so.
+                # Prometheus marks a series as stale when a scrape lacks it.
                 values += ["stale"] * (self.count - len(values))
 
     def _scrape(self, target: str) -> None:
@@ -80,23 +78,21 @@ class Scrapes:
         )
 
     def expect(self, *alerts: str, minutes: int) -> None:
-        """Expect that these alerts, such as `PrioMonNodeDown{node="n2"}`, and no others fired at
-        some time in the last minutes.
-        """
+        """Expect that exactly these alerts fired during the last `minutes`."""
         fired = f'last_over_time(ALERTS{{alertstate="firing"}}[{minutes}m])'
         named = (alert.partition("{") for alert in alerts)
         labels = {f"{{alertname={json.dumps(name)},{rest}": 1.0 for name, _, rest in named}
         self.ask(f"group without (alertstate, severity) ({fired})", labels)
 
     def ask(self, expression: str, samples: dict[str, float]) -> None:
-        """Expect that an expression has these values now, by labels."""
+        """Expect that a PromQL expression now has these values, keyed by labels."""
         expected = [{"labels": labels, "value": value} for labels, value in samples.items()]
         self._questions.append(
             {"expr": expression, "eval_time": f"{self.count * INTERVAL}s", "exp_samples": expected}
         )
 
     def check(self, folder: Path, *rules: Path) -> None:
-        """Let promtool answer what is expected of `rules`, today's if there are none."""
+        """Check the expectations with promtool, using `rules` or the shipped rules."""
         every = f"{INTERVAL}s"
         series = [
             {"series": name, "values": " ".join(values)} for name, values in self._series.items()
@@ -118,15 +114,13 @@ class Scrapes:
 
 @pytest.fixture
 def cluster() -> Iterator[VirtualCluster]:
-    """Agents with default settings, but for rounds of 2 s, which take half the time to compute."""
+    """Yield a virtual cluster with a gossip period of 2 s, which halves the CPU time."""
     loop = VirtualLoop()
     yield VirtualCluster(loop, DetectionSettings(), GossipSettings(period=2 * SECOND))
     loop.close()
 
 
-def test_an_hour_of_quiet_with_an_upgrade_fires_nothing(
-    cluster: VirtualCluster, tmp_path: Path
-) -> None:
+def test_healthy_hour_with_restarts_fires_no_alert(cluster: VirtualCluster, tmp_path: Path) -> None:
     cluster.start("n0", "n1", "n2", "n3")
     scrapes, random = Scrapes(cluster, "n0", "n1"), Random(1)
     for minute in range(60):
@@ -149,7 +143,7 @@ def test_an_hour_of_quiet_with_an_upgrade_fires_nothing(
     scrapes.check(tmp_path)
 
 
-def test_each_node_is_recorded_once_as_the_agent_knows_it_that_heard_of_it_last(
+def test_recording_rule_takes_the_newest_value_of_each_node(
     cluster: VirtualCluster, tmp_path: Path
 ) -> None:
     cluster.detection = DetectionSettings(detector="none")
@@ -176,7 +170,7 @@ def test_each_node_is_recorded_once_as_the_agent_knows_it_that_heard_of_it_last(
     scrapes.check(tmp_path)
 
 
-def test_without_a_detector_silence_tells_of_a_crash(
+def test_crash_without_a_detector_fires_node_silent(
     cluster: VirtualCluster, tmp_path: Path
 ) -> None:
     cluster.detection = DetectionSettings(detector="none")
@@ -189,7 +183,7 @@ def test_without_a_detector_silence_tells_of_a_crash(
     scrapes.check(tmp_path)
 
 
-def test_each_alert_fires_and_ends(cluster: VirtualCluster, tmp_path: Path) -> None:
+def test_each_alert_fires_and_resolves(cluster: VirtualCluster, tmp_path: Path) -> None:
     cluster.start(*(f"n{i}" for i in range(7)))
     scrapes = Scrapes(cluster, "n0", "n1", "n5", "n6")
     scrapes.take(3)
@@ -233,10 +227,8 @@ def test_each_alert_fires_and_ends(cluster: VirtualCluster, tmp_path: Path) -> N
     scrapes.check(tmp_path)
 
 
-def test_rules_that_were_written_for_the_first_release_fire(
-    cluster: VirtualCluster, tmp_path: Path
-) -> None:
-    """Those of its documentation and of its `deploy` folder."""
+def test_rules_of_the_first_release_still_fire(cluster: VirtualCluster, tmp_path: Path) -> None:
+    """Use the rules from that release's docs and from its `deploy` folder."""
     first = ROOT / "tests/released/d38a946"
     cluster.start("n0", "n1", "n2")
     scrapes = Scrapes(cluster, "n0")
@@ -259,10 +251,12 @@ def test_rules_that_were_written_for_the_first_release_fire(
 @pytest.mark.parametrize(
     "config",
     re.findall(
-        r"```yaml\n(scrape_configs:.*?)```", (ROOT / "docs/agents.md").read_text("utf-8"), re.DOTALL
+        r"```yaml\n(scrape_configs:.*?)```",
+        (ROOT / "docs/prometheus.md").read_text("utf-8"),
+        re.DOTALL,
     ),
 )
-def test_prometheus_takes_the_configurations_in_the_docs(config: str, tmp_path: Path) -> None:
+def test_documented_prometheus_configuration_is_valid(config: str, tmp_path: Path) -> None:
     (tmp_path / "http.token").touch()
     (tmp_path / "prometheus.yml").write_text(config)
     done = subprocess.run(
@@ -277,7 +271,7 @@ def test_every_alert_has_a_test() -> None:
     assert set(alerts) <= set(re.findall(r"PrioMon\w+", Path(__file__).read_text("utf-8")))
 
 
-def test_two_machines_of_one_name_are_told(cluster: VirtualCluster, tmp_path: Path) -> None:
+def test_duplicate_machine_name_fires_an_alert(cluster: VirtualCluster, tmp_path: Path) -> None:
     cluster.start("n0", "n1", "n2")
     scrapes = Scrapes(cluster, "n0")
     scrapes.take(2)
@@ -288,7 +282,7 @@ def test_two_machines_of_one_name_are_told(cluster: VirtualCluster, tmp_path: Pa
 
 
 async def garbage(cluster: VirtualCluster, target: Address) -> None:
-    """Datagrams of a kind that this release does not know."""
+    """Keep sending datagrams of an unknown type to `target`."""
     later = b"\x11" + cluster_tag("test").to_bytes(2) + bytes(4)
     while True:
         cluster.deliver(later, Address("10.0.0.99", 1), target)

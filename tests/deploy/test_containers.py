@@ -1,6 +1,4 @@
-"""docker-compose.yml as people use it: up, a run, more nodes, one of them killed, the orchestrator
-killed, and what is left.
-"""
+"""An end-to-end test of docker-compose.yml: start, scale, kill containers, check the results."""
 
 from __future__ import annotations
 
@@ -23,16 +21,16 @@ from priomon_results.store import Store
 pytestmark = pytest.mark.containers
 
 ROOT = Path(__file__).parents[2]
-PAGES = "http://127.0.0.1:4000"
-OWNER = 12345  # of the results, where the test may choose
-PATIENCE = 240.0  # seconds until somebody who waits for something gives up
+ORCHESTRATOR_URL = "http://127.0.0.1:4000"
+OWNER = 12345  # the user id that owns the results when the test runs as root
+TIMEOUT_SECONDS = 240.0
 
 
-def until(ask: Callable[[], Any]) -> Any:
-    """Ask again and again until the answer is something; returns it."""
-    deadline = time.monotonic() + PATIENCE
-    while not (found := ask()):
-        assert time.monotonic() < deadline, f"after {PATIENCE:g} s still {found!r}"
+def until(probe: Callable[[], Any]) -> Any:
+    """Call `probe` until it returns a true value, and return that value."""
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not (found := probe()):
+        assert time.monotonic() < deadline, f"after {TIMEOUT_SECONDS:g} s still {found!r}"
         time.sleep(0.3)
     return found
 
@@ -44,7 +42,7 @@ def run(*words: str, folder: Path = ROOT) -> str:
 
 
 class Project:
-    """What a clone holds, in a folder of its own, with a scenario that is soon over."""
+    """A copy of the Docker build context, with a shortened scenario."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -67,7 +65,7 @@ class Project:
         scenario = folder / "scenarios/live10.yaml"
         text, changes = re.subn(
             r"^(nodes: 10|duration: 60 s)$",
-            lambda it: {"n": "nodes: 4", "d": "duration: 6 s"}[it[0][0]],
+            lambda match: {"n": "nodes: 4", "d": "duration: 6 s"}[match[0][0]],
             scenario.read_text(),
             flags=re.M,
         )
@@ -82,7 +80,7 @@ class Project:
         return run(*program, "--project-name", "priomon-test", *words, folder=self.folder)
 
     def containers(self, service: str) -> list[dict[str, Any]]:
-        """What the engine says of each container of a service."""
+        """Return the output of `docker inspect` for each container of a service."""
         found: list[dict[str, Any]] = json.loads(
             run("docker", "inspect", *self.compose("ps", "--quiet", service).split())
         )
@@ -110,7 +108,7 @@ def project(tmp_path: Path) -> Iterator[Project]:
 
 
 def state() -> dict[str, Any]:
-    with urlopen(f"{PAGES}/api/state") as answer:
+    with urlopen(f"{ORCHESTRATOR_URL}/api/state") as answer:
         found: dict[str, Any] = json.load(answer)
     return found
 
@@ -121,11 +119,13 @@ def ended() -> dict[str, Any] | None:
 
 
 def start(seed: int, *settings: str) -> int:
-    order = {"scenario": "live10", "seed": seed, "set": settings}
+    request = {"scenario": "live10", "seed": seed, "set": settings}
     try:
         with urlopen(
             Request(
-                f"{PAGES}/start", json.dumps(order).encode(), {"Content-Type": "application/json"}
+                f"{ORCHESTRATOR_URL}/start",
+                json.dumps(request).encode(),
+                {"Content-Type": "application/json"},
             )
         ) as answer:
             return int(answer.status)
@@ -177,11 +177,15 @@ def test_compose_from_up_to_down(project: Project) -> None:
     )
     with Store(results / "live10.db", readonly=True) as store:
         live = store.runs()[2]
-        sample, belief = store.rows(live.id, "sample"), store.rows(live.id, "belief")
+        sample, alive_counts = store.rows(live.id, "sample"), store.rows(live.id, "belief")
     assert (live.mode, live.nodes, live.status, live.seed) == ("live", 6, "complete", 2)
     assert (sample["live"].max(), sample["live"][-1], sample["coverage"][-1]) == (6, 5, 1)
-    # Every node that is left holds it dead.
-    assert (belief["high"].max(), belief["low"][-1], belief["high"][-1]) == (6, 5, 5)
+    # All remaining nodes consider the killed one dead.
+    assert (alive_counts["high"].max(), alive_counts["low"][-1], alive_counts["high"][-1]) == (
+        6,
+        5,
+        5,
+    )
 
     survivors = {
         container["Config"]["Hostname"]
@@ -194,7 +198,7 @@ def test_compose_from_up_to_down(project: Project) -> None:
             {node["name"] for node in json.loads(run(*known))["nodes"] if node["state"] == "alive"}
             == survivors
         )
-    )  # on their own again
+    )  # the agents gossip normally again after the run
 
     assert start(4, "nodes=5", "duration=10 min") == 202
     reached = until(lambda: (now := state())["coverage"] == 1.0 and now["t_seconds"])

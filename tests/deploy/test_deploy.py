@@ -1,21 +1,6 @@
-"""The files to deploy fit the product: they parse, and name only settings, verbs, options, ports
-and series that there are.
+"""The deployment files parse, and use only settings, commands, ports and series that exist.
 
-What was run by hand:
-
-- docker-compose.yml, docker-compose.loss.yml, Dockerfile: up to 30 agents with docker-compose
-  1.29.2 and Docker 20.10 on Linux, with Debian's Python 3.11 instead of the official base image
-- deploy/systemd/priomon.service: systemd 252, with PrioMon installed by `uv tool` for root and for
-  another user
-- deploy/debian/: installed, upgraded and purged under systemd 252 on Debian 12, and without systemd
-  on Debian 13
-- deploy/kubernetes/: `kubectl kustomize`
-- deploy/swarm/stack.yml: a swarm of one machine
-- deploy/prometheus/: Prometheus 2.42 beside three agents
-- deploy/grafana/priomon.json: Prometheus 2.42 answered the query of every panel; it fits the types
-  of @grafana/schema 13.2.3
-- the blocks for proxies in docs/deploy.md: nginx 1.22, Caddy 2.6 and Traefik 3.7
-  (tests/node/web/test_proxies.py)
+docs/deploy.md lists the platforms on which the files were also run.
 """
 
 import json
@@ -69,7 +54,7 @@ def services(name: str) -> dict[str, Any]:
 
 
 def unit() -> list[tuple[str, str]]:
-    """The directives of the systemd unit."""
+    """Return the directives of the systemd unit."""
     text = (DEPLOY / "systemd/priomon.service").read_text("utf-8").replace("\\\n", " ")
     lines = [line for line in text.splitlines() if line and not line.startswith(("#", "["))]
     return [(key, value) for key, _, value in (line.partition("=") for line in lines)]
@@ -83,7 +68,7 @@ def daemon_set() -> dict[str, Any]:
 
 
 def environments() -> dict[str, dict[str, str]]:
-    """The environment of each way to run an agent."""
+    """Return the agent's environment variables for each kind of deployment."""
     from_unit = dict(
         word.split("=", 1)
         for key, value in unit()
@@ -103,7 +88,7 @@ def environments() -> dict[str, dict[str, str]]:
 
 
 def command_lines() -> list[tuple[str, str, list[str]]]:
-    """Where each command line stands, its program, and its words: the verb and what follows."""
+    """Return the source, program and arguments of each command in the deployment files."""
     found = []
     for name in COMPOSE:
         for title, service in services(name).items():
@@ -116,13 +101,13 @@ def command_lines() -> list[tuple[str, str, list[str]]]:
                 found.append((f"{name}: {title}", *split(service["healthcheck"]["test"])))
     found.append(("systemd", *split(shlex.split(dict(unit())["ExecStart"]))))
     dockerfile = (ROOT / "Dockerfile").read_text("utf-8")
-    (health,), (program,), (verb,) = (
+    (health,), (program,), (subcommand,) = (
         re.findall(rf"^{word} (\[.*\])$", dockerfile, re.MULTILINE)
         for word in ("HEALTHCHECK .* CMD", "ENTRYPOINT", "CMD")
     )
     found += [
         ("Dockerfile: health", *split(json.loads(health))),
-        ("Dockerfile", *json.loads(program), json.loads(verb)),
+        ("Dockerfile", *json.loads(program), json.loads(subcommand)),
     ]
     script = services("docker-compose.yml")["key"]["command"][0]
     found += [
@@ -133,12 +118,12 @@ def command_lines() -> list[tuple[str, str, list[str]]]:
 
 
 def split(words: list[str]) -> tuple[str, list[str]]:
-    """The program of a command line, and what follows."""
+    """Split a command line into the PrioMon program and its arguments."""
     start = next(i for i, word in enumerate(words) if word in CLIS)
     return words[start], words[start + 1 :]
 
 
-def test_health_checks_in_the_image_compile_nothing(tmp_path: Path) -> None:
+def test_image_precompiles_the_modules_of_the_health_check(tmp_path: Path) -> None:
     command = re.search(
         r"^RUN (export PYTHONDONTWRITEBYTECODE= (?:.*\\\n)*.*)",
         (ROOT / "Dockerfile").read_text("utf-8"),
@@ -146,7 +131,7 @@ def test_health_checks_in_the_image_compile_nothing(tmp_path: Path) -> None:
     )
     assert command
     with socket.socket() as silent:
-        silent.bind(("127.0.0.1", 0))  # and nobody answers there
+        silent.bind(("127.0.0.1", 0))  # bound, but not listening
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
         path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
         environment = os.environ | {
@@ -168,7 +153,7 @@ def test_health_checks_in_the_image_compile_nothing(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_files_parse_and_name_only_variables_that_there_are(path: Path) -> None:
+def test_file_parses_and_uses_only_known_variables(path: Path) -> None:
     text = path.read_text("utf-8")
     if path.suffix in (".yml", ".yaml"):
         assert yaml.safe_load(text)
@@ -182,31 +167,31 @@ def test_files_parse_and_name_only_variables_that_there_are(path: Path) -> None:
     } == set()
 
 
-@pytest.mark.parametrize("way", environments())
-def test_the_settings_of_agents_are_accepted(way: str) -> None:
-    environment = environments()[way]
+@pytest.mark.parametrize("deployment", environments())
+def test_agent_accepts_the_deployed_settings(deployment: str) -> None:
+    environment = environments()[deployment]
     settings, origins = load({}, environment)
     assert {place for place in origins.values() if place != "default"} == {
         f"environment {name}"
         for name in environment
         if name.startswith(PREFIX) and name not in OTHER_VARIABLES
     }
-    if way != "systemd":
+    if deployment != "systemd":
         # A pod has the machine's interfaces.
-        host = "10.0.0.1" if way == "kubernetes" else "0.0.0.0"
+        host = "10.0.0.1" if deployment == "kubernetes" else "0.0.0.0"
         assert (settings.bind, settings.http) == (
             Address(host, GOSSIP_PORT),
             Address(host, HTTP_PORT),
         )
         assert local_agent_url(environment) == (
-            f"http://{settings.http}" if way == "kubernetes" else DEFAULT_URL
+            f"http://{settings.http}" if deployment == "kubernetes" else DEFAULT_URL
         )
-    # These limit the agent's memory, which would be measured instead.
-    if way in ("systemd", "kubernetes", "swarm"):
+    # These run the agent with a memory limit, which must not be taken for the machine's memory.
+    if deployment in ("systemd", "kubernetes", "swarm"):
         assert settings.scope == "machine"
 
 
-def test_nodes_of_kubernetes_may_have_ipv6_and_long_names() -> None:
+def test_kubernetes_settings_accept_ipv6_and_long_node_names() -> None:
     name = "ip-10-0-0-1.compute.a-region-with-a-long-name.department.example.org"
     given = {
         key: value.replace("10.0.0.1", "fd00::7")
@@ -221,11 +206,11 @@ def test_nodes_of_kubernetes_may_have_ipv6_and_long_names() -> None:
 
 
 @pytest.mark.parametrize(("where", "program", "words"), command_lines())
-def test_verbs_and_options_exist(where: str, program: str, words: list[str]) -> None:
-    verb, *rest = words
-    assert verb in CLIS[program].commands, f"{where}: there is no verb {verb}"
-    command = CLIS[program].commands[verb]
-    # Refuses options that there are not.
+def test_deployed_commands_and_options_exist(where: str, program: str, words: list[str]) -> None:
+    subcommand, *rest = words
+    assert subcommand in CLIS[program].commands, f"{where}: there is no command {subcommand}"
+    command = CLIS[program].commands[subcommand]
+    # This raises an error for unknown options.
     given, left, _ = command.make_parser(click.Context(command)).parse_args(list(rest))
     assert set(given) >= {
         param.name for param in command.params if isinstance(param, click.Argument)
@@ -245,14 +230,14 @@ def test_command_lines_are_found() -> None:
 
 
 @pytest.mark.parametrize("name", COMPOSE)
-def test_compose_files_keep_to_what_both_composes_know(name: str) -> None:
+def test_compose_file_works_with_compose_v1_and_v2(name: str) -> None:
     assert set(read_yaml(name)) <= {"services", "networks", "volumes", "secrets", "version"}
     for service in services(name).values():
         assert "start_interval" not in service.get("healthcheck", {})
         assert "develop" not in service
 
 
-def test_there_are_as_many_nodes_as_the_scenario_wants() -> None:
+def test_compose_replicas_match_the_scenario() -> None:
     compose = services("docker-compose.yml")
     (scenario,) = (
         word for word in compose["orchestrator"]["command"] if word.startswith("scenarios/")
@@ -260,7 +245,7 @@ def test_there_are_as_many_nodes_as_the_scenario_wants() -> None:
     assert compose["node"]["deploy"]["replicas"] == read_yaml(scenario)["nodes"]
 
 
-def test_gossip_has_a_network_of_its_own() -> None:
+def test_compose_isolates_the_gossip_network() -> None:
     compose = read_yaml("docker-compose.yml")
     node = compose["services"]["node"]
     assert compose["networks"]["gossip"] == {"internal": True}
@@ -307,11 +292,11 @@ def test_ports_users_and_images_agree() -> None:
     } == {str(HTTP_PORT)}
 
 
-def test_the_image_has_all_that_simulations_need() -> None:
+def test_image_installs_the_sim_extra() -> None:
     assert "'.[sim]'" in (ROOT / "Dockerfile").read_text("utf-8")
 
 
-def test_the_engine_is_sent_what_the_image_copies() -> None:
+def test_dockerignore_keeps_the_files_that_the_image_needs() -> None:
     sent = {
         line[1:]
         for line in (ROOT / ".dockerignore").read_text("utf-8").splitlines()
@@ -322,7 +307,7 @@ def test_the_engine_is_sent_what_the_image_copies() -> None:
 
 
 def scraped() -> str:
-    """/metrics of an agent that has sampled."""
+    """Return the /metrics page of an agent after its first sample."""
     loop = VirtualLoop()
     cluster = VirtualCluster(loop)
     cluster.start("n0")
@@ -341,7 +326,7 @@ def rules() -> list[dict[str, Any]]:
 
 
 def dashboard() -> list[str]:
-    """All that the dashboard asks for."""
+    """Return all queries of the Grafana dashboard."""
     found = json.loads((DEPLOY / "grafana/priomon.json").read_text("utf-8"))
     panels = [target["expr"] for panel in found["panels"] for target in panel["targets"]]
     return [
@@ -354,7 +339,7 @@ def dashboard() -> list[str]:
     ]
 
 
-def test_what_is_recorded_is_used_and_what_is_used_is_recorded() -> None:
+def test_recording_rules_match_their_uses() -> None:
     expressions = " ".join([*dashboard(), *(rule["expr"] for rule in rules())])
     assert set(re.findall(r"\w+:\w+:\w+", expressions)) == {
         rule["record"] for rule in rules() if "record" in rule
@@ -362,7 +347,7 @@ def test_what_is_recorded_is_used_and_what_is_used_is_recorded() -> None:
 
 
 # Tests of the alerts are in test_alerts.py.
-def test_the_dashboard_asks_for_series_that_an_agent_has() -> None:
+def test_dashboard_queries_only_exported_series() -> None:
     samples = [
         sample for family in text_string_to_metric_families(scraped()) for sample in family.samples
     ]
@@ -379,7 +364,7 @@ def test_the_dashboard_asks_for_series_that_an_agent_has() -> None:
 
 
 @pytest.mark.parametrize(
-    ("policy", "former", "called"),
+    ("policy", "old_version", "called"),
     [
         (None, "", "priomon up --service"),
         (0, "", "priomon up --service"),
@@ -389,8 +374,8 @@ def test_the_dashboard_asks_for_series_that_an_agent_has() -> None:
         (101, "0.1.0", ""),
     ],
 )
-def test_the_debian_package_starts_its_service_only_if_it_may(
-    tmp_path: Path, policy: int | None, former: str, called: str
+def test_debian_package_obeys_the_service_policy(
+    tmp_path: Path, policy: int | None, old_version: str, called: str
 ) -> None:
     places = {
         "/opt/priomon/bin/python": "true",
@@ -409,7 +394,7 @@ def test_the_debian_package_starts_its_service_only_if_it_may(
         (tmp_path / name).chmod(0o755)
     (tmp_path / "called").touch()
     subprocess.run(
-        ["sh", "-c", script, "postinst", "configure", former],
+        ["sh", "-c", script, "postinst", "configure", old_version],
         env={"PATH": f"{tmp_path}:/usr/bin:/bin"},
         check=True,
     )

@@ -1,4 +1,4 @@
-"""What `make packages` makes installs as users do it, without this checkout."""
+"""The output of `make packages` installs and runs without this checkout."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ pytestmark = pytest.mark.packages
 ROOT = Path(__file__).parents[2]
 UV = str(Path(sys.executable).with_name("uv"))
 
-# Installs, uses and purges a Debian package on a copy of this machine: what is written goes to the
-# folder upper, and away with the tmpfs.
+# Installs, runs and purges a Debian package in an overlay of this machine's root file system. All
+# writes go to the folder `upper` on a tmpfs.
 TRIAL = """
 mount -t tmpfs tmpfs "$0"
 cd "$0"
@@ -53,7 +53,7 @@ def package(ending: str) -> str:
 
 
 def run(*words: str, folder: Path) -> str:
-    """What a command prints, as a user calls it who has no checkout."""
+    """Run a command without this checkout's environment, and return its output."""
     environment = {
         name: text
         for name, text in os.environ.items()
@@ -64,12 +64,12 @@ def run(*words: str, folder: Path) -> str:
     return done.stdout
 
 
-def test_the_wheel_has_every_file_of_the_program() -> None:
+def test_wheel_contains_every_package_file() -> None:
     files = run("git", "ls-files", "priomon", "priomon_*", folder=ROOT).splitlines()
     assert set(files) - set(ZipFile(package(".whl")).namelist()) == set()
 
 
-def test_the_index_takes_them(tmp_path: Path) -> None:
+def test_distributions_pass_twine_check(tmp_path: Path) -> None:
     run(
         UV,
         "tool",
@@ -84,7 +84,9 @@ def test_the_index_takes_them(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("ending", [".whl", ".tar.gz"])
-def test_an_agent_needs_no_more_than_the_package(ending: str, tmp_path: Path) -> None:
+def test_base_install_runs_the_agent_and_explains_the_sim_extra(
+    ending: str, tmp_path: Path
+) -> None:
     run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=tmp_path)
     run(UV, "pip", "install", "--quiet", "--python", "new", package(ending), folder=tmp_path)
     assert "priomon" in run("new/bin/priomon", "--version", folder=tmp_path)
@@ -98,17 +100,17 @@ def test_an_agent_needs_no_more_than_the_package(ending: str, tmp_path: Path) ->
         ["python", "-m", "priomon_sim"],
         ["python", "-m", "priomon_lab", "cluster"],
     ):
-        told = subprocess.run(
+        failed = subprocess.run(
             [f"new/bin/{command[0]}", *command[1:], "quick.yaml"],
             cwd=tmp_path,
             capture_output=True,
             text=True,
         )
-        assert (told.returncode, told.stderr[: len(missing)]) == (1, missing)
-        assert f" 'priomon[sim] @ file://{package(ending)}'" in told.stderr
+        assert (failed.returncode, failed.stderr[: len(missing)]) == (1, missing)
+        assert f" 'priomon[sim] @ file://{package(ending)}'" in failed.stderr
 
 
-def test_the_wheel_takes_the_place_of_the_last_release(last_source: Path, tmp_path: Path) -> None:
+def test_wheel_upgrades_the_previous_release(last_source: Path, tmp_path: Path) -> None:
     run(UV, "venv", "--quiet", "--python", sys.executable, "new", folder=tmp_path)
     for place, version in (
         (str(last_source), last_release()["version"]),

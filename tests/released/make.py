@@ -1,19 +1,19 @@
-"""Keeps what a release offers and what it stores, so that all later ones are held against it.
-`python -m tests.released.make v0.2.0` makes the folder tests/released/v0.2.0 from that commit, in
-some minutes:
+"""Freeze a release: record its interfaces and stored files, so that later code is tested against
+them.
 
-    names.yaml         what it offers by name, see offer.py, and the keys of its agents' answers
-    public.yaml        the public classes, functions and constants of each module
-    release.yaml       its version, its commit, a hash of its source; when it was committed, and when this was made (Unix seconds)
-    results/           databases of a run, a live run with its simulation, a sweep and a search for settings
-    state/             the folder `state_dir` of an agent with history of three starts in the course of 40 days
-    agent.yaml         its settings, cluster.key its key, rules.yml the alert rules for Prometheus
-    recording.csv      some seconds of this machine
-    datagrams.txt      what agents sent: the sender's name and the datagram in hexadecimal
-    scenarios/         all that the release brought, and those of its documentation
+`python -m tests.released.make v0.2.0` installs that commit in its own environment, with its pinned
+libraries, and writes tests/released/v0.2.0. That takes a few minutes.
 
-The release is installed into an environment of its own, with the versions of libraries that it was
-tested with.
+    names.yaml      commands, settings and routes (see offer.py), and the keys of API responses
+    public.yaml     the public classes, functions and constants of each module
+    release.yaml    version, commit, source hash, and the times of the commit and of this snapshot
+    results/        databases of a run, a live run, a sweep and a tuning session
+    state/          the state directory of an agent that was started three times in 40 days
+    agent.yaml      that agent's settings; cluster.key is its key
+    *.rules.yml     the alerting rules for Prometheus
+    recording.csv   a few seconds of recorded metrics
+    datagrams.txt   captured gossip: the sender's name and the datagram in hexadecimal
+    scenarios/      the shipped scenarios, and those in the docs
 """
 
 from __future__ import annotations
@@ -44,11 +44,10 @@ from tests.until import until
 ROOT = Path(__file__).parents[2]
 HERE = Path(__file__).parent
 DAY = 86_400
-EVENTS = "GET /v1/events"  # which says nothing until something happens
-DATAGRAMS = 30  # that are kept of each agent
+EVENTS = "GET /v1/events"  # this stream is silent until something happens
+DATAGRAMS = 30  # how many are kept per agent
 BLOCK = re.compile(r"^```yaml(?: run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
-# Runs an agent whose clock is `sys.argv[2]` seconds late, and writes its datagrams to the file
-# `sys.argv[1]`.
+# Runs an agent whose clock is argv[2] seconds behind, and logs its datagrams to the file argv[1].
 AGENT = """
 import runpy, socket, sys, time
 file, late, sys.argv[1:] = open(sys.argv[1], "a", 1), int(sys.argv[2]), sys.argv[3:]
@@ -65,9 +64,7 @@ runpy.run_module("priomon_node", run_name="__main__")
 
 @dataclass(frozen=True)
 class Release:
-    """An installed release: its `python`, its `source`, the `folder` with its settings and key, and
-    a `place` for all else.
-    """
+    """An installed release. `folder` holds its settings and key, and `place` is scratch space."""
 
     python: Path
     source: Path
@@ -76,7 +73,7 @@ class Release:
 
     @property
     def environment(self) -> dict[str, str]:
-        """That of a user who has no settings."""
+        """The environment of a user without PrioMon settings."""
         common = {
             name: value
             for name, value in os.environ.items()
@@ -88,7 +85,7 @@ class Release:
         }
 
     def run(self, *words: str | Path) -> str:
-        """What a command of the release's Python prints."""
+        """Run the release's Python with these arguments, and return its output."""
         return subprocess.run(
             [self.python, *words],
             cwd=self.place,
@@ -102,9 +99,7 @@ class Release:
     def agent(
         self, name: str, port: int, seed: int, *more: str, late: int = 0
     ) -> Iterator[subprocess.Popen[bytes]]:
-        """An agent that gossips at `port` and serves HTTP at the next one; it is told to end when
-        the block does.
-        """
+        """Run an agent that gossips on `port` and serves HTTP on the next port."""
         wrapped = [
             self.python,
             "-c",
@@ -135,18 +130,18 @@ class Release:
 
 
 def make(commit: str, folder: Path) -> None:
-    """Make the folder of a release from its commit."""
+    """Write the snapshot of the release at `commit` to `folder`."""
     folder.mkdir()
     with TemporaryDirectory() as place:
         release = install(commit, Path(place), folder)
         names = json.loads(release.run(HERE / "offer.py", release.source))
-        _written(release, names["settings"])
-        _results(release)
+        _save_inputs(release, names["settings"])
+        _save_results(release)
         port = free_ports(6)
-        _past(release, port, names["verbs"])
-        names |= told_by_agents(release, port, names["verbs"], names["paths"])
+        _create_history(release, port, names["verbs"])
+        names |= observe_agents(release, port, names["verbs"], names["paths"])
         shutil.copytree(release.place / "db-1", folder / "state")
-        _shorten(folder / "datagrams.txt")
+        _trim_datagrams(folder / "datagrams.txt")
         (folder / "names.yaml").write_text(
             yaml.safe_dump(names, default_flow_style=None, sort_keys=False, width=140)
         )
@@ -170,13 +165,13 @@ def make(commit: str, folder: Path) -> None:
 
 
 def facts(folder: Path) -> offer.Json:
-    """What release.yaml says."""
+    """Return the contents of a snapshot's release.yaml."""
     found: offer.Json = yaml.safe_load((folder / "release.yaml").read_text())
     return found
 
 
 def released() -> list[Path]:
-    """The folders of all releases, the oldest first."""
+    """Return the folders of all releases, oldest first."""
     return sorted(
         (file.parent for file in HERE.glob("*/release.yaml")),
         key=lambda folder: facts(folder)["committed"],
@@ -184,14 +179,14 @@ def released() -> list[Path]:
 
 
 def last_release() -> offer.Json:
-    """The facts of the newest release with another number than today's code."""
+    """Return the release.yaml of the newest release before the current version."""
     return next(
         found for found in map(facts, reversed(released())) if found["version"] != __version__
     )
 
 
 def install(commit: str, place: Path, folder: Path) -> Release:
-    """Install a commit in an environment of its own."""
+    """Install a commit in a new virtual environment."""
     source, environment = place / "source", place / "environment"
     release = Release(environment / "bin/python", source, folder, place)
     unpack(commit, source)
@@ -209,7 +204,7 @@ def install(commit: str, place: Path, folder: Path) -> Release:
 
 
 def unpack(commit: str, source: Path) -> None:
-    """Make a folder with the files of a commit."""
+    """Extract the files of a commit into the new folder `source`."""
     source.mkdir()
     archive = subprocess.run(
         ["git", "archive", commit], cwd=ROOT, stdout=subprocess.PIPE, check=True
@@ -218,7 +213,7 @@ def unpack(commit: str, source: Path) -> None:
 
 
 def fingerprint(root: Path) -> str:
-    """A hash of all that is installed from a source tree."""
+    """Return a hash of the packages in a source tree."""
     digest = sha256()
     packages = [file.parent for file in root.glob("priomon*/__init__.py")]
     files = [
@@ -236,14 +231,14 @@ def fingerprint(root: Path) -> str:
     return digest.hexdigest()
 
 
-def _written(release: Release, settings: Collection[str]) -> None:
-    """What people wrote for the release: settings, scenarios, alert rules."""
+def _save_inputs(release: Release, settings: Collection[str]) -> None:
+    """Save the files that users write: settings, scenarios and alerting rules."""
     folder, source = release.folder, release.source
     scenarios = folder / "scenarios"
     scenarios.mkdir()
     for file in source.glob("scenarios/*.yaml"):
         shutil.copy(file, scenarios)
-    for page in source.glob("docs/*.md"):
+    for page in source.glob("docs/**/*.md"):
         for text in BLOCK.findall(page.read_text("utf-8")):
             keys = (yaml.safe_load(text) or {}).keys()
             if "groups" in keys:
@@ -267,8 +262,8 @@ def _lab(release: Release) -> str:
     return "priomon_lab" if (release.source / "priomon_lab").exists() else "priomon_node"
 
 
-def _results(release: Release) -> None:
-    """Databases, compressed because they are mostly empty pages."""
+def _save_results(release: Release) -> None:
+    """Save one database of each kind, compressed because most pages are empty."""
     scenario, results = HERE / "scenario.yaml", release.folder / "results"
     results.mkdir()
     on = ["--on", "serial", "--quiet", "--output"]
@@ -288,7 +283,7 @@ def _results(release: Release) -> None:
         *on,
         "tune",
     )
-    # Whether the live run is like its simulation does not matter, so neither does the exit code.
+    # The exit status only says whether the live run matched its simulation.
     subprocess.run(
         [
             release.python,
@@ -310,21 +305,21 @@ def _results(release: Release) -> None:
         (results / f"{name}.db.gz").write_bytes(gzip.compress(database.read_bytes(), mtime=0))
 
 
-def _past(release: Release, port: int, verbs: Collection[str]) -> None:
-    """Give the agent db-1 a past."""
+def _create_history(release: Release, port: int, commands: Collection[str]) -> None:
+    """Run the agent db-1 several times, so that it has a history."""
     for late in (40 * DAY, 3 * DAY):
         with (
             release.agent("db-1", port, port + 2, late=late),
             release.agent("db-2", port + 2, port, late=late),
         ):
-            _know(port + 1, {"db-1": "alive", "db-2": "alive"})
+            _wait_for_states(port + 1, {"db-1": "alive", "db-2": "alive"})
             time.sleep(10)  # what they measure meanwhile is their history
-    # Only an agent that others could reach invites; this one is alone.
-    if "priomon_node invite" in verbs:
+    # An agent creates invitations only if it advertises a non-loopback address.
+    if "priomon_node invite" in commands:
         with release.agent(
             "db-1", port, port + 2, "--bind", f"0.0.0.0:{port}", "--advertise", f"192.0.2.1:{port}"
         ):
-            _know(port + 1, {"db-1": "alive"})
+            _wait_for_states(port + 1, {"db-1": "alive"})
             release.run(
                 "-m",
                 "priomon_node",
@@ -336,22 +331,23 @@ def _past(release: Release, port: int, verbs: Collection[str]) -> None:
             )
 
 
-def told_by_agents(
-    release: Release, port: int, verbs: Collection[str], paths: Iterable[str], late: int = 0
+def observe_agents(
+    release: Release, port: int, commands: Collection[str], paths: Iterable[str], late: int = 0
 ) -> offer.Json:
-    """The names in what the agent db-1 tells, of which one peer is silenced and the other one dies:
-    answers, events and series.
+    """Return the API keys, event keys and Prometheus series that an agent produces.
+
+    The agent db-1 is observed while one of its peers is silenced and another one dies.
     """
     url, happened = f"127.0.0.1:{port + 1}", set[str]()
     with release.agent("db-1", port, port + 2, late=late), ExitStack() as peers:
         # The history records only peers that start later, and an empty list of events would show no
         # keys.
-        _know(port + 1, {"db-1": "alive"})
+        _wait_for_states(port + 1, {"db-1": "alive"})
         peers.enter_context(release.agent("db-2", port + 2, port, late=late))
-        _know(port + 1, {"db-1": "alive", "db-2": "alive"})
-        listener = Thread(target=_listen, args=(url, happened))
+        _wait_for_states(port + 1, {"db-1": "alive", "db-2": "alive"})
+        listener = Thread(target=_collect_event_keys, args=(url, happened))
         listener.start()
-        if "priomon_node alerts silence" in verbs:
+        if "priomon_node alerts silence" in commands:
             release.run(
                 "-m",
                 "priomon_node",
@@ -366,11 +362,11 @@ def told_by_agents(
                 f"http://{url}",
             )
         with release.agent("web-1", port + 4, port, late=late) as victim:
-            _know(port + 1, {"db-1": "alive", "db-2": "alive", "web-1": "alive"})
+            _wait_for_states(port + 1, {"db-1": "alive", "db-2": "alive", "web-1": "alive"})
             victim.kill()
-        _know(port + 1, {"db-1": "alive", "db-2": "alive", "web-1": "dead"})
+        _wait_for_states(port + 1, {"db-1": "alive", "db-2": "alive", "web-1": "dead"})
         if "GET /v1/overview" in (asked := [path for path in paths if path != EVENTS]):
-            until(lambda: _is_told(url, "web-1"))
+            until(lambda: _alert_fires(url, "web-1"))
         answers = offer.answers(url, "db-2", asked)
         with offer.got(url, "/metrics") as answer:
             series = offer.series_of(answer.read().decode())
@@ -379,9 +375,7 @@ def told_by_agents(
 
 
 def free_ports(count: int) -> int:
-    """The first of some neighbouring ports that nobody uses, below those that the system gives to
-    clients.
-    """
+    """Return the first of `count` consecutive free ports below the ephemeral range."""
 
     def is_free(port: int) -> bool:
         with socket.socket() as channel, suppress(OSError):
@@ -389,20 +383,20 @@ def free_ports(count: int) -> int:
             return True
         return False
 
-    firsts = range(20_000, 32_000, count)
-    # So that processes that look at the same time find different ones.
-    begin = os.getpid() % len(firsts)
+    candidates = range(20_000, 32_000, count)
+    # Concurrent test processes start their search at different ports.
+    begin = os.getpid() % len(candidates)
     return next(
         first
-        for first in (*firsts[begin:], *firsts[:begin])
+        for first in (*candidates[begin:], *candidates[:begin])
         if all(map(is_free, range(first, first + count)))
     )
 
 
-def _know(http: int, states: dict[str, str]) -> None:
+def _wait_for_states(http: int, states: dict[str, str]) -> None:
     """Wait until the agent at this port knows these nodes, in these states."""
 
-    def look() -> bool:
+    def has_states() -> bool:
         try:
             with offer.got(f"127.0.0.1:{http}", "/v1/nodes") as answer:
                 return (
@@ -412,11 +406,11 @@ def _know(http: int, states: dict[str, str]) -> None:
         except OSError:
             return False
 
-    until(look)
+    until(has_states)
 
 
-def _is_told(url: str, name: str) -> bool:
-    """Whether the page of an agent tells of a node by an alert that fires, not by one that waits."""
+def _alert_fires(url: str, name: str) -> bool:
+    """Return whether the agent's overview shows a firing alert for the node `name`."""
     with offer.got(url, "/v1/overview") as answer:
         notices = json.load(answer)["notices"]
     return any(
@@ -424,20 +418,20 @@ def _is_told(url: str, name: str) -> bool:
     )
 
 
-def _listen(url: str, happened: set[str]) -> None:
-    """Note the kinds of events and their fields until the agent ends."""
+def _collect_event_keys(url: str, happened: set[str]) -> None:
+    """Add the kinds and fields of the agent's events to `happened` until the agent stops."""
     with offer.got(url, "/v1/events") as answer:
         for event in offer.events(answer):
             happened.update(offer.keys_of(event))
 
 
-def _shorten(file: Path) -> None:
+def _trim_datagrams(file: Path) -> None:
     kept: dict[str, list[str]] = {}
-    # Some are sent again because an earlier one came back.
+    # Retransmissions can be identical, so remove duplicates.
     for line in dict.fromkeys(file.read_text().splitlines()):
-        of = kept.setdefault(line.partition(" ")[0], [])
-        if len(of) < DATAGRAMS:
-            of.append(line)
+        of_sender = kept.setdefault(line.partition(" ")[0], [])
+        if len(of_sender) < DATAGRAMS:
+            of_sender.append(line)
     file.write_text("".join(f"{line}\n" for lines in kept.values() for line in lines))
 
 

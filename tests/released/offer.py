@@ -1,8 +1,7 @@
-"""What the installed release offers by name: `python offer.py SOURCE` prints it as JSON, `SOURCE`
-being the folder of its docs.
+"""List the public interfaces of the installed release.
 
-make.py lets a release tell its own names, and test_names.py compares them with those that today's
-code tells in the same way.
+`python offer.py SOURCE` prints them as JSON, where SOURCE is the release's source tree. make.py
+runs this with a release's own interpreter, and test_names.py runs it on the current code.
 """
 
 from __future__ import annotations
@@ -24,18 +23,18 @@ import click
 
 PROGRAMS = ("priomon", "priomon_node", "priomon_sim", "priomon_lab")
 PATH = re.compile(r"`(GET|POST|PUT|DELETE) (/[^`\s]*)`")
-# Those of services are from Kubernetes.
+# Kubernetes sets the PRIOMON_SERVICE_* variables.
 VARIABLE = re.compile(r"\bPRIOMON_(?!SERVICE_)[A-Z_]*[A-Z]\b")
 CODE = re.compile(r"^```python(?: run)?\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
-PATIENCE = 60.0  # seconds for an answer
+TIMEOUT_SECONDS = 60.0
 
 Json = dict[str, Any]
 
 
 def program(package: str) -> click.Group:
-    """What `python -m package` calls."""
-    # Its import runs the program, so look where it has `main` from.
+    """Return the command group that `python -m package` runs."""
+    # Importing it would run the program, so parse it to find where `main` comes from.
     spec = find_spec(f"{package}.__main__")
     assert spec and spec.origin
     tree = ast.parse(Path(spec.origin).read_text("utf-8"))
@@ -49,13 +48,13 @@ def program(package: str) -> click.Group:
 
 
 def options(command: click.Command) -> list[str]:
-    """The names of a command's options."""
-    found = (one for one in command.params if isinstance(one, click.Option))
+    """Return the names of a command's options."""
+    found = (item for item in command.params if isinstance(item, click.Option))
     return sorted({name for option in found for name in (*option.opts, *option.secondary_opts)})
 
 
-def verbs() -> dict[str, list[str]]:
-    """The options of each verb, by the words that call it, such as "priomon_node run"."""
+def commands() -> dict[str, list[str]]:
+    """Return the options of each command, keyed by its full name, such as "priomon_node run"."""
 
     def walk(words: str, command: click.Command) -> Iterator[tuple[str, list[str]]]:
         yield words, options(command)
@@ -74,9 +73,7 @@ def verbs() -> dict[str, list[str]]:
 
 
 def scenario_keys(schema: Json) -> list[str]:
-    """What a scenario may say, as `network.loss[kind=bernoulli].rate` and, for words to choose
-    from, `strategy=tree`.
-    """
+    """Return all scenario keys, as in `network.loss[kind=bernoulli].rate` or `strategy=tree`."""
     definitions = schema["$defs"]
 
     def walk(part: Json, path: str, inside: tuple[str, ...]) -> Iterator[str]:
@@ -103,7 +100,7 @@ def scenario_keys(schema: Json) -> list[str]:
 
 
 def measures() -> list[str]:
-    """What goals can name, in a scenario that has every kind of measure."""
+    """Return the measures that a goal can name."""
     from priomon_sim.scenario.document import load
     from priomon_sim.sweeps.goals import available_measures as known
 
@@ -111,9 +108,7 @@ def measures() -> list[str]:
 
 
 def python_names(source: Path) -> dict[str, list[str]]:
-    """The names of PrioMon's packages that docs and examples use, each with the arguments that
-    calls name.
-    """
+    """Return the Python names that docs and examples use, with their keyword arguments."""
     found: dict[str, set[str]] = {}
     for code in _examples(source):
         tree, known = ast.parse(code), dict[str, str]()
@@ -170,7 +165,7 @@ def public_names(source: Path) -> dict[str, list[str]]:
 
 
 def _examples(source: Path) -> Iterator[str]:
-    for page in source.glob("docs/*.md"):
+    for page in source.glob("docs/**/*.md"):
         yield from CODE.findall(page.read_text("utf-8"))
     for file in source.glob("examples/*.py"):
         yield file.read_text("utf-8")
@@ -184,9 +179,9 @@ def _examples(source: Path) -> Iterator[str]:
 
 
 def keys_of(answer: Any, path: str = "") -> Iterator[str]:
-    """The keys in a JSON answer, as `nodes[].metrics.cpu.value`.
+    """Yield the key paths of a JSON value, such as `nodes[].metrics.cpu.value`.
 
-    Of metrics, which differ between machines, those of cpu stand for all.
+    Metrics differ between machines, so only the keys of `cpu` are listed.
     """
     if isinstance(answer, list):
         for entry in answer:
@@ -199,9 +194,7 @@ def keys_of(answer: Any, path: str = "") -> Iterator[str]:
 
 
 def answers(http: str, node: str, paths: Iterable[str]) -> dict[str, list[str]]:
-    """The keys of what the agent at the address `http` answers at each GET path of JSON, where
-    `{name}` is `node`.
-    """
+    """Return the keys of the JSON response to each GET route, with `node` for `{name}`."""
     found = {}
     for path in paths:
         method, _, place = path.partition(" ")
@@ -217,14 +210,14 @@ def answers(http: str, node: str, paths: Iterable[str]) -> dict[str, list[str]]:
 
 @contextmanager
 def got(http: str, path: str) -> Iterator[HTTPResponse]:
-    """The answer of an agent at a path."""
-    with closing(HTTPConnection(http, timeout=PATIENCE)) as connection:
+    """Yield an agent's response to a GET request."""
+    with closing(HTTPConnection(http, timeout=TIMEOUT_SECONDS)) as connection:
         connection.request("GET", path)
         yield connection.getresponse()
 
 
 def events(stream: Iterable[bytes]) -> Iterator[Json]:
-    """What server-sent events say, each as {its kind: its data}."""
+    """Yield server-sent events as {kind: data}."""
     kind = ""
     for line in stream:
         field, _, content = line.decode().rstrip("\n").partition(": ")
@@ -235,9 +228,7 @@ def events(stream: Iterable[bytes]) -> Iterator[Json]:
 
 
 def series_of(page: str) -> dict[str, list[str]]:
-    """The names of the series in a page for Prometheus, each with its labels; without those of the
-    process.
-    """
+    """Return PrioMon's series in a Prometheus exposition, with their label names."""
     found: dict[str, set[str]] = {}
     for name, labels in re.findall(r"^(priomon_\w+)(?:\{(.*)\})? ", page, re.MULTILINE):
         found.setdefault(name, set()).update(re.findall(r'(\w+)="', labels))
@@ -245,21 +236,21 @@ def series_of(page: str) -> dict[str, list[str]]:
 
 
 def offer(source: Path) -> Json:
-    """All names but those that only a running agent tells."""
+    """Return the interfaces that can be listed without running an agent."""
     from priomon_node.settings.agent import READERS
 
     pages = [
         page.read_text("utf-8")
-        for page in sorted(source.glob("docs/*.md"))
+        for page in sorted(source.glob("docs/**/*.md"))
         if page.stem != "orchestrator"
     ]
     package = distribution("priomon")
     return {
         "commands": sorted(
-            one.name for one in package.entry_points if one.group == "console_scripts"
+            item.name for item in package.entry_points if item.group == "console_scripts"
         ),
         "extras": sorted(package.metadata.get_all("Provides-Extra") or ()),
-        "verbs": verbs(),
+        "verbs": commands(),
         "variables": sorted(_found(VARIABLE, pages)),
         "settings": sorted(READERS),
         "paths": sorted(f"{method} {path}" for method, path in _found(PATH, pages)),

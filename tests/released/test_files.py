@@ -1,4 +1,4 @@
-"""What released code stored, and what people wrote for it, opens whole with today's code."""
+"""Files that earlier releases stored, and files that users wrote for them, still work."""
 
 from __future__ import annotations
 
@@ -53,44 +53,50 @@ def priomon_sim(*words: str | Path) -> str:
 
 @pytest.mark.usefixtures("empty_pictures")
 @pytest.mark.parametrize("kind", READING)
-def test_results_open_with_every_verb_that_reads(release: Path, kind: str, tmp_path: Path) -> None:
+def test_results_database_reads_the_same_before_and_after_migration(
+    release: Path, kind: str, tmp_path: Path
+) -> None:
     database = tmp_path / f"{kind}.db"
     database.write_bytes(
         stored := gzip.decompress((release / f"results/{kind}.db.gz").read_bytes())
     )
 
     def read() -> list[str]:
-        return [priomon_sim(verb, database, *more) for verb, *more in READING[kind]]
+        return [priomon_sim(command, database, *more) for command, *more in READING[kind]]
 
-    told = read()
+    output_before = read()
     assert database.read_bytes() == stored
-    Store(database).close()  # a writer lifts it to today's schema
-    assert read() == told
+    Store(database).close()  # opening it for writing migrates it
+    assert read() == output_before
 
 
 @pytest.fixture(scope="module")
 def summary(tmp_path_factory: pytest.TempPathFactory) -> offer.Json:
-    """What `run --json` prints today for the scenario of the stored runs."""
+    """Return the current output of `run --json` for the scenario of the stored runs."""
     found: offer.Json = json.loads(
         priomon_sim(HERE / "scenario.yaml", "--json", "--output", tmp_path_factory.mktemp("run"))
     )
     return found
 
 
-def test_a_summary_has_all_its_keys(release: Path, summary: offer.Json, tmp_path: Path) -> None:
+def test_summary_keeps_its_released_keys(
+    release: Path, summary: offer.Json, tmp_path: Path
+) -> None:
     (tmp_path / "run.db").write_bytes(gzip.decompress((release / "results/run.db.gz").read_bytes()))
     with Store(tmp_path / "run.db", readonly=True) as store:
         assert {*offer.keys_of(store.run().summary)} - {*offer.keys_of(summary)} == set()
 
 
-def test_scenarios_are_accepted(release: Path, tmp_path: Path) -> None:
+def test_released_scenarios_are_valid(release: Path, tmp_path: Path) -> None:
     for folder in ("scenarios", "scenarios/traces"):
         (tmp_path / Path(folder).name).symlink_to(ROOT / folder)
     refused = {}
-    # Which have a test of their own.
-    todays = {file.read_bytes() for file in ROOT.glob("scenarios/*.yaml")}
+    # The current scenarios are tested elsewhere.
+    current = {file.read_bytes() for file in ROOT.glob("scenarios/*.yaml")}
     for scenario in (
-        file for file in sorted(release.glob("scenarios/*.yaml")) if file.read_bytes() not in todays
+        file
+        for file in sorted(release.glob("scenarios/*.yaml"))
+        if file.read_bytes() not in current
     ):
         shutil.copy(scenario, tmp_path)
         done = CliRunner().invoke(main, ["validate", str(tmp_path / scenario.name)])
@@ -99,7 +105,7 @@ def test_scenarios_are_accepted(release: Path, tmp_path: Path) -> None:
     assert refused == {}
 
 
-def test_a_recording_can_be_replayed(release: Path, tmp_path: Path) -> None:
+def test_released_recording_can_be_replayed(release: Path, tmp_path: Path) -> None:
     shutil.copy(release / "recording.csv", tmp_path)
     scenario = tmp_path / "replay.yaml"
     scenario.write_text("nodes: 3\nduration: 4 s\nworkload: {kind: trace, path: recording.csv}\n")
@@ -107,7 +113,7 @@ def test_a_recording_can_be_replayed(release: Path, tmp_path: Path) -> None:
     assert summary["published"]["memory"] >= 3
 
 
-def test_settings_mean_what_they_meant(release: Path) -> None:
+def test_released_agent_settings_keep_their_meaning(release: Path) -> None:
     written = yaml.safe_load((release / "agent.yaml").read_text())
     with pytest.warns(SettingWarning) if "experiment" in written else nullcontext():
         settings, _ = load({}, {}, release / "agent.yaml")
@@ -128,7 +134,7 @@ def test_settings_mean_what_they_meant(release: Path) -> None:
 
 
 class Here(Release):
-    """Today's code, with the settings and the key of a release in `place`."""
+    """The current code, with a copy of a release's settings and key in `place`."""
 
     def __init__(self, release: Path, place: Path) -> None:
         super().__init__(Path(sys.executable), ROOT, place, place)
@@ -137,8 +143,8 @@ class Here(Release):
         (place / "cluster.key").chmod(0o600)
 
 
-class Asked:
-    """The agent that answers at a port of loopback."""
+class AgentClient:
+    """Fetches JSON from the agent on a loopback port."""
 
     def __init__(self, port: int) -> None:
         self.url = f"127.0.0.1:{port}"
@@ -155,47 +161,49 @@ class Asked:
             return False
 
 
-def test_an_agent_goes_on_where_a_released_one_ended(release: Path, tmp_path: Path) -> None:
+def test_agent_resumes_from_a_released_state_directory(release: Path, tmp_path: Path) -> None:
     made = facts(release)["made"]
     shutil.copytree(release / "state", state := tmp_path / "db-1")
     before = {file.name: file.read_bytes() for file in state.iterdir()}
-    # The silence and the invitation end some day.
+    # Set the clock back, or the stored silence and invitation would have expired.
     port, late = free_ports(2), int(time.time()) - made - 60
-    ask = Asked(port + 1)
+    get = AgentClient(port + 1)
     with Here(release, tmp_path).agent("db-1", port, port, late=late):
-        until(ask.is_ready)
-        status = ask("/v1/status")
+        until(get.is_ready)
+        status = get("/v1/status")
         assert status["generation"] > int(before["generation"])
         assert status["peers"] == len(json.loads(before["peers.json"]))
         if "notes.json" in before:
-            assert [(one["nodes"], one["reason"]) for one in ask("/v1/silences")["silences"]] == [
-                ("db-2", "upgrade")
-            ]
-            assert [one["uses"] for one in ask("/v1/invitations")["invitations"]] == [10]
+            assert [
+                (item["nodes"], item["reason"]) for item in get("/v1/silences")["silences"]
+            ] == [("db-2", "upgrade")]
+            assert [item["uses"] for item in get("/v1/invitations")["invitations"]] == [10]
             assert status["data"]["spent_bytes"] > json.loads(before["data.json"])["spent_bytes"]
             for days in (40, 3, 0):
-                past = ask(f"/v1/history/db-2?seconds={DAY}&until={made - days * DAY + 30}")
+                past = get(f"/v1/history/db-2?seconds={DAY}&until={made - days * DAY + 30}")
                 assert any(past["metrics"]["cpu"]["mean"]), days
-            assert "died" in [event["kind"] for event in ask("/v1/history/web-1")["events"]]
+            assert "died" in [event["kind"] for event in get("/v1/history/web-1")["events"]]
     left = {file.name for file in state.iterdir()}
     assert before.keys() <= left
     assert [name for name in left if re.search("damaged|aside", name)] == []
 
 
-def test_datagrams_are_understood_or_their_senders_named(release: Path, tmp_path: Path) -> None:
+def test_released_datagrams_are_accepted_or_reported_as_too_old(
+    release: Path, tmp_path: Path
+) -> None:
     port = free_ports(2)
-    ask = Asked(port + 1)
+    get = AgentClient(port + 1)
     sent = [line.split() for line in (release / "datagrams.txt").read_text().splitlines()]
     with (
         Here(release, tmp_path).agent("listener", port, port),
         socket.socket(type=socket.SOCK_DGRAM) as channel,
     ):
-        until(ask.is_ready)
+        until(get.is_ready)
         for _, datagram in sent:
             channel.sendto(bytes.fromhex(datagram), ("127.0.0.1", port))
-        until(lambda: ask("/v1/status")["counters"]["datagrams_received"] >= len(sent))
-        status = ask("/v1/status")
-    if release is RELEASES[0]:  # which had a wire format of its own
-        assert [one["cause"] for one in status["problems"]] == ["too old"]
+        until(lambda: get("/v1/status")["counters"]["datagrams_received"] >= len(sent))
+        status = get("/v1/status")
+    if release is RELEASES[0]:  # its wire format is no longer supported
+        assert [item["cause"] for item in status["problems"]] == ["too old"]
     else:
         assert [name for name in status["counters"] if name.startswith("dropped")] == []

@@ -1,6 +1,4 @@
-"""Every name that a release offered works with today's code, or a sentence says what took its
-place.
-"""
+"""Every interface of an earlier release still works, or fails with the name of its replacement."""
 
 from __future__ import annotations
 
@@ -27,7 +25,7 @@ from priomon_core.compat.aliases import REPLACED_NAMES
 from priomon_node.settings import deprecated
 from priomon_results.measure.catalog import resolve_measure_name
 from tests.released import offer
-from tests.released.make import HERE, ROOT, facts, fingerprint, free_ports, told_by_agents
+from tests.released.make import HERE, ROOT, facts, fingerprint, free_ports, observe_agents
 from tests.released.test_files import RELEASES, Here
 
 SETUP = ConfigParser()
@@ -49,7 +47,7 @@ def lacking(names: Iterable[str], found: Collection[str]) -> list[str]:
     return [name for name in names if name not in found]
 
 
-def test_every_way_to_install_and_start_is_there(names: offer.Json) -> None:
+def test_released_entry_points_and_extras_exist(names: offer.Json) -> None:
     commands = [
         line.partition("=")[0].strip()
         for line in SETUP["options.entry_points"]["console_scripts"].split("\n")
@@ -59,37 +57,42 @@ def test_every_way_to_install_and_start_is_there(names: offer.Json) -> None:
     assert lacking(names["extras"], SETUP["options.extras_require"]) == []
 
 
-def test_every_verb_takes_the_same_options(names: offer.Json) -> None:
+def test_released_commands_keep_their_options(names: offer.Json) -> None:
     def command(words: str) -> click.Command | None:
-        program, *verbs = words.split()
+        program, *subcommands = words.split()
         found: click.Command | None = offer.program(program)
-        for verb in verbs:
+        for subcommand in subcommands:
             assert isinstance(found, click.Group)
-            found = found.get_command(click.Context(found), verb)
+            found = found.get_command(click.Context(found), subcommand)
         return found
 
     missing = {}
     for words, options in names["verbs"].items():
         if (found := command(words)) is None:
-            missing[words] = ["the whole verb"]
+            missing[words] = ["the whole command"]
         elif lost := lacking(options, offer.options(found)):
             missing[words] = lost
     assert missing == {}
 
 
-def test_every_setting_and_variable_is_known(names: offer.Json, today: offer.Json) -> None:
+def test_released_settings_and_variables_are_accepted(names: offer.Json, today: offer.Json) -> None:
     assert lacking(names["settings"], {*today["settings"], *deprecated.SETTINGS}) == []
     former_variables = {f"PRIOMON_{name.upper()}" for name in deprecated.SETTINGS}
     assert lacking(names["variables"], {*today["variables"], *former_variables}) == []
 
 
-def test_every_key_of_a_scenario_is_known(names: offer.Json, today: offer.Json) -> None:
+def test_released_scenario_keys_are_accepted(names: offer.Json, today: offer.Json) -> None:
     assert lacking(names["scenario"], today["scenario"]) == []
 
 
-def test_every_measure_is_found(names: offer.Json, today: offer.Json) -> None:
+def test_released_measure_names_resolve(names: offer.Json, today: offer.Json) -> None:
     for measure in names["measures"]:
         assert resolve_measure_name(measure, today["measures"])
+
+
+def test_names_documented_in_the_last_release_import_without_a_warning() -> None:
+    documented = yaml.safe_load((RELEASES[-1] / "names.yaml").read_text("utf-8"))["python"]
+    assert all(imported(name) is not None for name in documented)
 
 
 @pytest.mark.filterwarnings("ignore:.* has moved to :DeprecationWarning")
@@ -103,11 +106,11 @@ def test_every_documented_python_name_can_be_imported(names: offer.Json) -> None
             if now is None or now not in str(error) or imported(now) is None:
                 missing[name] = str(error)
         else:
-            with suppress(ValueError):  # compiled code tells no signature
+            with suppress(ValueError):  # compiled functions have no signature
                 taken = inspect.signature(found).parameters if arguments else {}
-                if not any(one.kind is one.VAR_KEYWORD for one in taken.values()) and (
-                    lost := lacking(arguments, taken)
-                ):
+                if not any(
+                    parameter.kind is parameter.VAR_KEYWORD for parameter in taken.values()
+                ) and (lost := lacking(arguments, taken)):
                     missing[name] = f"takes no {lost}"
     assert missing == {}
 
@@ -116,7 +119,8 @@ IMPORT_ALL = """
 import sys, yaml
 removed = yaml.safe_load(sys.stdin)
 for module, names in yaml.safe_load(open(sys.argv[1])).items():
-    statements = [f"from {module} import {name}" for name in names if name not in removed.get(module, ())]
+    gone = removed.get(module, ())
+    statements = [f"from {module} import {name}" for name in names if name not in gone]
     if module not in removed:
         statements.append(f"import {module}")
     for statement in statements:
@@ -131,7 +135,7 @@ for module, names in yaml.safe_load(open(sys.argv[1])).items():
     "listing", sorted(HERE.glob("*/public.yaml")), ids=lambda listing: listing.parent.name
 )
 def test_every_public_name_imports_from_its_old_path(listing: Path) -> None:
-    """If this fails, add the name to priomon_core/compat/aliases.py."""
+    """If this fails, add the name to priomon_core/compat/aliases.toml."""
     removed = (
         (HERE / "removed-in-0.2.yaml").read_text("utf-8")
         if listing.parent.name == "c2fceb0"
@@ -147,7 +151,7 @@ def test_every_public_name_imports_from_its_old_path(listing: Path) -> None:
 
 
 def imported(name: str) -> Any:
-    """A module, or what is in one."""
+    """Return the module or attribute at a dotted path."""
     try:
         return import_module(name)
     except ModuleNotFoundError:
@@ -158,10 +162,10 @@ def imported(name: str) -> Any:
 
 
 @pytest.fixture(scope="module")
-def told(today: offer.Json, tmp_path_factory: pytest.TempPathFactory) -> Iterator[offer.Json]:
-    """What today's agents tell where all releases are asked."""
+def observed(today: offer.Json, tmp_path_factory: pytest.TempPathFactory) -> Iterator[offer.Json]:
+    """Return the API keys, events and series of a current agent."""
     folder, newest = tmp_path_factory.mktemp("agents"), RELEASES[-1]
-    # With an invitation and a history, which have something to tell then.
+    # This state has an invitation and a history, so those responses are not empty.
     shutil.copytree(newest / "state", folder / "db-1")
     late = int(time.time()) - facts(newest)["made"]
     asked = {
@@ -169,35 +173,35 @@ def told(today: offer.Json, tmp_path_factory: pytest.TempPathFactory) -> Iterato
         for release in RELEASES
         for path in yaml.safe_load((release / "names.yaml").read_text())["answers"]
     }
-    yield told_by_agents(Here(newest, folder), free_ports(6), today["verbs"], asked, late)
+    yield observe_agents(Here(newest, folder), free_ports(6), today["verbs"], asked, late)
 
 
-def test_every_answer_of_an_agent_has_its_keys(names: offer.Json, told: offer.Json) -> None:
+def test_api_responses_keep_their_released_keys(names: offer.Json, observed: offer.Json) -> None:
     missing = {}
     for path, keys in names["answers"].items():
         place = path.partition(" ")[2]
         if not isinstance(deprecated.PATHS.get(place), deprecated.Removed) and (
-            lost := lacking(keys, told["answers"][path])
+            lost := lacking(keys, observed["answers"][path])
         ):
             missing[path] = lost
     assert missing == {}
-    assert lacking(names["events"], told["events"]) == []
+    assert lacking(names["events"], observed["events"]) == []
 
 
-def test_every_series_for_prometheus_is_there(names: offer.Json, told: offer.Json) -> None:
+def test_prometheus_series_keep_their_released_labels(
+    names: offer.Json, observed: offer.Json
+) -> None:
     missing = {}
     for name, labels in names["series"].items():
-        if (
-            lost := lacking(labels, told["series"][name])
-            if name in told["series"]
-            else ["the whole series"]
-        ):
+        if name not in observed["series"]:
+            missing[name] = ["the whole series"]
+        elif lost := lacking(labels, observed["series"][name]):
             missing[name] = lost
     assert missing == {}
 
 
-def test_what_differs_from_a_release_has_a_later_number() -> None:
-    """Else `pip install` of a newer wheel does nothing, and nobody can tell the two apart."""
+def test_version_is_raised_after_a_release() -> None:
+    """Otherwise `pip install` would not upgrade to a newer wheel."""
     number, source = Version(__version__), fingerprint(ROOT)
     taken = [
         folder.name

@@ -1,11 +1,11 @@
-"""Measures reads among a thousand nodes of which a share has crashed, and draws how many succeed.
+"""Measure quorum reads among 1,000 nodes after some of them have crashed.
 
-python docs/measure_queries.py            the curve from 0 to 90 %, into docs/pictures/query-success.png
-python docs/measure_queries.py 50 200     shares in % and the number of nodes, printed only
+    python benchmarks/quorum_reads.py          0% to 90%; draws docs/pictures/query-success.png
+    python benchmarks/quorum_reads.py 50 200   50% of 200 nodes; only prints
 
-Reads are measured right after the crashes, and again once all survivors consider the crashed nodes
-dead. The detection between the two is not simulated, because it takes minutes and changes nothing
-for reads; the survivors are told.
+Reads are measured right after the crashes, and again once the survivors consider the crashed nodes
+dead. Detection would take minutes and does not affect reads, so the script declares the deaths
+directly.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import load
 from priomon_sim.scenario.faults import Queries
 
-PICTURE = Path(__file__).parent / "pictures" / "query-success.png"
+PICTURE = Path(__file__).parents[1] / "docs/pictures/query-success.png"
 SCENARIO = """
 nodes: {nodes}
 duration: 60 s
@@ -36,29 +36,30 @@ start: known
 network: {{latency: {{kind: uniform, low: 10 ms, high: 50 ms}}}}
 workload: {{kind: synthetic}}
 detection: {{detector: swim}}
-faults: [{{kind: crash, at: 2 s, nodes: {share} %}}]
-queries: {{level: local}}  # so that nodes can be asked; who asks follows
+faults: [{{kind: crash, at: 2 s, nodes: {share}%}}]
+queries: {{level: local}}  # enables reads; `measure` adds the readers
 """
 LOADS = {
     "from(3)": (800.0, "node*0, node*1, node*2, node*3"),
     "agree(3)": (25.0, "node*4, node*5, node*6"),
     "majority": (4.0, "node*7, node*8"),
 }
-CRASH, TOLD, END = 2 * SECOND, 6 * SECOND, 12 * SECOND  # reads begin up to 2 s before the later two
-TRIP = 0.1  # s: the longest round trip
+# Each phase starts its last reads 2 s before it ends.
+CRASH, DETECTED, END = 2 * SECOND, 6 * SECOND, 12 * SECOND
+TRIP = 0.1  # the longest round trip, in seconds
 
 
 def measure(nodes: int, share: int) -> dict[tuple[str, bool], list[Query]]:
-    """The reads at each level, before and once the survivors know who has crashed."""
+    """Return the reads at each level, before and after the crashes are detected."""
     with TemporaryDirectory() as folder:
         path = Path(folder) / "queries.yaml"
         path.write_text(SCENARIO.format(nodes=nodes, share=share))
         driver = build_simulation(load(path)).driver
     driver.clock.run_to(CRASH)
     found: dict[tuple[str, bool], list[Query]] = {}
-    for detected, until in ((False, TOLD), (True, END)):
+    for detected, until in ((False, DETECTED), (True, END)):
         if detected:
-            tell(driver)
+            declare_deaths(driver)
         loads = {
             level: QueryLoad(
                 driver,
@@ -69,12 +70,14 @@ def measure(nodes: int, share: int) -> dict[tuple[str, bool], list[Query]]:
             for level, (rate, readers) in LOADS.items()
         }
         driver.clock.run_to(until)
-        found |= {(level, detected): one.take_finished() for level, one in loads.items()}
+        found |= {
+            (level, detected): query_load.take_finished() for level, query_load in loads.items()
+        }
     return found
 
 
-def tell(driver: Driver) -> None:
-    """Let all who run hold all others dead."""
+def declare_deaths(driver: Driver) -> None:
+    """Make every running node consider the crashed nodes dead."""
     gone = [
         int(driver.publications.keys[driver.slots[node]])
         for node, runs in enumerate(driver.running)
@@ -84,33 +87,31 @@ def tell(driver: Driver) -> None:
         if driver.running[index] and node.detection is not None:
             for key in gone:
                 node.detection.membership.declare_dead(
-                    key, driver.clocks.to_local(index, driver.now), "told"
+                    key, driver.clocks.to_local(index, driver.now), "declared by the benchmark"
                 )
                 node.detection.membership.claims.drop(key)
 
 
 def describe(share: int, level: str, detected: bool, queries: Sequence[Query]) -> str:
-    """A line of the table."""
+    """Format a row of the table."""
     took = quantiles([query.latency or 0 for query in queries], [0.5, 0.99]) / SECOND
     ages = quantiles([query.age or 0 for query in queries], [0.5, 0.99]) / SECOND
     messages = np.mean([query.messages for query in queries])
     return (
-        f"{share:3} %  {level:9} {'known' if detected else 'fresh'}  "
-        f"{success(queries) * 100:7.3f} % of {len(queries):5,}"
+        f"{share:3}%   {level:9} {'known' if detected else 'fresh'}  "
+        f"{success(queries) * 100:7.3f}% of {len(queries):5,}"
         f"  latency p50 {took[0]:.3f} p99 {took[1]:.3f} s ({took[1] / TRIP:.1f} trips)  "
         f"{messages:6.1f} messages  age p50 {ages[0]:.1f} s"
     )
 
 
 def success(queries: Sequence[Query]) -> float:
-    """The share of reads that met their level."""
+    """Return the share of reads that reached their consistency level."""
     return float(np.mean([query.ok for query in queries]))
 
 
 def draw(nodes: int, measured: dict[int, dict[tuple[str, bool], list[Query]]]) -> None:
-    """The share of reads that succeed, and how long they take, against the share of nodes that have
-    crashed.
-    """
+    """Plot the success rate and latency of reads against the share of crashed nodes."""
     shares = sorted(measured)
     crashed = "nodes that have crashed (%)"
     succeeding = Panel(
@@ -120,7 +121,7 @@ def draw(nodes: int, measured: dict[int, dict[tuple[str, bool], list[Query]]]) -
     taking = Panel(Axis(crashed, high=100), Axis("99th percentile of the latency (s)", high=2.05))
     for index, level in enumerate(LOADS):
         for detected, dash in ((True, ""), (False, "5 3")):
-            label = f"{level}, {'once the others know' if detected else 'in the first 2 s'}"
+            label = f"{level}, {'after detection' if detected else 'in the first 2 s'}"
             reads = [measured[share][level, detected] for share in shares]
             succeeding.line(
                 shares, [success(queries) for queries in reads], PALETTE[index], label, dash=dash
@@ -130,13 +131,13 @@ def draw(nodes: int, measured: dict[int, dict[tuple[str, bool], list[Query]]]) -
                 for queries in reads
             ]
             taking.line(shares, latencies, PALETTE[index], label, dash=dash)
-    title = f"Reads among {nodes:,} nodes of which some have crashed"
+    title = f"Reads among {nodes:,} nodes after crashes"
     svg, _ = save_chart(Chart(title, "", [succeeding, taking], 2, 340), PICTURE.with_suffix(""))
     svg.unlink()
 
 
 def main(shares: Sequence[int], nodes: int, with_picture: bool) -> None:
-    """Measure and print; draw if asked to."""
+    """Print the measurements, and optionally draw them."""
     measured = {}
     for share in shares:
         measured[share] = measure(nodes, share)

@@ -1,9 +1,9 @@
-"""Draws pictures/play.png and pictures/play.webp: the page that plays a run, still and moving.
+"""Draw docs/pictures/play.png and play.webp: the replay page, as a still and as an animation.
 
-PYTHONPATH=. python docs/draw_play.py
+    PYTHONPATH=. python tools/draw_play.py
 
-It simulates scenarios/partition.yaml, and needs Chromium, as the tests with a browser do. The
-pictures in the repository were made with Inter as the system's font.
+This simulates scenarios/partition.yaml and needs Chromium. The pictures in the repository were made
+with Inter as the system font.
 """
 
 from __future__ import annotations
@@ -23,35 +23,37 @@ from priomon_sim.scenario.document import load
 from tests.until import until
 from tests.visitor import Visitor, visiting
 
-PICTURES = Path(__file__).parent / "pictures"
+PICTURES = Path(__file__).parents[1] / "docs/pictures"
 SCENARIO = Path(__file__).parents[1] / "scenarios" / "partition.yaml"
 SIZE = {"width": 1280, "height": 720}
 COLOURS = 200
-RATE = 7  # frames per second
+FRAMES_PER_SECOND = 7
 CLIP = {"x": 0, "y": 0, "width": 915, "height": 600, "scale": 0.7}
-# The first of each kind, and for how many seconds it is shown.
+# The first chapter of each kind is shown, for this many seconds.
 SCENES = {"update": 6.5, "cut": 6.5, "healing": 7.0}
-TALE = (
+SEEK_SCRIPT = (
     "player.play(false); player.go(player.story.chapters.find(({ kind }) => kind === "
     "arguments[0]).from + arguments[1])"
 )
 
 
-def shot(visitor: Visitor, **options: Any) -> Image.Image:
+def screenshot(visitor: Visitor, **options: Any) -> Image.Image:
     data = visitor.driver.execute_cdp_cmd("Page.captureScreenshot", options)["data"]
     return Image.open(BytesIO(b64decode(data))).convert("RGB")
 
 
 def frames(visitor: Visitor) -> Iterator[Image.Image]:
-    """The scenes, frame by frame: the page's own clock stands still."""
+    """Yield the frames of the scenes, advancing the page's clock manually."""
     visitor.driver.execute_script(
         "window.requestAnimationFrame = () => 0; window.clock = player.last;"
     )
     for kind, seconds in SCENES.items():
-        visitor.driver.execute_script(f"{TALE}; player.play(true)", kind, 0.1)
-        for _ in range(round(seconds * RATE)):
-            visitor.driver.execute_script("player.frame(clock += arguments[0])", 1000 / RATE)
-            yield shot(visitor, clip=CLIP)
+        visitor.driver.execute_script(f"{SEEK_SCRIPT}; player.play(true)", kind, 0.1)
+        for _ in range(round(seconds * FRAMES_PER_SECOND)):
+            visitor.driver.execute_script(
+                "player.frame(clock += arguments[0])", 1000 / FRAMES_PER_SECOND
+            )
+            yield screenshot(visitor, clip=CLIP)
 
 
 def main() -> None:
@@ -64,13 +66,13 @@ def main() -> None:
         visitor.site = f"file://{folder}/"
         visitor.open("play.html")
         until(lambda: visitor.driver.execute_script("return !!window.player"))
-        visitor.driver.execute_script(TALE, "cut", 2.2)
+        visitor.driver.execute_script(SEEK_SCRIPT, "cut", 2.2)
         until(
             lambda: visitor.driver.execute_script(
                 "return player.stage.goal !== '' && player.stage.rests"
             )
         )
-        shot(visitor).quantize(COLOURS, Image.Quantize.MAXCOVERAGE).save(
+        screenshot(visitor).quantize(COLOURS, Image.Quantize.MAXCOVERAGE).save(
             PICTURES / "play.png", optimize=True
         )
         visitor.emulate("light", deviceScaleFactor=1, mobile=False, **SIZE)
@@ -80,7 +82,7 @@ def main() -> None:
             PICTURES / "play.webp",
             save_all=True,
             append_images=others,
-            duration=1000 // RATE,
+            duration=1000 // FRAMES_PER_SECOND,
             loop=0,
             quality=45,
             method=4,

@@ -1,11 +1,12 @@
-"""Measures failure detection where it takes minutes: what `tests/truth/test_swim.py` does not.
+"""Run the failure detection experiments that are too long for the tests.
 
-python docs/measure_detection.py loss       1,000 nodes, 20 % loss, ten minutes: false deaths, and how soon a crash is known
-python docs/measure_detection.py blocked    Lifeguard's experiment: false deaths with its parts and without (with PRIOMON_PURE=1)
-python docs/measure_detection.py split      two halves of 1,000 nodes, apart for an hour: how soon they are one again
-python docs/measure_detection.py churn      100,000 departures and arrivals: what nodes keep, and the process' memory
-python docs/measure_detection.py detectors  draws the sweep that `python -m priomon_sim sweep
-scenarios/detectors.yaml` has stored
+    python benchmarks/detection.py MODE
+
+- `loss`: false deaths and detection time of 1,000 nodes with 20% packet loss, over ten minutes.
+- `blocked`: the Lifeguard paper's experiment, with and without Lifeguard. Needs PRIOMON_PURE=1.
+- `split`: how soon 1,000 nodes reunite after a partition of one hour.
+- `churn`: table sizes and memory over 100,000 departures and arrivals.
+- `detectors`: draw the results of `python -m priomon_sim sweep scenarios/detectors.yaml`.
 """
 
 from __future__ import annotations
@@ -39,40 +40,40 @@ from priomon_results.store import Store
 from priomon_results.sweep.plots import line_panel
 from priomon_results.sweep.table import read_table
 from priomon_sim.engine.driver import Backlog, Driver
-from priomon_sim.runner import build as world_module
+from priomon_sim.runner import build as build_module
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import Simulation, build_simulation
 from priomon_sim.runner.events import EventDispatcher
 from priomon_sim.scenario.document import load
 
-HERE = Path(__file__).parent
-sys.path.insert(0, str(HERE.parent / "tests" / "core"))
-from cluster import CODEC, DELAY, Cluster, Member  # noqa: E402
+ROOT = Path(__file__).parents[1]
+sys.path.insert(0, str(ROOT))
+from tests.support.core_cluster import CODEC, DELAY, Cluster, Member  # noqa: E402
 
-PICTURE = HERE / "pictures" / "detectors.png"
-SWEEP = HERE.parent / "results" / "detectors" / "detectors-sweep.db"
+PICTURE = ROOT / "docs/pictures/detectors.png"
+SWEEP = ROOT / "results/detectors/detectors-sweep.db"
 PERIOD = SECOND
 
 
-def world(text: str) -> Simulation:
-    """The world of a scenario, which is given as YAML."""
+def build(text: str) -> Simulation:
+    """Build the simulation of a scenario given as YAML text."""
     with TemporaryDirectory() as folder:
         path = Path(folder) / "detection.yaml"
         path.write_text(f"start: known\nworkload: {{kind: synthetic}}\n{text}")
         return build_simulation(load(path))
 
 
-def live(running: Simulation, seconds: int) -> dict[str, Any]:
-    """Let time pass to that second; returns what the summary of a run says of detection."""
-    driver, chronicle = running.driver, running.dispatcher
+def run_until(running: Simulation, seconds: int) -> dict[str, Any]:
+    """Run until `seconds` of virtual time, and return the summary of failure detection."""
+    driver, dispatcher = running.driver, running.dispatcher
     while driver.now < seconds * SECOND:
         driver.clock.run_to(driver.now + SECOND)
-        chronicle.dispatch_until(
+        dispatcher.dispatch_until(
             driver.now,
             driver.take_membership_events(),
             lambda life: np.flatnonzero(driver.versions[:, life]).tolist(),
         )
-    return chronicle.verdicts.summary(PERIOD)
+    return dispatcher.verdicts.summary(PERIOD)
 
 
 # Loss
@@ -81,28 +82,23 @@ LOSS = """
 nodes: {nodes}
 duration: 601 s
 seed: {seed}
-network: {{latency: {{kind: uniform, low: 10 ms, high: 100 ms}}, loss: 20 %}}
+network: {{latency: {{kind: uniform, low: 10 ms, high: 100 ms}}, loss: 20%}}
 detection: {{detector: swim}}
 faults: [{{kind: crash, at: 500 s, nodes: 1}}]
 """
 
 
 def loss(nodes: int = 1000) -> None:
-    """Ten minutes of loss, with one crash towards the end."""
+    """Run ten minutes with packet loss and one crash near the end."""
     for seed in (1, 2):
-        running = world(LOSS.format(nodes=nodes, seed=seed))
-        found = live(running, 600)
+        running = build(LOSS.format(nodes=nodes, seed=seed))
+        found = run_until(running, 600)
         print(
             f"seed {seed}: false suspicions {found['false_suspicions']}, "
             f"false deaths {found['false_deaths']}"
         )
-        print(
-            (
-                "  the crash, in periods: "
-                f"{ ({name: times and times['max'] for name, times in found['periods'].items()}) }"
-            ),
-            flush=True,
-        )
+        longest = {name: times and times["max"] for name, times in found["periods"].items()}
+        print(f"  the crash, in periods: {longest}", flush=True)
 
 
 # Lifeguard's experiment
@@ -116,17 +112,17 @@ metrics: {{memory: {{enabled: false}}, network: {{enabled: false}}, storage: {{e
 gossip: {{strategy: scuttlebutt}}
 network: {{latency: {{kind: uniform, low: 1 ms, high: 20 ms}}}}
 detection: {{detector: swim, longest_suspicion: {longest}}}
-faults: [{{kind: starve, at: 15 s, lasts: 120 s, nodes: {nodes}, blocked: {blocked} ms, running: {running} ms}}]
+faults:
+  - {{kind: starve, at: 15 s, lasts: 120 s, nodes: {nodes},
+     blocked: {blocked} ms, running: {running} ms}}
 """
-# Nodes, mean ms blocked, mean ms running between.
+# Each case is (blocked nodes, mean ms blocked, mean ms running in between).
 ANOMALIES = ((4, 16384, 256), (8, 8192, 1024), (16, 2048, 256))
-LATELY = 18 * SECOND  # for so long a node that was blocked does not count as healthy
+RECOVERY_NS = 18 * SECOND  # a node counts as unhealthy for this long after it was blocked
 
 
-class Blocking(Driver):
-    """Nodes that stand still only send nothing and take nothing in, while their timers run: slow is
-    the handling of messages.
-    """
+class BlockingDriver(Driver):
+    """A driver whose paused nodes neither send nor receive, while their timers keep running."""
 
     def __init__(self, *arguments: Any, **named: Any) -> None:
         super().__init__(*arguments, **named)
@@ -137,7 +133,7 @@ class Blocking(Driver):
         self._frozen.setdefault(index, Backlog())
 
     def resume(self, index: int) -> None:
-        """See `Driver.resume`: first goes out what waited, then comes in what did."""
+        """Send the queued messages, then deliver those that arrived meanwhile."""
         frozen = self._frozen.pop(index)
         self._send(index, self._unsent.pop(index, []), self.now)
         for message, source in frozen.messages:
@@ -157,8 +153,8 @@ class Blocking(Driver):
             super()._receive(index, message, source, now)
 
 
-class Indifferent(Awareness):
-    """Trusts its own judgement always."""
+class NoAwareness(Awareness):
+    """Local health awareness that never gets worse."""
 
     __slots__ = ()
 
@@ -166,17 +162,15 @@ class Indifferent(Awareness):
         """See `Awareness.worsen`."""
 
 
-class Bare(FailureDetection):
-    """A watch without the parts of Lifeguard: no local health, and no word to the accused but by
-    claim.
+class WithoutLifeguard(FailureDetection):
+    """Failure detection without Lifeguard's local health and buddy system.
 
-    The third part, suspicions that confirmations shorten, is off where the longest is no longer
-    than the shortest.
+    Lifeguard's third part, confirmations that shorten a suspicion, is turned off by the scenario.
     """
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self.awareness = Indifferent()
+        self.awareness = NoAwareness()
 
     def accuse(self, key: int, now: int, rule: str) -> None:
         """See `Means.accuse`."""
@@ -187,16 +181,14 @@ class Bare(FailureDetection):
 
 
 def blocked(seeds: Sequence[int] = (1,), size: int = 128) -> None:
-    """False deaths at healthy nodes, of nodes that were not blocked; messages and bytes of all
-    nodes.
-    """
+    """Print the false deaths of healthy nodes, and the total traffic."""
     if IS_COMPILED:
         sys.exit("parts of nodes can be replaced in plain Python only: set PRIOMON_PURE=1")
-    world_module.Driver = Blocking  # type: ignore[misc]
+    build_module.Driver = BlockingDriver  # type: ignore[misc]
     totals: dict[str, list[int]] = {}
-    for kind, longest in ((Bare, 1), (FailureDetection, 6)):
+    for kind, longest in ((WithoutLifeguard, 1), (FailureDetection, 6)):
         node_module.FailureDetection = kind  # type: ignore[misc]
-        name = "without" if kind is Bare else "with"
+        name = "without" if kind is WithoutLifeguard else "with"
         for nodes, duration, interval in ANOMALIES:
             for seed in seeds:
                 text = BLOCKED.format(
@@ -207,11 +199,12 @@ def blocked(seeds: Sequence[int] = (1,), size: int = 128) -> None:
                     blocked=duration,
                     running=interval,
                 )
-                running = world(text)
+                running = build(text)
                 actions, driver = running.plan.timeline.actions, running.driver
-                found = live(
+                found = run_until(
                     replace(
-                        running, dispatcher=EventDispatcher(actions, driver.generations, LATELY)
+                        running,
+                        dispatcher=EventDispatcher(actions, driver.generations, RECOVERY_NS),
                     ),
                     150,
                 )["false_deaths"]
@@ -227,15 +220,17 @@ def blocked(seeds: Sequence[int] = (1,), size: int = 128) -> None:
                 print(
                     (
                         f"{name:7} {nodes:2} nodes, {duration:6,} and {interval:5,} ms, "
-                        f"seed {seed}: {_false(figures)}"
+                        f"seed {seed}: {_format_deaths(figures)}"
                     ),
                     flush=True,
                 )
     for name, figures in totals.items():
-        print(f"{name:7} in all: {_false(figures)}; {figures[2]:,} messages, {figures[3]:,} B")
+        print(
+            f"{name:7} in all: {_format_deaths(figures)}; {figures[2]:,} messages, {figures[3]:,} B"
+        )
 
 
-def _false(figures: Sequence[int]) -> str:
+def _format_deaths(figures: Sequence[int]) -> str:
     return f"{figures[0]:6,} false deaths at healthy nodes, {figures[1]:5,} at blocked ones"
 
 
@@ -249,28 +244,28 @@ metrics: {{memory: {{enabled: false}}, network: {{enabled: false}}, storage: {{e
 gossip: {{strategy: scuttlebutt}}
 network: {{latency: {{kind: uniform, low: 5 ms, high: 50 ms}}}}
 detection: {{detector: swim}}
-faults: [{{kind: partition, at: 20 s, lasts: {lasts} s, nodes: 50 %}}]
+faults: [{{kind: partition, at: 20 s, lasts: {lasts} s, nodes: 50%}}]
 """
 
 
 def split(nodes: int = 1000, lasts: int = 3600) -> None:
-    """Two halves part and meet again. Healed means that everybody holds everybody alive."""
+    """Partition the cluster in half, and print how soon all nodes see each other again."""
     end = 20 + lasts
-    driver = world(SPLIT.format(nodes=nodes, lasts=lasts, end=lasts + 200)).driver
+    driver = build(SPLIT.format(nodes=nodes, lasts=lasts, end=lasts + 200)).driver
     for seconds in [*range(20, end, 60), *range(end, lasts + 200)]:
         driver.clock.run_to(seconds * SECOND)
-        driver.take_membership_events()  # it would else grow
-        held = probes.live_counts(driver)
-        assert held is not None
+        driver.take_membership_events()  # discard them to save memory
+        alive = probes.live_counts(driver)
+        assert alive is not None
         if seconds >= end or seconds % 600 == 20:
             print(
                 (
-                    f"{seconds:5,} s: nodes hold {held.min():,} to {held.max():,} alive, "
-                    f"the median {median(held):,.0f}"
+                    f"{seconds:5,} s: nodes consider {alive.min():,} to {alive.max():,} alive, "
+                    f"the median {median(alive):,.0f}"
                 ),
                 flush=True,
             )
-        if seconds > end and (held == nodes).all():
+        if seconds > end and (alive == nodes).all():
             print(f"healed {seconds - end} s after the split of {lasts:,} s had ended")
             return
 
@@ -278,12 +273,12 @@ def split(nodes: int = 1000, lasts: int = 3600) -> None:
 # Churn
 
 NAMES, STEADY, EVENTS = 60, 10, 100_000
-PACE = 0.1  # mean s between two departures
-AWAY = 1.0  # mean s until a node is back
+DEPARTURE_INTERVAL = 0.1  # mean s between two departures
+DOWNTIME = 1.0  # mean s until a node is back
 
 
-class Busy(Cluster):
-    """The cluster in memory that the core's tests use, which keeps nothing of what is over."""
+class ChurnCluster(Cluster):
+    """The in-memory cluster of the core's tests, without its record of past messages."""
 
     def _flush(self, member: Member) -> None:
         at = (
@@ -308,14 +303,19 @@ class Busy(Cluster):
 
 
 def churn(events: int = EVENTS) -> None:
-    """Nodes come and go as a Poisson process; half of those that go crash, and a tenth of those
-    that come have new names.
+    """Let nodes leave and return as a Poisson process.
+
+    Half of the departures are crashes, and a tenth of the arrivals have a new name.
     """
-    cluster, random, process = Busy(NAMES, tombstone=60 * SECOND), Random(1), psutil.Process()
+    cluster, random, process = (
+        ChurnCluster(NAMES, tombstone=60 * SECOND),
+        Random(1),
+        psutil.Process(),
+    )
     gc.enable()
-    gc.freeze()  # what has been loaded need not be looked through again
+    gc.freeze()  # do not scan the imported modules again
     steady = [cluster.members[f"n{i}"] for i in range(STEADY)]
-    done, fresh, due = 0, NAMES, random.expovariate(1 / PACE)
+    done, fresh, due = 0, NAMES, random.expovariate(1 / DEPARTURE_INTERVAL)
     back: list[tuple[float, str, int]] = []
     for step in range(21):
         while done < events * step // 20:
@@ -329,11 +329,11 @@ def churn(events: int = EVENTS) -> None:
                 if random.random() < 0.1:
                     del cluster.members[name]
                     name, generation, fresh = f"n{fresh}", 0, fresh + 1
-                insort(back, (due + random.expovariate(1 / AWAY), name, generation + 1))
-                due += random.expovariate(1 / PACE)
+                insort(back, (due + random.expovariate(1 / DOWNTIME), name, generation + 1))
+                due += random.expovariate(1 / DEPARTURE_INTERVAL)
             cluster.everybody.clear()
             done += 1
-        kept = ", ".join(f"{most} {name}" for name, most in _kept(steady).items())
+        kept = ", ".join(f"{largest} {name}" for name, largest in _table_sizes(steady).items())
         rss = process.memory_info().rss / 2**20
         print(
             f"{done:7,} events, {cluster.now / SECOND:6,.0f} s: {rss:4.0f} MiB; at most {kept}",
@@ -341,8 +341,8 @@ def churn(events: int = EVENTS) -> None:
         )
 
 
-def _depart(cluster: Busy, random: Random) -> tuple[str, int]:
-    """Let somebody go; returns the name and generation."""
+def _depart(cluster: ChurnCluster, random: Random) -> tuple[str, int]:
+    """Remove a random node, and return its name and generation."""
     name = random.choice([name for name in cluster.live() if int(name[1:]) >= STEADY])
     if random.random() < 0.5:
         cluster.leave(name)
@@ -351,15 +351,15 @@ def _depart(cluster: Busy, random: Random) -> tuple[str, int]:
     return name, cluster.members[name].identity.generation
 
 
-def _kept(members: Sequence[Member]) -> dict[str, int]:
-    """The largest size of each table among nodes that run throughout."""
+def _table_sizes(members: Sequence[Member]) -> dict[str, int]:
+    """Return the largest size of each table among `members`."""
     sizes = []
     for member in members:
-        membership, holdings = member.detection.membership, member.replica.latest
+        membership, latest = member.detection.membership, member.replica.latest
         size = {
-            "origins": len(holdings.keys),
-            "names": len(holdings._generations),
-            "beliefs": len(membership.peer_states),
+            "origins": len(latest.keys),
+            "names": len(latest._generations),
+            "peer states": len(membership.peer_states),
         }
         size |= {
             "tombstones": len(membership.departed),
@@ -373,29 +373,38 @@ def _kept(members: Sequence[Member]) -> dict[str, int]:
 # Detectors side by side
 
 MEASURES = ("99 % hold it dead", "false deaths", "bytes per node")
-USUAL = {"network.loss": 0.1, "nodes": 50, "faults.1.nodes": 0.0}
+BASELINE = {"network.loss": 0.1, "nodes": 50, "faults.1.nodes": 0.0}
 
 
 def detectors() -> None:
-    """A panel for each measure and setting, a line for each detector: medians of the seeds."""
+    """Draw a panel for each measure and setting, with a line for each detector."""
     with Store(SWEEP, readonly=True) as store:
         table = read_table(store)
     panels = []
     for measure in MEASURES:
-        for path in USUAL:
-            others = {other: usual for other, usual in USUAL.items() if other != path}
+        for path in BASELINE:
+            others = {
+                other: value_at_baseline
+                for other, value_at_baseline in BASELINE.items()
+                if other != path
+            }
             rows = [
                 row
                 for row in table.rows_of(measure)
-                if all(row.axes[other] == usual for other, usual in others.items())
+                if all(
+                    row.axes[other] == value_at_baseline
+                    for other, value_at_baseline in others.items()
+                )
             ]
             panels.append(line_panel(table, rows, path, "detection.detector"))
     note = (
-        "50 nodes, 10 % loss, nobody starved, unless the axis says otherwise; medians of the seeds"
+        "50 nodes, 10% loss, no starved nodes, unless the axis says otherwise; medians of the seeds"
     )
-    caption = f"{note}; where a line ends, 99 % did not know within 140 s"
+    caption = f"{note}; where a line ends, 99% did not know within 140 s"
     svg, _ = save_chart(
-        Chart("Three nodes crash: who notices, and at what cost", caption, panels, len(USUAL), 240),
+        Chart(
+            "Detection time and cost when three nodes crash", caption, panels, len(BASELINE), 240
+        ),
         PICTURE.with_suffix(""),
     )
     svg.unlink()
@@ -419,7 +428,7 @@ MODES: dict[str, Callable[[], None]] = {
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Measure what is asked for; returns the exit code."""
+    """Run the requested experiment, and return the exit status."""
     if len(arguments) != 1 or arguments[0] not in MODES:
         print(__doc__, file=sys.stderr)
         return 2

@@ -1,9 +1,10 @@
-"""Bytes at the interfaces of containers, beside those of their simulated twin: `python
-docs/measure_containers.py LOSS SEED...`.
+"""Compare the bytes at the containers' network interfaces with those of the simulation.
 
-LOSS says where a fifth of the datagrams is lost: `none`, `inside` (the agents' links), or `outside`
-(iptables, so after the interface of the sender; docker-compose.loss.yml). It needs the containers
-of docker-compose.yml on this Linux machine, and root, to read their counters.
+    python benchmarks/container_traffic.py LOSS SEED...
+
+LOSS says where 20% of the datagrams are dropped: `none`, `inside` (by the agents' emulated links)
+or `outside` (by iptables at the receiver; see docker-compose.loss.yml). The containers of
+docker-compose.yml must be running on this Linux machine. Reading their counters needs root.
 """
 
 from __future__ import annotations
@@ -25,18 +26,18 @@ from priomon_results.store import Store
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 
-PAGES = "http://127.0.0.1:4000"
+ORCHESTRATOR_URL = "http://127.0.0.1:4000"
 SCENARIO = Path("scenarios/live10.yaml")
 STORE = Path("results/live10/live10.db")
-LOST = 0.2
-FROM, TO = 15.0, 50.0  # s of the run between which counters are compared
+LOSS_RATE = 0.2
+FROM, TO = 15.0, 50.0  # the measured part of the run, in seconds
 ETHERNET = 14  # B of an Ethernet header
 ARP = 42  # B of an ARP frame at an interface
 
 
 @dataclass(frozen=True, slots=True)
 class Counters:
-    """What the gossip interfaces of all nodes have sent."""
+    """The totals that the gossip interfaces of all nodes have sent."""
 
     bytes: int
     frames: int
@@ -44,12 +45,12 @@ class Counters:
 
 
 def main(where: str, seeds: list[int]) -> None:
-    """Run the scenario with each seed, and print a row of the table for each and for their medians."""
+    """Run the scenario with each seed, and print a table with the medians."""
     nodes = _gossip_interfaces()
     rows = [_measure(where, seed, nodes) for seed in seeds]
     print(
-        "| Seed | Interface, B/s per node | Of it ARP | Twin with Ethernet | Without ARP | With "
-        "ARP | Rounds, live | Rounds, twin |"
+        "| Seed | Interface, B/s per node | ARP | Simulated, with Ethernet | Without ARP | With "
+        "ARP | Rounds, live | Rounds, simulated |"
     )
     print("| --- | --- | --- | --- | --- | --- | --- | --- |")
     columns = list(zip(*rows, strict=True))
@@ -69,22 +70,28 @@ def main(where: str, seeds: list[int]) -> None:
 
 
 def _measure(where: str, seed: int, nodes: list[tuple[int, str]]) -> tuple[float, ...]:
-    """(at the interface, of it ARP, the twin's with Ethernet; B/s per node), and the convergence of
-    both in rounds.
+    """Run one seed live and in the simulator.
+
+    Return the bytes per second and node (at the interface, of ARP alone, and simulated), then the
+    live and the simulated convergence time in rounds.
     """
-    _until(lambda state: not state["running"])
-    order = {
+    _wait_for(lambda state: not state["running"])
+    request = {
         "scenario": SCENARIO.stem,
         "seed": seed,
-        "set": [f"network.loss={LOST if where == 'inside' else 0:.0%}"],
+        "set": [f"network.loss={LOSS_RATE if where == 'inside' else 0:.0%}"],
     }
     urlopen(
-        Request(f"{PAGES}/start", json.dumps(order).encode(), {"Content-Type": "application/json"})
+        Request(
+            f"{ORCHESTRATOR_URL}/start",
+            json.dumps(request).encode(),
+            {"Content-Type": "application/json"},
+        )
     ).close()
-    log = _until(lambda state: state["phase"] == "live")["log"]
+    log = _wait_for(lambda state: state["phase"] == "live")["log"]
     begin = log[-1]["unix_seconds"] + LEAD_SECONDS + LEAD_PER_NODE_SECONDS * len(nodes)
-    first, last = _read(nodes, begin + FROM), _read(nodes, begin + TO)
-    _until(lambda state: not state["running"])
+    first, last = _read_counters(nodes, begin + FROM), _read_counters(nodes, begin + TO)
+    _wait_for(lambda state: not state["running"])
     with Store(STORE, readonly=True) as store:
         live = [run for run in store.runs() if run.mode == "live" and run.seed == seed][-1]
     seconds, count = TO - FROM, len(nodes)
@@ -100,11 +107,10 @@ def _measure(where: str, seed: int, nodes: list[tuple[int, str]]) -> tuple[float
 
 
 def _simulate(where: str, seed: int) -> tuple[float, float]:
-    """The twin's convergence in rounds, and what all its nodes would send by interfaces meanwhile,
-    in B/s.
-    """
+    """Return the simulated convergence time in rounds, and all nodes' bytes per second."""
     scenario = load(
-        SCENARIO, [("seed", str(seed)), ("network.loss", f"{0 if where == 'none' else LOST:.0%}")]
+        SCENARIO,
+        [("seed", str(seed)), ("network.loss", f"{0 if where == 'none' else LOSS_RATE:.0%}")],
     )
     with TemporaryDirectory() as folder, Store(Path(folder) / "twin.db") as store:
         number, summary = execute(scenario, store, lambda now: None)
@@ -116,16 +122,16 @@ def _simulate(where: str, seed: int) -> tuple[float, float]:
         )
     }
     # The link model loses datagrams before the interface.
-    reach_it = 1 - LOST if where == "inside" else 1.0
-    return summary["convergence_rounds"], (at[TO] - at[FROM]) / (TO - FROM) * reach_it
+    share_sent = 1 - LOSS_RATE if where == "inside" else 1.0
+    return summary["convergence_rounds"], (at[TO] - at[FROM]) / (TO - FROM) * share_sent
 
 
-def _until(reached: Any) -> dict[str, Any]:
-    """Watch the run until `reached` says so of its state, which it returns."""
+def _wait_for(reached: Any) -> dict[str, Any]:
+    """Poll the orchestrator until its state satisfies `reached`, and return that state."""
     while True:
         time.sleep(0.05)
         try:
-            with urlopen(f"{PAGES}/api/state") as answer:
+            with urlopen(f"{ORCHESTRATOR_URL}/api/state") as answer:
                 state: dict[str, Any] = json.load(answer)
         except OSError:
             continue  # the containers are still coming up
@@ -135,8 +141,8 @@ def _until(reached: Any) -> dict[str, Any]:
             raise SystemExit(state["problem"])
 
 
-def _read(nodes: list[tuple[int, str]], when: float) -> Counters:
-    """Read the counters at a Unix time (s)."""
+def _read_counters(nodes: list[tuple[int, str]], when: float) -> Counters:
+    """Wait until the Unix time `when`, and read the interface counters."""
     time.sleep(when - time.time())
     sent = frames = datagrams = 0
     for process, interface in nodes:
@@ -158,10 +164,14 @@ def _read(nodes: list[tuple[int, str]], when: float) -> Counters:
 
 
 def _gossip_interfaces() -> list[tuple[int, str]]:
-    """(process, interface) of each agent's container in the project that serves the pages."""
+    """Return the process id and the gossip interface of each agent's container."""
     label = "com.docker.compose.project"
     project = _docker(
-        "ps", "--filter", f"publish={urlsplit(PAGES).port}", "--format", f'{{{{.Label "{label}"}}}}'
+        "ps",
+        "--filter",
+        f"publish={urlsplit(ORCHESTRATOR_URL).port}",
+        "--format",
+        f'{{{{.Label "{label}"}}}}',
     ).strip()
     names = _docker(
         "ps",

@@ -1,9 +1,8 @@
-"""Measures sweeps: how much faster on processes and on Dask, what killing changes, how fast 10,000
-points are stored.
+"""Measure the speed and robustness of sweeps.
 
-python docs/measure_sweeps.py speed     200 runs of 100 nodes and 30 s: serial, on processes, on a local Dask cluster
-python docs/measure_sweeps.py kills     a worker, the whole sweep, a Dask scheduler, each killed ten times at random moments
-python docs/measure_sweeps.py store     10,000 runs stored and summarised
+python benchmarks/sweeps.py speed   200 runs: serial, on processes, and on a local Dask cluster
+python benchmarks/sweeps.py kills   kill a worker, the sweep and a Dask scheduler ten times each
+python benchmarks/sweeps.py store   store and summarize 10,000 runs
 """
 
 from __future__ import annotations
@@ -43,19 +42,19 @@ duration: {duration} s
 network: {{latency: {{kind: uniform, low: 10 ms, high: 100 ms}}}}
 workload: {{kind: synthetic}}
 sweep:
-  grid: {{network.loss: {{from: 0 %, to: 18 %, points: 10}}, gossip.fanout: [1, 2]}}
+  grid: {{network.loss: {{from: 0%, to: 18%, points: 10}}, gossip.fanout: [1, 2]}}
   seeds: {seeds}
 """
 
 
-def write(folder: Path, nodes: int, duration: int, seeds: int) -> Path:
-    """The file of a sweep of 20 points."""
+def write_scenario(folder: Path, nodes: int, duration: int, seeds: int) -> Path:
+    """Write a sweep of 20 points, and return its path."""
     path = folder / "measured.yaml"
     path.write_text(SCENARIO.format(nodes=nodes, duration=duration, seeds=seeds))
     return path
 
 
-def sweep(scenario: Path, output: Path, on: str, jobs: int = 2) -> subprocess.Popen[bytes]:
+def start_sweep(scenario: Path, output: Path, on: str, jobs: int = 2) -> subprocess.Popen[bytes]:
     """Start a sweep."""
     command = [
         sys.executable,
@@ -74,21 +73,21 @@ def sweep(scenario: Path, output: Path, on: str, jobs: int = 2) -> subprocess.Po
     return subprocess.Popen(command, stderr=subprocess.DEVNULL)
 
 
-def table(output: Path) -> dict[str, list[Any]]:
-    """The final table of a sweep."""
+def final_table(output: Path) -> dict[str, list[Any]]:
+    """Return the results table of a finished sweep."""
     with Store(output / "measured-sweep.db", readonly=True) as store:
         return table_columns(read_table(store))
 
 
 def speed() -> None:
-    """Print wall time, the work in it, and what is left as overhead, for each place to run."""
+    """Print the wall time, the time spent in runs and the overhead of each executor."""
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
-        scenario = write(folder, nodes=100, duration=30, seeds=10)
+        scenario = write_scenario(folder, nodes=100, duration=30, seeds=10)
         walls: dict[str, float] = {}
         for on in ("serial", "processes", "dask"):
             began = time.perf_counter()
-            assert sweep(scenario, folder / on, on).wait() == 0
+            assert start_sweep(scenario, folder / on, on).wait() == 0
             walls[on] = time.perf_counter() - began
             with Store(folder / on / "measured-sweep.db", readonly=True) as store:
                 ((work, runs),) = store.query(
@@ -101,33 +100,33 @@ def speed() -> None:
                 f"{on:9} {runs} runs  wall {walls[on]:6.1f} s  work {work:6.1f} s  overhead "
                 f"{overhead:6.1%}  {times:.2f} times"
             )
-            assert table(folder / on) == table(folder / "serial")
+            assert final_table(folder / on) == final_table(folder / "serial")
 
 
 def kills() -> None:
-    """Kill and compare: every final table must equal the undisturbed one, row for row."""
+    """Check that a sweep gives the same table however it is interrupted."""
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
-        scenario = write(folder, nodes=40, duration=20, seeds=2)
+        scenario = write_scenario(folder, nodes=40, duration=20, seeds=2)
         began = time.perf_counter()
-        assert sweep(scenario, folder / "undisturbed", "processes").wait() == 0
+        assert start_sweep(scenario, folder / "undisturbed", "processes").wait() == 0
         length = time.perf_counter() - began
-        undisturbed = table(folder / "undisturbed")
-        for what, disturb in (
+        undisturbed = final_table(folder / "undisturbed")
+        for victim, disturb in (
             ("worker", _kill_workers),
             ("sweep", _kill_sweep),
             ("scheduler", _kill_scheduler),
         ):
-            disturb(scenario, folder / what, length)
+            disturb(scenario, folder / victim, length)
             print(
-                f"{what}: killed {KILLS} times; the table is "
-                f"{'equal' if table(folder / what) == undisturbed else 'DIFFERENT'}"
+                f"{victim}: killed {KILLS} times; the table is "
+                f"{'equal' if final_table(folder / victim) == undisturbed else 'DIFFERENT'}"
             )
 
 
 def _kill_workers(scenario: Path, output: Path, length: float) -> None:
-    """One sweep, of which a worker is killed again and again."""
-    process = sweep(scenario, output, "processes")
+    """Run one sweep, and kill its workers repeatedly."""
+    process = start_sweep(scenario, output, "processes")
     killed = 0
     while process.poll() is None and killed < KILLS:
         time.sleep(random.uniform(0.5, 1.0) * length / KILLS)
@@ -143,7 +142,7 @@ def _kill_workers(scenario: Path, output: Path, length: float) -> None:
 
 
 def _is_worker(process: psutil.Process) -> bool:
-    """Whether a process was forked from the server that multiprocessing starts."""
+    """Return whether `process` was forked by the fork server of multiprocessing."""
     try:
         return any("forkserver" in word for word in process.parent().cmdline())  # type: ignore[union-attr]
     except (psutil.Error, AttributeError):
@@ -151,19 +150,17 @@ def _is_worker(process: psutil.Process) -> bool:
 
 
 def _kill_sweep(scenario: Path, output: Path, length: float) -> None:
-    """The same sweep begun again and again."""
+    """Kill and restart the same sweep repeatedly."""
     for _ in range(KILLS):
-        process = sweep(scenario, output, "processes")
+        process = start_sweep(scenario, output, "processes")
         time.sleep(random.uniform(0.3, 0.5) * length)
         process.kill()
         process.wait()
-    assert sweep(scenario, output, "processes").wait() == 0
+    assert start_sweep(scenario, output, "processes").wait() == 0
 
 
 def _kill_scheduler(scenario: Path, output: Path, length: float) -> None:
-    """A Dask cluster of three processes, of which the first is killed; then a new one, and the same
-    command.
-    """
+    """Kill the Dask scheduler repeatedly, and resume the sweep on a new cluster."""
     for attempt in range(KILLS + 1):
         with socket.socket() as free:
             free.bind(("127.0.0.1", 0))
@@ -173,7 +170,7 @@ def _kill_scheduler(scenario: Path, output: Path, length: float) -> None:
             _dask("worker", f"tcp://127.0.0.1:{port}", "--nthreads", "1", "--no-dashboard")
             for _ in range(2)
         ]
-        process = sweep(scenario, output, f"dask://127.0.0.1:{port}")
+        process = start_sweep(scenario, output, f"dask://127.0.0.1:{port}")
         if attempt < KILLS:
             time.sleep(random.uniform(0.6, 1.0) * length)
             cluster[0].kill()
@@ -196,11 +193,11 @@ def store() -> None:
     """Store 10,000 runs as a sweep does, in batches of two, and read their table."""
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
-        scenario = load(write(folder, nodes=10, duration=5, seeds=1))
+        scenario = load(write_scenario(folder, nodes=10, duration=5, seeds=1))
         with Store(folder / "run.db") as other:
             _, summary = execute(scenario, other, lambda now: None)
         plan = [Point(n, 1, {"n": n}, {"n": n}) for n in range(1, 10_001)]
-        about = Sweep(
+        metadata = Sweep(
             scenario="measured",
             scenario_hash="1",
             code_version="1",
@@ -210,7 +207,7 @@ def store() -> None:
         )
         began = time.perf_counter()
         with Store(folder / "sweep.db") as opened:
-            number = begin_sweep(opened, about, plan)
+            number = begin_sweep(opened, metadata, plan)
             waiting = planned_points(opened, number, ["pending"])
             for first, second in zip(waiting[::2], waiting[1::2], strict=True):
                 record_outcomes(
@@ -238,7 +235,7 @@ MODES: dict[str, Callable[[], None]] = {"speed": speed, "kills": kills, "store":
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Measure what is asked for; returns the exit code."""
+    """Run the requested measurement, and return the exit status."""
     if len(arguments) != 1 or arguments[0] not in MODES:
         print(__doc__, file=sys.stderr)
         return 2

@@ -1,9 +1,8 @@
-"""Draws pictures/page.png: the page of an agent that believes in twenty machines.
+"""Draw docs/pictures/page.png: an agent's page with twenty demo machines.
 
-PYTHONPATH=. python docs/draw_page.py
+    PYTHONPATH=. python tools/draw_page.py
 
-It needs Chromium, as the tests with a browser do. The picture in the repository was made with Inter
-as the system's font.
+This needs Chromium. The picture in the repository was made with Inter as the system font.
 """
 
 from __future__ import annotations
@@ -20,9 +19,9 @@ from tests.node.web.test_page_in_browser import answers, free_port
 from tests.until import until
 from tests.visitor import visiting
 
-PICTURE = Path(__file__).parent / "pictures" / "page.png"
+PICTURE = Path(__file__).parents[1] / "docs/pictures/page.png"
 SIZE = {"width": 1080, "height": 740}
-COLOURS = 200  # in the picture, which then takes a third of the space
+COLOURS = 200  # a palette makes the file three times smaller
 
 
 def main() -> None:
@@ -37,7 +36,7 @@ def main() -> None:
             visitor.emulate("light", deviceScaleFactor=2, mobile=False, **SIZE)
             visitor.site = f"http://127.0.0.1:{port}"
             visitor.open("/")
-            # Once the disk that fills was noticed.
+            # Wait for the alert about the disk that is filling.
             visitor.until("#notices li:nth-child(2) time", "for 2 min")
             shot = visitor.driver.execute_cdp_cmd("Page.captureScreenshot", {})
     finally:

@@ -1,7 +1,6 @@
-"""Measures which cheaper runs rank candidates as full runs with several seeds do: the table "Tuning
-with less" in results/README.md.
+"""Measure whether cheaper runs rank tuning candidates like full runs with several seeds.
 
-python docs/measure_tuning.py [CANDIDATES]
+python benchmarks/tuning_shortcuts.py [CANDIDATES]
 """
 
 from __future__ import annotations
@@ -18,15 +17,14 @@ from priomon_results.stats.quantiles import median
 from priomon_results.sweep.store import Point
 from priomon_sim.sweeps.worker import run_point
 from priomon_sim.tune.samplers import sample_latin
-from priomon_sim.tune.search import TuningProblem
-from priomon_sim.tune.search import load_problem as pose
+from priomon_sim.tune.search import TuningProblem, load_problem
 from priomon_sim.tune.space import Candidate
 
 SCENARIO = """
 nodes: 24
 duration: 60 s
 start: known
-network: {latency: {kind: uniform, low: 5 ms, high: 50 ms}, loss: 5 %}
+network: {latency: {kind: uniform, low: 5 ms, high: 50 ms}, loss: 5%}
 workload: {kind: synthetic}
 """
 GOALS = ["lag_p99 <= 2 s"]
@@ -41,12 +39,14 @@ Figures = list[tuple[float, float]]  # bytes and lag p99 of each candidate
 
 
 def problem(path: Path, settings: Sequence[tuple[str, str]]) -> TuningProblem:
-    """What is tuned, with other settings of the scenario."""
-    return pose(path, settings, GOALS, "bytes", [], SEEDS)
+    """Return the tuning problem, with `settings` applied to the scenario."""
+    return load_problem(path, settings, GOALS, "bytes", [], SEEDS)
 
 
-def figures(found: TuningProblem, candidates: Sequence[Candidate], seeds: Sequence[int]) -> Figures:
-    """Median bytes and the largest lag p99 over some seeds."""
+def evaluate(
+    found: TuningProblem, candidates: Sequence[Candidate], seeds: Sequence[int]
+) -> Figures:
+    """Return each candidate's median bytes and largest lag p99 over `seeds`."""
     result = []
     for candidate in candidates:
         outcomes = [
@@ -54,13 +54,13 @@ def figures(found: TuningProblem, candidates: Sequence[Candidate], seeds: Sequen
             for seed in seeds
         ]
         summaries: list[dict[str, Any]] = [json.loads(outcome.summary) for outcome in outcomes]
-        bytes_ = median([one["bytes_per_node_per_second"] for one in summaries])
-        result.append((bytes_, max(one["lag_seconds"]["p99"] for one in summaries)))
+        bytes_ = median([entry["bytes_per_node_per_second"] for entry in summaries])
+        result.append((bytes_, max(entry["lag_seconds"]["p99"] for entry in summaries)))
     return result
 
 
-def order(ours: Sequence[float], theirs: Sequence[float]) -> float:
-    """Kendall's rank correlation of two rows of figures, tau-a: 1 for the same order, 0 for none."""
+def rank_correlation(ours: Sequence[float], theirs: Sequence[float]) -> float:
+    """Return Kendall's tau-a: 1 if both lists have the same order, 0 if they are unrelated."""
     signs = [
         _sign(ours[a] - ours[b]) * _sign(theirs[a] - theirs[b])
         for a, b in combinations(range(len(ours)), 2)
@@ -73,20 +73,21 @@ def _sign(value: float) -> int:
 
 
 def main(path: Path, count: int) -> None:
-    """Print the table of `count` candidates, with the scenario written to `path`."""
+    """Write the scenario to `path`, and print the results for `count` candidates."""
     path.write_text(SCENARIO, "utf-8")
-    whole = problem(path, [])
-    candidates = [candidate for batch in sample_latin(whole.space, count, 1) for candidate in batch]
-    truth = figures(whole, candidates, SEEDS)
-    (goal,) = whole.goals
+    full = problem(path, [])
+    candidates = [candidate for batch in sample_latin(full.space, count, 1) for candidate in batch]
+    truth = evaluate(full, candidates, SEEDS)
+    (goal,) = full.goals
     print(
         f"{len(candidates)} candidates, against {len(SEEDS)} seeds: bytes, lag p99, "
-        "goals judged otherwise"
+        "candidates with a different verdict"
     )
     for name, settings in CHEAPER.items():
-        cheap = figures(problem(path, settings), candidates, SEEDS[:1])
+        cheap = evaluate(problem(path, settings), candidates, SEEDS[:1])
         ranks = [
-            order([one[index] for one in truth], [one[index] for one in cheap]) for index in (0, 1)
+            rank_correlation([entry[index] for entry in truth], [entry[index] for entry in cheap])
+            for index in (0, 1)
         ]
         flips = sum(
             bool(goal.shortfall(a[1])) != bool(goal.shortfall(b[1]))

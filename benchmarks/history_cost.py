@@ -1,9 +1,11 @@
-"""What the history of a day costs: `python docs/measure_history.py NODES HOURS [off]`, where `off`
-measures the same without it.
+"""Measure the CPU time, memory and disk space that the history takes.
 
-One agent in virtual time hears of nodes that replay scenarios/traces/workstation.csv.gz, each from
-another place on. What their sensors would say follows from that: load and temperature from cpu, and
-disk from network.
+    python benchmarks/history_cost.py NODES HOURS [off]
+
+One agent, in virtual time, receives updates from nodes that replay
+scenarios/traces/workstation.csv.gz at different offsets. Load and temperature are derived from the
+recorded CPU usage, and disk I/O from the network traffic. `off` runs without the history, for
+comparison.
 """
 
 from __future__ import annotations
@@ -36,35 +38,31 @@ START = 20_000 * 86_400 * SECOND
 
 
 def publications() -> list[list[Change]]:
-    """What the filter publishes of each second of the recording."""
+    """Return the changes that the filter publishes in each second of the recording."""
     publisher = Publisher(METRICS)
     with gzip.open(TRACE, "rt") as rows:
         samples = [[float(cell) for cell in row] for row in [*csv.reader(rows)][1:]]
-    found, further = [], (0.0, 0.0, 0.0, 0.0)
+    found, derived = [], (0.0, 0.0, 0.0, 0.0)
     load = chip = case = samples[0][1]  # averages of cpu over a minute, 4 s and 90 s
     for row, (at, cpu, memory, network, storage) in enumerate(samples):
-        load, chip, case = (
-            load + (cpu - load) / 60,
-            chip + (cpu - chip) / 4,
-            case + (cpu - case) / 90,
-        )
+        load += (cpu - load) / 60
+        chip += (cpu - chip) / 4
+        case += (cpu - case) / 90
         if row % (SLOW_INTERVAL_NS // SECOND) == 0:
             disk = sum(sample[3] for sample in samples[row : row + 10]) / 10
-            further = load / 40, 12.5, 35 + chip / 4 + case / 4, disk
+            derived = load / 40, 12.5, 35 + chip / 4 + case / 4, disk
         found.append(
-            publisher.select([cpu, memory, network, storage, *further], round(at * SECOND))
+            publisher.select([cpu, memory, network, storage, *derived], round(at * SECOND))
         )
     return found
 
 
-async def main(nodes: int, hours: float, is_kept: bool) -> None:
-    """Let the time pass, and print the figures."""
+async def main(nodes: int, hours: float, keep_history: bool) -> None:
+    """Simulate `hours` of updates, and print the results."""
     now, published = 0, publications()
-    me, settings, chance = (
-        Identity("me", 1, Address("10.0.0.1", 7946)),
-        (GossipSettings(), DetectionSettings()),
-        Random(1),
-    )
+    me = Identity("me", 1, Address("10.0.0.1", 7946))
+    settings = (GossipSettings(), DetectionSettings())
+    random = Random(1)
     peers, clock = Peers([], [], []), lambda: now
     agent = Agent(
         me,
@@ -76,8 +74,8 @@ async def main(nodes: int, hours: float, is_kept: bool) -> None:
         SECOND,
         None,
         print,
-        chance,
-        chance,
+        random,
+        random,
         clock,
     )
     replica, process, versions = agent.replica, psutil.Process(), [1] * nodes
@@ -88,7 +86,7 @@ async def main(nodes: int, hours: float, is_kept: bool) -> None:
     with TemporaryDirectory(dir=Path.cwd()) as folder:
         before = process.memory_full_info()
         history = History(Path(folder), 100, Log("text", "info"), lambda: START + now)
-        if is_kept:
+        if keep_history:
             history.start(agent)
         for identity in identities:
             replica.introduce(identity)
@@ -100,13 +98,13 @@ async def main(nodes: int, hours: float, is_kept: bool) -> None:
                 if changes := published[(second + 997 * i) % len(published)]:
                     replica.latest.store(slot, Update(versions[i], 0, tuple(changes)), now)
                     versions[i] += 1
-            if is_kept and second % 5 == 0:
+            if keep_history and second % 5 == 0:
                 await history.write()
         used, after = time.process_time() - began, process.memory_full_info()
-        print(f"{sum(versions) / nodes / hours / 3600:.2f} publications a second and node")
-        print(f"{100 * used / hours / 3600:.4f} % of a core")
+        print(f"{sum(versions) / nodes / hours / 3600:.2f} updates per second and node")
+        print(f"{100 * used / hours / 3600:.4f}% of a core")
         print(f"{(after.uss - before.uss) / 2**20:.1f} MiB more memory")
-        if is_kept:
+        if keep_history:
             size = sum(file.stat().st_size for file in Path(folder).iterdir())
             print(
                 f"{size / 1e6:.1f} MB on disk, {process.io_counters().write_bytes / 1e6:.0f} MB "

@@ -1,7 +1,6 @@
-"""The walls between the packages: imports run one way, and an agent stays light.
+"""Imports follow the layers in setup.cfg, and an agent loads no heavy library.
 
-The rules are in setup.cfg. Each is also tried on a house that breaks it, because a rule that cannot
-fail keeps nothing out.
+Each rule is also run against code that breaks it, to show that it can fail.
 """
 
 import ast
@@ -54,7 +53,7 @@ def python(program: str, *arguments: str, folder: Path = ROOT) -> subprocess.Com
     )
 
 
-def test_the_packages_keep_the_walls() -> None:
+def test_packages_obey_the_import_rules() -> None:
     done = python(LINT)
     assert done.returncode == 0, done.stdout + done.stderr
 
@@ -73,7 +72,9 @@ def test_the_packages_keep_the_walls() -> None:
         ("priomon_node", "import priomon_lab", "A node knows"),
     ],
 )
-def test_a_hole_in_a_wall_is_found(tmp_path: Path, package: str, line: str, contract: str) -> None:
+def test_forbidden_import_is_reported(
+    tmp_path: Path, package: str, line: str, contract: str
+) -> None:
     (tmp_path / "setup.cfg").write_text((ROOT / "setup.cfg").read_text())
     for name in PACKAGES:
         (tmp_path / name).mkdir()
@@ -86,7 +87,7 @@ def test_a_hole_in_a_wall_is_found(tmp_path: Path, package: str, line: str, cont
 
 
 def imports(tree: ast.AST) -> Iterator[str]:
-    """Every import of a module as "module" or "module.name"."""
+    """Yield each import in a module as "module" or "module.name"."""
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
@@ -94,10 +95,8 @@ def imports(tree: ast.AST) -> Iterator[str]:
             yield from (f"{node.module}.{alias.name}" for alias in node.names)
 
 
-def test_the_core_draws_only_from_streams_it_was_given() -> None:
-    """`random.Random` is a stream with a seed; the module's own functions share one that nobody
-    seeded.
-    """
+def test_core_uses_no_global_random_generator() -> None:
+    """The functions of the `random` module share one unseeded generator."""
     found = {
         name
         for path in ROOT.glob("priomon_core/**/*.py")
@@ -128,7 +127,7 @@ def test_the_core_draws_only_from_streams_it_was_given() -> None:
         ("priomon_lab.experiment", HEAVY - {"priomon_sim"}),  # what each of a hundred agents loads
     ],
 )
-def test_all_of_a_light_package_loads_nothing_heavy(package: str, heavy: set[str]) -> None:
+def test_light_package_imports_no_heavy_library(package: str, heavy: set[str]) -> None:
     done = python(IMPORT_ALL, package)
     assert done.returncode == 0, done.stderr
     loaded = set(done.stdout.split())

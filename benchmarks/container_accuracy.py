@@ -1,11 +1,11 @@
-"""What agents in containers send at their interfaces, and what they know: `python
-docs/measure_figure.py PAGES SCENARIO SEED...`.
+"""Measure the traffic, lag and error of agents in containers.
 
-PAGES is where the orchestrator of docker-compose.yml serves, such as http://127.0.0.1:4000,
-SCENARIO the name of a scenario that it has, with one node per container. Bytes are those that the
-kernel counts at the gossip interface of each container, so with all headers and ARP. Lag and error
-are those of the orchestrator's store, in results/. Needs Linux, and root to read the counters. Run
-it where docker-compose.yml is.
+    python benchmarks/container_accuracy.py URL SCENARIO SEED...
+
+URL is the orchestrator of docker-compose.yml, such as http://127.0.0.1:4000. SCENARIO names one of
+its scenarios, with one node per container. Traffic is what the kernel counts at each gossip
+interface, including all headers and ARP. Lag and error come from the database in results/. Run this
+as root on Linux, in the folder of docker-compose.yml.
 """
 
 from __future__ import annotations
@@ -23,31 +23,34 @@ from priomon_lab.orchestrator.live import LEAD_PER_NODE_SECONDS, LEAD_SECONDS
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 
-SETTLED = 15.0  # s of a run before the counters are read for the first time
-REST = 5.0  # s of a run after they were read last
+SETTLED = 15.0  # seconds at the start of a run that are not measured
+REST = 5.0  # seconds at the end of a run that are not measured
 
 
-def main(pages: str, scenario: str, seeds: list[int]) -> None:
-    """Run the scenario with each seed, and print a row of a table for each."""
+def main(url: str, scenario: str, seeds: list[int]) -> None:
+    """Run the scenario with each seed, and print a table."""
     interfaces = _interfaces()
     print(
-        "| Seed | Sent, B/s: mean | median | most | Frames/s | Coverage | Lag p50 | p99 | most | "
-        "Error where nothing is missed, in bounds |"
+        "| Seed | Sent, B/s: mean | median | max | Frames/s | Coverage | Lag p50 | p99 | max | "
+        "Error once delivered, in bounds |"
     )
     print("| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |")
     for seed in seeds:
-        _until(pages, lambda state: not state["running"])
-        order = json.dumps({"scenario": scenario, "seed": seed}).encode()
-        urlopen(Request(f"{pages}/start", order, {"Content-Type": "application/json"})).close()
-        state = _until(pages, lambda state: state["phase"] == "live")
+        _wait_for(url, lambda state: not state["running"])
+        request = json.dumps({"scenario": scenario, "seed": seed}).encode()
+        urlopen(Request(f"{url}/start", request, {"Content-Type": "application/json"})).close()
+        state = _wait_for(url, lambda state: state["phase"] == "live")
         begin = (
             state["log"][-1]["unix_seconds"]
             + LEAD_SECONDS
             + LEAD_PER_NODE_SECONDS * len(interfaces)
         )
         until = state["duration_seconds"] - REST
-        first, last = _read(interfaces, begin + SETTLED), _read(interfaces, begin + until)
-        _until(pages, lambda state: not state["running"])
+        first, last = (
+            _read_counters(interfaces, begin + SETTLED),
+            _read_counters(interfaces, begin + until),
+        )
+        _wait_for(url, lambda state: not state["running"])
         with Store(Path("results") / scenario / f"{scenario}.db", readonly=True) as store:
             (summary,) = [
                 run.summary for run in store.runs() if run.mode == "live" and run.seed == seed
@@ -72,10 +75,10 @@ def main(pages: str, scenario: str, seeds: list[int]) -> None:
         )
 
 
-def _until(pages: str, reached: Any) -> dict[str, Any]:
-    """Watch the run until `reached` says so of its state, which it returns."""
+def _wait_for(url: str, reached: Any) -> dict[str, Any]:
+    """Poll the orchestrator until its state satisfies `reached`, and return that state."""
     while True:
-        with urlopen(f"{pages}/api/state") as answer:
+        with urlopen(f"{url}/api/state") as answer:
             state: dict[str, Any] = json.load(answer)
         if reached(state):
             return state
@@ -84,8 +87,8 @@ def _until(pages: str, reached: Any) -> dict[str, Any]:
         time.sleep(0.05)
 
 
-def _read(interfaces: list[tuple[int, str]], when: float) -> list[tuple[int, int]]:
-    """(Bytes, frames) that each interface has sent by a Unix time (s)."""
+def _read_counters(interfaces: list[tuple[int, str]], when: float) -> list[tuple[int, int]]:
+    """Wait until the Unix time `when`, and return each interface's sent bytes and frames."""
     time.sleep(when - time.time())
     found = []
     for process, interface in interfaces:
@@ -96,7 +99,7 @@ def _read(interfaces: list[tuple[int, str]], when: float) -> list[tuple[int, int
 
 
 def _interfaces() -> list[tuple[int, str]]:
-    """(Process, gossip interface) of each agent's container."""
+    """Return the process id and the gossip interface of each agent's container."""
     found = []
     for container in json.loads(
         _output("docker", "inspect", *_output("docker-compose", "ps", "--quiet", "node").split())

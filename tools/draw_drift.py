@@ -1,7 +1,6 @@
-"""Draws pictures/drift.png: what observers hold of a slow drift under `bounded` and under
-`schedule`.
+"""Draw docs/pictures/drift.png, which shows how two filters track a slow drift.
 
-python docs/draw_drift.py
+python tools/draw_drift.py
 """
 
 from __future__ import annotations
@@ -17,22 +16,21 @@ from priomon_core.metrics import STORAGE
 from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Floats, Panel
 from priomon_results.plots.render import save_chart
 
-PICTURE = Path(__file__).parent / "pictures" / "drift.png"
+PICTURE = Path(__file__).parents[1] / "docs/pictures/drift.png"
 SECONDS = 60
-# % of the disk per sample: under half a bound, so two samples in a row never differ by one.
+# Percentage points per sample. Consecutive samples differ by less than half the error bound.
 SLOPE = 0.4
 
 
-def held(name: str, truth: Floats) -> Floats:
-    """What an observer holds that lacks no publication, one value per sample of `truth` (one per
-    second).
-    """
+def published_values(name: str, truth: Floats) -> Floats:
+    """Return the last published value at each sample of `truth`, using the filter `name`."""
     publisher = Publisher([replace(STORAGE, filter=name)])
     values = np.empty_like(truth)
     last = 0
     for second, value in enumerate(truth.tolist()):
         changes = publisher.select([value], second * SECOND)
-        last = changes[0][1] if changes else last
+        if changes:
+            last = changes[0][1]
         values[second] = STORAGE.value(last)
     return values
 
@@ -49,16 +47,14 @@ def main() -> None:
     )
     panel.line(times, truth, TEXT, "truth", 1.2)
     for name, colour, label in (
-        ("bounded", PALETTE[0], "bounded: compares with what it published last"),
-        ("schedule", PALETTE[1], "schedule: compares with the sample before"),
+        ("bounded", PALETTE[0], "bounded: compares with the last published value"),
+        ("schedule", PALETTE[1], "schedule: compares with the previous sample"),
     ):
-        values = held(name, truth)
+        values = published_values(name, truth)
         panel.steps(
             times, values, colour, f"{label} (worst error {np.abs(values - truth).max():.3g})"
         )
-    chart = Chart(
-        "What observers hold of one slowly drifting series under two filters", "", [panel]
-    )
+    chart = Chart("A slow drift, as other nodes see it with two filters", "", [panel])
     PICTURE.parent.mkdir(exist_ok=True)
     svg, _ = save_chart(chart, PICTURE.with_suffix(""))
     svg.unlink()

@@ -1,11 +1,12 @@
-"""Makes the simulated figures of docs and results again: pictures, tables and notebooks.
+"""Regenerate the simulated figures in docs/ and results/: pictures, tables and notebooks.
 
-    python docs/publish.py                     all of them, in some 20 minutes on one core
-    python docs/publish.py tournament sweeps   some of them
+    python benchmarks/publish.py                     everything; about 20 minutes on one core
+    python benchmarks/publish.py tournament sweeps   only these parts
 
-Runs are kept in results/published, so the same command goes on after an interruption. The tables
-stand in results/bandwidth.md, each between two comments. The data set of `saving` and `growth` is
-not part of this repository (scenarios/traces/README.md); without it they are left as they are.
+Runs are kept in results/published, so an interrupted command resumes. Each table in
+results/bandwidth.md is written between two HTML comments. The parts `saving` and `growth` need a
+data set that is not in this repository (see scenarios/traces/README.md), and are skipped without
+it.
 """
 
 from __future__ import annotations
@@ -30,25 +31,24 @@ from priomon_sim.scenario.document import load
 from priomon_sim.sweeps.plan import load_plan
 
 ROOT = Path(__file__).parents[1]
-FOLDER, PICTURES, TABLES = (
-    ROOT / "results/published",
-    ROOT / "docs/pictures",
-    ROOT / "results/bandwidth.md",
-)
+FOLDER = ROOT / "results/published"
+
+PICTURES = ROOT / "docs/pictures"
+TABLES = ROOT / "results/bandwidth.md"
 EXAMPLE = re.compile(
     r"^```(yaml|python) run\n(?:# (\S+\.yaml)\n)?(.*?)^```$", re.MULTILINE | re.DOTALL
 )
 NEZHA = "scenarios/traces/nezha.yaml"
-LARGER = (
+LARGE_CLUSTER_SWEEP = (
     "{seeds: 1, goal: lag_p99 <= 8 s, grid: {gossip.strategy: [tree, scuttlebutt], nodes: [100, "
     "300, 1000, 2000]}}"
 )
-WIDEST = 9  # columns of a table
-WIDTH = 140  # characters of a line
+MAX_COLUMNS = 9
+LINE_WIDTH = 140
 
 
 def simulate(*arguments: str | Path, folder: Path = ROOT) -> None:
-    """Run a command of the simulator."""
+    """Run a simulator command."""
     print("priomon sim", *arguments, flush=True)
     subprocess.run(
         [sys.executable, "-m", "priomon_sim", *arguments],
@@ -59,7 +59,7 @@ def simulate(*arguments: str | Path, folder: Path = ROOT) -> None:
 
 
 def examples() -> None:
-    """The pictures of docs/simulator.md, from the examples in it."""
+    """Draw the pictures in docs/simulator.md from that page's examples."""
     folder = FOLDER / "examples"
     folder.mkdir(parents=True, exist_ok=True)
     if not (folder / "scenarios").exists():
@@ -98,14 +98,14 @@ def examples() -> None:
 
 
 def sweeps() -> None:
-    """The pictures of docs/sweeps.md."""
+    """Draw the pictures in docs/sweeps.md."""
     for name in ("fanout-loss", "period-nodes", "strategy-nodes", "bounds-saving"):
         simulate("sweep", f"scenarios/{name}.yaml", "-o", FOLDER / name)
         copy(FOLDER / name / "plots/sweep.png", PICTURES / f"sweep-{name}.png")
 
 
 def tuning() -> None:
-    """The picture of docs/tuning.md. Its table is a part of what this prints."""
+    """Draw the picture in docs/tuning.md, and print the table that the page quotes."""
     folder = FOLDER / "tuning"
     folder.mkdir(parents=True, exist_ok=True)
     page = (ROOT / "docs/tuning.md").read_text("utf-8")
@@ -123,7 +123,7 @@ def tournament(
     settings: Mapping[str, str] = {},
     plots: Sequence[str] = ("frontier", "growth"),
 ) -> None:
-    """A tournament with its pictures and tables."""
+    """Run a tournament, and publish its pictures and tables."""
     changes = [word for path, value in settings.items() for word in ("--set", f"{path}={value}")]
     simulate("tournament", scenario, *changes, "-o", FOLDER / name)
     planned = load_plan(ROOT / scenario, [*settings.items()])
@@ -135,15 +135,18 @@ def tournament(
 
 
 def growth() -> None:
-    """Bytes of up to 2,000 nodes."""
+    """Measure the traffic of clusters of up to 2,000 nodes."""
     if has_nezha():
         tournament(
-            "pods", NEZHA, {"name": "growth", "duration": "30 s", "sweep": LARGER}, ["growth"]
+            "pods",
+            NEZHA,
+            {"name": "growth", "duration": "30 s", "sweep": LARGE_CLUSTER_SWEEP},
+            ["growth"],
         )
 
 
 def saving() -> None:
-    """What each idea saves among a thousand nodes."""
+    """Measure how much each mechanism saves among 1,000 nodes."""
     if has_nezha():
         simulate("saving", NEZHA, "-o", FOLDER / "saving")
         scenario = load(ROOT / NEZHA)
@@ -157,32 +160,32 @@ def saving() -> None:
 
 
 def has_nezha() -> bool:
-    """Whether the data set is there."""
+    """Return whether the Nezha data set has been downloaded."""
     return (ROOT / NEZHA).with_name("nezha-2023-01-29.csv.gz").exists()
 
 
 def notebooks() -> None:
-    """What the cells of the notebooks show."""
+    """Run the notebooks and store their output."""
     for notebook in sorted((ROOT / "examples").glob("*.ipynb")):
         print(notebook.name, flush=True)
         subprocess.run(
-            [sys.executable, ROOT / "docs/run_notebook.py", notebook],
+            [sys.executable, ROOT / "tools/run_notebook.py", notebook],
             cwd=notebook.parent,
             check=True,
         )
 
 
 def publish(name: str, command: list[str], findings: Findings) -> None:
-    """Put findings between the comments of this name in the page of tables."""
-    about = (
+    """Replace the section `name` of results/bandwidth.md with `findings`."""
+    heading = (
         f"{datetime.now(UTC):%Y-%m-%d}, PrioMon {code_version()}:\n\n"
         f"    python -m priomon_sim {shlex.join(command)}"
     )
     notes = " ".join(section.note for section in findings.sections)
-    said = fill(
-        " ".join(sentence for sentence in findings.sentences if sentence not in notes), WIDTH
+    summary = fill(
+        " ".join(sentence for sentence in findings.sentences if sentence not in notes), LINE_WIDTH
     )
-    text = "\n\n".join(filter(None, [about, said, *map(table, findings.sections)]))
+    text = "\n\n".join(filter(None, [heading, summary, *map(table, findings.sections)]))
     page, count = re.subn(
         rf"(<!-- {name} -->\n).*?(\n<!-- end -->)",
         lambda found: found[1] + text + found[2],
@@ -194,15 +197,15 @@ def publish(name: str, command: list[str], findings: Findings) -> None:
 
 
 def table(section: Section) -> str:
-    """A section as Markdown, without columns that say nothing."""
-    told = [
+    """Format a section as a Markdown table, without its empty columns."""
+    columns = [
         i
         for i in range(len(section.headings))
         if any(row[i] not in ("", "-") for row in section.rows)
-    ][:WIDEST]
+    ][:MAX_COLUMNS]
     rows = [section.headings, ["---"] * len(section.headings), *section.rows]
-    lines = ["| " + " | ".join(row[i] for i in told) + " |" for row in rows]
-    return "\n".join([fill(f"**{section.title}.** {section.note}".strip(), WIDTH), "", *lines])
+    lines = ["| " + " | ".join(row[i] for i in columns) + " |" for row in rows]
+    return "\n".join([fill(f"**{section.title}.** {section.note}".strip(), LINE_WIDTH), "", *lines])
 
 
 PARTS: dict[str, Callable[[], None]] = {

@@ -1,7 +1,8 @@
-"""What running agents cost and know: `python docs/measure_agents.py COUNT SECONDS`, for agents with
-HTTP at 127.0.0.1:22001 and up.
+"""Measure the memory, CPU time and traffic of running agents.
 
-It reads the system's figures for the processes, and the agents' own over HTTP.
+    python benchmarks/agent_cost.py COUNT SECONDS
+
+The agents must serve HTTP on consecutive ports from 127.0.0.1:22001.
 """
 
 from __future__ import annotations
@@ -18,14 +19,14 @@ import psutil
 from priomon_results.stats.quantiles import median
 
 FIRST_PORT = 22001
-HEADERS = 28  # bytes of UDP and IPv4 that each datagram costs beside what the agent counts
-ETHERNET = 14  # and that an interface counts beside these
+HEADERS = 28  # bytes of UDP and IPv4 headers per datagram, which the agent does not count
+ETHERNET = 14  # bytes of the Ethernet header
 METRICS = ("cpu", "memory", "network", "storage")
 TRAFFIC = {"samples", "bytes_sent", "bytes_received", "datagrams_sent", "datagrams_received"}
 
 
 def main(count: int, seconds: float) -> None:
-    """Print the figures of `count` agents over `seconds`."""
+    """Watch `count` agents for `seconds`, and print the results."""
     ports = [f"127.0.0.1:{FIRST_PORT + i}" for i in range(count)]
     agents = [
         process
@@ -37,11 +38,11 @@ def main(count: int, seconds: float) -> None:
             f"expected {count} agents with HTTP at {ports[0]} and up, found {len(agents)}"
         )
 
-    def ask(path: str) -> list[Any]:
+    def get_all(path: str) -> list[Any]:
         return [json.load(urlopen(f"http://{port}{path}")) for port in ports]
 
-    def figures() -> tuple[float, list[float], list[float], list[int], list[int]]:
-        counters = [status["counters"] for status in ask("/v1/status")]
+    def snapshot() -> tuple[float, list[float], list[float], list[int], list[int]]:
+        counters = [status["counters"] for status in get_all("/v1/status")]
         sent = [counted["bytes_sent"] + HEADERS * counted["datagrams_sent"] for counted in counters]
         received = [
             counted["bytes_received"] + HEADERS * counted["datagrams_received"]
@@ -63,33 +64,33 @@ def main(count: int, seconds: float) -> None:
             both,
         )
 
-    begin, cpu, rss, sent, both = figures()
+    started, cpu, rss, sent, both = snapshot()
     time.sleep(seconds)
-    end, cpu_then, rss_then, sent_then, both_then = figures()
-    lasted = end - begin
-    _show("resident at the start, MiB", rss)
-    _show("resident at the end, MiB", rss_then)
-    _show("growth, MiB", _differences(rss, rss_then))
-    _show(
-        f"cpu over {lasted:.0f} s, % of one core",
-        [100 * used / lasted for used in _differences(cpu, cpu_then)],
+    end, cpu_after, rss_after, sent_after, both_after = snapshot()
+    elapsed = end - started
+    _print_spread("resident at the start, MiB", rss)
+    _print_spread("resident at the end, MiB", rss_after)
+    _print_spread("growth, MiB", _differences(rss, rss_after))
+    _print_spread(
+        f"cpu over {elapsed:.0f} s, % of one core",
+        [100 * used / elapsed for used in _differences(cpu, cpu_after)],
     )
-    _show("sent, B/s", [more / lasted for more in _differences(sent, sent_then)])
-    _show(
+    _print_spread("sent, B/s", [increase / elapsed for increase in _differences(sent, sent_after)])
+    _print_spread(
         "sent and received, with Ethernet headers, B/s",
-        [more / lasted for more in _differences(both, both_then)],
+        [increase / elapsed for increase in _differences(both, both_after)],
     )
-    states = [answer["nodes"] for answer in ask("/v1/nodes")]
+    states = [answer["nodes"] for answer in get_all("/v1/nodes")]
     print("nodes known by each agent:", sorted({len(state) for state in states}))
     values = [node["metrics"].get(name) for state in states for node in state for name in METRICS]
     print("values:", len(values), "missing:", values.count(None))
-    _show(
+    _print_spread(
         "age of others' values, s",
         [node["age_seconds"] for state in states for node in state if not node["self"]],
     )
     print(
-        "counted beside traffic:",
-        sorted({key for status in ask("/v1/status") for key in status["counters"]} - TRAFFIC),
+        "other counters:",
+        sorted({key for status in get_all("/v1/status") for key in status["counters"]} - TRAFFIC),
     )
 
 
@@ -98,11 +99,11 @@ def _is_agent(command: list[str], ports: list[str]) -> bool:
 
 
 def _differences(before: Sequence[float], after: Sequence[float]) -> list[float]:
-    return [later - sooner for sooner, later in zip(before, after, strict=True)]
+    return [later - earlier for earlier, later in zip(before, after, strict=True)]
 
 
-def _show(what: str, numbers: Sequence[float]) -> None:
-    print(f"{what}: median {median(numbers):.2f}, most {max(numbers):.2f}")
+def _print_spread(label: str, numbers: Sequence[float]) -> None:
+    print(f"{label}: median {median(numbers):.2f}, max {max(numbers):.2f}")
 
 
 if __name__ == "__main__":

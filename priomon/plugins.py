@@ -1,0 +1,33 @@
+"""The base classes and types for your own strategy, detector, filter or notification channel.
+
+docs/api.md lists them, and docs/your-own.md shows how to use them.
+"""
+
+from priomon_core.config import NEVER, SECOND, DetectionSettings, GossipSettings
+from priomon_core.filter import Filter
+from priomon_core.metrics import Metric, Priority
+from priomon_core.repair import Scuttlebutt
+from priomon_core.replica import Replica
+from priomon_core.strategy import Outbox, Peer, Strategy
+from priomon_core.swim import Detector, Means
+from priomon_node.alerts import ChannelError
+from priomon_node.alerts.channel import Message
+
+__all__ = [
+    "NEVER",
+    "SECOND",
+    "ChannelError",
+    "DetectionSettings",
+    "Detector",
+    "Filter",
+    "GossipSettings",
+    "Means",
+    "Message",
+    "Metric",
+    "Outbox",
+    "Peer",
+    "Priority",
+    "Replica",
+    "Scuttlebutt",
+    "Strategy",
+]
