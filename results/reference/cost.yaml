@@ -1,4 +1,4 @@
-# What the protocol costs, in a sweep that takes a few seconds. cost.csv is what it came to; a test repeats it.
+# A sweep of a few seconds that measures the protocol's cost. A test compares it with cost.csv.
 description: A small sweep that a change of the protocol's cost shows in.
 seed: 1
 nodes: 24

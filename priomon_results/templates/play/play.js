@@ -1,331 +1,457 @@
-// Plays a recording: the clock, the controls, and the sentences that tell what is seen.
+// Plays a recording: runs the clock, handles the controls, and writes the captions.
 
-const $ = (id) => document.getElementById(id);
-const PLAY = "M7 4.5v15l13-7.5z";
-const PAUSE = "M6 4.5h4.5v15H6zM13.5 4.5H18v15h-4.5z";
-const SHADES = 8;
-const WORDS = 90; // ms between two changes of what is written: more often than that nobody can read
-const WORST_LAG = 10; // seconds behind that get the strongest colour
+const PLAY_ICON = "M7 4.5v15l13-7.5z";
+const PAUSE_ICON = "M6 4.5h4.5v15H6zM13.5 4.5H18v15h-4.5z";
+const COLOUR_STEPS = 8;
+const CAPTION_INTERVAL_MS = 90; // text that changes more often cannot be read
+const MAX_LAG_SECONDS = 10; // the lag that gets the strongest colour
+const MAX_FRAME_SECONDS = 0.1; // so that playback does not jump after the tab was hidden
 
-const mix = (a, b, part) => {
-  const [from, to] = [a, b].map((hex) => [1, 3, 5].map((at) => parseInt(hex.slice(at, at + 2), 16)));
-  return `rgb(${from.map((value, i) => Math.round(value + (to[i] - value) * part)).join()})`;
-};
+const byId = (id) => document.getElementById(id);
+const startOf = (scene) => Math.max(scene.from, 0);
+
+// Interpolate between two colours of the form #rrggbb.
+function mixColours(first, second, share) {
+  const channels = (hex) => [1, 3, 5].map((offset) => parseInt(hex.slice(offset, offset + 2), 16));
+  const to = channels(second);
+  const mixed = channels(first).map((from, i) => Math.round(from + (to[i] - from) * share));
+  return `rgb(${mixed.join()})`;
+}
+
+// Return whether a scene shows the first update of a node that the others do not know yet.
+function isJoin(recording, scene) {
+  return scene.version === 1 && recording.start === "cold";
+}
+
+// Describe what happens to the scene's node in a word or two, such as "down" or "cpu 71%".
+function sceneLabel(recording, scene) {
+  if (isStop(scene.kind)) return "down";
+  if (scene.kind === "return") return "back";
+  if (isJoin(recording, scene)) return "joins";
+  return describeUpdate(recording, scene.track, scene.version).text;
+}
+
+// Return the title of a scene in the list of chapters.
+function sceneTitle(recording, scene) {
+  switch (scene.kind) {
+    case "cut":
+      return `${formatCount(scene.partition.nodes.length, "machine")} cut off`;
+    case "detour":
+      return "some links cut";
+    case "healing":
+      return "partition healed";
+    case "return":
+      return `${formatNodes(recording, scene.nodes)} back`;
+    case "crash":
+      return `${formatNodes(recording, scene.nodes)} down`;
+    case "leave":
+      return `${formatNodes(recording, scene.nodes)} shut down`;
+    default:
+      return `${recording.names[scene.node]}: ${sceneLabel(recording, scene)}`;
+  }
+}
+
+// Describe a scene in a sentence.
+function sceneHeadline(recording, scene) {
+  const others = (scene.nodes?.length ?? 1) - 1;
+  let subject = recording.names[scene.node];
+  if (others) subject += ` and ${others} more`;
+  switch (scene.kind) {
+    case "cut":
+      return `A network partition cuts off ${formatCount(scene.partition.nodes.length, "machine")}.`;
+    case "detour":
+      return "Some links are cut. Updates take another route.";
+    case "healing":
+      return "The partition heals, and updates get through again.";
+    case "return":
+      return `${subject} ${others ? "are" : "is"} back.`;
+    case "crash":
+      return `${subject} crashed.`;
+    case "leave":
+      return `${subject} shut down.`;
+    default:
+      if (isJoin(recording, scene)) return `${subject} starts and joins the cluster.`;
+      return `${subject} publishes an update: ${sceneLabel(recording, scene)}.`;
+  }
+}
+
+// Return the `share` of the running nodes that a scene has reached at `time`, and a `text` for it.
+function sceneProgress(recording, scene, time) {
+  const { states } = recording.faultsAt(time);
+  let running = 0;
+  let reached = 0;
+  scene.arrivalTimes.forEach((arrival, node) => {
+    if (states[node]) return;
+    running++;
+    if (arrival <= time) reached++;
+  });
+  const elapsed = formatSeconds(Math.max(time - scene.at, 0));
+  if (isStop(scene.kind) && !reached)
+    return { share: 0, text: `No machine has noticed after ${elapsed}.` };
+
+  let text = `${reached.toLocaleString("en")} of ${formatCount(running, "machine")}`;
+  if (reached === running)
+    text = running === 2 ? "Both machines" : `All ${formatCount(running, "machine")}`;
+  if (isStop(scene.kind)) text += " noticed";
+  else if (scene.partition) text += ` have the update from ${recording.names[scene.node]}`;
+  else text += " have the update";
+  // After a partition, the time since the publication says nothing about the protocol.
+  if (scene.kind !== "healing") text += ` after ${elapsed}`;
+  return { share: reached / Math.max(running, 1), text: `${text}.` };
+}
 
 class Player {
   constructor(recording) {
     this.recording = recording;
     this.story = new Story(recording);
-    this.stage = new Stage($("stage"), recording);
+    this.stage = new Stage(byId("stage"), recording);
+    this.chart = recording.tracks.length ? new ValueChart(byId("chart"), recording) : null;
     this.time = 0;
     this.isPlaying = false;
-    this.pointed = -1;
-    this.frames = 0;
-    this.#fill();
-    this.#listen();
-    this.#choose();
-    this.go(still.matches ? (this.story.chapters[0]?.until ?? 0) : this.#beginning());
+    this.hoveredNode = -1;
+    this.lastFrameMs = null;
+    this.lastCaptionMs = 0;
+    this.levelRanges = {}; // by metric
+    this.#fillPage();
+    this.#addListeners();
+    this.#redrawChart();
     requestAnimationFrame((now) => this.frame(now));
-    if (!still.matches) this.play(true);
-  }
-
-  #fill() {
-    const { recording } = this;
-    const events = eventsOf(recording);
-    document.title = `${recording.name}: ${many(recording.count, "machine")} gossip`;
-    $("about").textContent = `${many(recording.count, "machine")}, no server. Each tells a few others what is new, and they pass it on.`;
-    $("slider").max = recording.duration;
-    drawTimeline($("line"), recording, events);
-    const option = (value, text) => new Option(text, value);
-    $("view").append(option("news", "News on its way"), option("lag", "How far behind each is"));
-    if (recording.detects) $("view").append(option("doubted", "Who is considered down"));
-    recording.metrics.forEach((metric, i) => $("view").append(option(i, metric.name)));
-    this.#list();
-    $("happens").hidden = !this.story.chapters.length;
-    const nodes = [...new Set(recording.tracks.map(({ node }) => node))].sort((a, b) => a - b);
-    $("believing").hidden = !nodes.length;
-    $("follow").append(option("", "all machines"), ...nodes.map((node) => option(node, recording.names[node])));
-    $("whom").append(...nodes.map((node) => option(node, recording.names[node])));
-    $("who").append(...recording.names.map((name, node) => option(node, name)));
-    $("what").append(...recording.metrics.map(({ name }, i) => option(i, name)));
-    const cut = events.find(({ apart }) => apart);
-    const busy = recording.tracks.filter(({ node }) => !cut?.nodes.includes(node)).sort((a, b) => b.times.length - a.times.length)[0];
-    if (busy) {
-      $("whom").value = busy.node;
-      $("who").value = cut ? cut.nodes[0] : (busy.node + (recording.count >> 1)) % recording.count;
+    if (reducedMotion.matches) {
+      this.seek(this.story.chapters[0]?.until ?? 0);
+    } else {
+      this.seek(this.#startTime());
+      this.play(true);
     }
-    const left = recording.count - recording.followed;
-    $("left").textContent = left > 0 && recording.followed ? `This file has the updates of ${recording.followed} of ${many(recording.count, "machine")}.` : "";
-    $("made").textContent = `${recording.mode === "live" ? "Real agents" : "Simulated"}, ${recording.name}, seed ${recording.seed}, PrioMon ${recording.code}`;
   }
 
-  // The scenes to choose from.
-  #list() {
-    $("chapters").replaceChildren(
-      ...this.story.chapters.map((scene) => {
-        const [item, button, time, text] = ["li", "button", "time", "span"].map((name) => document.createElement(name));
-        time.textContent = seconds(Math.max(scene.from, 0));
-        text.textContent = this.#title(scene);
-        button.append(time, text);
-        button.onclick = () => this.go(Math.max(scene.from, 0)) ?? this.play(true);
-        item.append(button);
-        return item;
-      }),
-    );
+  // Start or pause playback. Starting at the end rewinds.
+  play(isPlaying) {
+    if (isPlaying && this.time >= this.recording.duration) this.seek(this.#startTime());
+    this.isPlaying = isPlaying;
+    byId("play").setAttribute("aria-label", isPlaying ? "Pause" : "Play");
+    byId("icon").setAttribute("d", isPlaying ? PAUSE_ICON : PLAY_ICON);
   }
 
-  #choose() {
-    if (!this.recording.tracks.length) return;
-    this.belief ??= new Belief($("belief"), this.recording);
-    this.belief.show(+$("whom").value, +$("who").value, +$("what").value);
-    this.belief.go(this.time, this.recording.troubles(this.time));
+  seek(time) {
+    this.time = clamp(time, 0, this.recording.duration);
+    this.#updateCaptions();
   }
 
-  #listen() {
-    $("play").onclick = () => this.play(!this.isPlaying);
-    $("slider").oninput = () => this.go(+$("slider").value);
-    for (const id of ["who", "whom", "what"]) $(id).onchange = () => this.#choose();
-    $("follow").onchange = () => this.follow($("follow").value === "" ? -1 : +$("follow").value);
-    const canvas = $("stage");
-    canvas.onpointermove = ({ offsetX, offsetY }) => (this.pointed = this.stage.find(offsetX, offsetY));
-    canvas.onpointerleave = () => (this.pointed = -1);
-    canvas.onclick = ({ offsetX, offsetY }) => this.follow(this.stage.find(offsetX, offsetY));
-    new ResizeObserver(() => this.stage.resize()).observe(canvas);
-    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.stage.resize());
-    addEventListener("keydown", (event) => {
-      if (event.ctrlKey || event.metaKey || event.altKey || event.target.matches("select")) return;
-      const keys = {
-        " ": () => event.target.matches("button") || this.play(!this.isPlaying) || event.preventDefault(),
-        ArrowLeft: () => this.go(this.time - this.recording.duration / 100),
-        ArrowRight: () => this.go(this.time + this.recording.duration / 100),
-        ArrowUp: () => this.#skip(-1),
-        ArrowDown: () => this.#skip(1),
-      };
-      if (event.key in keys) {
-        keys[event.key]();
-        if (event.key !== " ") event.preventDefault();
-      }
-    });
-  }
-
-  // When there is something to see first.
-  #beginning() {
-    return Math.max(this.story.chapters[0]?.from ?? 0, 0);
-  }
-
-  // Go to the next scene of the list, or the one before.
-  #skip(by) {
-    const { chapters } = this.story;
-    const current = chapters.findLastIndex(({ from }) => Math.max(from, 0) <= this.time + 1e-6);
-    const next = chapters[Math.min(Math.max(current + by, 0), chapters.length - 1)];
-    if (next) this.go(Math.max(next.from, 0));
-  }
-
-  // Follow the updates of a node, or of all if it is -1. Of a node without updates in the file, show what it believes.
+  // Follow the updates of one node, or of all nodes for -1. If the recording has no updates of the
+  // node, make it the chart's observer instead.
   follow(node) {
-    const isTold = this.recording.tracks.some((track) => track.node === node);
-    if (node < 0 || isTold) {
-      $("follow").value = node < 0 ? "" : node;
+    const isTracked = this.recording.tracks.some((track) => track.node === node);
+    if (node < 0 || isTracked) {
+      byId("follow").value = node < 0 ? "" : node;
       this.story = new Story(this.recording, node < 0 ? null : node);
-      this.#list();
+      this.#listChapters();
     }
     if (node >= 0) {
-      $(isTold ? "whom" : "who").value = node;
-      this.#choose();
+      byId(isTracked ? "origin" : "observer").value = node;
+      this.#redrawChart();
     }
-    this.go(this.time);
+    this.seek(this.time);
   }
 
-  play(isPlaying) {
-    if (isPlaying && this.time >= this.recording.duration) this.go(this.#beginning());
-    this.isPlaying = isPlaying;
-    $("play").setAttribute("aria-label", isPlaying ? "Pause" : "Play");
-    $("sign").setAttribute("d", isPlaying ? PAUSE : PLAY);
-  }
-
-  go(time) {
-    this.time = Math.min(Math.max(time, 0), this.recording.duration);
-    this.#tell();
-  }
-
-  // The scene to show now; none where a guided tour only hurries to the next.
-  #current() {
-    const [, pace, isBetween] = this.story.pace(this.time);
-    const hurries = this.isPlaying && $("pace").value === "guided" && isBetween && pace > 1;
-    return hurries ? null : this.story.at(this.time);
-  }
-
-  #isHello(scene) {
-    return scene.version === 1 && this.recording.start === "cold";
-  }
-
-  // A scene in a few words.
-  #title(scene) {
-    const { recording } = this;
-    switch (scene.kind) {
-      case "cut":
-        return `${many(scene.cut.nodes.length, "machine")} cut off`;
-      case "detour":
-        return "some links cut";
-      case "healing":
-        return "together again";
-      case "return":
-        return `${listed(recording, scene.nodes)} back`;
-      case "crash":
-      case "leave":
-        return `${listed(recording, scene.nodes)} ${scene.kind === "crash" ? "down" : "shut down"}`;
-      default:
-        return `${recording.names[scene.node]}: ${this.#isHello(scene) ? "hello" : news(recording, scene.track, scene.version).text}`;
-    }
-  }
-
-  // A scene in a sentence.
-  headline(scene) {
-    const { recording } = this;
-    const name = recording.names[scene.node];
-    switch (scene.kind) {
-      case "cut":
-        return `A cable is cut. ${many(scene.cut.nodes.length, "machine")} ${scene.cut.nodes.length > 1 ? "are on their" : "is on its"} own.`;
-      case "detour":
-        return "Some links are cut. The news finds another way.";
-      case "return":
-        return `${name}${scene.nodes.length > 1 ? ` and ${scene.nodes.length - 1} more are` : " is"} back.`;
-      case "healing":
-        return "The cable is mended, and the news comes across.";
-      case "crash":
-      case "leave": {
-        const others = scene.nodes.length - 1;
-        return `${name}${others ? ` and ${others} more` : ""} ${scene.kind === "crash" ? `${others ? "have" : "has"} crashed` : "shut down"}.`;
-      }
-      default:
-        if (this.#isHello(scene)) return `${name} starts, and says hello.`;
-        return `${name} has news: ${news(recording, scene.track, scene.version).text}.`;
-    }
-  }
-
-  #progress(scene, running) {
-    const { time } = this;
-    let know = 0;
-    for (let node = 0; node < scene.when.length; node++) know += running(node) && scene.when[node] <= time;
-    const all = scene.when.reduce((sum, _, node) => sum + running(node), 0);
-    const after = seconds(Math.max(time - scene.at, 0));
-    const isEnd = scene.kind === "crash" || scene.kind === "leave";
-    if (isEnd && !know) return { part: 0, text: `Nobody has noticed yet, ${after} later.` };
-    const who = know >= all ? (all === 2 ? "Both machines" : `All ${many(all, "machine")}`) : `${know.toLocaleString("en")} of ${many(all, "machine")}`;
-    const what = isEnd ? "noticed" : scene.cut ? `know what ${this.recording.names[scene.node]} has to say` : "know";
-    return { part: know / Math.max(all, 1), text: `${who} ${what}${scene.kind === "healing" ? "" : `, ${after} later`}.` };
-  }
-
-  #tell() {
-    const { recording, time, story } = this;
-    const scene = this.#current();
-    const { state } = recording.troubles(time);
-    const running = (node) => state[node] === "";
-    const isOver = time >= recording.duration;
-    const say = (id, text) => $(id).textContent === text || ($(id).textContent = text);
-    if (isOver && recording.cost) {
-      say("headline", "That is all it takes.");
-      say("progress", `Each machine sent ${Math.round(recording.cost).toLocaleString("en")} bytes a second, and every machine knows all others.`);
-      $("bar").style.setProperty("--part", 1);
-    } else if (scene) {
-      say("headline", this.headline(scene));
-      const { part, text } = this.#progress(scene, running);
-      say("progress", text);
-      $("bar").style.setProperty("--part", part);
-      document.body.classList.toggle("ending", scene.kind === "crash" || scene.kind === "leave");
-    } else {
-      let updates = 0;
-      for (const { times } of recording.tracks) updates += lastUpTo(times, time / recording.tick) + 1;
-      say("headline", updates ? "Meanwhile ..." : `${many(recording.count, "machine")}, each with something to tell.`);
-      say("progress", updates ? `${many(updates, "update")} so far${recording.followed < recording.count ? ` of ${recording.followed} machines` : ""}.` : "\u00a0");
-      $("bar").style.setProperty("--part", 0);
-    }
-    $("down").hidden = !recording.faults.some(({ kind, from }) => (kind === "crash" || kind === "leave") && from <= time);
-    $("slider").value = time;
-    $("slider").setAttribute("aria-valuetext", `${seconds(time)} of ${seconds(recording.duration)}`);
-    say("clock", seconds(time));
-    $("line").style.setProperty("--at", time / recording.duration);
-    const current = story.chapters.findLast(({ from }) => from <= time);
-    [...$("chapters").children].forEach((item, i) => item.classList.toggle("now", story.chapters[i] === current));
-    this.belief?.go(time, recording.troubles(time));
-    this.scene = scene;
-  }
-
-  // What the colours show, but for the news: the colours from least to most, what the ends mean, and where a node is between them.
-  #scale() {
-    const { recording, stage } = this;
-    const { fill, line, news: strong, "warn-fill": warn, "bad-fill": bad } = stage.colours;
-    const view = $("view").value;
-    const look = recording.look(this.time);
-    if (view === "lag") {
-      const lags = recording.at("lag", look);
-      return { colours: [fill, warn, bad], ends: ["up to date", `${WORST_LAG} s behind`], part: (node) => lags[node] / LAG_STEPS / WORST_LAG };
-    }
-    if (view === "doubted") {
-      const doubted = recording.at("doubted", look);
-      return { colours: [fill, bad], ends: ["all think it is up", "all think it is down"], part: (node) => doubted[node] / recording.count };
-    }
-    const metric = recording.metrics[+view];
-    const levels = recording.truth(+view, look);
-    this.ranges ??= {};
-    const [low, high] = (this.ranges[view] ??= recording.range(+view));
-    const ends = [low, high].map((level) => quantity(recording.value(level, metric), metric));
-    const alarm = (node) => (metric.alarm !== null && levels[node] >= metric.alarm ? bad : null);
-    return { colours: [line, strong], ends, part: (node) => (levels[node] - low) / (high - low || 1), alarm };
-  }
-
-  // The colour of each node, or null to follow the news.
-  #tint() {
-    const isNews = $("view").value === "news";
-    $("key").hidden = !isNews;
-    $("scale").hidden = isNews;
-    if (isNews) return null;
-    const { colours, ends, part, alarm } = this.#scale();
-    $("scale").style.setProperty("--shades", colours.join());
-    ["least", "most"].forEach((id, end) => $(id).textContent === ends[end] || ($(id).textContent = ends[end]));
-    const colour = (node) => {
-      const place = (Math.round(Math.min(Math.max(part(node), 0), 1) * SHADES) / SHADES) * (colours.length - 1);
-      const step = Math.min(Math.floor(place), colours.length - 2);
-      return alarm?.(node) ?? mix(colours[step], colours[step + 1], place - step);
-    };
-    return { key: `${$("view").value} ${this.recording.look(this.time)}`, colour };
-  }
-
-  #marked() {
-    const { recording, scene, time } = this;
-    const marked = [];
-    if (scene && $("view").value === "news" && time < this.recording.duration) {
-      const isEnd = scene.kind === "crash" || scene.kind === "leave";
-      const said = isEnd ? "down" : scene.kind === "return" ? "back" : this.#isHello(scene) ? "hello" : news(recording, scene.track, scene.version).text;
-      marked.push({ node: scene.node, text: `${recording.names[scene.node]}: ${said}`, colour: this.stage.colours[isEnd ? "bad-fill" : "news"] });
-    }
-    if (this.pointed >= 0 && this.pointed !== scene?.node) marked.push({ node: this.pointed, text: recording.names[this.pointed] });
-    return marked;
-  }
-
-  // Draw the next frame; `now` is in ms.
+  // Advance the clock and draw one frame. `now` is in milliseconds.
   frame(now) {
-    const passed = Math.min((now - (this.last ?? now)) / 1000, 0.1);
-    this.last = now;
-    const chosen = $("pace").value;
-    const pace = chosen === "guided" ? this.story.pace(this.time)[1] : +chosen;
+    const elapsed = Math.min((now - (this.lastFrameMs ?? now)) / 1000, MAX_FRAME_SECONDS);
+    this.lastFrameMs = now;
+    const chosenSpeed = byId("speed").value;
+    const speed =
+      chosenSpeed === "guided" ? this.story.segmentAt(this.time).speed : Number(chosenSpeed);
     if (this.isPlaying) {
-      this.time = Math.min(this.time + passed * pace, this.recording.duration);
-      const isOver = this.time === this.recording.duration;
-      if (isOver) this.play(false);
-      if (isOver || now - (this.told ?? 0) > WORDS) {
-        this.told = now;
-        this.#tell();
+      this.time = Math.min(this.time + elapsed * speed, this.recording.duration);
+      const hasEnded = this.time === this.recording.duration;
+      if (hasEnded) this.play(false);
+      if (hasEnded || now - this.lastCaptionMs > CAPTION_INTERVAL_MS) {
+        this.lastCaptionMs = now;
+        this.#updateCaptions();
       }
     }
-    this.scene = this.#current();
-    this.stage.draw({ time: this.time, scene: this.scene, pace, now: now / 1000, tint: this.#tint(), marked: this.#marked() });
-    this.frames++;
+    this.scene = this.#currentScene();
+    this.stage.draw({
+      time: this.time,
+      scene: this.scene,
+      speed,
+      now: now / 1000,
+      colouring: this.#updateColouring(),
+      labels: this.#nodeLabels(),
+    });
     requestAnimationFrame((next) => this.frame(next));
+  }
+
+  #fillPage() {
+    const { recording } = this;
+    const faults = groupFaults(recording);
+    const machines = formatCount(recording.nodeCount, "machine");
+    document.title = `${recording.name}: gossip among ${machines}`;
+    byId("about").textContent =
+      `${machines}, no server. Each sends its updates to a few others, which pass them on.`;
+    if (recording.followed && recording.followed < recording.nodeCount) {
+      byId("subset").textContent =
+        `This file has the updates of ${recording.followed} of ${machines}.`;
+    }
+    const mode = recording.mode === "live" ? "Real agents" : "Simulated";
+    byId("source").textContent =
+      `${mode}, ${recording.name}, seed ${recording.seed}, PrioMon ${recording.code}`;
+    byId("slider").max = recording.duration;
+    drawTimeline(byId("timeline"), recording, faults);
+    this.#listChapters();
+    byId("chapters-card").hidden = !this.story.chapters.length;
+    byId("chart-card").hidden = !this.chart;
+    this.#fillMenus();
+    this.#selectDefaultPair(faults);
+  }
+
+  #fillMenus() {
+    const { recording } = this;
+    const metricOptions = () => recording.metrics.map(({ name }, index) => new Option(name, index));
+    const nodeOptions = (nodes) => nodes.map((node) => new Option(recording.names[node], node));
+    const trackedNodes = [...new Set(recording.tracks.map(({ node }) => node))].sort(ascending);
+    byId("view").append(new Option("Spread of updates", "updates"), new Option("Lag", "lag"));
+    if (recording.detects) byId("view").append(new Option("Declared dead", "dead"));
+    byId("view").append(...metricOptions());
+    byId("follow").append(new Option("all machines", ""), ...nodeOptions(trackedNodes));
+    byId("origin").append(...nodeOptions(trackedNodes));
+    byId("observer").append(...nodeOptions([...recording.names.keys()]));
+    byId("metric").append(...metricOptions());
+  }
+
+  // Chart the node with the most updates, as seen across a partition if the run has one.
+  #selectDefaultPair(faults) {
+    const { tracks, nodeCount } = this.recording;
+    const partition = faults.find(({ apart }) => apart);
+    const [busiest] = tracks
+      .filter(({ node }) => !partition?.nodes.includes(node))
+      .sort((a, b) => b.publishTicks.length - a.publishTicks.length);
+    if (!busiest) return;
+    const oppositeNode = (busiest.node + Math.floor(nodeCount / 2)) % nodeCount;
+    byId("origin").value = busiest.node;
+    byId("observer").value = partition ? partition.nodes[0] : oppositeNode;
+  }
+
+  #listChapters() {
+    const items = this.story.chapters.map((scene) => {
+      const time = document.createElement("time");
+      time.textContent = formatSeconds(startOf(scene));
+      const title = document.createElement("span");
+      title.textContent = sceneTitle(this.recording, scene);
+      const button = document.createElement("button");
+      button.append(time, title);
+      button.onclick = () => {
+        this.seek(startOf(scene));
+        this.play(true);
+      };
+      const item = document.createElement("li");
+      item.append(button);
+      return item;
+    });
+    byId("chapters").replaceChildren(...items);
+  }
+
+  #redrawChart() {
+    const selected = (id) => Number(byId(id).value);
+    this.chart?.select(selected("origin"), selected("observer"), selected("metric"));
+    this.chart?.seek(this.time);
+  }
+
+  #addListeners() {
+    byId("play").onclick = () => this.play(!this.isPlaying);
+    byId("slider").oninput = ({ target }) => this.seek(Number(target.value));
+    for (const id of ["observer", "origin", "metric"])
+      byId(id).onchange = () => this.#redrawChart();
+    byId("follow").onchange = ({ target }) =>
+      this.follow(target.value === "" ? -1 : Number(target.value));
+    const canvas = byId("stage");
+    canvas.onpointermove = ({ offsetX, offsetY }) =>
+      (this.hoveredNode = this.stage.nodeAt(offsetX, offsetY));
+    canvas.onpointerleave = () => (this.hoveredNode = -1);
+    canvas.onclick = ({ offsetX, offsetY }) => this.follow(this.stage.nodeAt(offsetX, offsetY));
+    new ResizeObserver(() => this.stage.resize()).observe(canvas);
+    matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () =>
+      this.stage.resize(),
+    );
+    addEventListener("keydown", (event) => this.#onKeyDown(event));
+  }
+
+  #onKeyDown(event) {
+    if (event.ctrlKey || event.metaKey || event.altKey || event.target.matches("select")) return;
+    if (event.key === " " && event.target.matches("button")) return; // Space presses the button
+    const step = this.recording.duration / 100;
+    const actions = {
+      " ": () => this.play(!this.isPlaying),
+      ArrowLeft: () => this.seek(this.time - step),
+      ArrowRight: () => this.seek(this.time + step),
+      ArrowUp: () => this.#skipChapters(-1),
+      ArrowDown: () => this.#skipChapters(1),
+    };
+    if (event.key in actions) {
+      actions[event.key]();
+      event.preventDefault();
+    }
+  }
+
+  // Return the start of the first chapter.
+  #startTime() {
+    const [first] = this.story.chapters;
+    return first ? startOf(first) : 0;
+  }
+
+  #skipChapters(offset) {
+    const { chapters } = this.story;
+    const current = chapters.findLastIndex((scene) => startOf(scene) <= this.time + 1e-6);
+    const next = chapters[clamp(current + offset, 0, chapters.length - 1)];
+    if (next) this.seek(startOf(next));
+  }
+
+  // Return the scene to show, or null while guided playback fast-forwards to the next chapter.
+  #currentScene() {
+    const { speed, isGap } = this.story.segmentAt(this.time);
+    const isFastForwarding =
+      this.isPlaying && byId("speed").value === "guided" && isGap && speed > 1;
+    return isFastForwarding ? null : this.story.sceneAt(this.time);
+  }
+
+  // Return the `headline`, the `text` below it, and the `share` of the progress bar.
+  #caption() {
+    const { recording, scene, time } = this;
+    if (time >= recording.duration && recording.cost) {
+      const bytes = Math.round(recording.cost).toLocaleString("en");
+      return {
+        headline: "The run is over.",
+        text: `Each machine sent ${bytes} bytes per second on average.`,
+        share: 1,
+      };
+    }
+    if (scene)
+      return {
+        headline: sceneHeadline(recording, scene),
+        ...sceneProgress(recording, scene, time),
+      };
+
+    const updates = recording.tracks.reduce(
+      (sum, track) => sum + recording.versionAt(track, time),
+      0,
+    );
+    if (!updates) {
+      return {
+        headline: `Waiting for the first update from ${formatCount(recording.nodeCount, "machine")}.`,
+        text: NO_BREAK_SPACE,
+        share: 0,
+      };
+    }
+    let text = `${formatCount(updates, "update")} so far`;
+    if (recording.followed < recording.nodeCount) text += ` from ${recording.followed} machines`;
+    return { headline: "Meanwhile ...", text: `${text}.`, share: 0 };
+  }
+
+  // Bring everything outside the canvas up to date with the clock.
+  #updateCaptions() {
+    const { recording, time } = this;
+    this.scene = this.#currentScene();
+    const { headline, text, share } = this.#caption();
+    setText(byId("headline"), headline);
+    setText(byId("progress"), text);
+    byId("bar").style.setProperty("--share", share);
+    if (this.scene) document.body.classList.toggle("stop-scene", isStop(this.scene.kind));
+    byId("down").hidden = !recording.faults.some(({ kind, from }) => isStop(kind) && from <= time);
+
+    byId("slider").value = time;
+    byId("slider").setAttribute(
+      "aria-valuetext",
+      `${formatSeconds(time)} of ${formatSeconds(recording.duration)}`,
+    );
+    setText(byId("clock"), formatSeconds(time));
+    byId("timeline").style.setProperty("--position", time / recording.duration);
+    const current = this.story.chapters.findLastIndex(({ from }) => from <= time);
+    [...byId("chapters").children].forEach((item, i) =>
+      item.classList.toggle("now", i === current),
+    );
+    this.chart?.seek(time);
+  }
+
+  // Return the colour scale of a view: its `colours` from low to high, the `labels` of both ends,
+  // and a function that gives a node's position on the scale, from 0 to 1.
+  #colourScale(view, snapshot) {
+    const { recording } = this;
+    const { fill, line, update, "warn-fill": warn, "bad-fill": bad } = this.stage.colours;
+    if (view === "lag") {
+      const lags = recording.nodeValues("lag", snapshot);
+      return {
+        colours: [fill, warn, bad],
+        labels: ["up to date", `${MAX_LAG_SECONDS} s behind`],
+        positionOf: (node) => lags[node] / LAG_STEPS_PER_SECOND / MAX_LAG_SECONDS,
+      };
+    }
+    if (view === "dead") {
+      const verdictCounts = recording.nodeValues("doubted", snapshot);
+      return {
+        colours: [fill, bad],
+        labels: ["all see it as up", "all see it as down"],
+        positionOf: (node) => verdictCounts[node] / recording.nodeCount,
+      };
+    }
+    const index = Number(view);
+    const metric = recording.metrics[index];
+    const levels = recording.trueLevels(index, snapshot);
+    this.levelRanges[index] ??= recording.levelRange(index);
+    const [low, high] = this.levelRanges[index];
+    return {
+      colours: [line, update],
+      labels: [formatLevel(recording, low, metric), formatLevel(recording, high, metric)],
+      positionOf: (node) => (levels[node] - low) / (high - low || 1),
+      isAlarming: (node) => metric.alarm !== null && levels[node] >= metric.alarm,
+    };
+  }
+
+  // Show the legend of the selected view, and return the `colouring` for Stage.draw().
+  #updateColouring() {
+    const view = byId("view").value;
+    byId("key").hidden = view !== "updates";
+    byId("scale").hidden = view === "updates";
+    if (view === "updates") return null;
+
+    const snapshot = this.recording.snapshotAt(this.time);
+    const { colours, labels, positionOf, isAlarming } = this.#colourScale(view, snapshot);
+    byId("scale").style.setProperty("--shades", colours.join());
+    setText(byId("scale-low"), labels[0]);
+    setText(byId("scale-high"), labels[1]);
+    const colourOf = (node) => {
+      if (isAlarming?.(node)) return this.stage.colours["bad-fill"];
+      // Round to a few steps, because each distinct colour needs its own sprite.
+      const rounded = Math.round(clamp(positionOf(node), 0, 1) * COLOUR_STEPS) / COLOUR_STEPS;
+      const position = rounded * (colours.length - 1);
+      const lower = Math.min(Math.floor(position), colours.length - 2);
+      return mixColours(colours[lower], colours[lower + 1], position - lower);
+    };
+    return { key: `${view} ${snapshot}`, colourOf };
+  }
+
+  // Return the labels for the scene's node and the node under the pointer.
+  #nodeLabels() {
+    const { recording, scene, hoveredNode } = this;
+    const labels = [];
+    if (scene && byId("view").value === "updates" && this.time < recording.duration) {
+      labels.push({
+        node: scene.node,
+        text: `${recording.names[scene.node]}: ${sceneLabel(recording, scene)}`,
+        colour: this.stage.colours[isStop(scene.kind) ? "bad-fill" : "update"],
+      });
+    }
+    if (hoveredNode >= 0 && hoveredNode !== scene?.node) {
+      labels.push({ node: hoveredNode, text: recording.names[hoveredNode] });
+    }
+    return labels;
   }
 }
 
-unpack($("recording").textContent).then(
-  (recording) => (window.player = new Player(recording)),
-  (error) => ($("headline").textContent = `This browser cannot play the recording (${error.message}). A current Firefox, Chrome or Safari can.`),
+unpack(byId("recording").textContent).then(
+  (recording) => {
+    window.player = new Player(recording);
+  },
+  (error) => {
+    byId("headline").textContent =
+      `This browser cannot play the recording (${error.message}). Use a current Firefox, Chrome or Safari.`;
+  },
 );

@@ -1,145 +1,199 @@
-// A recording, and what was so at any time of it. Times are seconds of the run; nodes are numbers.
+// Decodes a recording (see recording.py) and looks up the state of the run at any time.
+// Times are in seconds since the start of the run, and nodes are indexes.
+//
+// A track holds the updates of one generation of one node, and their arrivals at other nodes.
+// A level is a quantized metric value.
 
-const NOBODY = 0xffff;
-const NO_LEVEL = -32768;
-const LAG_STEPS = 20; // of a second
-const TYPES = { int16: Int16Array, uint16: Uint16Array, int32: Int32Array };
+const UNKNOWN = 0xffff; // an unknown sender, or the lag of a node that is down
+const NO_LEVEL = -32768; // the metric was not measured
+const LEVELS_PER_BOUND = 10;
+const LAG_STEPS_PER_SECOND = 20;
+const ARRAY_TYPES = { int16: Int16Array, uint16: Uint16Array, int32: Int32Array };
+const NEWLINE = 10;
 
+// Return whether a kind of fault or scene stops a node.
+const isStop = (kind) => kind === "crash" || kind === "leave";
+const clamp = (value, low, high) => Math.min(Math.max(value, low), high);
+const ascending = (a, b) => a - b;
+
+// Decode the base64 text of a recording: a line of JSON, followed by binary columns.
 async function unpack(text) {
-  const packed = Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0));
+  const packed = Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
   const stream = new Blob([packed]).stream().pipeThrough(new DecompressionStream("deflate"));
   const buffer = await new Response(stream).arrayBuffer();
   const bytes = new Uint8Array(buffer);
-  const end = bytes.indexOf(10);
-  const document = JSON.parse(new TextDecoder().decode(bytes.subarray(0, end)));
+  const headerEnd = bytes.indexOf(NEWLINE);
+  const header = JSON.parse(new TextDecoder().decode(bytes.subarray(0, headerEnd)));
   const columns = {};
-  for (const [name, { at, type, shape }] of Object.entries(document.columns)) {
-    columns[name] = new TYPES[type](buffer, end + 1 + at, shape.reduce((size, side) => size * side, 1));
+  for (const [name, { at, type, shape }] of Object.entries(header.columns)) {
+    const length = shape.reduce((product, size) => product * size, 1);
+    columns[name] = new ARRAY_TYPES[type](buffer, headerEnd + 1 + at, length);
   }
-  return new Recording(document, columns);
+  return new Recording(header, columns);
 }
 
-// The index of the last of ascending `times` that is not after `time`, -1 if all are.
-function lastUpTo(times, time, low = 0, high = times.length) {
-  const first = low;
+// Return the index of the last of the sorted `times` that is at most `time`, or -1.
+function lastIndexUpTo(times, time) {
+  let low = 0;
+  let high = times.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (times[middle] <= time) low = middle + 1;
     else high = middle;
   }
-  return low > first ? low - 1 : -1;
+  return low - 1;
+}
+
+// Split a flat column that stores a table of four rows into those rows.
+function splitIntoFourRows(column) {
+  const length = column.length / 4;
+  return [0, 1, 2, 3].map((row) => column.subarray(row * length, (row + 1) * length));
 }
 
 class Recording {
-  constructor(about, columns) {
-    Object.assign(this, about);
+  #cachedFaults = null;
+
+  constructor(header, columns) {
+    Object.assign(this, header);
     this.columns = columns;
-    this.count = this.nodes;
-    let published = 0;
-    let learned = 0;
-    const all = columns.learned.length / 4;
-    const part = (row, at, size) => columns.learned.subarray(row * all + at, row * all + at + size);
-    this.tracks = this.tracks.map((track, number) => {
-      const [from, at] = [published, learned];
-      published += track.published;
-      learned += track.learned;
-      return {
-        ...{ number, node: track.node, times: columns.published.subarray(from, published), from },
-        ...{ at: part(0, at, track.learned), observer: part(1, at, track.learned), source: part(2, at, track.learned) },
-        version: part(3, at, track.learned),
-      };
-    });
+    this.nodeCount = header.nodes;
+    this.snapshotTimes = header.looks;
+
+    // The columns hold the updates and arrivals of all tracks, one track after another.
+    const arrivalRows = splitIntoFourRows(columns.learned);
+    let firstUpdate = 0;
+    let firstArrival = 0;
+    this.tracks = [];
+    for (const { node, published, learned } of header.tracks) {
+      const [ticks, observers, senders, versions] = arrivalRows.map((row) =>
+        row.subarray(firstArrival, firstArrival + learned),
+      );
+      this.tracks.push({
+        node,
+        firstUpdate,
+        publishTicks: columns.published.subarray(firstUpdate, firstUpdate + published),
+        arrivals: { ticks, observers, senders, versions },
+      });
+      firstUpdate += published;
+      firstArrival += learned;
+    }
   }
 
-  // The last look not after a time.
-  look(time) {
-    return Math.max(0, lastUpTo(this.looks, time));
+  // Return the index of the last snapshot that was taken at or before `time`.
+  snapshotAt(time) {
+    return Math.max(0, lastIndexUpTo(this.snapshotTimes, time));
   }
 
-  // The value of every node at a look, as a part of a column.
-  at(name, look) {
-    return this.columns[name].subarray(look * this.count, (look + 1) * this.count);
+  // Return each node's value in the column `name` at a snapshot.
+  nodeValues(name, snapshot) {
+    return this.columns[name].subarray(snapshot * this.nodeCount, (snapshot + 1) * this.nodeCount);
   }
 
-  // The level of a metric that each node measured last.
-  truth(metric, look) {
-    const start = (metric * this.looks.length + look) * this.count;
-    return this.columns.truth.subarray(start, start + this.count);
+  // Return each node's true level of a metric at a snapshot.
+  trueLevels(metric, snapshot) {
+    const start = (metric * this.snapshotTimes.length + snapshot) * this.nodeCount;
+    return this.columns.truth.subarray(start, start + this.nodeCount);
   }
 
-  // The lowest and the highest level that any node measured.
-  range(metric) {
-    const size = this.looks.length * this.count;
-    const levels = this.columns.truth.subarray(metric * size, (metric + 1) * size).filter((level) => level !== NO_LEVEL);
-    return levels.reduce(([low, high], level) => [Math.min(low, level), Math.max(high, level)], [Infinity, -Infinity]);
+  // Return the lowest and highest level of a metric in the whole run.
+  levelRange(metric) {
+    const size = this.snapshotTimes.length * this.nodeCount;
+    let low = Infinity;
+    let high = -Infinity;
+    for (const level of this.columns.truth.subarray(metric * size, (metric + 1) * size)) {
+      if (level === NO_LEVEL) continue;
+      low = Math.min(low, level);
+      high = Math.max(high, level);
+    }
+    return [low, high];
   }
 
-  // A published level; versions count from 1.
-  level(track, version, metric) {
-    return this.columns.levels[(track.from + version - 1) * this.metrics.length + metric];
+  // Return the level of a metric in a published version. Versions start at 1.
+  publishedLevel(track, version, metric) {
+    return this.columns.levels[(track.firstUpdate + version - 1) * this.metrics.length + metric];
   }
 
-  value(level, { scale, bound, floor }) {
-    if (scale === "log") return level > 0 ? floor * Math.exp((level / 10) * Math.log(bound)) : 0;
-    return (level / 10) * bound;
+  // Return the time at which a version was published.
+  publishTime(track, version) {
+    return track.publishTicks[version - 1] * this.tick;
   }
 
-  // When each node held this version or a newer one (Infinity: never), and who told it.
-  reach(track, version) {
-    const when = new Float32Array(this.count).fill(Infinity);
-    const source = new Uint16Array(this.count).fill(NOBODY);
-    for (let i = 0; i < track.at.length; i++) {
-      const node = track.observer[i];
-      if (track.version[i] >= version && when[node] === Infinity) {
-        when[node] = track.at[i] * this.tick;
-        source[node] = track.source[i];
+  // Return the newest version that a track had published at `time`, or 0.
+  versionAt(track, time) {
+    return lastIndexUpTo(track.publishTicks, time / this.tick) + 1;
+  }
+
+  // Convert a level to a value in the metric's unit.
+  toValue(level, { scale, bound, floor }) {
+    const position = level / LEVELS_PER_BOUND;
+    if (scale !== "log") return position * bound;
+    return level > 0 ? floor * Math.exp(position * Math.log(bound)) : 0;
+  }
+
+  // Return when each node received this version or a newer one (Infinity if never), and from whom.
+  arrivalsOf(track, version) {
+    const arrivalTimes = new Float32Array(this.nodeCount).fill(Infinity);
+    const senders = new Uint16Array(this.nodeCount).fill(UNKNOWN);
+    const { arrivals } = track;
+    for (let i = 0; i < arrivals.ticks.length; i++) {
+      const node = arrivals.observers[i];
+      if (arrivals.versions[i] >= version && arrivalTimes[node] === Infinity) {
+        arrivalTimes[node] = arrivals.ticks[i] * this.tick;
+        senders[node] = arrivals.senders[i];
       }
     }
-    when[track.node] = track.times[version - 1] * this.tick;
-    return { when, source };
+    arrivalTimes[track.node] = this.publishTime(track, version);
+    return { arrivalTimes, senders };
   }
 
-  // When each node had noticed that another is down (Infinity: never).
-  noticed(subject, since) {
-    const when = new Float32Array(this.count).fill(Infinity);
-    const all = this.columns.verdicts.length / 4;
-    const [times, observers, subjects, dead] = [0, 1, 2, 3].map((row) => this.columns.verdicts.subarray(row * all, (row + 1) * all));
-    for (let i = 0; i < all; i++) {
-      const time = times[i] * this.tick;
-      if (subjects[i] === subject && dead[i] && time >= since - this.tick && when[observers[i]] === Infinity) when[observers[i]] = time;
+  // Return when each node first declared `subject` dead after `since`, in the form of arrivalsOf().
+  detectionsOf(subject, since) {
+    const arrivalTimes = new Float32Array(this.nodeCount).fill(Infinity);
+    const [ticks, observers, subjects, isDead] = splitIntoFourRows(this.columns.verdicts);
+    for (let i = 0; i < ticks.length; i++) {
+      const time = ticks[i] * this.tick;
+      if (subjects[i] !== subject || !isDead[i] || time < since - this.tick) continue;
+      if (arrivalTimes[observers[i]] === Infinity) arrivalTimes[observers[i]] = time;
     }
-    return { when, source: new Uint16Array(this.count).fill(NOBODY) };
+    return { arrivalTimes, senders: new Uint16Array(this.nodeCount).fill(UNKNOWN) };
   }
 
-  // What an observer held of a node, as [time, track, version] from its first news on.
-  held(node, observer) {
-    const steps = [];
-    for (const track of this.tracks.filter((one) => one.node === node)) {
-      for (let i = 0; i < track.at.length; i++) {
-        if (track.observer[i] === observer) steps.push([track.at[i] * this.tick, track, track.version[i]]);
+  // Return the updates of `node` that `observer` received, as [time, track, version] in time order.
+  receivedUpdates(node, observer) {
+    const received = [];
+    for (const track of this.tracks.filter((track) => track.node === node)) {
+      const { ticks, observers, versions } = track.arrivals;
+      for (let i = 0; i < ticks.length; i++) {
+        if (observers[i] === observer) received.push([ticks[i] * this.tick, track, versions[i]]);
       }
     }
-    return steps.sort((a, b) => a[0] - b[0]);
+    return received.sort((a, b) => a[0] - b[0]);
   }
 
-  // What is wrong with each node at a time: "" (nothing), "crash", "leave", "pause", "starve"; and which nodes are cut off.
-  troubles(time) {
-    const last = this.lastTroubles;
-    if (last && last.from <= time && time < last.until) return last;
-    const state = new Array(this.count).fill("");
-    const cuts = [];
-    let [from, until] = [-Infinity, Infinity]; // for how long this is so
+  // Return the faults that are active at `time`. `states` has "", "crash", "leave", "pause" or
+  // "starve" for each node, and `partitions` lists the partitions that isolate a group of nodes.
+  // The same object is returned until a fault starts or ends, so callers can compare by identity.
+  faultsAt(time) {
+    const cached = this.#cachedFaults;
+    if (cached && cached.from <= time && time < cached.until) return cached;
+    const states = new Array(this.nodeCount).fill("");
+    const partitions = [];
+    let from = -Infinity;
+    let until = Infinity;
     for (const fault of this.faults) {
-      for (const change of [fault.from, fault.until ?? Infinity]) {
+      const end = fault.until ?? Infinity;
+      for (const change of [fault.from, end]) {
         if (change <= time) from = Math.max(from, change);
         else until = Math.min(until, change);
       }
-      if (fault.from > time || (fault.until ?? Infinity) <= time) continue;
-      if (fault.apart) cuts.push(fault);
-      else if (fault.kind === "partition") continue;
-      else if (fault.kind !== "degrade" && fault.kind !== "skew") for (const node of fault.nodes) state[node] = fault.kind;
+      if (time < fault.from || time >= end) continue;
+      if (fault.apart) {
+        partitions.push(fault);
+      } else if (!["partition", "degrade", "skew"].includes(fault.kind)) {
+        for (const node of fault.nodes) states[node] = fault.kind;
+      }
     }
-    this.lastTroubles = { state, cuts, from, until };
-    return this.lastTroubles;
+    this.#cachedFaults = { states, partitions, from, until };
+    return this.#cachedFaults;
   }
 }

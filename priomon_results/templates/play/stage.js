@@ -1,347 +1,479 @@
-// Draws all nodes on a canvas: where they are, what they know, and the news on its way between them.
+// Draws the cluster on a canvas: the nodes, their states, and the updates that travel between them.
+//
+// Positions are stored as [x0, y0, x1, y1, ...] in the range -1 to 1. "Screen seconds" are wall
+// clock time, which does not depend on the playback speed.
 
-const FLIGHT = 0.45; // seconds on the screen in which news is seen to fly over a link; in truth it takes milliseconds
-const GLOW = 0.7; // seconds on the screen for which a node lights up
-const GLOWS = 12; // pictures of it
-const DRIFT = 1.2; // seconds on the screen in which an island drifts away
-const GULF = 0.18; // between an island and the others, where the picture is 2 wide
-const FEW = 12; // nodes that lie on a circle
-const MOST_EDGES = 20000;
-const GOLDEN = Math.PI * (3 - Math.sqrt(5));
-const ease = (x) => (x <= 0 ? 0 : x >= 1 ? 1 : x * x * (3 - 2 * x));
-const still = matchMedia("(prefers-reduced-motion: reduce)");
+const FLIGHT_SCREEN_SECONDS = 0.45; // an update crosses a link; in the run it takes milliseconds
+const GLOW_SCREEN_SECONDS = 0.7; // a node lights up
+const GLOW_STEPS = 12; // distinct sprites in that animation
+const MOVE_SCREEN_SECONDS = 1.2; // the nodes move to a new layout
+const PARTITION_GAP = 0.18; // between the two sides of a partition
+const MAX_CIRCLE_NODES = 12; // larger complete graphs fill a disc
+const MAX_EDGES = 20000;
+const POSITION_SCALE = 32000; // of the positions in a recording
+const GOLDEN_ANGLE = Math.PI * (3 - Math.sqrt(5));
+const THEME_COLOURS = ["paper", "ink", "soft", "line", "fill", "update", "warn-fill", "bad-fill"];
+
+const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
+
+// Ease in and out between 0 and 1 (smoothstep).
+function ease(progress) {
+  const x = clamp(progress, 0, 1);
+  return x * x * (3 - 2 * x);
+}
+
+// Return the numbers from 0 to count - 1 in a random order that is the same on every call.
+function shuffledIndexes(count) {
+  const order = [...Array(count).keys()];
+  let seed = 7;
+  for (let i = count - 1; i > 0; i--) {
+    seed = (seed * 16807) % 2147483647; // the Park-Miller generator
+    const other = seed % (i + 1);
+    [order[i], order[other]] = [order[other], order[i]];
+  }
+  return order;
+}
+
+// Spread `nodes` evenly over an ellipse, like the seeds of a sunflower, by writing to `positions`.
+function placeInEllipse(nodes, positions, centreX = 0, radiusX = 1, radiusY = 1) {
+  nodes.forEach((node, i) => {
+    const distance = Math.sqrt((i + 0.5) / nodes.length);
+    positions[2 * node] = centreX + radiusX * distance * Math.cos(i * GOLDEN_ANGLE);
+    positions[2 * node + 1] = radiusY * distance * Math.sin(i * GOLDEN_ANGLE);
+  });
+}
 
 class Stage {
   constructor(canvas, recording) {
-    Object.assign(this, { canvas, recording });
-    this.pen = canvas.getContext("2d");
-    this.edges = recording.columns.edges;
-    const links = this.edges.length / 2;
-    this.isComplete = links === 0 || links === (recording.count * (recording.count - 1)) / 2;
-    if (this.isComplete || links > MOST_EDGES) this.edges = this.edges.subarray(0, 0);
-    this.home = this.isComplete && recording.count > FEW ? this.#disc(this.#shuffled()) : this.#given();
-    this.places = Float32Array.from(this.home);
-    this.goal = "";
-    this.moved = -Infinity;
-    [this.backdrop, this.trails, this.crowd] = [1, 2, 3].map(() => document.createElement("canvas")); // layers that seldom change
+    this.canvas = canvas;
+    this.recording = recording;
+    this.context = canvas.getContext("2d");
+
+    const { nodeCount } = recording;
+    this.edges = recording.columns.edges; // all first endpoints, then all second endpoints
+    const edgeCount = this.edges.length / 2;
+    this.isCompleteGraph = edgeCount === 0 || edgeCount === (nodeCount * (nodeCount - 1)) / 2;
+    if (this.isCompleteGraph || edgeCount > MAX_EDGES) this.edges = this.edges.subarray(0, 0);
+
+    this.defaultPositions = this.#defaultLayout();
+    this.positions = Float32Array.from(this.defaultPositions);
+    this.layoutKey = ""; // identifies the layout that the nodes are in, or are moving to
+    this.moveStart = -Infinity;
+
+    // These layers change little from frame to frame, so they are kept off screen and copied.
+    this.edgeLayer = document.createElement("canvas");
+    this.trailLayer = document.createElement("canvas");
+    this.nodeLayer = document.createElement("canvas");
     this.resize();
   }
 
+  // Adapt to the current size and colour scheme, and clear all caches.
   resize() {
-    const { clientWidth: width, clientHeight: height } = this.canvas;
-    this.ratio = Math.min(devicePixelRatio || 1, 2);
-    for (const canvas of [this.canvas, this.backdrop, this.trails, this.crowd]) {
-      [canvas.width, canvas.height] = [width, height].map((side) => Math.max(1, Math.round(side * this.ratio)));
+    this.width = this.canvas.clientWidth;
+    this.height = this.canvas.clientHeight;
+    this.pixelRatio = Math.min(devicePixelRatio || 1, 2);
+    for (const canvas of [this.canvas, this.edgeLayer, this.trailLayer, this.nodeLayer]) {
+      canvas.width = Math.max(1, Math.round(this.width * this.pixelRatio));
+      canvas.height = Math.max(1, Math.round(this.height * this.pixelRatio));
     }
-    Object.assign(this, { width, height, reach: Math.max(Math.min(width, height) / 2 - 34, 40) });
-    this.stretch = Math.min((width / 2 - 40) / this.reach, this.isComplete ? 1.9 : 1.45);
-    const spacing = this.reach * Math.sqrt((Math.PI * Math.max(this.stretch, 1)) / this.recording.count);
-    this.size = Math.min(Math.max(spacing * 0.3, 1.5), 11);
+    this.radius = Math.max(Math.min(this.width, this.height) / 2 - 34, 40);
+    this.aspect = Math.min((this.width / 2 - 40) / this.radius, this.isCompleteGraph ? 1.9 : 1.45);
+    const spacing =
+      this.radius * Math.sqrt((Math.PI * Math.max(this.aspect, 1)) / this.recording.nodeCount);
+    this.nodeRadius = clamp(spacing * 0.3, 1.5, 11);
+
     const style = getComputedStyle(document.documentElement);
     this.font = `600 13px ${style.fontFamily}`;
     this.colours = {};
-    for (const name of ["paper", "card", "ink", "soft", "line", "fill", "news", "fresh", "warn-fill", "bad-fill"]) {
+    for (const name of THEME_COLOURS)
       this.colours[name] = style.getPropertyValue(`--${name}`).trim();
-    }
-    this.drawn = this.trailed = this.crowded = null;
+
+    this.edgeLayerKey = null;
+    this.trailLayerState = null;
+    this.nodeLayerState = null;
     this.sprites = new Map();
-    this.layouts = new Map([["", this.home]]);
-  }
-
-  #given() {
-    const { places } = this.recording.columns;
-    return Float32Array.from(places, (_, i) => places[i ^ 1] / 32000); // x for y, because the picture is wide
-  }
-
-  // An order without meaning, the same each time.
-  #shuffled() {
-    const order = [...Array(this.recording.count).keys()];
-    let seed = 7;
-    for (let i = order.length - 1; i > 0; i--) {
-      seed = (seed * 16807) % 2147483647;
-      const other = seed % (i + 1);
-      [order[i], order[other]] = [order[other], order[i]];
-    }
-    return order;
-  }
-
-  // Places for some nodes as seeds lie in a sunflower, around x.
-  #disc(nodes, places = new Float32Array(2 * this.recording.count), x = 0, wide = 1, high = 1) {
-    nodes.forEach((node, i) => {
-      const reach = Math.sqrt((i + 0.5) / nodes.length);
-      places[2 * node] = x + wide * reach * Math.cos(i * GOLDEN);
-      places[2 * node + 1] = high * reach * Math.sin(i * GOLDEN);
-    });
-    return places;
-  }
-
-  // Where nodes are while some are cut off: the smaller side is an island of its own.
-  #layout(cuts) {
-    const key = cuts.map((cut) => cut.nodes.join()).join(";");
-    if (!this.layouts.has(key)) {
-      const island = new Set(cuts.flatMap((cut) => cut.nodes));
-      const near = (nodes) => nodes.sort((a, b) => Math.hypot(...this.#home(a)) - Math.hypot(...this.#home(b)));
-      const all = [...Array(this.recording.count).keys()];
-      const [away, rest] = [near([...island]), near(all.filter((node) => !island.has(node)))];
-      const sides = [rest, away].map((nodes) => Math.max(Math.sqrt(nodes.length), Math.sqrt(all.length) / 4));
-      const [large, small] = sides.map((side) => ((1 - GULF / 2) * side) / (sides[0] + sides[1]));
-      const high = (wide) => Math.min(1, wide * this.stretch * 1.15);
-      const places = this.#disc(rest, undefined, large - 1, large, high(large));
-      this.layouts.set(key, this.#disc(away, places, 1 - small, small, high(small)));
-      this.gulf = 2 * large - 1 + GULF / 2;
-    }
-    return key;
-  }
-
-  #home(node) {
-    return [this.home[2 * node], this.home[2 * node + 1]];
+    this.layouts = new Map([["", this.defaultPositions]]);
   }
 
   x(node) {
-    return this.width / 2 + this.places[2 * node] * this.reach * this.stretch;
+    return this.width / 2 + this.positions[2 * node] * this.radius * this.aspect;
   }
 
   y(node) {
-    return this.height / 2 + this.places[2 * node + 1] * this.reach;
+    return this.height / 2 + this.positions[2 * node + 1] * this.radius;
   }
 
-  // The node at a point of the canvas, -1 if there is none.
-  find(x, y) {
-    let [found, least] = [-1, Math.max(this.size * 2, 10)];
-    for (let node = 0; node < this.recording.count; node++) {
+  // Return the node at a point of the canvas, or -1.
+  nodeAt(x, y) {
+    let nearest = -1;
+    let nearestDistance = Math.max(this.nodeRadius * 2, 10);
+    for (let node = 0; node < this.recording.nodeCount; node++) {
       const distance = Math.hypot(this.x(node) - x, this.y(node) - y);
-      if (distance < least) [found, least] = [node, distance];
+      if (distance < nearestDistance) {
+        nearest = node;
+        nearestDistance = distance;
+      }
     }
-    return found;
+    return nearest;
   }
 
-  // Move towards the places that the partitions of the moment ask for; `now` is in seconds on the screen.
-  #move(cuts, now) {
-    const key = this.#layout(cuts);
-    if (key !== this.goal) {
-      this.from = Float32Array.from(this.places);
-      Object.assign(this, { goal: key, moved: now });
+  // Draw the run at `time`. `now` is in screen seconds, and `labels` are {node, text, colour}.
+  // `colouring` is null to show the spread of the scene's update. Otherwise it has a function
+  // `colourOf(node)`, and a `key` that changes whenever those colours change.
+  draw({ time, scene, speed, now, colouring, labels }) {
+    const faults = this.recording.faultsAt(time);
+    this.#moveNodes(faults.partitions, now);
+    this.#clear(this.context);
+    this.#drawEdges();
+    const colour = isStop(scene?.kind) ? this.colours["bad-fill"] : this.colours.update;
+    if (colouring) {
+      this.#drawNodes({ scene: null, time, faults, colouring, colour });
+    } else {
+      if (scene) {
+        this.#drawTrails(scene, time, colour);
+        this.#drawUpdatesInFlight(scene, time, speed, colour);
+      }
+      this.#drawNodes({ scene, time, faults, colouring, colour });
+      if (!reducedMotion.matches) this.#drawGlow(scene, time, speed, colour, faults.states);
     }
-    const goal = this.layouts.get(key);
-    const part = still.matches ? 1 : ease((now - this.moved) / DRIFT);
-    this.rests = part === 1;
-    for (let i = 0; i < goal.length; i++) this.places[i] = part === 1 ? goal[i] : this.from[i] + (goal[i] - this.from[i]) * part;
+    this.#drawLabels(labels);
+    if (faults.partitions.length && this.isAtRest) this.#drawPartitionLine(faults.partitions);
   }
 
-  // A bow from one node to another, or the spot at some part of its way.
-  #link(a, b, part = null, pen = this.pen) {
-    const [x, y, u, v] = [this.x(a), this.y(a), this.x(b), this.y(b)];
-    const [bendX, bendY] = [(x + u) / 2 + (v - y) * 0.12, (y + v) / 2 - (u - x) * 0.12];
-    if (part !== null) {
-      const [before, beside, after] = [(1 - part) ** 2, 2 * part * (1 - part), part * part];
-      return [before * x + beside * bendX + after * u, before * y + beside * bendY + after * v];
+  #defaultLayout() {
+    const { nodeCount, columns } = this.recording;
+    if (this.isCompleteGraph && nodeCount > MAX_CIRCLE_NODES) {
+      const positions = new Float32Array(2 * nodeCount);
+      placeInEllipse(shuffledIndexes(nodeCount), positions);
+      return positions;
     }
-    pen.moveTo(x, y);
-    pen.quadraticCurveTo(bendX, bendY, u, v);
-    return null;
+    // `i ^ 1` swaps x and y, because the canvas is wider than it is high.
+    return Float32Array.from(columns.places, (_, i) => columns.places[i ^ 1] / POSITION_SCALE);
+  }
+
+  // Return a layout with the isolated nodes in their own ellipse, to the right of the others.
+  #partitionLayout(partitions) {
+    const { nodeCount } = this.recording;
+    const distanceFromCentre = (node) =>
+      Math.hypot(this.defaultPositions[2 * node], this.defaultPositions[2 * node + 1]);
+    const innermostFirst = (a, b) => distanceFromCentre(a) - distanceFromCentre(b);
+    const isolated = new Set(partitions.flatMap(({ nodes }) => nodes));
+    const left = [...Array(nodeCount).keys()]
+      .filter((node) => !isolated.has(node))
+      .sort(innermostFirst);
+    const right = [...isolated].sort(innermostFirst);
+
+    // Each side's area is proportional to its number of nodes, with a lower limit.
+    const weight = (nodes) => Math.max(Math.sqrt(nodes.length), Math.sqrt(nodeCount) / 4);
+    const radiusX = (nodes) =>
+      ((1 - PARTITION_GAP / 2) * weight(nodes)) / (weight(left) + weight(right));
+    const radiusY = (nodes) => Math.min(1, radiusX(nodes) * this.aspect * 1.15);
+    const positions = new Float32Array(2 * nodeCount);
+    placeInEllipse(left, positions, radiusX(left) - 1, radiusX(left), radiusY(left));
+    placeInEllipse(right, positions, 1 - radiusX(right), radiusX(right), radiusY(right));
+    this.partitionLineX = 2 * radiusX(left) - 1 + PARTITION_GAP / 2;
+    return positions;
+  }
+
+  // Move the nodes towards the layout for the current partitions.
+  #moveNodes(partitions, now) {
+    const key = partitions.map(({ nodes }) => nodes.join()).join(";");
+    if (!this.layouts.has(key)) this.layouts.set(key, this.#partitionLayout(partitions));
+    if (key !== this.layoutKey) {
+      this.startPositions = Float32Array.from(this.positions);
+      this.layoutKey = key;
+      this.moveStart = now;
+    }
+    const target = this.layouts.get(key);
+    const progress = reducedMotion.matches ? 1 : ease((now - this.moveStart) / MOVE_SCREEN_SECONDS);
+    this.isAtRest = progress === 1;
+    if (this.isAtRest) {
+      this.positions.set(target);
+      return;
+    }
+    const start = this.startPositions;
+    for (let i = 0; i < target.length; i++)
+      this.positions[i] = start[i] + (target[i] - start[i]) * progress;
+  }
+
+  // Clear a canvas, and scale it so that coordinates are in CSS pixels.
+  #clear(context) {
+    context.resetTransform();
+    context.clearRect(0, 0, context.canvas.width, context.canvas.height);
+    context.scale(this.pixelRatio, this.pixelRatio);
+  }
+
+  #copyLayer(layer) {
+    this.context.drawImage(layer, 0, 0, this.width, this.height);
+  }
+
+  // Return the start, control point and end of the quadratic curve between two nodes.
+  #curve(from, to) {
+    const x0 = this.x(from);
+    const y0 = this.y(from);
+    const x1 = this.x(to);
+    const y1 = this.y(to);
+    const controlX = (x0 + x1) / 2 + (y1 - y0) * 0.12;
+    const controlY = (y0 + y1) / 2 - (x1 - x0) * 0.12;
+    return { x0, y0, controlX, controlY, x1, y1 };
+  }
+
+  // Return the point at `progress` (0 to 1) along a curve.
+  #pointOn({ x0, y0, controlX, controlY, x1, y1 }, progress) {
+    const start = (1 - progress) ** 2;
+    const control = 2 * progress * (1 - progress);
+    const end = progress ** 2;
+    return [start * x0 + control * controlX + end * x1, start * y0 + control * controlY + end * y1];
   }
 
   #drawEdges() {
-    if (!this.edges.length || !this.rests) return;
-    if (this.drawn !== this.goal) {
-      const pen = this.backdrop.getContext("2d");
-      pen.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
-      pen.clearRect(0, 0, this.width, this.height);
-      pen.strokeStyle = this.colours.fill;
-      const links = this.edges.length / 2;
-      pen.globalAlpha = Math.min(0.35, 5 / Math.sqrt(links));
-      pen.lineWidth = 0.75;
-      pen.beginPath();
-      for (let i = 0; i < links; i++) {
-        pen.moveTo(this.x(this.edges[i]), this.y(this.edges[i]));
-        pen.lineTo(this.x(this.edges[links + i]), this.y(this.edges[links + i]));
+    const { edges } = this;
+    if (!edges.length || !this.isAtRest) return;
+    if (this.edgeLayerKey !== this.layoutKey) {
+      const context = this.edgeLayer.getContext("2d");
+      const count = edges.length / 2;
+      this.#clear(context);
+      context.strokeStyle = this.colours.fill;
+      context.globalAlpha = Math.min(0.35, 5 / Math.sqrt(count));
+      context.lineWidth = 0.75;
+      context.beginPath();
+      for (let i = 0; i < count; i++) {
+        context.moveTo(this.x(edges[i]), this.y(edges[i]));
+        context.lineTo(this.x(edges[count + i]), this.y(edges[count + i]));
       }
-      pen.stroke();
-      this.drawn = this.goal;
+      context.stroke();
+      this.edgeLayerKey = this.layoutKey;
     }
-    this.pen.drawImage(this.backdrop, 0, 0, this.width, this.height);
+    this.#copyLayer(this.edgeLayer);
   }
 
-  // A dot, or a ring of some width, as a picture: copying one is much faster than drawing it, and a frame has a thousand.
-  #sprite(colour, size, width = 0) {
-    const key = `${colour} ${size} ${width}`;
+  // Return a cached image of a dot, or of a ring if `ringWidth` is not 0. Copying an image is much
+  // faster than drawing a circle, and a frame can have a thousand of them.
+  #sprite(colour, radius, ringWidth) {
+    const key = `${colour} ${radius} ${ringWidth}`;
     if (!this.sprites.has(key)) {
       const canvas = document.createElement("canvas");
-      canvas.width = canvas.height = Math.ceil((2 * size + width) * this.ratio) + 2;
-      const pen = canvas.getContext("2d");
-      pen.fillStyle = pen.strokeStyle = colour;
-      pen.lineWidth = width * this.ratio;
-      pen.arc(canvas.width / 2, canvas.width / 2, size * this.ratio, 0, 2 * Math.PI);
-      if (width) pen.stroke();
-      else pen.fill();
+      canvas.width = canvas.height = Math.ceil((2 * radius + ringWidth) * this.pixelRatio) + 2;
+      const context = canvas.getContext("2d");
+      context.fillStyle = context.strokeStyle = colour;
+      context.lineWidth = ringWidth * this.pixelRatio;
+      context.arc(canvas.width / 2, canvas.width / 2, radius * this.pixelRatio, 0, 2 * Math.PI);
+      if (ringWidth) context.stroke();
+      else context.fill();
       this.sprites.set(key, canvas);
     }
     return this.sprites.get(key);
   }
 
-  #dots(nodes, colour, size = this.size, width = 0, pen = this.pen) {
+  #drawDots(context, nodes, colour, radius, ringWidth = 0) {
     if (!nodes.length) return;
-    const sprite = this.#sprite(colour, size, width);
-    const side = sprite.width / this.ratio;
-    for (const node of nodes) pen.drawImage(sprite, this.x(node) - side / 2, this.y(node) - side / 2, side, side);
+    const sprite = this.#sprite(colour, radius, ringWidth);
+    const size = sprite.width / this.pixelRatio;
+    for (const node of nodes)
+      context.drawImage(sprite, this.x(node) - size / 2, this.y(node) - size / 2, size, size);
   }
 
-  // Draw a time of the run. `pace` is how fast it passes, `now` the time on the screen. `tint` gives the colour of a node, and a `key` that
-  // changes with the colours; or it is null, to follow the news of the scene. `marked` are nodes with names.
-  draw({ time, scene, pace, now, tint, marked }) {
-    const { pen, recording, colours } = this;
-    const troubles = recording.troubles(time);
-    this.#move(troubles.cuts, now);
-    pen.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
-    pen.clearRect(0, 0, this.width, this.height);
-    this.#drawEdges();
-    const isEnd = scene?.kind === "crash" || scene?.kind === "leave";
-    const colour = isEnd ? colours["bad-fill"] : colours.news;
-    if (scene && !tint) this.#drawNews(scene, time, pace, colour);
-    this.#drawCrowd({ scene: tint ? null : scene, time, troubles, tint, colour });
-    if (!tint && !still.matches) this.#drawGlow(scene, time, pace, colour, troubles.state);
-    this.#label(troubles.cuts, marked);
+  // Return whether a layer that was drawn for `previous` needs only additions to show `current`:
+  // the nodes are at rest, time has not gone backwards, and nothing else has changed.
+  #canExtend(previous, current) {
+    if (!previous || !this.isAtRest || previous.time > current.time) return false;
+    return Object.keys(current).every(
+      (name) => name === "time" || current[name] === previous[name],
+    );
   }
 
-  // All nodes. While time goes on and nothing else changes, only those that have learned something are drawn again.
-  #drawCrowd({ scene, time, troubles, tint, colour }) {
-    const { recording, colours, size } = this;
-    const pen = this.crowd.getContext("2d");
-    const said = { scene, troubles, colour, goal: this.goal, key: tint?.key };
-    const last = this.crowded;
-    const continues = this.rests && last && last.time <= time && Object.keys(said).every((name) => said[name] === last[name]);
-    const since = continues ? last.time : -Infinity;
-    pen.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
-    if (!continues) {
-      pen.clearRect(0, 0, this.width, this.height);
-      const groups = new Map();
-      for (let node = 0; node < recording.count; node++) {
-        const key = troubles.state[node] || (tint ? tint.colour(node) : colours.fill);
-        if (!groups.has(key)) groups.set(key, []);
-        groups.get(key).push(node);
-      }
-      for (const [key, nodes] of groups) {
-        if (key === "crash" || key === "leave") this.#dots(nodes, colours["bad-fill"], size * 0.85, Math.max(1.2, size * 0.32), pen);
-        else if (key === "pause" || key === "starve") this.#dots(nodes, colours.fill, size * 0.8, Math.max(1, size * 0.25), pen);
-        else this.#dots(nodes, key, tint ? size : size * 0.8, 0, pen);
-      }
-    }
-    const knowing = [];
-    for (let node = 0; scene && node < recording.count; node++) {
-      if (scene.when[node] <= time && scene.when[node] > since && !troubles.state[node]) knowing.push(node);
-    }
-    this.#dots(knowing, colour, size, 0, pen);
-    this.crowded = this.rests ? { ...said, time } : null;
-    this.pen.drawImage(this.crowd, 0, 0, this.width, this.height);
-  }
-
-  // Nodes light up when they learn the news, or without a scene when they tell some.
-  #drawGlow(scene, time, pace, colour, state) {
-    const { pen, recording } = this;
-    const glow = (node, since) => {
-      const step = Math.floor(((time - since) / pace / GLOW) * GLOWS) / GLOWS;
-      if (!(step >= 0 && step < 1) || state[node]) return;
-      pen.globalAlpha = 0.5 * (1 - step);
-      this.#dots([node], colour, this.size * (1 + 1.8 * ease(step)), Math.max(1, this.size * 0.35));
+  // Draw all nodes, and highlight those that the scene's update has reached.
+  #drawNodes({ scene, time, faults, colouring, colour }) {
+    const context = this.nodeLayer.getContext("2d");
+    const state = {
+      scene,
+      time,
+      faults,
+      colour,
+      layoutKey: this.layoutKey,
+      colouringKey: colouring?.key,
     };
-    if (scene) scene.when.forEach((since, node) => glow(node, since));
-    else for (const { node, times } of recording.tracks) glow(node, times[lastUpTo(times, time / recording.tick)] * recording.tick);
-    pen.globalAlpha = 1;
+    let since = -Infinity;
+    if (this.#canExtend(this.nodeLayerState, state)) {
+      since = this.nodeLayerState.time;
+    } else {
+      this.#clear(context);
+      this.#drawPlainNodes(context, faults.states, colouring);
+    }
+    const reached = [];
+    scene?.arrivalTimes.forEach((arrival, node) => {
+      if (arrival > since && arrival <= time && !faults.states[node]) reached.push(node);
+    });
+    this.#drawDots(context, reached, colour, this.nodeRadius);
+    this.nodeLayerState = this.isAtRest ? state : null;
+    this.#copyLayer(this.nodeLayer);
   }
 
-  // The links over which the news has come so far. They are drawn once, and again only if time or places change.
-  #drawTrails(scene, time, colour) {
-    const pen = this.trails.getContext("2d");
-    const last = this.trailed;
-    const continues = last && last.scene === scene && last.time <= time && last.colour === colour && last.goal === this.goal && this.rests;
-    if (!continues) {
-      pen.setTransform(1, 0, 0, 1, 0, 0);
-      pen.clearRect(0, 0, this.trails.width, this.trails.height);
-    }
-    const since = continues ? last.time : -Infinity;
-    pen.setTransform(this.ratio, 0, 0, this.ratio, 0, 0);
-    pen.strokeStyle = colour;
-    pen.lineWidth = Math.max(0.8, this.size * 0.16);
-    for (let node = 0; node < scene.when.length; node++) {
-      if (scene.source[node] === NOBODY || scene.when[node] > time || scene.when[node] <= since) continue;
-      pen.beginPath();
-      this.#link(scene.source[node], node, null, pen);
-      pen.stroke();
-    }
-    this.trailed = this.rests ? { scene, time, colour, goal: this.goal } : null;
-    this.pen.globalAlpha = 0.3;
-    this.pen.drawImage(this.trails, 0, 0, this.width, this.height);
-  }
-
-  // The news on its way.
-  #drawNews(scene, time, pace, colour) {
-    const { pen } = this;
-    const { when, source } = scene;
-    this.#drawTrails(scene, time, colour);
-    const flying = [];
-    const flight = still.matches ? 0 : FLIGHT * pace;
-    for (let node = 0; node < when.length; node++) {
-      const teller = source[node];
-      if (teller === NOBODY || when[node] <= time || when[node] - flight > time) continue;
-      const start = Math.max(when[node] - flight, when[teller]); // nobody tells what it does not know yet
-      if (start < time) flying.push([teller, node, (time - start) / (when[node] - start)]);
-    }
-    pen.strokeStyle = pen.fillStyle = colour;
-    pen.lineCap = "round";
-    for (const [back, width] of [[0.35, 0.16], [0.15, 0.34]]) {
-      pen.lineWidth = Math.max(1, this.size * width);
-      pen.globalAlpha = 0.25 + width;
-      pen.beginPath();
-      for (const [teller, node, part] of flying) {
-        pen.moveTo(...this.#link(teller, node, Math.max(part - back, 0)));
-        pen.lineTo(...this.#link(teller, node, Math.max(part - back / 2, 0)));
-        pen.lineTo(...this.#link(teller, node, part));
+  // Draw stopped and paused nodes as rings, and running nodes as dots.
+  #drawPlainNodes(context, states, colouring) {
+    const { colours, nodeRadius } = this;
+    const groups = new Map(); // fault state or colour -> nodes
+    states.forEach((state, node) => {
+      const key = state || (colouring ? colouring.colourOf(node) : colours.fill);
+      if (!groups.has(key)) groups.set(key, []);
+      groups.get(key).push(node);
+    });
+    for (const [key, nodes] of groups) {
+      if (isStop(key)) {
+        this.#drawDots(
+          context,
+          nodes,
+          colours["bad-fill"],
+          nodeRadius * 0.85,
+          Math.max(1.2, nodeRadius * 0.32),
+        );
+      } else if (key === "pause" || key === "starve") {
+        this.#drawDots(
+          context,
+          nodes,
+          colours.fill,
+          nodeRadius * 0.8,
+          Math.max(1, nodeRadius * 0.25),
+        );
+      } else {
+        this.#drawDots(context, nodes, key, colouring ? nodeRadius : nodeRadius * 0.8);
       }
-      pen.stroke();
     }
-    pen.globalAlpha = 1;
-    pen.beginPath();
-    for (const [teller, node, part] of flying) {
-      const [x, y] = this.#link(teller, node, part);
-      pen.moveTo(x, y);
-      pen.arc(x, y, Math.max(1.8, this.size * 0.46), 0, 2 * Math.PI);
-    }
-    pen.fill();
   }
 
-  #label(cuts, marked) {
-    const { pen, colours } = this;
-    pen.font = this.font;
-    pen.textBaseline = "middle";
-    for (const { node, text, colour } of marked) {
-      const [x, y] = [this.x(node), this.y(node)];
-      this.#dots([node], colours.ink, this.size + 3, 2);
-      const width = pen.measureText(text).width + 18;
-      const left = Math.min(Math.max(x - width / 2, 4), this.width - width - 4);
-      const top = y - this.size - 36 < 2 ? y + this.size + 10 : y - this.size - 36;
-      pen.fillStyle = colour ?? colours.ink;
-      pen.beginPath();
-      pen.roundRect(left, top, width, 25, 8);
-      pen.fill();
-      pen.fillStyle = colours.paper;
-      pen.fillText(text, left + 9, top + 13);
+  // Light up the nodes that have just received the scene's update. Between scenes, light up the
+  // nodes that have just published one.
+  #drawGlow(scene, time, speed, colour, states) {
+    const { context, recording, nodeRadius } = this;
+    const glow = (node, since) => {
+      const progress =
+        Math.floor(((time - since) / speed / GLOW_SCREEN_SECONDS) * GLOW_STEPS) / GLOW_STEPS;
+      if (progress < 0 || progress >= 1 || states[node]) return;
+      context.globalAlpha = 0.5 * (1 - progress);
+      this.#drawDots(
+        context,
+        [node],
+        colour,
+        nodeRadius * (1 + 1.8 * ease(progress)),
+        Math.max(1, nodeRadius * 0.35),
+      );
+    };
+    if (scene) {
+      scene.arrivalTimes.forEach((arrival, node) => glow(node, arrival));
+    } else {
+      for (const track of recording.tracks) {
+        const version = recording.versionAt(track, time);
+        if (version) glow(track.node, recording.publishTime(track, version));
+      }
     }
-    if (!cuts.length || !this.rests) return;
-    const island = cuts.flatMap((cut) => cut.nodes);
-    const low = Math.max(...island.map((node) => this.y(node)));
-    const middle = island.reduce((sum, node) => sum + this.x(node), 0) / island.length;
-    const rim = this.width / 2 + this.gulf * this.reach * this.stretch;
-    pen.strokeStyle = colours["warn-fill"];
-    pen.lineWidth = 2;
-    pen.setLineDash([6, 7]);
-    pen.beginPath();
-    pen.moveTo(rim, this.height / 2 - this.reach * 0.75);
-    pen.lineTo(rim, this.height / 2 + this.reach * 0.75);
-    pen.stroke();
-    pen.setLineDash([]);
-    pen.fillStyle = colours.soft;
-    pen.textAlign = "center";
-    pen.fillText("cut off", middle, low + this.size + 20);
-    pen.textAlign = "start";
+    context.globalAlpha = 1;
+  }
+
+  // Draw the links that the scene's update has crossed so far.
+  #drawTrails(scene, time, colour) {
+    const context = this.trailLayer.getContext("2d");
+    const state = { scene, time, colour, layoutKey: this.layoutKey };
+    let since = -Infinity;
+    if (this.#canExtend(this.trailLayerState, state)) since = this.trailLayerState.time;
+    else this.#clear(context);
+    context.strokeStyle = colour;
+    context.lineWidth = Math.max(0.8, this.nodeRadius * 0.16);
+    scene.arrivalTimes.forEach((arrival, node) => {
+      if (scene.senders[node] === UNKNOWN || arrival <= since || arrival > time) return;
+      const { x0, y0, controlX, controlY, x1, y1 } = this.#curve(scene.senders[node], node);
+      context.beginPath();
+      context.moveTo(x0, y0);
+      context.quadraticCurveTo(controlX, controlY, x1, y1);
+      context.stroke();
+    });
+    this.trailLayerState = this.isAtRest ? state : null;
+    this.context.globalAlpha = 0.3;
+    this.#copyLayer(this.trailLayer);
+  }
+
+  // Draw each update that is about to arrive as a dot with a tail.
+  #drawUpdatesInFlight({ arrivalTimes, senders }, time, speed, colour) {
+    const { context, nodeRadius } = this;
+    const flightTime = reducedMotion.matches ? 0 : FLIGHT_SCREEN_SECONDS * speed;
+    const flights = [];
+    arrivalTimes.forEach((arrival, node) => {
+      const sender = senders[node];
+      if (sender === UNKNOWN || arrival <= time) return;
+      // The update cannot leave the sender before it has arrived there.
+      const departure = Math.max(arrival - flightTime, arrivalTimes[sender]);
+      if (departure < time) {
+        flights.push({
+          curve: this.#curve(sender, node),
+          progress: (time - departure) / (arrival - departure),
+        });
+      }
+    });
+
+    context.strokeStyle = context.fillStyle = colour;
+    context.lineCap = "round";
+    for (const { length, width } of [
+      { length: 0.35, width: 0.16 },
+      { length: 0.15, width: 0.34 },
+    ]) {
+      context.lineWidth = Math.max(1, nodeRadius * width);
+      context.globalAlpha = 0.25 + width;
+      context.beginPath();
+      for (const { curve, progress } of flights) {
+        context.moveTo(...this.#pointOn(curve, Math.max(progress - length, 0)));
+        context.lineTo(...this.#pointOn(curve, Math.max(progress - length / 2, 0)));
+        context.lineTo(...this.#pointOn(curve, progress));
+      }
+      context.stroke();
+    }
+
+    context.globalAlpha = 1;
+    context.beginPath();
+    for (const { curve, progress } of flights) {
+      const [x, y] = this.#pointOn(curve, progress);
+      context.moveTo(x, y);
+      context.arc(x, y, Math.max(1.8, nodeRadius * 0.46), 0, 2 * Math.PI);
+    }
+    context.fill();
+  }
+
+  #drawLabels(labels) {
+    const { context, colours, nodeRadius } = this;
+    context.font = this.font;
+    context.textBaseline = "middle";
+    for (const { node, text, colour } of labels) {
+      this.#drawDots(context, [node], colours.ink, nodeRadius + 3, 2);
+      const width = context.measureText(text).width + 18;
+      const left = clamp(this.x(node) - width / 2, 4, this.width - width - 4);
+      let top = this.y(node) - nodeRadius - 36;
+      if (top < 2) top = this.y(node) + nodeRadius + 10; // there is no room above the node
+      context.fillStyle = colour ?? colours.ink;
+      context.beginPath();
+      context.roundRect(left, top, width, 25, 8);
+      context.fill();
+      context.fillStyle = colours.paper;
+      context.fillText(text, left + 9, top + 13);
+    }
+  }
+
+  // Draw a dashed line between the two sides of a partition, and label the isolated side.
+  #drawPartitionLine(partitions) {
+    const { context, colours } = this;
+    const x = this.width / 2 + this.partitionLineX * this.radius * this.aspect;
+    context.strokeStyle = colours["warn-fill"];
+    context.lineWidth = 2;
+    context.setLineDash([6, 7]);
+    context.beginPath();
+    context.moveTo(x, this.height / 2 - this.radius * 0.75);
+    context.lineTo(x, this.height / 2 + this.radius * 0.75);
+    context.stroke();
+    context.setLineDash([]);
+
+    const isolated = partitions.flatMap(({ nodes }) => nodes);
+    const centreX = isolated.reduce((sum, node) => sum + this.x(node), 0) / isolated.length;
+    const bottom = Math.max(...isolated.map((node) => this.y(node)));
+    context.fillStyle = colours.soft;
+    context.textAlign = "center";
+    context.fillText("cut off", centreX, bottom + this.nodeRadius + 20);
+    context.textAlign = "start";
   }
 }

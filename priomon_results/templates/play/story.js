@@ -1,180 +1,266 @@
-// Turns a recording into a story: scenes that each follow one piece of news, and a pace that is slow where something happens.
+// Divides a recording into scenes, and sets the speed of guided playback.
+//
+// A scene follows one update or failure as it spreads. It has a `kind`, the `node` that it is about,
+// the time `at` which the event happened, the interval `from` to `until` in which it is shown, and
+// the `arrivalTimes` and `senders` of all nodes. The most interesting scenes are chapters: they are
+// listed on the page and played slowly.
 
-const VIEW = 6; // seconds that a scene should take to watch
-const GAP = 1.6; // and the time between two scenes at most
-const PACES = [0.04, 8]; // seconds of the run in a second, at least and at most
-const SOON = 3; // of so many updates the first is chosen that is shown
-const MOST_ENDS = 100; // of nodes that stop together, to choose one from
-const ENOUGH = 0.97; // of the machines that can be reached know it: the news has arrived
+const CHAPTER_SCREEN_SECONDS = 6; // how long a chapter takes to watch
+const GAP_SCREEN_SECONDS = 1.6; // how long the gap between two chapters takes
+const MIN_SPEED = 0.04; // seconds of the run per second on screen
+const MAX_SPEED = 8;
+const FIRST_CHAPTER_CANDIDATES = 3; // the first chapter is one of this many earliest updates
+const MAX_STOP_CANDIDATES = 100; // when many nodes stop at once, one of this many is shown
+const COMPLETE_SHARE = 0.97; // a scene ends when this share of the reachable nodes is informed
 
-// The faults of a run, those of one kind that begin together as one.
-function eventsOf(recording) {
+const byStart = (a, b) => a.from - b.from;
+
+// Return the faults of a run, merging those of one kind that start at the same time.
+function groupFaults(recording) {
   const groups = new Map();
   for (const fault of recording.faults) {
-    const key = fault.kind === "partition" ? `${fault.apart} ${fault.from} ${fault.until}` : `${fault.kind} ${fault.from}`;
+    let key = `${fault.kind} ${fault.from}`;
+    if (fault.kind === "partition") key += ` ${fault.apart} ${fault.until}`;
     if (!groups.has(key)) groups.set(key, { ...fault, nodes: [] });
     groups.get(key).nodes.push(...fault.nodes);
   }
   return [...groups.values()];
 }
 
+// Return the times that are earlier than `limit`, sorted.
+function sortedTimesBefore(times, limit) {
+  return [...times].filter((time) => time < limit).sort(ascending);
+}
+
+// Return the start of the first of `scenes` that starts after `time`, or Infinity.
+function nextStart(scenes, time) {
+  return Math.min(...scenes.map(({ from }) => from).filter((from) => from > time));
+}
+
 class Story {
-  // The story of all nodes, or of the updates of `only` one.
-  constructor(recording, only = null) {
-    Object.assign(this, { recording, only });
+  // Build the scenes for the whole cluster, or for the updates of `onlyNode`.
+  constructor(recording, onlyNode = null) {
+    this.recording = recording;
+    this.onlyNode = onlyNode;
     this.scenes = [];
-    if (only === null) this.#tellFaults();
-    this.#tellNews();
-    this.scenes.sort((a, b) => a.from - b.from);
-    this.#setPace();
+    if (onlyNode === null) this.#addFaultScenes();
+    this.#addUpdateScenes();
+    this.scenes.sort(byStart);
+    this.chapters = this.#selectChapters();
+    this.segments = this.#planSpeeds();
   }
 
-  // The scene at a time: the last that has begun.
-  at(time) {
-    let found = null;
-    for (const scene of this.scenes) if (scene.from <= time) found = scene;
-    return found;
+  // Return the last scene that has started at `time`, or null.
+  sceneAt(time) {
+    return this.scenes.findLast(({ from }) => from <= time) ?? null;
   }
 
-  // How many seconds of the run pass in a second, and whether that is only to get to the next scene of the list.
-  pace(time) {
-    return this.paces.find(([until]) => time < until) ?? [Infinity, 1, false];
+  // Return the guided playback `speed` at `time`, and `isGap`, which is true between chapters.
+  segmentAt(time) {
+    return this.segments.find(({ until }) => time < until) ?? { speed: 1, isGap: false };
   }
 
-  // A scene about an update; `since` is when it begins if that is not when the update was published.
-  update(track, version, since) {
-    const { recording } = this;
-    const { when, source } = recording.reach(track, version);
-    const at = when[track.node];
-    const from = since ?? at - 0.05;
-    const reached = [...when].filter((time) => time < Infinity).sort((a, b) => a - b);
-    const last = reached[Math.min(reached.length - 1, Math.floor(reached.length * ENOUGH))];
-    return { kind: "update", track, version, node: track.node, at, from, until: Math.max(last, from + 0.3), when, source, reached: reached.length };
+  // Build the scene of an update. By default it starts just before the update is published.
+  #updateScene({ track, version }, start) {
+    const { arrivalTimes, senders } = this.recording.arrivalsOf(track, version);
+    const at = arrivalTimes[track.node];
+    const from = start ?? at - 0.05;
+    const reached = sortedTimesBefore(arrivalTimes, Infinity);
+    const complete =
+      reached[Math.min(reached.length - 1, Math.floor(reached.length * COMPLETE_SHARE))];
+    return {
+      kind: "update",
+      track,
+      version,
+      node: track.node,
+      at,
+      from,
+      until: Math.max(complete, from + 0.3),
+      arrivalTimes,
+      senders,
+      reachedCount: reached.length,
+    };
   }
 
+  // Return whether no scene overlaps the interval.
   #isFree(from, until) {
     return this.scenes.every((scene) => scene.until <= from || scene.from >= until);
   }
 
-  // The first update that nodes outside (or inside) a group published after a time.
-  #next(time, until, accept) {
-    let best = null;
+  // Return the first update that a node accepted by `accept` published between two times, or null.
+  #firstUpdate(after, before, accept) {
+    let first = null;
     for (const track of this.recording.tracks) {
       if (!accept(track.node)) continue;
-      const index = lastUpTo(track.times, time / this.recording.tick) + 1;
-      const at = track.times[index] * this.recording.tick;
-      if (index < track.times.length && at < until && (!best || at < best.at)) best = { track, version: index + 1, at };
+      const version = this.recording.versionAt(track, after) + 1;
+      if (version > track.publishTicks.length) continue;
+      const at = this.recording.publishTime(track, version);
+      if (at < before && (!first || at < first.at)) first = { track, version, at };
     }
-    return best;
+    return first;
   }
 
-  #tellFaults() {
-    const { recording } = this;
-    const events = eventsOf(recording);
-    for (const event of events.filter(({ kind }) => kind === "partition")) this.#tellCut(event);
-    const ends = events.filter(({ kind }) => kind === "crash" || kind === "leave");
-    for (const event of ends) this.#tellEnd(event);
-    const returns = new Map();
-    for (const { kind, nodes, until } of recording.faults) {
-      if ((kind === "crash" || kind === "leave") && until !== null) returns.set(until, [...(returns.get(until) ?? []), ...nodes]);
+  // Return the last update that a node accepted by `accept` published between two times, or null.
+  #lastUpdate(after, before, accept) {
+    let last = null;
+    for (const track of this.recording.tracks) {
+      if (!accept(track.node)) continue;
+      const version = this.recording.versionAt(track, before);
+      if (version === 0) continue;
+      const at = this.recording.publishTime(track, version);
+      if (at > after && (!last || at > last.at)) last = { track, version, at };
     }
-    for (const [time, nodes] of returns) this.#tellReturn(time, nodes);
+    return last;
   }
 
-  #tellReturn(time, nodes) {
-    const told = this.#next(time, time + 5, (node) => nodes.includes(node));
-    if (!told || !this.#isFree(time - 0.2, told.at + 1)) return;
-    const scene = this.update(told.track, told.version, time - 0.2);
+  // Add partitions first, then stops, then restarts: later kinds only take time that is still free.
+  #addFaultScenes() {
+    const faults = groupFaults(this.recording);
+    for (const fault of faults) {
+      if (fault.kind === "partition") this.#addPartitionScenes(fault);
+    }
+    for (const fault of faults) {
+      if (isStop(fault.kind)) this.#addStopScene(fault);
+    }
+    const restarts = new Map(); // time -> nodes
+    for (const { kind, nodes, until } of this.recording.faults) {
+      if (isStop(kind) && until !== null)
+        restarts.set(until, [...(restarts.get(until) ?? []), ...nodes]);
+    }
+    for (const [time, nodes] of restarts) this.#addRestartScene(time, nodes);
+  }
+
+  #addRestartScene(time, nodes) {
+    const update = this.#firstUpdate(time, time + 5, (node) => nodes.includes(node));
+    if (!update || !this.#isFree(time - 0.2, update.at + 1)) return;
+    const scene = this.#updateScene(update, time - 0.2);
     this.scenes.push({ ...scene, kind: "return", nodes, until: Math.min(scene.until, time + 15) });
   }
 
-  #tellCut(cut) {
-    const inside = new Set(cut.nodes);
-    const outside = (node) => !inside.has(node);
-    const end = cut.until ?? this.recording.duration;
-    const told = this.#next(cut.from + 0.3, Math.min(end, cut.from + 10), outside);
-    if (told) {
-      const scene = this.update(told.track, told.version, cut.from - 0.2);
-      const soon = [...scene.when].filter((time) => time < end).sort((a, b) => a - b);
-      this.scenes.push({ ...scene, kind: cut.apart ? "cut" : "detour", cut, until: Math.min(soon[Math.floor(soon.length * ENOUGH)] + 0.5, end) });
+  // Add one scene for the start of a partition and one for its end.
+  #addPartitionScenes(partition) {
+    const smallerSide = new Set(partition.nodes);
+    const isOnLargerSide = (node) => !smallerSide.has(node);
+    const end = partition.until ?? this.recording.duration;
+    const first = this.#firstUpdate(
+      partition.from + 0.3,
+      Math.min(end, partition.from + 10),
+      isOnLargerSide,
+    );
+    if (first) {
+      const scene = this.#updateScene(first, partition.from - 0.2);
+      const reached = sortedTimesBefore(scene.arrivalTimes, end);
+      const until = Math.min(reached[Math.floor(reached.length * COMPLETE_SHARE)] + 0.5, end);
+      this.scenes.push({ ...scene, kind: partition.apart ? "cut" : "detour", partition, until });
     }
-    if (cut.until === null || !cut.apart) return;
-    let latest = null; // the last news that only one side has when the cable is mended
-    for (const track of this.recording.tracks) {
-      const index = outside(track.node) ? lastUpTo(track.times, (cut.until - 1) / this.recording.tick) : -1;
-      if (index >= 0 && track.times[index] * this.recording.tick > cut.from && (!latest || track.times[index] > latest.track.times[latest.index])) {
-        latest = { track, index };
-      }
-    }
-    if (!latest) return;
-    const scene = this.update(latest.track, latest.index + 1, cut.until - 0.3);
-    this.scenes.push({ ...scene, kind: "healing", cut, until: Math.min(scene.until + 0.3, cut.until + 15) });
-  }
+    if (partition.until === null || !partition.apart) return;
 
-  #tellEnd({ kind, nodes, from, until }) {
-    if (!this.recording.detects || !this.#isFree(from - 0.2, from + 1)) return;
-    const ends = nodes.slice(0, MOST_ENDS).map((node) => {
-      const { when, source } = this.recording.noticed(node, from);
-      const reached = [...when].filter((time) => time < Math.min(until ?? Infinity, from + 30)).sort((a, b) => a - b);
-      return { node, when, source, first: reached[0] ?? Infinity, last: reached[Math.floor((reached.length - 1) * ENOUGH)] ?? Infinity };
+    // When the partition heals, follow the last update that only the larger side has.
+    const last = this.#lastUpdate(partition.from, end - 1, isOnLargerSide);
+    if (!last) return;
+    const scene = this.#updateScene(last, end - 0.3);
+    this.scenes.push({
+      ...scene,
+      kind: "healing",
+      partition,
+      until: Math.min(scene.until + 0.3, end + 15),
     });
-    const { node, when, source, first, last } = ends.reduce((best, end) => (end.last < best.last ? end : best));
-    if (last === Infinity) return;
-    const next = Math.min(...this.scenes.filter((scene) => scene.from > from).map((scene) => scene.from), Infinity);
-    this.scenes.push({ kind, node, nodes, at: from, from: from - 0.2, until: Math.min(last + 0.4, next), first, when, source });
   }
 
-  // Fills the time between the faults with updates, one after another.
-  #tellNews() {
-    const { recording } = this;
-    const fixed = [...this.scenes].sort((a, b) => a.from - b.from);
+  // Add a scene for nodes that stop together. It follows the stop that is detected soonest.
+  #addStopScene({ kind, nodes, from, until }) {
+    if (!this.recording.detects || !this.#isFree(from - 0.2, from + 1)) return;
+    const candidates = nodes.slice(0, MAX_STOP_CANDIDATES).map((node) => {
+      const detections = this.recording.detectionsOf(node, from);
+      const times = sortedTimesBefore(
+        detections.arrivalTimes,
+        Math.min(until ?? Infinity, from + 30),
+      );
+      const complete = times[Math.floor((times.length - 1) * COMPLETE_SHARE)] ?? Infinity;
+      return { node, ...detections, firstDetection: times[0], complete };
+    });
+    const soonest = candidates.reduce((best, other) =>
+      other.complete < best.complete ? other : best,
+    );
+    if (soonest.complete === Infinity) return;
+    const end = Math.min(soonest.complete + 0.4, nextStart(this.scenes, from));
+    this.scenes.push({ ...soonest, kind, nodes, at: from, from: from - 0.2, until: end });
+  }
+
+  // Fill the time between the fault scenes with updates, one after another.
+  #addUpdateScenes() {
+    const { recording, onlyNode } = this;
+    const faultScenes = [...this.scenes].sort(byStart);
     let time = recording.start === "known" ? 0.2 : -1;
     while (time < recording.duration) {
-      const told = this.#next(time, recording.duration, (node) => this.only === null || node === this.only);
-      if (!told) return;
-      const blocking = fixed.find((scene) => scene.from < told.at + 0.5 && scene.until > told.at);
-      if (blocking) {
-        time = Math.max(blocking.until, time + 0.1);
+      const update = this.#firstUpdate(
+        time,
+        recording.duration,
+        (node) => onlyNode === null || node === onlyNode,
+      );
+      if (!update) return;
+      const overlapping = faultScenes.find(
+        ({ from, until }) => from < update.at + 0.5 && until > update.at,
+      );
+      if (overlapping) {
+        time = Math.max(overlapping.until, time + 0.1);
         continue;
       }
-      const scene = this.update(told.track, told.version);
-      const next = Math.min(...fixed.filter(({ from }) => from > told.at).map(({ from }) => from), Infinity);
-      scene.until = Math.min(scene.until, next, told.at + 20);
-      if (scene.reached > 1) this.scenes.push(scene);
-      time = scene.until + 0.35 * (scene.until - told.at) + 0.05;
+      const scene = this.#updateScene(update);
+      scene.until = Math.min(scene.until, nextStart(faultScenes, update.at), update.at + 20);
+      if (scene.reachedCount > 1) this.scenes.push(scene);
+      time = scene.until + 0.35 * (scene.until - update.at) + 0.05;
     }
   }
 
-  // How much an update says to people.
-  #weight({ track, version }) {
-    const { metric, moved } = news(this.recording, track, version);
-    return this.recording.metrics[metric].scale === "linear" ? moved : moved / 10;
+  // Score how interesting an update is. Large changes win, and logarithmic metrics count less.
+  #score({ track, version }) {
+    const { metric, change } = describeUpdate(this.recording, track, version);
+    return this.recording.metrics[metric].scale === "linear" ? change : change / 10;
   }
 
-  // Scenes that tell something new are slow; others pass quickly.
-  #setPace() {
-    const { duration } = this.recording;
-    const told = new Set(this.scenes.filter((scene) => scene.kind !== "update"));
-    const plain = this.scenes.filter((scene) => scene.kind === "update");
-    const wanted = Math.max(2, 5 - told.size);
-    const size = plain.length / wanted;
-    for (let i = 0; i < wanted; i++) {
-      const choice = plain.slice(Math.floor(i * size), i ? Math.floor((i + 1) * size) : Math.min(Math.ceil(size), SOON));
-      if (choice.length) told.add(choice.reduce((best, scene) => (this.#weight(scene) > this.#weight(best) ? scene : best)));
+  // Return all fault scenes, and the most interesting update from each of a few equal parts.
+  #selectChapters() {
+    const chapters = this.scenes.filter(({ kind }) => kind !== "update");
+    const updates = this.scenes.filter(({ kind }) => kind === "update");
+    const partCount = Math.max(2, 5 - chapters.length);
+    const partSize = updates.length / partCount;
+    for (let part = 0; part < partCount; part++) {
+      let end = Math.floor((part + 1) * partSize);
+      if (part === 0) end = Math.min(Math.ceil(partSize), FIRST_CHAPTER_CANDIDATES);
+      const candidates = updates.slice(Math.floor(part * partSize), end);
+      if (!candidates.length) continue;
+      const best = candidates.reduce((best, scene) =>
+        this.#score(scene) > this.#score(best) ? scene : best,
+      );
+      if (!chapters.includes(best)) chapters.push(best);
     }
-    const telling = [...told].sort((a, b) => a.from - b.from);
-    this.chapters = telling;
-    this.paces = [];
-    const within = (pace) => Math.min(Math.max(pace, PACES[0]), PACES[1]);
+    return chapters.sort(byStart);
+  }
+
+  // Return the segments of guided playback: slow during chapters and fast between them.
+  #planSpeeds() {
+    const segments = [];
+    const addSegment = (from, until, screenSeconds, isGap) => {
+      segments.push({
+        until,
+        speed: clamp((until - from) / screenSeconds, MIN_SPEED, MAX_SPEED),
+        isGap,
+      });
+    };
     let time = 0;
-    for (const scene of telling) {
-      if (scene.from > time) this.paces.push([scene.from, within((scene.from - time) / GAP), true]);
-      const begin = Math.max(Math.min((scene.first ?? 0) - 0.3, scene.until), scene.from); // nobody has to watch how nobody notices
-      if (begin > scene.from) this.paces.push([begin, within((begin - scene.from) / (2 * GAP)), false]);
-      const end = scene.until + 0.25 * (scene.until - begin);
-      this.paces.push([end, within((end - begin) / VIEW), false]);
-      time = end;
+    for (const chapter of this.chapters) {
+      if (chapter.from > time) addSegment(time, chapter.from, GAP_SCREEN_SECONDS, true);
+      // Nothing is visible between a crash and its first detection, so play that part faster.
+      const start = Math.max(
+        Math.min((chapter.firstDetection ?? 0) - 0.3, chapter.until),
+        chapter.from,
+      );
+      if (start > chapter.from) addSegment(chapter.from, start, 2 * GAP_SCREEN_SECONDS, false);
+      time = chapter.until + 0.25 * (chapter.until - start);
+      addSegment(start, time, CHAPTER_SCREEN_SECONDS, false);
     }
-    this.paces.push([duration, within((duration - time) / (2 * GAP)), true]);
+    addSegment(time, this.recording.duration, 2 * GAP_SCREEN_SECONDS, true);
+    return segments;
   }
 }

@@ -1,48 +1,61 @@
-// The two curves of a run, drawn by uPlot, which the page loads first. A point is [run's time (s), coverage, bytes/s sent by a node: mean, most].
+// Draws the coverage and traffic charts with uPlot, which the page loads as a global.
+// A point is [time in seconds, coverage, mean bytes/s per node, bytes/s of the busiest node].
 
-import { bytes, percent } from "./words.js";
+import { formatBytes, formatPercent } from "./format.js";
 
-const HEIGHT = 170;
-const dark = matchMedia("(prefers-color-scheme: dark)");
+const HEIGHT_PX = 170;
+const darkScheme = matchMedia("(prefers-color-scheme: dark)");
 
-function colours() {
+function readColours() {
   const style = getComputedStyle(document.documentElement);
   const read = (name) => style.getPropertyValue(name).trim();
   return { ink: read("--ink"), line: read("--line"), mark: read("--mark"), second: read("--bad") };
 }
 
 class Chart {
-  constructor(place, series, columns, range, show) {
-    Object.assign(this, { place, series, columns, range, show, points: [] });
+  constructor(container, series, columns, range, format) {
+    Object.assign(this, { container, series, columns, range, format, points: [] });
     this.draw();
-    dark.addEventListener("change", () => this.draw());
-    new ResizeObserver(() => this.plot.setSize(this.size())).observe(place);
+    darkScheme.addEventListener("change", () => this.draw());
+    new ResizeObserver(() => this.plot.setSize(this.size())).observe(container);
   }
 
   size() {
-    return { width: Math.max(this.place.clientWidth, 200), height: HEIGHT };
+    return { width: Math.max(this.container.clientWidth, 200), height: HEIGHT_PX };
   }
 
   draw() {
     this.plot?.destroy();
-    const { ink, line, mark, second } = colours();
-    const axis = { stroke: ink, grid: { stroke: line, width: 1 }, ticks: { stroke: line, width: 1 } };
+    const { ink, line, mark, second } = readColours();
+    const axis = {
+      stroke: ink,
+      grid: { stroke: line, width: 1 },
+      ticks: { stroke: line, width: 1 },
+    };
     const lines = this.series.map((label, index) => ({
       label,
       stroke: [mark, second][index],
       width: 2,
       dash: index ? [6, 4] : undefined,
       points: { show: false },
-      value: (_, value) => (value == null ? "-" : this.show(value)),
+      value: (_, value) => (value == null ? "-" : this.format(value)),
     }));
     const options = {
       ...this.size(),
       scales: { x: { time: false }, y: { range: this.range } },
-      axes: [{ ...axis, values: (_, splits) => splits.map((t) => `${t} s`) }, { ...axis, size: 70, values: (_, splits) => splits.map(this.show) }],
+      axes: [
+        { ...axis, values: (_, splits) => splits.map((t) => `${t} s`) },
+        { ...axis, size: 70, values: (_, splits) => splits.map(this.format) },
+      ],
       series: [{ label: "time", value: (_, t) => (t == null ? "-" : `${t} s`) }, ...lines],
-      hooks: { draw: [(plot) => plot.cursor.idx == null && plot.setLegend({ idx: this.points.length - 1 })] }, // the newest, unless pointed at others
+      // Show the newest point in the legend, unless the pointer is over another one.
+      hooks: {
+        draw: [
+          (plot) => plot.cursor.idx == null && plot.setLegend({ idx: this.points.length - 1 }),
+        ],
+      },
     };
-    this.plot = new uPlot(options, this.data(), this.place);
+    this.plot = new uPlot(options, this.data(), this.container);
   }
 
   data() {
@@ -60,8 +73,16 @@ export class Charts {
 
   constructor(coverage, traffic) {
     this.charts = [
-      new Chart(coverage, ["coverage"], [1], [0, 1.02], (share) => percent(Math.min(share, 1))),
-      new Chart(traffic, ["mean node", "busiest node"], [2, 3], (_, low, high) => [0, Math.max(high * 1.1, 100)], (rate) => `${bytes(rate)}/s`),
+      new Chart(coverage, ["coverage"], [1], [0, 1.02], (share) =>
+        formatPercent(Math.min(share, 1)),
+      ),
+      new Chart(
+        traffic,
+        ["mean", "busiest node"],
+        [2, 3],
+        (_, low, high) => [0, Math.max(high * 1.1, 100)],
+        (rate) => `${formatBytes(rate)}/s`,
+      ),
     ];
   }
 

@@ -1,17 +1,17 @@
-// The table of nodes, sorted by the column whose heading was pressed last.
+// Shows the table of nodes. Clicking a heading sorts by that column.
 
-import { bytes, seconds } from "./words.js";
+import { formatBytes, formatSeconds } from "./format.js";
 
 const COLUMNS = [
   ["name", (value) => value],
-  ["bytes_per_second", (value) => (value == null ? "-" : `${bytes(value)}/s`)],
-  ["bytes_sent", bytes],
+  ["bytes_per_second", (value) => (value == null ? "-" : `${formatBytes(value)}/s`)],
+  ["bytes_sent", formatBytes],
   ["known", (value, count) => `${value} of ${count}`],
-  ["unheard_seconds", (value) => `${seconds(value)} ago`],
+  ["unheard_seconds", (value) => `${formatSeconds(value)} ago`],
   ["agent", (value) => value],
 ];
 
-const WORDS = new Set(["name", "agent"]);
+const TEXT_COLUMNS = new Set(["name", "agent"]);
 
 export class NodeTable {
   #nodes = [];
@@ -28,11 +28,13 @@ export class NodeTable {
   }
 
   sort(key) {
-    this.#descending = key === this.#key ? !this.#descending : !WORDS.has(key); // of numbers the largest are sought first
+    if (key === this.#key) this.#descending = !this.#descending;
+    else this.#descending = !TEXT_COLUMNS.has(key); // numbers start with the largest
     this.#key = key;
     for (const button of this.table.tHead.querySelectorAll("button")) {
       const heading = button.closest("th");
-      if (button.dataset.key === key) heading.setAttribute("aria-sort", this.#descending ? "descending" : "ascending");
+      if (button.dataset.key === key)
+        heading.setAttribute("aria-sort", this.#descending ? "descending" : "ascending");
       else heading.removeAttribute("aria-sort");
     }
     this.show(this.#nodes);
@@ -41,15 +43,19 @@ export class NodeTable {
   show(nodes) {
     this.#nodes = nodes;
     const key = this.#key;
-    const order = (a, b) => (WORDS.has(key) ? a[key].localeCompare(b[key], undefined, { numeric: true }) : a[key] - b[key]);
+    const order = (a, b) =>
+      TEXT_COLUMNS.has(key)
+        ? a[key].localeCompare(b[key], undefined, { numeric: true })
+        : a[key] - b[key];
     const sorted = [...nodes].sort((a, b) => (this.#descending ? order(b, a) : order(a, b)));
     while (this.body.rows.length > sorted.length) this.body.deleteRow(-1);
     while (this.body.rows.length < sorted.length) this.#addRow();
     sorted.forEach((node, index) => {
       const row = this.body.rows[index];
       row.className = node.silent ? "silent" : "";
-      COLUMNS.forEach(([name, show], column) => {
-        const text = show(node[name], nodes.length) + (name === "name" && node.silent ? " (silent)" : "");
+      COLUMNS.forEach(([name, format], column) => {
+        let text = format(node[name], nodes.length);
+        if (name === "name" && node.silent) text += " (silent)";
         const cell = row.cells[column];
         if (cell.textContent !== text) cell.textContent = text;
       });
@@ -61,6 +67,9 @@ export class NodeTable {
     const heading = document.createElement("th");
     heading.scope = "row";
     row.append(heading);
-    for (let column = 1; column < COLUMNS.length; column += 1) row.insertCell().className = WORDS.has(COLUMNS[column][0]) ? "" : "number";
+    for (let column = 1; column < COLUMNS.length; column += 1) {
+      const [name] = COLUMNS[column];
+      row.insertCell().className = TEXT_COLUMNS.has(name) ? "" : "number";
+    }
   }
 }
