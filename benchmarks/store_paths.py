@@ -16,11 +16,11 @@ ROWS = [
 ]
 
 
-def timed(name: str, work: Callable[[], object]) -> None:
+def print_time_per_row(name: str, work: Callable[[], object]) -> None:
     """Print the processor time that `work` takes for each row."""
-    began = time.process_time()
+    started = time.process_time()
     work()
-    print(f"{name}: {(time.process_time() - began) / len(ROWS) * 1e6:.1f} µs per row")
+    print(f"{name}: {(time.process_time() - started) / len(ROWS) * 1e6:.1f} µs per row")
 
 
 if __name__ == "__main__":
@@ -28,11 +28,13 @@ if __name__ == "__main__":
         first, second = store.begin(HEADER), store.begin(HEADER)
         columns = ["run", *store.columns("node_sample")]
         records = (dict(zip(columns, (second.run, *row), strict=True)) for row in ROWS)
-        timed("write, cursor", lambda: (first.add("node_sample", ROWS), first.flush()))
+        print_time_per_row("write, cursor", lambda: (first.add("node_sample", ROWS), first.flush()))
         with store.transaction():
-            timed("write, sqlite-utils", lambda: store.db.table("node_sample").insert_all(records))
-        timed("read into arrays, cursor", lambda: store.rows(first.run, "node_sample"))
-        timed(
+            print_time_per_row(
+                "write, sqlite-utils", lambda: store.db.table("node_sample").insert_all(records)
+            )
+        print_time_per_row("read into arrays, cursor", lambda: store.rows(first.run, "node_sample"))
+        print_time_per_row(
             "read into dicts, sqlite-utils",
             lambda: store.select("node_sample", "run = ?", first.run),
         )

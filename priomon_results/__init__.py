@@ -1,6 +1,13 @@
-"""What runs leave behind: the store, the measures, the plots, the report.
+"""Measures, stores, plots and reports the results of simulated and live runs.
 
-Simulated and live runs share all of it.
+Each layer imports only from the layers below it:
+
+    sweep/                          tables, plots, comparisons and reports of sweeps
+    report, compare                 the report of a run, and the comparison of two groups of runs
+    overview, plots/, recording     the short summary, the plots, and the replay of a run
+    measure/                        turns observations of a cluster into measures
+    files, store, schema            the SQLite store, and exports from it
+    formatting, templating, stats/  number formats, HTML templates and statistics
 """
 
 import priomon_core as priomon_core  # installs the import hooks for the paths of earlier releases

@@ -1,9 +1,8 @@
-"""Two groups of runs beside each other: which are compared, how far their measures lie apart, and
-whether that is near enough.
+"""Compares two groups of runs, measure by measure, against each measure's tolerance.
 
-A group is the complete runs that differ in nothing but the seed. The first group A is the
-reference, which differences are relative to: the simulation where live runs are compared with it,
-else the older runs.
+A group is a set of complete runs that differ only in their seed. Differences are relative to group
+A, which is the simulated group when live runs are compared with simulated ones, and otherwise the
+older group.
 """
 
 from __future__ import annotations
@@ -11,14 +10,13 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
-from itertools import combinations
+from dataclasses import asdict, dataclass
+from itertools import chain, combinations
 from pathlib import Path
-from statistics import fmean, variance
 from typing import Any
 
 from priomon_core.errors import PriomonError
-from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_estimate
+from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_estimate, with_unit
 from priomon_results.measure.catalog import (
     Measure,
     Summary,
@@ -28,6 +26,7 @@ from priomon_results.measure.catalog import (
     warmup_mismatch_warning,
 )
 from priomon_results.measure.overload import overload_reason
+from priomon_results.plots.run import draw_comparison
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import (
     Estimate,
@@ -36,34 +35,42 @@ from priomon_results.stats.quantiles import (
     median_interval,
     quartiles,
 )
+from priomon_results.stats.significance import (
+    SIGNIFICANCE_LEVEL,
+    required_sample_size,
+    welch_p_value,
+)
 from priomon_results.store import Store
 
 Group = list[Run]
 
-SIGNIFICANCE_LEVEL = 0.05  # what is likelier by chance than this is not shown to be a difference
-# Standard errors beyond that, with which 4 of 5 such comparisons show a difference.
-POWER_Z_SCORE = 0.84
-MAX_SUGGESTED_SEEDS = 200  # that are worth naming
-# Share by which durations may differ: a live run ends when its processes do, a moment late.
+MAX_SUGGESTED_SEEDS = 200
+# Durations may differ by this share, because a live run ends a moment late.
 DURATION_TOLERANCE = 0.02
-MAX_SETTINGS_IN_LABEL = 2  # scenarios that differ in more settings are told apart by their hashes
+# Scenarios that differ in more settings than this are labelled by their hashes.
+MAX_SETTINGS_IN_LABEL = 2
+# Settings that are shown in their own columns, so labels do not repeat them.
 RUN_COLUMN_SETTINGS = ("name", "description", "seed", "nodes", "gossip.strategy")
 MODE_LABELS = {"sim": "simulated", "live": "live"}
+_GROUP_JSON_FIELDS = ("scenario", "scenario_hash", "mode", "strategy", "code_version", "nodes")
+_COMPARABLE_HINT = "only runs with the same size and duration can be compared"
 
 
 class CompareError(PriomonError):
-    """There are no two groups of runs that can be compared."""
+    """The runs do not form two groups that can be compared."""
 
 
 @dataclass(frozen=True, slots=True)
 class ComparisonRow:
-    """A measure of both groups. `difference` is that of B's median from A's, as a share of A's;
-    None if there is no such number.
+    """The comparison of one measure between groups A and B.
 
-    `inside` says whether the medians are within the tolerance; None for a measure without one, and
-    where the medians are beyond it, but chance is not excluded. Then `needed` is how many seeds of
-    each would tell. `chance` is how likely such seeds differ as much by chance alone, None if a
-    group has one. `intervals` are those of the medians.
+    `difference` is B's median minus A's, as a share of A's, or None if that is undefined.
+    `intervals` are the confidence intervals of the two medians. `p_value` is None if a group has
+    only one run.
+
+    `inside` is whether the medians are within the tolerance. It is None if the measure has no
+    tolerance. It is also None if the difference exceeds the tolerance but is not significant;
+    `seeds_needed` then estimates how many seeds per group would settle the question.
     """
 
     measure: Measure
@@ -77,105 +84,132 @@ class ComparisonRow:
 
     @property
     def verdict(self) -> str:
-        """The judgement in a word or two."""
+        """The result in a few words, for a table cell."""
         if self.seeds_needed is not None:
-            return f"unsure: {_seeds(self.seeds_needed)}"
+            return f"unsure: needs {_format_seeds(self.seeds_needed)}"
         return {None: "", True: "inside", False: "OUTSIDE"}[self.inside]
+
+    def cells(self) -> list[str]:
+        """Return the row as table cells."""
+        difference = PLACEHOLDER
+        if self.difference is not None:
+            difference = f"{self.difference * 100:+.1f}%"
+        return [
+            with_unit(self.measure.name, self.measure.unit),
+            format_estimate(self.a.median, self.intervals[0]),
+            format_estimate(self.b.median, self.intervals[1]),
+            difference,
+            str(self.measure.tolerance or ""),
+            self.verdict,
+        ]
+
+    def document(self) -> dict[str, Any]:
+        """Return the row as JSON data. JSON has no infinity, so "never" becomes null."""
+        tolerance = None
+        if self.measure.tolerance is not None:
+            tolerance = asdict(self.measure.tolerance)
+        return {
+            "measure": self.measure.name,
+            "unit": self.measure.unit,
+            "a": _estimate_document(self.a, self.intervals[0]),
+            "b": _estimate_document(self.b, self.intervals[1]),
+            "difference": self.difference,
+            "chance": self.p_value,
+            "tolerance": tolerance,
+            "inside": self.inside,
+            "seeds_needed": self.seeds_needed,
+        }
 
 
 def compare_summaries(a: Sequence[Summary], b: Sequence[Summary]) -> list[ComparisonRow]:
-    """The measures of two groups, given as the summaries of their runs: of the cluster, detection,
-    reads, and each metric in all.
-    """
-    everywhere = set.intersection(*({*summary["published"]} for summary in [*a, *b]))
-    metrics = [metric for metric in a[0]["published"] if metric in everywhere]
-    shared = [
-        *measures_in(common_entries([*a, *b])),
-        *(measure for metric in metrics for measure in metric_measures(metric)),
-    ]
-    return [_row(measure, a, b) for measure in shared]
+    """Compare two groups of run summaries on every measure that all of the runs have."""
+    summaries = [*a, *b]
+    measures = measures_in(common_entries(summaries))
+    for metric in a[0]["published"]:
+        if all(metric in summary["published"] for summary in summaries):
+            measures += metric_measures(metric)
+    return [_compare_measure(measure, a, b) for measure in measures]
 
 
 def select_groups(runs: Sequence[Run], where: str) -> tuple[Group, Group]:
-    """The groups A and B to compare among the runs of one store, oldest run first; `where` names
-    the store in errors.
+    """Choose groups A and B from the runs of one store. `where` names the store in errors.
 
-    Simulated against live runs of one scenario where both are there, else the two groups that were
-    run last. Raises `CompareError`.
+    Prefer the simulated and live runs of one scenario, and fall back to the two most recent groups.
+    Raises `CompareError` if there are fewer than two groups.
     """
-    groups = _groups(runs, where)
+    groups = _group_runs(runs, where)
     if len(groups) == 1:
         raise CompareError(
-            f"{where}: there is only one group of complete runs ({_described(groups[0])}); "
-            "a comparison needs live runs beside"
-            " simulated ones, or runs of another scenario or code version; or give a second store"
+            f"{where}: there is only one group of complete runs ({_describe_group(groups[0])}); "
+            "add live runs, run another scenario or code version, or name a second store"
         )
-    # Combinations come in order, so the last pair of two modes is that of the newest runs.
     twins = [pair for pair in combinations(groups, 2) if _are_twins(*pair)]
-    a, b = twins[-1] if twins else groups[-2:]
-    return (b, a) if twins and a[0].mode == "live" else (a, b)
+    if not twins:
+        return groups[-2], groups[-1]
+    a, b = twins[-1]  # the groups are in order, so the last pair has the newest runs
+    return (b, a) if a[0].mode == "live" else (a, b)
 
 
 def group_chosen_runs(runs: Sequence[Run], where: str) -> tuple[Group, Group]:
-    """`select_groups` of runs that somebody named one by one.
+    """Split the runs that the user chose into groups A and B.
 
-    Raises `CompareError` also if one is not complete or they make more groups.
+    Raises `CompareError` if a run is incomplete, or if the runs do not form exactly two groups.
     """
     for run in runs:
         if run.status != "complete":
             raise CompareError(
                 f"{where}: run {run.id} is {run.status}; only complete runs can be compared"
             )
-    groups = _groups(runs, where)
+    groups = _group_runs(runs, where)
     if len(groups) > 2:
-        listed = "; ".join(map(_described, groups))
+        listed = "; ".join(map(_describe_group, groups))
         raise CompareError(
-            f"{where}: the chosen runs make {len(groups)} groups ({listed}); choose runs of two"
+            f"{where}: the chosen runs form {len(groups)} groups ({listed}); choose runs from two"
         )
     return select_groups(runs, where)
 
 
 def latest_group(runs: Sequence[Run], where: str) -> Group:
-    """The group that was run last. Raises `CompareError` if no run is complete."""
-    return _groups(runs, where)[-1]
+    """Return the most recent group. Raises `CompareError` if no run is complete."""
+    return _group_runs(runs, where)[-1]
 
 
 def check_comparable(a: Group, b: Group) -> None:
-    """Raises `CompareError` unless all runs have as many nodes and last as long as each other."""
-    nodes = [{run.nodes for run in group} for group in (a, b)]
-    if len(nodes[0] | nodes[1]) > 1:
+    """Raise `CompareError` unless all runs have the same number of nodes and duration."""
+    nodes_a = {run.nodes for run in a}
+    nodes_b = {run.nodes for run in b}
+    if len(nodes_a | nodes_b) > 1:
         raise CompareError(
-            f"the groups differ in their number of nodes: {_listed(nodes[0])} and "
-            f"{_listed(nodes[1])}; {_SAME_LOAD}"
+            f"the groups differ in their number of nodes: {_format_values(nodes_a)} and "
+            f"{_format_values(nodes_b)}; {_COMPARABLE_HINT}"
         )
-    seconds = [{run.virtual_seconds or 0.0 for run in group} for group in (a, b)]
-    if min(seconds[0] | seconds[1]) < (1 - DURATION_TOLERANCE) * max(seconds[0] | seconds[1]):
+    seconds_a = {run.virtual_seconds or 0.0 for run in a}
+    seconds_b = {run.virtual_seconds or 0.0 for run in b}
+    if min(seconds_a | seconds_b) < (1 - DURATION_TOLERANCE) * max(seconds_a | seconds_b):
         raise CompareError(
-            f"the groups differ in their duration: {_listed(seconds[0])} s and "
-            f"{_listed(seconds[1])} s; {_SAME_LOAD}"
+            f"the groups differ in their duration: {_format_values(seconds_a)} s and "
+            f"{_format_values(seconds_b)} s; {_COMPARABLE_HINT}"
         )
 
 
-def label_groups(a: Group, b: Group, places: tuple[str, str]) -> tuple[str, str]:
-    """Short names that tell two groups apart by what they differ in; `places` are their stores,
-    named if all else is equal.
-    """
+def label_groups(a: Group, b: Group, stores: tuple[str, str]) -> tuple[str, str]:
+    """Return a short label for each group that names what differs, or `stores` if nothing does."""
     pairs = [
-        (ours, theirs)
-        for ours, theirs in zip(_facets(a[0]), _facets(b[0]), strict=True)
-        if ours != theirs
+        (value_a, value_b)
+        for value_a, value_b in zip(
+            _identifying_properties(a[0]), _identifying_properties(b[0]), strict=True
+        )
+        if value_a != value_b
     ]
     if a[0].scenario == b[0].scenario and a[0].scenario_hash != b[0].scenario_hash:
-        pairs.append(_settings_apart(a[0], b[0]))
-    first, second = zip(*(pairs or [places]), strict=True)
+        pairs.append(_label_settings(a[0], b[0]))
+    first, second = zip(*(pairs or [stores]), strict=True)
     return ", ".join(filter(None, first)), ", ".join(filter(None, second))
 
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
-    """Two groups of runs, their names and databases, their measures beside each other, and the
-    pictures that were drawn.
-    """
+    """The result of comparing two groups of runs. `pictures` are the plot files."""
 
     names: tuple[str, str]
     databases: tuple[Path, Path]
@@ -185,12 +219,12 @@ class Comparison:
 
     @property
     def outside(self) -> list[str]:
-        """The measures that lie outside their tolerances."""
+        """The names of the measures that are outside their tolerance."""
         return [row.measure.name for row in self.rows if row.inside is False]
 
     @property
     def unsure(self) -> list[ComparisonRow]:
-        """What lies beyond its tolerance, but perhaps by chance."""
+        """The rows whose difference exceeds the tolerance but is not significant."""
         return [row for row in self.rows if row.seeds_needed is not None]
 
     @property
@@ -205,121 +239,75 @@ class Comparison:
 
     @property
     def verdict(self) -> str:
-        """The judgement in a sentence."""
+        """The overall result in one sentence."""
         if reason := self.inconclusive:
             return f"inconclusive: {reason}. As measured, {self._measured_verdict()}"
         return self._measured_verdict()
 
     def _measured_verdict(self) -> str:
-        told = [f"outside: {', '.join(self.outside)}"] if self.outside else []
-        if unsure := self.unsure:
-            names = ", ".join(row.measure.name for row in unsure)
-            told.append(
-                f"beyond the tolerance, but perhaps by chance: {names}; "
-                f"{_seeds(max(row.seeds_needed or 0 for row in unsure))} of each would tell"
+        parts = []
+        if self.outside:
+            parts.append(f"outside the tolerance: {', '.join(self.outside)}")
+        if self.unsure:
+            names = ", ".join(row.measure.name for row in self.unsure)
+            seeds = _format_seeds(max(row.seeds_needed or 0 for row in self.unsure))
+            parts.append(
+                f"over the tolerance, but not statistically significant: {names}; "
+                f"run {seeds} per group to decide"
             )
-        return "; ".join(told) or "all measures with a tolerance are inside it"
+        return "; ".join(parts) or "all measures are within their tolerance"
 
     def findings(self) -> Findings:
-        """The comparison, with intervals for groups of more than one run.
-
-        JSON knows no infinity: null stands for what never happened.
-        """
-        sides = {}
-        for key, name, database, group in zip(
-            "ab", self.names, self.databases, self.groups, strict=True
-        ):
-            about = {
-                facet: getattr(group[0], facet)
-                for facet in (
-                    "scenario",
-                    "scenario_hash",
-                    "mode",
-                    "strategy",
-                    "code_version",
-                    "nodes",
-                )
-            }
-            sides[key] = {
-                "label": name,
-                "database": str(database),
-                **about,
-                "runs": [run.id for run in group],
-            }
-        headings = [
-            f"{name}\nmedian of {len(group)} runs [{interval_name(len(group))}]"
-            if len(group) > 1
-            else name
-            for name, group in zip(self.names, self.groups, strict=True)
-        ]
-        table, plain = [], []
-        for row in self.rows:
-            unit, tolerance = row.measure.unit, row.measure.tolerance
-            cells = [
-                format_estimate(side.median, around)
-                for side, around in zip((row.a, row.b), row.intervals, strict=True)
-            ]
-            difference = PLACEHOLDER if row.difference is None else f"{row.difference * 100:+.1f}%"
-            table.append(
-                [
-                    row.measure.name + (f" ({unit})" if unit else ""),
-                    *cells,
-                    difference,
-                    str(tolerance or ""),
-                    row.verdict,
-                ]
-            )
-            figures = {
-                key: {name: finite_or_none(value) for name, value in side._asdict().items()}
-                | {"interval": [*map(finite_or_none, around)]}
-                for key, side, around in zip("ab", (row.a, row.b), row.intervals, strict=True)
-            }
-            limit = (
-                None if tolerance is None else {"limit": tolerance.limit, "unit": tolerance.unit}
-            )
-            more_of_it = {
-                "difference": row.difference,
-                "chance": row.p_value,
-                "tolerance": limit,
-                "inside": row.inside,
-                "seeds_needed": row.seeds_needed,
-            }
-            plain.append({"measure": row.measure.name, "unit": unit, **figures, **more_of_it})
-        run = self.groups[0][0]
-        section = Section(
-            f"{run.nodes:,} nodes, {run.virtual_seconds:g} s",
-            ["measure", *headings, "difference", "tolerance", ""],
-            table,
+        """Return the comparison as sentences, a table and a JSON document."""
+        sentences = [self.verdict]
+        warning = warmup_mismatch_warning(
+            *([run.summary for run in group] for group in self.groups)
         )
-        document: dict[str, Any] = {
-            **sides,
-            "rows": plain,
+        if warning:
+            sentences.insert(0, warning)
+        if self.pictures:
+            sentences.append(f"plots: {self.pictures[0].parent}")
+        return Findings(sentences, [self._section()], self._document())
+
+    def _section(self) -> Section:
+        headings = ["measure"]
+        for name, group in zip(self.names, self.groups, strict=True):
+            if len(group) > 1:
+                name += f"\nmedian of {len(group)} runs [{interval_name(len(group))}]"
+            headings.append(name)
+        headings += ["difference", "tolerance", ""]
+        run = self.groups[0][0]
+        title = f"{run.nodes:,} nodes, {run.virtual_seconds:g} s"
+        return Section(title, headings, [row.cells() for row in self.rows])
+
+    def _document(self) -> dict[str, Any]:
+        return {
+            "a": self._group_document(0),
+            "b": self._group_document(1),
+            "rows": [row.document() for row in self.rows],
             "inside": self.inside,
             "pictures": [str(path) for path in self.pictures],
+            "inconclusive": self.inconclusive,
         }
-        document["inconclusive"] = self.inconclusive
-        beware = warmup_mismatch_warning(*([run.summary for run in group] for group in self.groups))
-        return Findings(
-            [
-                *([beware] if beware else []),
-                self.verdict,
-                *(f"pictures: {path.parent}" for path in self.pictures[:1]),
-            ],
-            [section],
-            document,
-        )
+
+    def _group_document(self, index: int) -> dict[str, Any]:
+        group = self.groups[index]
+        return {
+            "label": self.names[index],
+            "database": str(self.databases[index]),
+            **{name: getattr(group[0], name) for name in _GROUP_JSON_FIELDS},
+            "runs": [run.id for run in group],
+        }
 
 
 def compare_stores(
     first: Path, second: Path | None, numbers: Sequence[int], folder: Path
 ) -> Comparison:
-    """Compare groups of one store, of the runs with these `numbers` if there are any, or of two;
-    pictures go to `folder`.
+    """Compare two groups of stored runs, and write their plots to `folder`.
 
-    Raises `PriomonError`.
+    With a `second` store, compare the latest group of each store. Otherwise compare the runs with
+    the ids in `numbers`, or let `select_groups` choose if that is empty. Raises `PriomonError`.
     """
-    from priomon_results.plots.run import draw_comparison
-
     with ExitStack() as opened:
         stores = [
             opened.enter_context(Store(path, readonly=True))
@@ -344,164 +332,129 @@ def compare_stores(
         )
 
 
-_SAME_LOAD = "a comparison means something only for runs of the same size and length"
+def _compare_measure(measure: Measure, a: Sequence[Summary], b: Sequence[Summary]) -> ComparisonRow:
+    values_a = [measure.read(summary) for summary in a]
+    values_b = [measure.read(summary) for summary in b]
+    estimate_a = quartiles(values_a)
+    estimate_b = quartiles(values_b)
+    known_a = [value for value in values_a if value is not None]
+    known_b = [value for value in values_b if value is not None]
+    p_value = welch_p_value(known_a, known_b)
 
+    inside = None
+    if measure.tolerance is not None:
+        inside = measure.tolerance.accepts(estimate_a.median, estimate_b.median)
+    # The t test ignores runs without a value, so it cannot excuse a difference if there are any.
+    all_known = None not in values_a + values_b
+    could_be_noise = all_known and p_value is not None and p_value > SIGNIFICANCE_LEVEL
+    seeds_needed = None
+    if inside is False and could_be_noise:
+        inside = None
+        seeds_needed = required_sample_size(known_a, known_b, MAX_SUGGESTED_SEEDS)
 
-def _row(measure: Measure, a: Sequence[Summary], b: Sequence[Summary]) -> ComparisonRow:
-    found = [[measure.read(summary) for summary in group] for group in (a, b)]
-    ours, theirs = map(quartiles, found)
-    known = [[value for value in group if value is not None] for group in found]
-    chance = _chance(*known)
-    inside = (
-        None if measure.tolerance is None else measure.tolerance.accepts(ours.median, theirs.median)
-    )
-    needed = None
-    if inside is False and chance is not None and chance > SIGNIFICANCE_LEVEL and known == found:
-        inside, needed = None, _needed(*known)
+    difference = _relative_difference(estimate_a.median, estimate_b.median)
+    intervals = [median_interval(values_a), median_interval(values_b)]
     return ComparisonRow(
-        measure,
-        ours,
-        theirs,
-        _difference(ours.median, theirs.median),
-        inside,
-        [*map(median_interval, found)],
-        chance,
-        needed,
+        measure, estimate_a, estimate_b, difference, inside, intervals, p_value, seeds_needed
     )
 
 
-def _seeds(count: int) -> str:
-    return (
-        f"{count} seeds"
-        if count < MAX_SUGGESTED_SEEDS
-        else f"more than {MAX_SUGGESTED_SEEDS} seeds"
-    )
+def _estimate_document(estimate: Estimate, interval: tuple[float, float]) -> dict[str, Any]:
+    values = {name: finite_or_none(value) for name, value in estimate._asdict().items()}
+    return {**values, "interval": [finite_or_none(end) for end in interval]}
 
 
-def _needed(a: Sequence[float], b: Sequence[float]) -> int:
-    """How many seeds a group needs for a difference like that of these to stand out from chance, at
-    most `MAX_SUGGESTED_SEEDS`.
-    """
-    apart, noise = abs(fmean(a) - fmean(b)), variance(a) + variance(b)
-    for count in range(min(len(a), len(b)) + 1, MAX_SUGGESTED_SEEDS):
-        sure = apart * math.sqrt(count / noise) - POWER_Z_SCORE
-        if sure > 0 and t_test_p_value(sure, 2 * count - 2) <= SIGNIFICANCE_LEVEL:
-            return count
-    return MAX_SUGGESTED_SEEDS
+def _format_seeds(count: int) -> str:
+    if count >= MAX_SUGGESTED_SEEDS:
+        return f"more than {MAX_SUGGESTED_SEEDS} seeds"
+    return f"{count} seeds"
 
 
-def _chance(a: Sequence[float], b: Sequence[float]) -> float | None:
-    """How likely the means of two groups of seeds lie so far apart by chance (Welch's t test)."""
-    if min(len(a), len(b)) < 2:
-        return None
-    noise = [variance(group) / len(group) for group in (a, b)]
-    if not sum(noise):
-        return float(a[0] == b[0])
-    freedom = sum(noise) ** 2 / sum(
-        one**2 / (len(group) - 1) for one, group in zip(noise, (a, b), strict=True)
-    )
-    return t_test_p_value((fmean(a) - fmean(b)) / math.sqrt(sum(noise)), max(int(freedom), 1))
-
-
-def t_test_p_value(t: float, freedom: int) -> float:
-    """The chance that Student's t with so many degrees of freedom is further from 0 than `t`.
-
-    A finite sum (Abramowitz and Stegun, 26.7.3 and 26.7.4), exact to about 1e-15.
-    """
-    angle = math.atan(abs(t) / math.sqrt(freedom))
-    square, odd = math.cos(angle) ** 2, freedom % 2
-    term = total = 0.0 if freedom == 1 else math.cos(angle) if odd else 1.0
-    for k in range(2 + odd, freedom - 1, 2):
-        term *= square * (k - 1) / k
-        total += term
-    within = math.sin(angle) * total
-    return max(0.0, 1 - (2 / math.pi * (angle + within) if odd else within))
-
-
-def _difference(a: float, b: float) -> float | None:
+def _relative_difference(a: float, b: float) -> float | None:
     if a == b:
         return 0.0
-    return b / a - 1 if a and math.isfinite(a) and math.isfinite(b) else None
+    if a == 0 or not math.isfinite(a) or not math.isfinite(b):
+        return None
+    return b / a - 1
 
 
-def _groups(runs: Sequence[Run], where: str) -> list[Group]:
-    """Complete runs by scenario, mode and code version, the group with the newest run last."""
+def _group_runs(runs: Sequence[Run], where: str) -> list[Group]:
+    """Group the complete runs by scenario, mode and code version. The newest group is last."""
     groups: dict[tuple[str, str, str, str], Group] = {}
     for run in sorted(runs, key=lambda run: run.id):
         if run.status == "complete":
-            groups.setdefault(
-                (run.scenario, run.scenario_hash, run.mode, run.code_version), []
-            ).append(run)
+            key = (run.scenario, run.scenario_hash, run.mode, run.code_version)
+            groups.setdefault(key, []).append(run)
     if not groups:
-        raise CompareError(f"{where}: it holds no complete run; run a scenario to its end first")
+        raise CompareError(f"{where}: the store has no complete run; let a run finish first")
     return sorted(groups.values(), key=lambda group: group[-1].id)
 
 
 def _are_twins(a: Group, b: Group) -> bool:
-    """Whether they are live and simulated runs of one scenario."""
+    """Return whether two groups are the live and the simulated runs of one scenario."""
     return a[0].mode != b[0].mode and a[0].scenario_hash == b[0].scenario_hash
 
 
-def _facets(run: Run) -> tuple[str, ...]:
-    """What a reader tells runs apart by."""
+def _identifying_properties(run: Run) -> tuple[str, ...]:
+    """Return the properties that identify a run to a reader."""
     return run.scenario, run.strategy, MODE_LABELS[run.mode], run.code_version
 
 
-def _settings_apart(a: Run, b: Run) -> tuple[str, str]:
-    """The settings that differ between two scenarios of one name, or the scenarios' hashes if they
-    are many.
-    """
-    ours, theirs = dict(_flat(a.parameters)), dict(_flat(b.parameters))
-    # A strategy is named already.
-    known = RUN_COLUMN_SETTINGS if a.strategy != b.strategy else ("seed",)
-    apart = [
-        path
-        for path in {**ours, **theirs}
-        if path not in known and ours.get(path) != theirs.get(path)
-    ]
-    if not apart and a.strategy != b.strategy:
+def _label_settings(a: Run, b: Run) -> tuple[str, str]:
+    """Label two variants of a scenario by their differing settings, or by hash if many differ."""
+    settings_a = dict(_flatten(a.parameters))
+    settings_b = dict(_flatten(b.parameters))
+    strategies_differ = a.strategy != b.strategy  # then the labels name the strategy already
+    ignored = RUN_COLUMN_SETTINGS if strategies_differ else ("seed",)
+    paths = _differing_paths([settings_a, settings_b], ignored)
+    if not paths and strategies_differ:
         return "", ""
-    if not 1 <= len(apart) <= MAX_SETTINGS_IN_LABEL:
+    if not 1 <= len(paths) <= MAX_SETTINGS_IN_LABEL:
         return f"{a.scenario} {a.scenario_hash[:6]}", f"{b.scenario} {b.scenario_hash[:6]}"
-    one, other = (
-        ", ".join(f"{path}={side.get(path)}" for path in apart) for side in (ours, theirs)
-    )
-    return one, other
+    return _format_settings(settings_a, paths), _format_settings(settings_b, paths)
 
 
 def differing_settings(runs: Sequence[Run]) -> list[str]:
-    """Per run the settings in which the runs differ, as `--set` takes them, or the scenario's hash
-    if these are many.
+    """Label each run with the settings that differ between the runs, in the syntax of `--set`.
 
-    Seed, strategy and number of nodes are left out, which `Run` has.
+    If many settings differ, the label is the scenario's hash. `RUN_COLUMN_SETTINGS` are omitted.
     """
-    flat = [dict(_flat(run.parameters)) for run in runs]
-    paths = [
-        path
-        for path in dict.fromkeys(path for each in flat for path in each)
-        if path not in RUN_COLUMN_SETTINGS
-    ]
-    apart = [path for path in paths if any(each.get(path) != flat[0].get(path) for each in flat)]
-    if len(apart) > MAX_SETTINGS_IN_LABEL:
+    all_settings = [dict(_flatten(run.parameters)) for run in runs]
+    paths = _differing_paths(all_settings, RUN_COLUMN_SETTINGS)
+    if len(paths) > MAX_SETTINGS_IN_LABEL:
         return [run.scenario_hash[:6] for run in runs]
-    return [", ".join(f"{path}={each.get(path)}" for path in apart) for each in flat]
+    return [_format_settings(settings, paths) for settings in all_settings]
 
 
-def _flat(settings: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
-    """(Path, value) of every setting, as `--set` takes them."""
+def _differing_paths(
+    all_settings: Sequence[Mapping[str, Any]], ignored: Sequence[str]
+) -> list[str]:
+    differing = []
+    for path in dict.fromkeys(chain(*all_settings)):
+        values = [settings.get(path) for settings in all_settings]
+        if path not in ignored and any(value != values[0] for value in values):
+            differing.append(path)
+    return differing
+
+
+def _format_settings(settings: Mapping[str, Any], paths: Sequence[str]) -> str:
+    return ", ".join(f"{path}={settings.get(path)}" for path in paths)
+
+
+def _flatten(settings: Mapping[str, Any], prefix: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield the dotted path and the value of every setting."""
     for key, value in settings.items():
         if isinstance(value, Mapping):
-            yield from _flat(value, f"{prefix}{key}.")
+            yield from _flatten(value, f"{prefix}{key}.")
         else:
             yield prefix + key, value
 
 
-def _described(group: Group) -> str:
-    return (
-        f"{', '.join(_facets(group[0]))}: {'run' if len(group) == 1 else 'runs'} "
-        f"{_listed({run.id for run in group})}"
-    )
+def _describe_group(group: Group) -> str:
+    noun = "run" if len(group) == 1 else "runs"
+    ids = _format_values({run.id for run in group})
+    return f"{', '.join(_identifying_properties(group[0]))}: {noun} {ids}"
 
 
-def _listed(values: set[int] | set[float]) -> str:
+def _format_values(values: set[int] | set[float]) -> str:
     return ", ".join(f"{value:,.12g}" for value in sorted(values))

@@ -1,6 +1,4 @@
-"""Files of results: replaced whole or not at all, so that a reader never meets half of one. And
-rows as CSV, JSON, Parquet or a data frame, for whatever a reader likes to work with.
-"""
+"""Writes files atomically, and exports rows as CSV, JSON, Parquet or a data frame."""
 
 from __future__ import annotations
 
@@ -21,29 +19,32 @@ from priomon_results.store import Store
 
 
 class OutputError(PriomonError):
-    """A file could not be written; what was there before is still there."""
+    """A file could not be written. Its previous content is unchanged."""
 
 
 def replace_file(path: Path, content: bytes) -> None:
-    """Write `content` beside `path` and move it there in one step; into a device or pipe it is
-    written as it is.
+    """Replace a file atomically, so that a reader never sees part of it. Raises `OutputError`.
 
-    Raises `OutputError`.
+    A device or pipe cannot be replaced, so it is written to directly.
     """
-    draft = path if path.exists() and not path.is_file() else path.with_name(f".{path.name}.draft")
+    temporary = (
+        path.with_name(f".{path.name}.draft") if path.is_file() or not path.exists() else None
+    )
     try:
-        draft.write_bytes(content)
-        if draft != path:
-            draft.replace(path)
+        if temporary is None:
+            path.write_bytes(content)
+        else:
+            temporary.write_bytes(content)
+            temporary.replace(path)
     except OSError as error:
         raise OutputError(
-            f"{path}: it could not be written ({error.strerror}); choose another place, "
+            f"{path}: cannot write the file ({error.strerror}); choose another path, "
             "or free some space"
         ) from error
     finally:
-        if draft != path:
-            with suppress(OSError):  # gone if all went well, never made if its folder is missing
-                draft.unlink()
+        if temporary is not None:
+            with suppress(OSError):  # it exists only if writing or renaming failed
+                temporary.unlink()
 
 
 Format = Literal["csv", "json", "parquet"]
@@ -52,18 +53,17 @@ Frame = Any  # a data frame of whichever library is installed
 
 
 def export_table(store: Store, run: int, table: str, form: Format, target: str) -> int:
-    """Write a table of a run to the file `target`, or to standard output for `-`, and return the
-    number of rows.
+    """Export one table of a run to the file `target` (`-` for stdout), and return the row count.
 
-    Numbers keep every digit; a missing value is an empty cell in CSV and null elsewhere. A file is
-    replaced whole or not at all. Raises `StoreError` for an unknown run or table, `OutputError`
-    when the target cannot be written or Parquet is not installed.
+    Numbers keep their full precision. A missing value is an empty cell in CSV, and null in the
+    other formats. Raises `StoreError` for an unknown run or table, and `OutputError` if the file
+    cannot be written or pyarrow is missing.
     """
-    number, names = store.run(run).id, list(store.columns(table))
-    rows = store.select(table, "run = ?", number, order_by=", ".join(store.db.table(table).pks))
-    columns = {name: [row[name] for row in rows] for name in names}
-    write_columns(columns, form, target)
-    return len(next(iter(columns.values())))
+    run_id = store.run(run).id
+    names = list(store.columns(table))
+    rows = store.select(table, "run = ?", run_id, order_by=", ".join(store.db.table(table).pks))
+    write_columns({name: [row[name] for row in rows] for name in names}, form, target)
+    return len(rows)
 
 
 def write_columns(columns: Columns, form: Format, target: str) -> None:
@@ -80,7 +80,7 @@ def write_columns(columns: Columns, form: Format, target: str) -> None:
 
 
 def to_data_frame(columns: Mapping[str, ArrayLike]) -> Frame:
-    """The columns as a DataFrame of pandas, else of polars, else as they are."""
+    """Return a pandas or polars DataFrame, or a plain dict if neither library is installed."""
     for library in ("pandas", "polars"):
         try:
             return import_module(library).DataFrame(dict(columns))
@@ -89,7 +89,7 @@ def to_data_frame(columns: Mapping[str, ArrayLike]) -> Frame:
     return dict(columns)
 
 
-def _csv(columns: Columns) -> bytes:
+def _to_csv(columns: Columns) -> bytes:
     text = StringIO(newline="")
     writer = csv.writer(text, lineterminator="\n")
     writer.writerow(columns)
@@ -97,16 +97,17 @@ def _csv(columns: Columns) -> bytes:
     return text.getvalue().encode()
 
 
-def _json(columns: Columns) -> bytes:
+def _to_json(columns: Columns) -> bytes:
     rows = [
         dict(zip(columns, values, strict=True)) for values in zip(*columns.values(), strict=True)
     ]
     return (json.dumps(rows, ensure_ascii=False, indent=1) + "\n").encode()
 
 
-def _parquet(columns: Columns) -> bytes:
+def _to_parquet(columns: Columns) -> bytes:
     try:
-        arrow, parquet = import_module("pyarrow"), import_module("pyarrow.parquet")
+        arrow = import_module("pyarrow")
+        parquet = import_module("pyarrow.parquet")
     except ImportError as error:
         raise OutputError(
             "pyarrow is not installed; export CSV, or in a clone of PrioMon: "
@@ -118,7 +119,7 @@ def _parquet(columns: Columns) -> bytes:
 
 
 _WRITERS: dict[Format, Callable[[Columns], bytes]] = {
-    "csv": _csv,
-    "json": _json,
-    "parquet": _parquet,
+    "csv": _to_csv,
+    "json": _to_json,
+    "parquet": _to_parquet,
 }

@@ -1,4 +1,4 @@
-"""Figures as people read them, in reports and on screens."""
+"""Formats numbers for reports and terminals, and defines the tables that both display."""
 
 from __future__ import annotations
 
@@ -10,10 +10,12 @@ PLACEHOLDER = "-"
 
 
 def format_seconds(value: float | None) -> str:
+    """Format a time with three significant digits. None means "never"."""
     return "never" if value is None else f"{value:.3g} s"
 
 
 def format_number(value: float | None) -> str:
+    """Format a number with three significant digits and thousands separators."""
     return PLACEHOLDER if value is None else f"{float(f'{value:.3g}'):,.12g}"
 
 
@@ -33,12 +35,12 @@ def format_factor(ratio: float) -> str:
 
 
 def format_bit_rate(value: float) -> str:
-    """Format the speed of a line, such as "64 kbit/s"."""
+    """Format a rate in bit/s, such as "64 kbit/s"."""
     return format_bytes(value).replace("B", "bit/s")
 
 
 def format_estimate(median: float | None, interval: tuple[float, float]) -> str:
-    """ "12 [10 14]": a median and the ends of the interval around it, if it has a width."""
+    """Format a median and its interval, such as "12 [10 14]". An empty interval is omitted."""
     middle, low, high = (
         "never" if value is None or math.isinf(value) else format_number(value)
         for value in (median, *interval)
@@ -47,58 +49,57 @@ def format_estimate(median: float | None, interval: tuple[float, float]) -> str:
 
 
 def format_less_or_more(ratio: float) -> str:
-    """How much less a thing is than another one that is `ratio` times as large: "25 times less",
-    "1.35 times more".
-    """
-    return (
-        f"{format_number(ratio)} times less"
-        if ratio >= 1
-        else f"{format_number(1 / ratio)} times more"
-    )
+    """Format the ratio of a baseline to a value, such as "25 times less" or "1.35 times more"."""
+    if ratio >= 1:
+        return f"{format_number(ratio)} times less"
+    return f"{format_number(1 / ratio)} times more"
 
 
 def format_duration(seconds: float) -> str:
-    """Wall time: "2.5 h", "3 min", "40 s"."""
-    worth, unit = next(
-        ((worth, unit) for worth, unit in ((3600, "h"), (60, "min")) if seconds >= 2 * worth),
-        (1, "s"),
-    )
-    return f"{seconds / worth:.2g} {unit}"
+    """Format a wall-clock duration, such as "2.5 h", "3 min" or "40 s"."""
+    for unit_seconds, unit in ((3600, "h"), (60, "min")):
+        if seconds >= 2 * unit_seconds:
+            return f"{seconds / unit_seconds:.2g} {unit}"
+    return f"{seconds:.2g} s"
 
 
 def format_quantiles(
-    values: Mapping[str, float | None] | None, form: Callable[[float | None], str]
+    values: Mapping[str, float | None] | None, formatter: Callable[[float | None], str]
 ) -> str:
-    """ "0.4 s (p50), 2.5 s (p99)" of {"p50": 0.4, "p99": 2.5}."""
-    return (
-        ", ".join(f"{form(value)} ({name})" for name, value in (values or {}).items())
-        or PLACEHOLDER
-    )
+    """Format named quantiles, such as "0.4 s (p50), 2.5 s (p99)"."""
+    if not values:
+        return PLACEHOLDER
+    return ", ".join(f"{formatter(value)} ({name})" for name, value in values.items())
 
 
 def format_bytes(value: float) -> str:
-    """Bytes in the decimal unit that reads best, to three digits."""
+    """Format a size with three significant digits and a decimal unit, such as "1.25 kB"."""
     for factor, unit in ((1e9, "GB"), (1e6, "MB"), (1e3, "kB")):
         if value >= 0.9995 * factor:
             return f"{value / factor:.3g} {unit}"
     return f"{value:.3g} B"
 
 
-def format_count(count: int, thing: str) -> str:
-    """ "1 run", "3 runs"."""
-    return f"{count:,} {thing}" + ("" if count == 1 else "s")
+def format_count(count: int, noun: str) -> str:
+    """Format a count with its noun, such as "1 run" or "3 runs"."""
+    return f"{count:,} {noun}" + ("" if count == 1 else "s")
+
+
+def with_unit(name: str, unit: str) -> str:
+    """Return a heading such as "lag (s)", or only the name if there is no unit."""
+    return f"{name} ({unit})" if unit else name
 
 
 def short_class_name(name: str) -> str:
-    """A strategy as people call it: a notebook's class without its module."""
+    """Remove the `__main__:` prefix from the name of a class that a notebook defines."""
     return name.removeprefix("__main__:")
 
 
 class Section(NamedTuple):
-    """A table as people read it, on a screen or in a report. The first `texts` columns are text,
-    the others mostly numbers.
+    """A table with a title and a note, for a report or a terminal.
 
-    A screen has room for the first `narrow` columns (None: for all).
+    The first `text_columns` columns are text, and the rest are mostly numbers. A terminal shows
+    only the first `terminal_columns` columns, or all of them if that is None.
     """
 
     title: str
@@ -110,7 +111,7 @@ class Section(NamedTuple):
 
 
 class Findings(NamedTuple):
-    """What there is to say of some runs: in plain words, as tables, and for programs."""
+    """A result in three forms: sentences, tables and a JSON document."""
 
     sentences: Sequence[str]
     sections: Sequence[Section]

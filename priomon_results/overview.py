@@ -1,7 +1,7 @@
-"""The short summary of a run: a few sentences and about ten rows, for the terminal, the report and
-notebooks.
+"""Writes the short summary of a run: a few sentences and about ten rows.
 
-Runs of older releases lack some measures; their rows are left out.
+The terminal, the report and notebooks all show it. Runs of older releases lack some measures, and
+those rows are omitted.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from priomon_results.measure.overload import overload_reason
 from priomon_results.measure.saving import BASELINE_DESCRIPTION, Saving, find_saving, variants_of
 from priomon_results.schema import Run
 
-# On a saturated line, a lower delivery rate means that critical updates do not fit either.
+# On a saturated link, a lower delivery rate means that even critical updates do not fit.
 MIN_CRITICAL_DELIVERY_RATE = 0.9
 
 
@@ -39,9 +39,9 @@ class OverviewRow(NamedTuple):
 
 def sentences(run: Run) -> list[str]:
     """Describe the conditions of a run and its main results."""
-    result = [_conditions(run)]
+    result = [_conditions_sentence(run)]
     if run.status != "complete":
-        result.append(f"The run is {run.status}: the figures cover what was computed.")
+        result.append(f"The run is {run.status}: the figures cover only the part that ran.")
     summary = run.summary
     if not summary:
         return result
@@ -85,16 +85,14 @@ def overview_rows(run: Run) -> list[OverviewRow]:
         *_failure_rows(summary),
         *_optional_rows(summary),
         *(
-            OverviewRow(line.name, line.format(summary), line.meaning)
-            for line in custom_entries([summary])
+            OverviewRow(entry.name, entry.format(summary), entry.meaning)
+            for entry in custom_entries([summary])
         ),
     ]
 
 
 def overview_footnotes(run: Run) -> list[str]:
-    """Return what a reader needs to interpret the rows: the warm-up, and how to measure the rest of
-    the saving.
-    """
+    """Return the notes below the rows, about the warm-up and about the `saving` command."""
     notes = [describe_warmup(run.summary)]
     saving = find_saving(run.strategy, variants_of(run))
     if saving is not None and saving.by_filter is None and run.mode == "sim":
@@ -105,7 +103,7 @@ def overview_footnotes(run: Run) -> list[str]:
     return [note for note in notes if note]
 
 
-def _conditions(run: Run) -> str:
+def _conditions_sentence(run: Run) -> str:
     network = run.parameters.get("network", {})
     conditions = [f"the {short_class_name(run.strategy)} strategy", *_network_conditions(network)]
     if run.summary.get("faults"):
@@ -114,10 +112,8 @@ def _conditions(run: Run) -> str:
     if len(conditions) > 1:
         listed = f"{', '.join(conditions[:-1])} and {listed}"
     nodes = format_count(run.nodes, "real agent" if run.mode == "live" else "node")
-    return (
-        f"{nodes} gossiped for {format_number(run.virtual_seconds)} s with {listed} (seed "
-        f"{run.seed})."
-    )
+    duration = format_number(run.virtual_seconds)
+    return f"{nodes} gossiped for {duration} s with {listed} (seed {run.seed})."
 
 
 def _network_conditions(network: Mapping[str, Any]) -> list[str]:
@@ -135,7 +131,7 @@ def _network_conditions(network: Mapping[str, Any]) -> list[str]:
     elif typical := latency.get("value") or latency.get("median") or latency.get("mean"):
         conditions.append(f"{typical} of latency")
     if isinstance(bandwidth, str) and bandwidth != "none":
-        conditions.append(f"lines of {bandwidth}")
+        conditions.append(f"{bandwidth} links")
     return conditions
 
 
@@ -148,32 +144,34 @@ def _traffic_sentence(run: Run) -> str:
         text += f", {format_less_or_more(saving.total)} than the baseline ({saving.breakdown()})"
     if accuracy := summary.get("within_bound"):
         text += (
-            f", and {format_percent(accuracy['share'])} of the values that nodes held were within "
+            f", and {format_percent(accuracy['share'])} of the nodes' values were within "
             "their error bound"
         )
     return f"{text}."
 
 
 def _bottleneck_sentences(summary: Summary) -> list[str]:
-    line = summary.get("bottleneck")
-    if not line or not line["saturated"]:
+    link = summary.get("bottleneck")
+    if not link or not link["saturated"]:
         return []
     signs = []
-    if line["node"] is not None:
-        speed = format_bit_rate(line["bits_per_second"])
+    if link["node"] is not None:
+        speed = format_bit_rate(link["bits_per_second"])
         signs.append(
-            f"the {speed} {line['direction']} of {line['node']} was busy "
-            f"{format_percent(line['utilization'])} of the time"
+            f"the {speed} {link['direction']} of {link['node']} was busy "
+            f"{format_percent(link['utilization'])} of the time"
         )
-    if line["queue_loss"]:
-        signs.append(f"full queues dropped {format_percent(line['queue_loss'])} of the datagrams")
+    if link["queue_loss"]:
+        signs.append(f"full queues dropped {format_percent(link['queue_loss'])} of the datagrams")
     result = [f"Bandwidth was the bottleneck: {', and '.join(signs)}."]
 
     delivery = summary["delivery"]
-    updated = {name: found for name, found in delivery["by_priority"].items() if found["count"]}
+    updated = {
+        name: latencies for name, latencies in delivery["by_priority"].items() if latencies["count"]
+    }
     least_urgent = next(reversed(updated), "critical")
     if least_urgent != "critical":
-        latency = _percentile(updated[least_urgent], "p50")
+        latency = _format_latency(updated[least_urgent], "p50")
         result.append(
             f"{least_urgent.capitalize()}-priority values were {latency} behind (median)."
         )
@@ -184,15 +182,15 @@ def _bottleneck_sentences(summary: Summary) -> list[str]:
             f"{format_seconds(delivery['deadline'])}"
         )
         result.append(
-            f"Even critical updates did not fit: only {in_time}. Use a faster line, "
+            f"Even critical updates did not fit: only {in_time}. Use a faster link, "
             "wider bounds or fewer critical metrics."
         )
     elif critical:
-        result.append(f"Critical updates took {_percentile(critical, 'p50')}.")
+        result.append(f"Critical updates took {_format_latency(critical, 'p50')}.")
     return result
 
 
-def _percentile(latencies: Mapping[str, Any], name: str) -> str:
+def _format_latency(latencies: Mapping[str, Any], name: str) -> str:
     """Format a percentile of the latency, or its lower limit if too few deliveries completed."""
     if latencies[name] is None:
         return f"over {format_seconds(latencies['longest'])}"
@@ -229,9 +227,11 @@ def _priority_rows(summary: Summary) -> list[OverviewRow]:
         if latencies["count"]:
             meaning = (
                 f"median time for a {name}-priority update to reach a node; p99: "
-                f"{_percentile(latencies, 'p99')}"
+                f"{_format_latency(latencies, 'p99')}"
             )
-            result.append(OverviewRow(f"Latency, {name}", _percentile(latencies, "p50"), meaning))
+            result.append(
+                OverviewRow(f"Latency, {name}", _format_latency(latencies, "p50"), meaning)
+            )
     return result
 
 
@@ -242,10 +242,10 @@ def _traffic_rows(summary: Summary) -> list[OverviewRow]:
     if busiest := summary.get("busiest_node_bytes_per_second"):
         meaning += f"; the busiest node: {format_bytes(busiest)}/s"
     result = [OverviewRow("Traffic", f"{format_bytes(summary[BYTES_KEY])}/s", meaning)]
-    line = summary.get("bottleneck")
-    if line and line["node"] is not None:
-        meaning = f"of the time, the busiest line ({line['direction']} of {line['node']}) is in use"
-        result.append(OverviewRow("Line utilization", format_percent(line["utilization"]), meaning))
+    link = summary.get("bottleneck")
+    if link and link["node"] is not None:
+        meaning = f"of the time, the busiest link ({link['direction']} of {link['node']}) is in use"
+        result.append(OverviewRow("Line utilization", format_percent(link["utilization"]), meaning))
     return result
 
 
@@ -311,7 +311,7 @@ def _accuracy_rows(summary: Summary) -> list[OverviewRow]:
     accuracy = summary.get("within_bound")
     if not accuracy:
         return []
-    meaning = "of the held values are within their error bound"
+    meaning = "of the nodes' values are within their error bound"
     worst = min(accuracy["by_metric"], key=accuracy["by_metric"].get)
     if accuracy["by_metric"][worst] < accuracy["share"]:
         meaning += f" ({worst}: {format_percent(accuracy['by_metric'][worst])})"

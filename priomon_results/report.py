@@ -1,6 +1,4 @@
-"""A report of one run as a single HTML file: what happened in words, the measures with their
-meaning, the plots, how to repeat it.
-"""
+"""Writes the report of a run: one HTML file with a summary, measures, plots and the scenario."""
 
 from __future__ import annotations
 
@@ -9,7 +7,6 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from priomon_results.files import replace_file
 from priomon_results.formatting import (
@@ -21,6 +18,7 @@ from priomon_results.formatting import (
     format_percent,
     format_quantiles,
     format_seconds,
+    with_unit,
 )
 from priomon_results.measure.catalog import (
     PRIORITIES,
@@ -39,7 +37,7 @@ from priomon_results.plots.run import PLOTS
 from priomon_results.schema import Run
 from priomon_results.stats.quantiles import interval_name, median, median_interval
 from priomon_results.store import Store
-from priomon_results.sweep.table import with_unit
+from priomon_results.templating import render_template
 
 MAIN_PLOTS = ("convergence", "delivery", "saving", "priorities")  # shown right below the summary
 MAIN_MEASURES = (
@@ -51,7 +49,7 @@ MAIN_MEASURES = (
     "alarms in time",
     "99 % hold it dead",
 )
-MAX_SEED_COLUMNS = 6  # with a column each; --json has all
+MAX_SEED_COLUMNS = 6  # with more seeds, only the median is shown; --json has them all
 
 
 def write_report(
@@ -63,111 +61,104 @@ def write_report(
     command: str,
     film: Path | None = None,
 ) -> None:
-    """Write the report of the last of `runs` to `path`, which is replaced whole or not at all.
+    """Write the report of the last of `runs` to `path`.
 
-    `pictures` are the files of `draw_all` for the same runs; `command` repeats the run; `film` is
-    the page beside the report that plays the run. Raises `StoreError` when a run is missing and
-    `OutputError` when `path` cannot be written.
+    `pictures` are the files that `draw_all` wrote for the same runs, `command` reproduces the run,
+    and `film` is the player page in the same folder. Raises `StoreError` if a run is missing, and
+    `OutputError` if `path` cannot be written.
     """
     stored = [store.run(number) for number in runs]
     run = with_saving_runs(stored[-1], store)
-    plots = _plots(pictures)
+    plots = _load_plots(pictures)
     summaries = [
-        one.summary for one in stored if one.summary and one.scenario_hash == run.scenario_hash
+        other.summary
+        for other in stored
+        if other.summary and other.scenario_hash == run.scenario_hash
     ]
-    environment = Environment(
-        loader=PackageLoader("priomon_results"),
-        autoescape=True,
-        undefined=StrictUndefined,
-        trim_blocks=True,
-    )
-    html = environment.get_template("report.html").render(
+    entries = reported_entries([run.summary]) if run.summary else []
+    saving = run_saving_findings(run, store)
+    html = render_template(
+        "report.html",
         run=run,
         summary=run.summary,
         sentences=sentences(run),
         overview=overview_rows(run),
         footnotes=overview_footnotes(run),
         seeds=seeds_section(summaries) if len(summaries) > 1 else None,
-        measures=[
-            (line.name, line.meaning, line.format(run.summary))
-            for line in reported_entries([run.summary])
-        ]
-        if run.summary
-        else [],
-        metrics=_metrics(run),
-        sections=saving.sections if (saving := run_saving_findings(run, store)) else [],
-        baseline=_baseline(run.summary),
+        measures=[(entry.name, entry.meaning, entry.format(run.summary)) for entry in entries],
+        metrics=_metric_rows(run),
+        sections=saving.sections if saving else [],
+        baseline=_baseline_comparison(run.summary),
         main_plots=[plot for plot in plots if plot["name"] in MAIN_PLOTS],
         other_plots=[plot for plot in plots if plot["name"] not in MAIN_PLOTS],
         caption=describe_runs(stored),
         parameters=yaml.safe_dump(dict(run.parameters), sort_keys=False, allow_unicode=True),
         machine=run.machine,
         command=command,
-        film=film and film.name,
+        player=film.name if film else None,
     )
     replace_file(path, html.encode())
 
 
 def seeds_section(
-    summaries: Sequence[Summary], title: str = "Over the seeds", details: bool = True
+    summaries: Sequence[Summary], title: str = "Results by seed", details: bool = True
 ) -> Section:
-    """The median of every measure over runs that differ in the seed alone, its interval, and each
-    run if they are few.
+    """Return a table of each measure's median and interval over runs with different seeds.
 
-    Without `details`, only the main measures are included.
+    If there are few seeds, each gets a column. Without `details`, only the main measures are shown.
     """
-    each = summaries if len(summaries) <= MAX_SEED_COLUMNS else []
-    found = [
-        *measures_in(reported_entries(summaries)),
-        *(measure for metric in summaries[0]["published"] for measure in metric_measures(metric)),
-    ]
+    shown = summaries if len(summaries) <= MAX_SEED_COLUMNS else []
+    rows = []
+    for measure in _seed_measures(summaries, details):
+        values = [measure.read(summary) for summary in summaries]
+        row = [
+            with_unit(measure.name, measure.unit),
+            format_estimate(median(values), median_interval(values)),
+        ]
+        row += [
+            "never" if value is None else format_number(value) for value in values[: len(shown)]
+        ]
+        rows.append(row)
+    headings = ["measure", f"median of {len(summaries)} seeds\n[{interval_name(len(summaries))}]"]
+    headings += [f"seed\n{summary['seed']}" for summary in shown]
+    return Section(title, headings, rows)
+
+
+def _seed_measures(summaries: Sequence[Summary], details: bool) -> list[Measure]:
+    measures = measures_in(reported_entries(summaries))
+    for metric in summaries[0]["published"]:
+        measures += metric_measures(metric)
     if not details:
         main = {*MAIN_MEASURES, *(f"{priority} latency p50" for priority in PRIORITIES)}
         main |= {measure.name for measure in measures_in(custom_entries(summaries))}
-        found = [
+        measures = [
             measure
-            for measure in found
+            for measure in measures
             if measure.name in main
             and any(measure.read(summary) is not None for summary in summaries)
         ]
     if baseline := summaries[0]["saving_vs_baseline"]:
-        found.append(
+        measures.append(
             Measure(
                 f"bytes of {baseline['scenario']}",
                 "times",
                 lambda summary: summary["saving_vs_baseline"]["bytes_ratio"],
             )
         )
-    table = []
-    for measure in found:
-        values = [measure.read(summary) for summary in summaries]
-        singles = (
-            "never" if value is None else format_number(value) for value in values[: len(each)]
-        )
-        table.append(
-            [
-                with_unit(measure.name, measure.unit),
-                format_estimate(median(values), median_interval(values)),
-                *singles,
-            ]
-        )
-    heading = f"median of {len(summaries)} seeds\n[{interval_name(len(summaries))}]"
-    return Section(
-        title, ["measure", heading, *(f"seed\n{summary['seed']}" for summary in each)], table
-    )
+    return measures
 
 
-def _exactly(value: float | None) -> str:
-    """To six digits, for 0.9999 is within a bound and 1 is not."""
+def _format_precisely(value: float | None) -> str:
+    """Format six digits, because 0.9999 is within a bound and 1 is not."""
     return PLACEHOLDER if value is None else f"{value:.6g}"
 
 
-def _metrics(run: Run) -> list[dict[str, str]]:
-    """One line per metric: what was published, and how far held values were from the truth."""
-    lines = []
+def _metric_rows(run: Run) -> list[dict[str, str]]:
+    """Return one table row per metric, with its published samples and its error."""
+    rows = []
     for name, published in run.summary.get("published", {}).items():
         total = published + run.summary["filtered"][name]
-        lines.append(
+        rows.append(
             {
                 "name": name,
                 "published": f"{published:,} of {total:,}",
@@ -180,19 +171,19 @@ def _metrics(run: Run) -> list[dict[str, str]]:
                     f"{metric_unit(run, name)}"
                 ),
                 "bounds": format_quantiles(run.summary["error_in_bounds"].get(name), format_number),
-                "settled": _exactly(run.summary["settled_error_in_bounds"][name]["max"]),
+                "settled": _format_precisely(run.summary["settled_error_in_bounds"][name]["max"]),
             }
         )
-    return lines
+    return rows
 
 
-def _baseline(summary: Summary) -> dict[str, Any] | None:
-    """The comparison with the baseline: its name and lines of (measure, this run, baseline)."""
+def _baseline_comparison(summary: Summary) -> dict[str, Any] | None:
+    """Return the baseline's name and rows of (measure, this run, baseline), or None."""
     baseline = summary.get("saving_vs_baseline")
     if not baseline:
         return None
     traffic, ratio = summary["bytes_per_node_per_second"], baseline["bytes_ratio"]
-    lines = [
+    rows = [
         (
             "Traffic per node",
             f"{format_bytes(traffic)}/s",
@@ -205,18 +196,18 @@ def _baseline(summary: Summary) -> dict[str, Any] | None:
         ),
     ]
     for name, values in summary["error_in_bounds"].items():
-        lines.append(
+        rows.append(
             (
                 f"Error of {name}, in bounds",
                 format_quantiles(values, format_number),
                 format_quantiles(baseline["error_in_bounds"].get(name), format_number),
             )
         )
-    return {"scenario": baseline["scenario"], "lines": lines}
+    return {"scenario": baseline["scenario"], "rows": rows}
 
 
-def _plots(pictures: Sequence[Path]) -> list[dict[str, str]]:
-    """The drawing and the text of every plot that was drawn."""
+def _load_plots(pictures: Sequence[Path]) -> list[dict[str, str]]:
+    """Return the SVG and the explanation of every plot that was drawn."""
     drawn = {path.stem: path for path in pictures if path.suffix == ".svg"}
     return [
         {"name": plot.name, "svg": drawn[plot.name].read_text("utf-8"), "text": plot.text}

@@ -1,14 +1,15 @@
-"""What the store holds: one row of `run` per run, and tables of rows that belong to a run.
+"""Defines the tables of the store: one row in `run` per run, and the tables that refer to it.
 
-A run is keyed by (mode, scenario hash, seed, code version). The key is unique among *complete* runs
-only: a repeated run lives beside the complete one until it is complete itself, so that an
-interrupted repetition never costs what was stored before.
+A run is keyed by (mode, scenario hash, seed, code version). The key is unique only among *complete*
+runs. A repeated run is stored next to the earlier one until it completes, so interrupting it loses
+nothing.
 
-Counts of traffic are cumulative since the start of the run. Times are seconds of virtual time (real
-time in a live run). A `NULL` (`nan` in the arrays that the store returns) says that there was
+Traffic counters are cumulative since the start of the run. Times are in seconds of virtual time, or
+of real time in a live run. `NULL` (NaN in the arrays that the store returns) means that there was
 nothing to measure.
 """
 
+# ruff: noqa: E501 (SQLite stores the text of released migrations, so they are never reformatted)
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
@@ -17,13 +18,13 @@ from typing import Any, Literal
 
 from numpy.typing import NDArray
 
-APPLICATION_ID = 0x50724D6E  # "PrMn": tells our files from other SQLite databases
+APPLICATION_ID = 0x50724D6E  # "PrMn": identifies a PrioMon store
 
 Status = Literal["running", "complete", "interrupted", "failed"]
 Rows = dict[str, NDArray[Any]]
 
-# One entry per schema version: the statements that lift the version before it. An entry is never
-# edited once it is released.
+# One entry per schema version, with the statements that upgrade from the previous version. Never
+# edit an entry that has been released.
 MIGRATIONS: tuple[tuple[str, ...], ...] = (
     (
         """CREATE TABLE run (
@@ -35,10 +36,7 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             started TEXT NOT NULL, wall_seconds REAL, virtual_seconds REAL,
             status TEXT NOT NULL CHECK (status IN ('running', 'complete', 'interrupted', 'failed')),
             trace_hash TEXT NOT NULL DEFAULT '', summary TEXT NOT NULL DEFAULT '{}')""",
-        (
-            "CREATE UNIQUE INDEX run_key ON run (mode, scenario_hash, seed, "
-            "code_version) WHERE status = 'complete'"
-        ),
+        "CREATE UNIQUE INDEX run_key ON run (mode, scenario_hash, seed, code_version) WHERE status = 'complete'",
         """CREATE TABLE sample (
             run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
             t REAL NOT NULL, coverage REAL, live INTEGER NOT NULL,
@@ -79,9 +77,9 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             PRIMARY KEY (run, a, b)) WITHOUT ROWID""",
     ),
     (
-        # A sweep is keyed by what its points are variants of, the settings that vary, and the code.
-        # A point keeps its row when the plan changes; `number` is its place in the plan that was
-        # asked for last, and NULL if that one has no such point any more.
+        # A sweep is keyed by its base scenario, the settings that vary, and the code version. A
+        # point keeps its row when the plan changes. `number` is its position in the latest plan, or
+        # NULL if that plan no longer includes it.
         """CREATE TABLE sweep (
             id INTEGER PRIMARY KEY,
             scenario TEXT NOT NULL, scenario_hash TEXT NOT NULL, paths TEXT NOT NULL, code_version TEXT NOT NULL,
@@ -110,9 +108,8 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             JOIN point AS q ON q.sweep = p.sweep AND q.number = p.baseline AND q.seed = p.seed
             JOIN point_value AS b ON b.point = q.id AND b.measure = 'bytes per node'
             WHERE p.number IS NOT NULL AND p.status = 'complete' AND q.status = 'complete'""",
-        # Quartiles over the seeds, interpolated between neighbours: each value weighs as much as it
-        # is near to the quartile's place. Values that were never reached come last, and a quartile
-        # that one of them has a share in is NULL.
+        # Quartiles over the seeds, by linear interpolation: w1 to w3 are each value's weights. NULL
+        # ("never") sorts last, and makes any quartile that depends on it NULL.
         """CREATE VIEW point_table AS
             WITH placed AS (
                 SELECT *, row_number() OVER (PARTITION BY sweep, number, measure ORDER BY value IS NULL, value) - 1.0 AS place,
@@ -130,8 +127,8 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             GROUP BY sweep, number, measure""",
     ),
     (
-        # Nodes are numbered as in `node`. The seconds of `detection` count from t; `low`, `median`
-        # and `high` of `belief` are over the live nodes: how many nodes each of them holds alive.
+        # Nodes are numbered as in `node`. The times in `detection` are seconds after `t`. `low`,
+        # `median` and `high` describe how many nodes each live node considers alive.
         """CREATE TABLE fault (
             run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
             number INTEGER NOT NULL, t REAL NOT NULL, until REAL, kind TEXT NOT NULL, who TEXT NOT NULL,
@@ -152,9 +149,9 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             PRIMARY KEY (run, t)) WITHOUT ROWID""",
     ),
     (
-        # Quorum reads by their beginnings. `ok` and `partial` are 0 or 1; `latency` and `age` (of
-        # the answer) are NULL if there was none, and so is `behind`, the number of versions that
-        # the target had published since.
+        # Quorum reads, by start time. `ok` and `partial` are 0 or 1. `behind` counts the versions
+        # published after the returned one. Without an answer, `latency`, `age` and `behind` are
+        # NULL.
         """CREATE TABLE query (
             run INTEGER NOT NULL REFERENCES run ON DELETE CASCADE,
             number INTEGER NOT NULL, t REAL NOT NULL, node INTEGER NOT NULL, target INTEGER NOT NULL, level TEXT NOT NULL,
@@ -162,35 +159,21 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
             PRIMARY KEY (run, number)) WITHOUT ROWID""",
     ),
     (
-        # Whether an update took a metric across its alarm; and the mean lag of what a node holds of
-        # the others.
+        # Whether an update crossed an alarm threshold, and each node's mean lag.
         "ALTER TABLE update_spread ADD COLUMN alarm INTEGER",
         "ALTER TABLE node_sample ADD COLUMN lag REAL",
     ),
-    # What `Recorder.finish` gives, for the page that plays the run.
     (
-        (
-            "CREATE TABLE recording (run INTEGER PRIMARY KEY REFERENCES run ON DELETE CASCADE, "
-            "data BLOB NOT NULL)"
-        ),
+        # The result of `Recorder.finish`, for the player.
+        "CREATE TABLE recording (run INTEGER PRIMARY KEY REFERENCES run ON DELETE CASCADE, data BLOB NOT NULL)",
     ),
     (
-        # Releases with schema 4 did not note which updates crossed an alarm, and had other names
-        # for two measures.
+        # Schema 4 did not record alarm crossings, and had other names for two measures.
         "UPDATE update_spread SET alarm = 0 WHERE alarm IS NULL",
-        (
-            "UPDATE OR REPLACE point_value SET measure = 'every update once' WHERE measure = "
-            "'lower bound'"
-        ),
-        (
-            "UPDATE OR REPLACE point_value SET measure = 'bytes over every update once' WHERE "
-            "measure = 'bytes over the lower bound'"
-        ),
+        "UPDATE OR REPLACE point_value SET measure = 'every update once' WHERE measure = 'lower bound'",
+        "UPDATE OR REPLACE point_value SET measure = 'bytes over every update once' WHERE measure = 'bytes over the lower bound'",
         "UPDATE OR REPLACE measure SET name = 'every update once' WHERE name = 'lower bound'",
-        (
-            "UPDATE OR REPLACE measure SET name = 'bytes over every update once' WHERE name = "
-            "'bytes over the lower bound'"
-        ),
+        "UPDATE OR REPLACE measure SET name = 'bytes over every update once' WHERE name = 'bytes over the lower bound'",
     ),
     (
         # What a user's protocol or process recorded between the previous probe and `t`.
@@ -229,41 +212,30 @@ MIGRATIONS: tuple[tuple[str, ...], ...] = (
 
 TABLES = {
     "sample": "a probe: coverage, traffic, lag and age over all pairs of nodes",
-    "node_sample": (
-        "a probe and node: the node's traffic, how many others it knows, "
-        "and the mean lag of what it holds"
-    ),
+    "node_sample": "a probe and node: the node's traffic, known nodes and mean lag",
     "metric_sample": "a probe and metric: samples published and filtered, and the error in bounds",
     "metric_count": "a node and metric: samples published and filtered over the run",
     "update_spread": (
-        "an update that was followed: when 50, 99 and 100 % of the others held it, "
-        "and whether it crossed an alarm"
+        "a tracked update: its time to reach 50%, 99% and all nodes, "
+        "and whether it crossed an alarm threshold"
     ),
-    "distribution": (
-        "a bin of a histogram of lag, age, error or dissemination, without the start of the run"
-    ),
-    "node": (
-        "a node: the number that stands for it in all other tables, its name, "
-        "and its place in the picture of the topology"
-    ),
-    "edge": "an edge of the topology; of a complete one only up to 200 nodes have any",
-    "fault": "a fault: its kind, its nodes, when it struck and when it ended",
+    "distribution": "a histogram bin of lag, age, error or dissemination, without the warm-up",
+    "node": "a node: its number in the other tables, its name, and its position in the plot",
+    "edge": "an edge of the topology; omitted for a complete graph of more than 200 nodes",
+    "fault": "a fault: its kind, its nodes, and its start and end",
     "detection": (
-        "a node that stopped: seconds until it was suspected, and until the first, 50, "
-        "99 and 100 % of the others held it dead"
+        "a stopped node: seconds until it was suspected, and until one, 50%, "
+        "99% and all of the others declared it dead"
     ),
-    "false_positive": (
-        "a suspicion or verdict about a node that lived and could be reached: who accused whom, "
-        "and the circumstances"
-    ),
-    "belief": "a probe: how many nodes the nodes consider alive; least, median and most",
-    "query": "a quorum read: who read whom, and whether the level was met",
+    "false_positive": "a false suspicion or death verdict: observer, subject and circumstances",
+    "belief": "a probe: the minimum, median and maximum number of nodes considered alive",
+    "query": "a quorum read: its reader, its target, and whether it met its consistency level",
     "custom_sample": (
         "a probe and custom measure: the count, sum, minimum and maximum of what was recorded "
         "since the previous probe"
     ),
 }
-"""The tables with rows of runs, and what they have a row for."""
+"""The tables that hold a run's data, with a description of one row."""
 
 VIEWS = {
     "runs": "a run: its scenario, seed and main results",
@@ -276,23 +248,22 @@ VIEWS = {
         "and its mean and largest lag"
     ),
     "updates": (
-        "a followed update: its origin's name, and the seconds until half, "
+        "a tracked update: its origin's name, and the seconds until half, "
         "99% and all of the other nodes had it"
     ),
     "failures": (
         "a node that crashed or left: its name, and the seconds until it was suspected and detected"
     ),
 }
-"""The views that join the tables for people, with node names and with units in the column names,
-and what they have a row for.
-"""
+"""Convenient views with node names and units, with a description of one row."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunHeader:
-    """What is known of a run before it starts.
+    """The facts about a run that are known before it starts.
 
-    `parameters` is the whole scenario; `machine` and `notes` explain the numbers.
+    `parameters` is the whole scenario. `machine` describes the host, and `notes` are shown in the
+    report.
     """
 
     mode: Literal["sim", "live"]
@@ -309,8 +280,9 @@ class RunHeader:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Run(RunHeader):
-    """A run as stored. `started` is ISO 8601 in UTC; the seconds are None and the summary is empty
-    until the run has ended.
+    """A stored run. `started` is an ISO 8601 time in UTC.
+
+    Until the run ends, the two durations are None and the summary is empty.
     """
 
     id: int
@@ -324,11 +296,10 @@ class Run(RunHeader):
 
 @dataclass(frozen=True, slots=True)
 class RunRows:
-    """A run and its rows: `rows(table)` gives column -> array, all of one length. It is what every
-    plot is drawn from.
+    """A run and access to its tables, which is the input of every plot.
 
-    `rows(table, *columns)` may leave out the other columns, which saves time where there are many
-    rows.
+    `rows(table)` returns a dict of column arrays. `rows(table, *columns)` may omit the other
+    columns, which is faster for large tables.
     """
 
     run: Run

@@ -1,12 +1,12 @@
-"""One SQLite file per experiment: one writer, any number of readers.
+"""Stores the runs of an experiment in one SQLite file, with one writer and any number of readers.
 
-WAL with `synchronous=NORMAL` syncs at checkpoints only, and rows are committed about once a second,
-so a run costs the disk little more than its rows. A power cut may lose the last seconds but never
-leaves a damaged or half-written file.
+The file uses WAL with `synchronous=NORMAL`, which syncs only at checkpoints, and rows are committed
+about once a second. A run therefore writes little more than its rows. A power cut can lose the last
+seconds, but never corrupts the file.
 
-The writer holds an SQLite lock on the empty file `NAME-lock` from open to close. The kernel drops
-it when the process dies, however it dies, so whoever gets it next knows that every run still marked
-`running` was left by a process that was killed.
+The writer holds an SQLite lock on the empty file `NAME-lock` while the store is open. The kernel
+releases the lock when the process dies, so the next writer knows that any run still marked
+`running` belongs to a dead process.
 
 Tables are read and written through sqlite-utils (`Store.db`). The bulk paths, `RunWriter.flush` and
 `Store.rows`, use plain cursors, which are faster and need no dict per row
@@ -47,7 +47,7 @@ from priomon_results.schema import (
 )
 
 BUSY_TIMEOUT_SECONDS = 5.0
-LOCK_TIMEOUT_SECONDS = 0.1  # in which a reader has found out whether somebody holds the lock
+LOCK_TIMEOUT_SECONDS = 0.1  # long enough to outwait a reader that is checking the lock
 BATCH_ROWS = 20_000
 BATCH_SECONDS = 1.0
 JSON_COLUMNS = ("parameters", "machine", "notes", "summary")
@@ -77,17 +77,17 @@ _ADVICE = {
 
 
 class StoreError(PriomonError):
-    """The store could not be opened, read or written. What was committed before stays as it is."""
+    """The store could not be opened, read or written. Committed data is unchanged."""
 
 
 class Store:
-    """The database at `path`, created when it is missing. A context manager.
+    """The database at `path`, which is created if it is missing. Use it as a context manager.
 
-    A writer updates the schema of a file that an older release made. A reader sees it updated, and
-    the file stays as it is.
+    A writer upgrades the schema of a file from an older release. A reader sees an upgraded copy,
+    and leaves the file unchanged.
 
-    Raises `StoreError` when the file is missing (readonly), foreign, damaged, of a newer version,
-    or cannot be written.
+    Raises `StoreError` if the file is missing (in `readonly` mode), is not a PrioMon store, is
+    damaged, comes from a newer release, or cannot be written.
     """
 
     def __init__(self, path: Path | str, *, readonly: bool = False) -> None:
@@ -103,40 +103,37 @@ class Store:
                 f"{self.path}: there is no such file; run a scenario first, "
                 "or give the path of a store"
             )
-        with self._explained(), ExitStack() as opened:
-            self._use(opened.enter_context(closing(self._connect())))
-            self._check_owner()
+        with self._translate_errors(), ExitStack() as opened:
+            self._attach(opened.enter_context(closing(self._connect())))
+            self._check_format()
             if readonly:
                 if self._pragma("user_version") < len(MIGRATIONS):
-                    # Older files stay as they are. Without a name, SQLite makes a temporary
-                    # database, on the disk if it is large.
+                    # Upgrade a copy. An empty name gives a temporary database, which SQLite moves
+                    # to disk if it grows large.
                     copy = opened.enter_context(closing(sqlite3.connect("", isolation_level=None)))
                     self.connection.backup(copy)
-                    self._use(copy)
+                    self._attach(copy)
                     self._migrate()
-                # SQLite's own read-only mode would leave its helper files behind.
+                # SQLite's own read-only mode would leave its -wal and -shm files behind.
                 self.connection.execute("PRAGMA query_only=ON")
             else:
-                lock = opened.enter_context(
-                    closing(
-                        sqlite3.connect(
-                            f"{self.path}-lock", timeout=LOCK_TIMEOUT_SECONDS, isolation_level=None
-                        )
-                    )
+                lock = sqlite3.connect(
+                    f"{self.path}-lock", timeout=LOCK_TIMEOUT_SECONDS, isolation_level=None
                 )
+                opened.callback(lock.close)
                 lock.execute("BEGIN EXCLUSIVE")
-                self._prepare()
+                self._prepare_for_writing()
             self._opened = opened.pop_all()
 
-    def _use(self, connection: sqlite3.Connection) -> None:
+    def _attach(self, connection: sqlite3.Connection) -> None:
         self.connection = connection
         self.db = Database(connection, recursive_triggers=False, execute_plugins=False)
         self._schemas: dict[str, list[Column]] = {}
 
     def _connect(self) -> sqlite3.Connection:
         mode = "rw" if self.readonly else "rwc"
-        # A WAL database needs helper files beside it, which a read-only folder refuses. Nobody can
-        # be writing there, so do without.
+        # A WAL database needs -wal and -shm files, which cannot be created in a read-only folder.
+        # There can be no writer in such a folder, so treat the file as immutable.
         if (
             self.readonly
             and not os.access(self.path.parent, os.W_OK)
@@ -146,22 +143,22 @@ class Store:
         uri = f"{self.path.resolve().as_uri()}?mode={mode}"
         return sqlite3.connect(uri, uri=True, timeout=BUSY_TIMEOUT_SECONDS, isolation_level=None)
 
-    def _check_owner(self) -> None:
-        version, newest = self._pragma("user_version"), len(MIGRATIONS)
+    def _check_format(self) -> None:
+        version = self._pragma("user_version")
+        newest = len(MIGRATIONS)
         is_new = self._pragma("page_count") == 0 and not self.readonly
         if not is_new and self._pragma("application_id") != APPLICATION_ID:
             raise StoreError(
-                f"{self.path}: this SQLite database was not made by PrioMon; it was left alone; "
-                "choose another file"
+                f"{self.path}: this SQLite database was not made by PrioMon, "
+                "and was left unchanged; choose another file"
             )
         if version > newest:
             raise StoreError(
                 f"{self.path}: schema version {version} is newer than {newest}, "
-                "the newest that this PrioMon knows;"
-                " update PrioMon, or choose another file"
+                "the newest that this PrioMon supports; update PrioMon, or choose another file"
             )
 
-    def _prepare(self) -> None:
+    def _prepare_for_writing(self) -> None:
         for pragma in ("journal_mode=WAL", "synchronous=NORMAL", "foreign_keys=ON"):
             self.connection.execute(f"PRAGMA {pragma}")
         self._migrate()
@@ -169,7 +166,7 @@ class Store:
             self.db.execute("UPDATE run SET status = 'interrupted' WHERE status = 'running'")
 
     def _migrate(self) -> None:
-        """Lift the database to the newest schema, or leave it as it is if that fails."""
+        """Upgrade the database to the newest schema, in one transaction."""
         with self.connection:
             self.connection.execute("BEGIN IMMEDIATE")
             for statements in MIGRATIONS[self._pragma("user_version") :]:
@@ -182,46 +179,42 @@ class Store:
         return int(self.connection.execute(f"PRAGMA {name}").fetchone()[0])
 
     @contextmanager
-    def _explained(self) -> Iterator[None]:
-        """Turn SQLite's errors into a `StoreError` that says where, what and what to do."""
+    def _translate_errors(self) -> Iterator[None]:
+        """Turn SQLite errors into a `StoreError` that names the file and suggests a remedy."""
         try:
             yield
         except sqlite3.Error as error:
             code = getattr(error, "sqlite_errorcode", 0) & 0xFF  # the low byte is the primary code
-            raise StoreError(
-                f"{self.path}: {_ADVICE.get(code, f'the database refused: {error}')}"
-            ) from error
+            reason = _ADVICE.get(code, f"database error: {error}")
+            raise StoreError(f"{self.path}: {reason}") from error
 
     @contextmanager
     def transaction(self) -> Iterator[sqlite3.Connection]:
-        """The connection, for statements of which all or none are stored. Raises `StoreError`."""
-        with self._explained(), self.connection:
+        """Run a block in a write transaction, and yield the connection. Raises `StoreError`."""
+        with self._translate_errors(), self.connection:
             self.connection.execute("BEGIN IMMEDIATE")
             yield self.connection
 
     def query(self, sql: str, *values: Any) -> list[tuple[Any, ...]]:
-        """The rows that a SELECT gives. Raises `StoreError`."""
+        """Return the rows of a SELECT statement. Raises `StoreError`."""
         return list(self.each(sql, *values))
 
     def each(self, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
-        """The same rows one by one, for more of them than should be in memory.
-
-        Raises `StoreError`.
-        """
-        with self._explained():
+        """Yield the rows of a SELECT statement one at a time. Raises `StoreError`."""
+        with self._translate_errors():
             yield from self.db.execute(sql, values)
 
     def begin(self, header: RunHeader, *, clock: Callable[[], float] = time.monotonic) -> RunWriter:
-        """Store a new run as `running`.
+        """Store a new run with the status `running`, and return its writer.
 
-        `clock` gives seconds and decides when batches are committed.
+        `clock` returns seconds, and determines when batches are committed.
         """
         values = {field.name: getattr(header, field.name) for field in fields(RunHeader)}
         values |= {
             name: json.dumps(value) for name, value in values.items() if name in JSON_COLUMNS
         }
         values |= {"started": datetime.now(UTC).isoformat(timespec="seconds"), "status": "running"}
-        with self._explained():
+        with self._translate_errors():
             inserted = self.db.table("run").insert(values)
         return RunWriter(self, int(inserted.last_rowid or 0), clock)
 
@@ -229,28 +222,25 @@ class Store:
         self, table: str, where: str | None = None, *values: Any, order_by: str | None = None
     ) -> list[dict[str, Any]]:
         """Return the rows of a table or view as dicts. Raises `StoreError`."""
-        with self._explained():
+        with self._translate_errors():
             return list(self.db[table].rows_where(where, values, order_by=order_by))
 
     def runs(self) -> list[Run]:
-        """All runs, oldest first."""
-        found = [
-            Run(**row | {name: json.loads(row[name]) for name in JSON_COLUMNS})
-            for row in self.select("run", order_by="id")
-        ]
-        if (
-            self.readonly
-            and any(run.status == "running" for run in found)
-            and not self._has_writer()
-        ):
+        """Return all runs, oldest first."""
+        runs = []
+        for row in self.select("run", order_by="id"):
+            runs.append(Run(**row | {name: json.loads(row[name]) for name in JSON_COLUMNS}))
+        # A reader cannot update the status that a dead writer left behind, so correct it here.
+        has_running = any(run.status == "running" for run in runs)
+        if self.readonly and has_running and not self._has_writer():
             return [
                 replace(run, status="interrupted") if run.status == "running" else run
-                for run in found
+                for run in runs
             ]
-        return found
+        return runs
 
     def _has_writer(self) -> bool:
-        """Whether the process that stores runs here is alive."""
+        """Return whether a process holds the writer's lock."""
         lock = f"{self.path.resolve().as_uri()}-lock?mode=ro"
         try:
             with closing(sqlite3.connect(lock, uri=True, timeout=0)) as connection:
@@ -260,26 +250,23 @@ class Store:
         return False
 
     def run(self, number: int | None = None) -> Run:
-        """The run with this id, or the latest complete one.
-
-        Raises `StoreError` if there is none.
-        """
+        """Return the run with this id, or the latest complete run. Raises `StoreError`."""
         runs = self.runs()
         if number is None:
-            found = [run for run in runs if run.status == "complete"]
-            missing = "holds no complete run"
+            matches = [run for run in runs if run.status == "complete"]
+            wanted = "complete run"
         else:
-            found = [run for run in runs if run.id == number]
-            missing = f"holds no run {number}"
-        if not found:
-            there = ", ".join(f"{run.id} ({run.status})" for run in runs) or "none"
-            raise StoreError(f"{self.path}: {missing}; runs in it: {there}")
-        return found[-1]
+            matches = [run for run in runs if run.id == number]
+            wanted = f"run {number}"
+        if not matches:
+            available = ", ".join(f"{run.id} ({run.status})" for run in runs) or "none"
+            raise StoreError(f"{self.path}: the store has no {wanted}; its runs are: {available}")
+        return matches[-1]
 
     def columns(self, table: str) -> dict[str, str]:
-        """Column -> INTEGER, REAL or TEXT of a table of rows, without the column `run`.
+        """Return the SQL type of each column of a table in `TABLES`, except the column `run`.
 
-        Raises `StoreError` for another table.
+        Raises `StoreError` for any other table.
         """
         if table not in TABLES:
             raise StoreError(
@@ -288,59 +275,58 @@ class Store:
         return {column.name: column.type for column in self._schema(table) if column.name != "run"}
 
     def rows(self, run: int, table: str, *only: str) -> Rows:
-        """Column -> array of all rows of a run, in the order of the table's key; some columns, or
-        all.
+        """Return a run's rows in a table as column arrays, in primary key order.
 
-        `NULL` becomes nan.
+        If columns are named in `only`, the others are omitted. `NULL` becomes NaN.
         """
         columns = {
             name: kind for name, kind in self.columns(table).items() if name in only or not only
         }
         order = ", ".join(column.name for column in self._schema(table) if column.is_pk)
-        layout = np.dtype([(name, DTYPES[kind]) for name, kind in columns.items()])
-        with self._explained():
+        dtype = np.dtype([(name, DTYPES[kind]) for name, kind in columns.items()])
+        with self._translate_errors():
             cursor = self.db.execute(
                 f"SELECT {', '.join(columns)} FROM {table} WHERE run = ? ORDER BY {order}", (run,)
             )
             # Row by row: a list of all tuples would take ten times the memory.
-            records = np.fromiter(cursor, layout)
+            records = np.fromiter(cursor, dtype)
         return {
             name: records[name].astype(np.str_) if kind == "TEXT" else records[name]
             for name, kind in columns.items()
         }
 
     def recording(self, run: int) -> bytes | None:
-        """The recording of a run (see recording.py), None if it has none. Raises `StoreError`."""
+        """Return a run's recording (see recording.py), or None. Raises `StoreError`."""
         rows = self.select("recording", "run = ?", run)
         return rows[0]["data"] if rows else None
 
     def _schema(self, table: str) -> list[Column]:
         """Return the columns of a table."""
         if table not in self._schemas:
-            with self._explained():
+            with self._translate_errors():
                 self._schemas[table] = self.db.table(table).columns
         return self._schemas[table]
 
     def load(self, number: int | None = None) -> RunRows:
-        """A run (as `run` finds it) with its rows, each table read when it is first asked for."""
+        """Return the run that `run(number)` finds, with tables that are read on first use."""
         run = self.run(number)
         return RunRows(run, cache(partial(self.rows, run.id)))
 
     def snapshot(self, path: Path | str) -> None:
-        """Write a compact copy to `path`, which must not exist; safe while a run writes."""
+        """Write a compact copy to the new file `path`. This is safe while a run is writing."""
         if Path(path).exists():
             raise StoreError(
-                f"{path}: the file exists already; a snapshot replaces nothing, "
-                "so choose another name"
+                f"{path}: the file exists already, and a snapshot never overwrites; "
+                "choose another name"
             )
-        with self._explained():
+        with self._translate_errors():
             self.connection.execute("VACUUM INTO ?", (str(path),))
 
     def close(self) -> None:
-        """Fold the log into the file and let go of it."""
+        """Checkpoint the write-ahead log and close the file."""
         if not self.readonly:
-            # A reader or a full disk may prevent it. Nothing is lost: the log stays beside the file
-            # and counts as part of it.
+            # A reader or a full disk can prevent the checkpoint. No data is lost, because the log
+            # stays next to the file and SQLite reads both.
             with suppress(sqlite3.OperationalError):
                 self.connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
         self._opened.close()
@@ -358,18 +344,18 @@ class Store:
 
 
 class MemoryStore(Store):
-    """A private copy of a store in memory: of one `run`, or of everything if that is None.
+    """An in-memory copy of one `run` of a store, or of the whole store if `run` is None.
 
-    It outlives the store and needs no closing.
+    It remains usable after the store is closed, and does not need to be closed itself.
     """
 
     def __init__(self, store: Store, run: int | None = None) -> None:
         self.path = store.path
         self.readonly = True
         self._opened = ExitStack()
-        self._use(sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False))
+        self._attach(sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False))
         weakref.finalize(self.db, self.connection.close)
-        with self._explained():
+        with self._translate_errors():
             if run is None:
                 store.connection.backup(self.connection)
             else:
@@ -388,11 +374,10 @@ class MemoryStore(Store):
 
 
 class RunWriter:
-    """Takes the rows of one run and commits them in batches: one transaction per second of `clock`
-    or per 20,000 rows.
+    """A writer for the rows of one run, which commits them every second or every 20,000 rows.
 
-    A context manager: left before `finish`, the run keeps its rows and is marked `interrupted`, or
-    `failed` after an error.
+    Use it as a context manager. If the block ends before `finish`, the run keeps its rows and is
+    marked `interrupted`, or `failed` after an error.
     """
 
     def __init__(self, store: Store, run: int, clock: Callable[[], float]) -> None:
@@ -400,21 +385,21 @@ class RunWriter:
         self.commits = 0
         self._store = store
         self._clock = clock
-        self._started = self._committed = clock()
+        self._started = self._last_commit = clock()
         self._pending: dict[str, list[tuple[Any, ...]]] = {}
         self._finished = False
 
     def add(self, table: str, rows: Iterable[tuple[Any, ...]]) -> None:
-        """Take rows of plain Python values in the order of the table's columns, without `run`.
+        """Queue rows of plain Python values, in the order of the table's columns without `run`.
 
         Raises `StoreError`.
         """
         if table not in self._pending:
-            self._store.columns(table)
+            self._store.columns(table)  # raises for an unknown table
         self._pending.setdefault(table, []).extend(rows)
         if (
             sum(map(len, self._pending.values())) >= BATCH_ROWS
-            or self._clock() - self._committed >= BATCH_SECONDS
+            or self._clock() - self._last_commit >= BATCH_SECONDS
         ):
             self.flush()
 
@@ -426,28 +411,28 @@ class RunWriter:
             )
 
     def flush(self) -> None:
-        """Commit what is pending. Raises `StoreError`; the rows committed before are kept."""
+        """Commit the queued rows. Raises `StoreError`, in which case earlier commits are kept."""
         if not self._pending:
             return
         connection = self._store.connection
-        with self._store._explained():
+        with self._store._translate_errors():
             connection.execute("BEGIN IMMEDIATE")
             try:
                 for table, rows in self._pending.items():
-                    places = ", ".join("?" * len(self._store.columns(table)))
+                    placeholders = ", ".join("?" * len(self._store.columns(table)))
                     connection.executemany(
-                        f"INSERT INTO {table} VALUES ({self.run}, {places})", rows
+                        f"INSERT INTO {table} VALUES ({self.run}, {placeholders})", rows
                     )
                 connection.execute("COMMIT")
             finally:
-                # Ctrl-C may land on either side of COMMIT; only SQLite knows whether these rows are
-                # stored or still pending.
+                # Ctrl-C can arrive before or after COMMIT, so ask SQLite whether the rows were
+                # stored.
                 if connection.in_transaction:
                     connection.execute("ROLLBACK")
                 else:
                     self._pending.clear()
         self.commits += 1
-        self._committed = self._clock()
+        self._last_commit = self._clock()
 
     def finish(
         self,
@@ -458,9 +443,10 @@ class RunWriter:
         trace_hash: str,
         summary: Mapping[str, Any],
     ) -> None:
-        """Store the end of the run.
+        """Store the final status and summary of the run.
 
-        A complete run replaces all earlier ones of its mode, scenario hash, seed and code version.
+        A complete run replaces earlier runs with the same mode, scenario hash, seed and code
+        version.
         """
         self.flush()
         runs = self._store.db.table("run")
@@ -471,16 +457,14 @@ class RunWriter:
                     f"id < :id AND ({key}) = (SELECT {key} FROM run WHERE id = :id)",
                     {"id": self.run},
                 )
-            times = {"wall_seconds": wall_seconds, "virtual_seconds": virtual_seconds}
-            runs.update(
-                self.run,
-                {
-                    "status": status,
-                    **times,
-                    "trace_hash": trace_hash,
-                    "summary": json.dumps(summary),
-                },
-            )
+            values = {
+                "status": status,
+                "wall_seconds": wall_seconds,
+                "virtual_seconds": virtual_seconds,
+                "trace_hash": trace_hash,
+                "summary": json.dumps(summary),
+            }
+            runs.update(self.run, values)
         self.commits += 1
         self._finished = True
 
@@ -496,7 +480,7 @@ class RunWriter:
         if self._finished:
             return
         if isinstance(error, StoreError):
-            self._pending.clear()  # they were refused once; the run still has to be marked
+            self._pending.clear()  # retrying these rows would fail before the status is set
         self.flush()
         seconds = self._store.connection.execute(
             "SELECT max(t) FROM sample WHERE run = ?", (self.run,)

@@ -1,1 +1,5 @@
-"""TODO: say what measure is about."""
+"""Turns observations of a cluster into measures such as coverage, lag, traffic and detection time.
+
+Start with observer.py, which drives the other modules, and summary.py, which collects their
+results. docs/validation.md defines the measures.
+"""

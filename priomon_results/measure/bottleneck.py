@@ -1,7 +1,7 @@
-"""Finds out whether a line with limited bandwidth slowed a run down.
+"""Detects whether a bandwidth limit slowed a run down.
 
-Without congestion control a full line shows as datagrams that its queue drops. With congestion
-control little is dropped, and the line shows as nearly always busy. Either sign counts.
+Without congestion control, a saturated link drops datagrams from its queue. With congestion
+control, it drops few but is nearly always busy. Either sign counts as saturation.
 """
 
 from __future__ import annotations
@@ -11,13 +11,13 @@ from typing import Any, NamedTuple
 
 from priomon_results.measure.warmup import Traffic
 
-# Senders leave headroom, so a line that limits them is busy for less than all of the time.
+# Senders leave headroom, so even a saturated link is busy for less than 100% of the time.
 BUSY_UTILIZATION = 0.6
 HEAVY_QUEUE_LOSS = 0.01
 
 
 class Bandwidth(NamedTuple):
-    """The speed of a node's line in each direction, in bit/s; None is unlimited."""
+    """The bandwidth of a node's link in each direction, in bit/s. None means unlimited."""
 
     upload: int | None
     download: int | None
@@ -26,9 +26,9 @@ class Bandwidth(NamedTuple):
 def find_bottleneck(
     bandwidths: Sequence[Bandwidth], traffic: Traffic, seconds: float, names: Sequence[str]
 ) -> dict[str, Any] | None:
-    """Describe the busiest line during `seconds` of `traffic`.
+    """Describe the busiest link during `seconds` of `traffic`.
 
-    Return None if no line is limited and no queue dropped anything.
+    Return None if no link is limited and no queue dropped anything.
     """
     busiest: dict[str, Any] = {
         "node": None,

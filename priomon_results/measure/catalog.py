@@ -1,8 +1,7 @@
-"""The table of measures: what runs are judged by, under one name in reports, comparisons, sweeps
-and goals.
+"""The catalog of measures, which gives each one a single name in reports, sweeps and goals.
 
-`priomon_results/measure/summary.py` works the values out; a new measure is a key there and a line
-here.
+summary.py computes the values. To add a measure, add a key there and an entry here. The names are
+stored in sweep databases and used in goals, so they must not change.
 """
 
 from __future__ import annotations
@@ -33,14 +32,15 @@ SINGULAR_UNITS = {"bounds": "bound", "rounds": "round", "times": "time"}
 
 @dataclass(frozen=True, slots=True)
 class Tolerance:
-    """How far two values may lie apart: a share of the first, or in `unit` if there is one."""
+    """The allowed difference between two values: in `unit`, or else relative to the first."""
 
     limit: float
     unit: str = ""
 
     def accepts(self, a: float, b: float) -> bool:
-        """Two values that are both infinite agree; one alone never does."""
-        return a == b or abs(b - a) <= self.limit * (1 if self.unit else a) < math.inf
+        """Return whether `b` is close enough to `a`. Infinity is close only to infinity."""
+        allowed = self.limit if self.unit else self.limit * a
+        return a == b or abs(b - a) <= allowed < math.inf
 
     def __str__(self) -> str:
         return f"{self.limit:g} {self.unit}" if self.unit else f"{self.limit * 100:g}%"
@@ -48,9 +48,10 @@ class Tolerance:
 
 @dataclass(frozen=True, slots=True)
 class Measure:
-    """A number by which runs are compared.
+    """A single number that runs can be compared on.
 
-    `read` takes it from a run's summary: None if the run never came to it.
+    `read` extracts the number from a run's summary. It returns None if the run has no value, such
+    as the convergence time of a run that never converged.
     """
 
     name: str
@@ -61,13 +62,12 @@ class Measure:
 
 @dataclass(frozen=True, slots=True)
 class CatalogEntry:
-    """A line of the table: a measure, or several of one meaning, such as the median and the 99th
-    percentile of the lag.
+    """One measure, or a family of measures such as the p50 and p99 of the lag.
 
-    `key` is the place of the value in a summary, with dots between levels, or computes the value.
-    Where that is several numbers by name, `parts` says which of them are measures, and what each
-    adds to the line's name. `form` writes the value if its unit does not tell how. Reports leave
-    out lines without a `meaning`, which only help to compare.
+    `key` is the dotted path of the value in a summary, or a function that computes the value. If
+    the value is a dict of numbers, `parts` maps the keys that are measures to the suffixes of their
+    names. `formatter` overrides the default format for the unit. Entries without a `meaning` appear
+    in comparisons and sweeps, but not in reports.
     """
 
     key: str | Callable[[Summary], Any]
@@ -79,142 +79,141 @@ class CatalogEntry:
     formatter: Callable[[Any], str] | None = None
 
     def value(self, summary: Summary) -> Any:
-        """What the summary has; None if the run never came to it."""
+        """Return the entry's value in a summary, or None if the run has none."""
         if callable(self.key):
             return self.key(summary)
-        found: Any = summary
-        for level in self.key.split("."):
-            found = None if found is None else found.get(level)
-        return found
+        value: Any = summary
+        for name in self.key.split("."):
+            if value is None:
+                return None
+            value = value.get(name)
+        return value
 
     def format(self, summary: Summary) -> str:
-        """The value for people, such as "0.4 s (p50), 2.5 s (p99), 9 s (max)"."""
+        """Format the entry's value, such as "0.4 s (p50), 2.5 s (p99), 9 s (max)"."""
         value = self.value(summary)
         if self.formatter is not None:
             return self.formatter(value)
         if self.parts:
-            return format_quantiles(
-                {
-                    part: each
-                    for part, each in (value or {}).items()
-                    if part in (*self.parts, "max")
-                },
-                self._written,
-            )
-        return self._written(value)
+            shown = (*self.parts, "max")
+            numbers = {part: number for part, number in (value or {}).items() if part in shown}
+            return format_quantiles(numbers, self._format_number)
+        return self._format_number(value)
 
     def measures(self) -> list[Measure]:
-        """The measures in this line."""
+        """Return the individual measures of this entry."""
         if not self.parts:
             return [Measure(self.name, self.unit, self.value, self.tolerance)]
         return [
-            Measure(self.name + more, self.unit, self._reader(part), self.tolerance)
-            for part, more in self.parts.items()
+            Measure(self.name + suffix, self.unit, self._part_reader(part), self.tolerance)
+            for part, suffix in self.parts.items()
         ]
 
-    def _reader(self, part: str) -> Callable[[Summary], float | None]:
+    def _part_reader(self, part: str) -> Callable[[Summary], float | None]:
         return lambda summary: (self.value(summary) or {}).get(part)
 
-    def _written(self, value: float | None) -> str:
+    def _format_number(self, value: float | None) -> str:
         if self.unit == "s":
             return format_seconds(value)
-        if value is not None and self.unit in ("B", "B/s"):
-            return format_bytes(value) + self.unit[1:]
-        if value is not None and self.unit == "%":
+        if value is None:
+            return PLACEHOLDER
+        if self.unit in ("B", "B/s"):
+            return format_bytes(value) + self.unit.removeprefix("B")
+        if self.unit == "%":
             return format_percent(value / 100)
-        return PLACEHOLDER if value is None else f"{format_number(value)} {self.unit}".strip()
+        return f"{format_number(value)} {self.unit}".strip()
 
 
 def _ratio(part: float | None, whole: float | None) -> float | None:
     return part / whole if part is not None and whole else None
 
 
-def _published(summary: Summary) -> float | None:
+def _published_percent(summary: Summary) -> float | None:
     published, filtered = (sum(summary[part].values()) for part in ("published", "filtered"))
     return _ratio(100 * published, published + filtered)
 
 
-def _worst(errors: str) -> Callable[[Summary], Any]:
-    """Quantiles of an error, each that of the metric in which it is largest."""
+def _worst_metric_reader(errors: str) -> Callable[[Summary], Any]:
+    """Return a reader that gives the maximum of each error quantile over all metrics."""
 
     def read(summary: Summary) -> dict[str, float | None]:
         metrics = summary[errors].values()
         return {
-            name: max((each[name] for each in metrics if each[name] is not None), default=None)
+            name: max(
+                (quantiles[name] for quantiles in metrics if quantiles[name] is not None),
+                default=None,
+            )
             for name in ("p50", "p99", "max")
         }
 
     return read
 
 
-def _accused(kind: str, accusation: str) -> Callable[[Summary], Any]:
-    """False positives by their circumstances, see docs/validation.md, all of them, and of how many
-    nodes.
-    """
+def _false_positive_reader(kind: str, accusation: str) -> Callable[[Summary], Any]:
+    """Return a reader for false positives: the total, by circumstance, and the nodes accused."""
 
     def read(summary: Summary) -> dict[str, int]:
-        counts, accused = (
-            summary["detection"][f"false_{kind}"],
-            summary["detection"].get("accused", {}),
-        )
-        return {"all": sum(counts.values()), **counts, "nodes": accused.get(accusation, 0)}
+        counts = summary["detection"][f"false_{kind}"]
+        nodes = summary["detection"].get("accused", {}).get(accusation, 0)
+        return {"all": sum(counts.values()), **counts, "nodes": nodes}
 
     return read
 
 
-def _counts(counts: Mapping[str, int]) -> str:
-    """ "12 (2 healthy, 10 parted) about 3 nodes, counted at each observer"."""
-    named = ", ".join(
+def _format_false_positives(counts: Mapping[str, int]) -> str:
+    """Format counts as "12 (2 healthy, 10 parted) about 3 nodes, counted at each observer"."""
+    text = f"{counts['all']:,}"
+    by_circumstance = [
         f"{count:,} {name}"
         for name, count in counts.items()
         if count and name not in ("all", "nodes")
-    )
-    about = (
-        f" about {format_count(counts['nodes'], 'node')}, counted at each observer"
-        if counts.get("nodes")
-        else ""
-    )
-    return f"{counts['all']:,}" + (f" ({named})" if named else "") + about
+    ]
+    if by_circumstance:
+        text += f" ({', '.join(by_circumstance)})"
+    if counts.get("nodes"):
+        text += f" about {format_count(counts['nodes'], 'node')}, counted at each observer"
+    return text
 
 
-def _crashes(detection: Mapping[str, Any]) -> str:
-    """ "3: node07, node12, node31"."""
-    names, count = detection.get("crashed", []), detection["crashes"]
-    more = f" and {count - len(names):,} more" if names and count > len(names) else ""
-    return f"{count:,}" + (f": {', '.join(names)}{more}" if names else "")
+def _format_crashes(detection: Mapping[str, Any]) -> str:
+    """Format the number of crashes and the first names, such as "3: node07, node12, node31"."""
+    names = detection.get("crashed", [])
+    count = detection["crashes"]
+    if not names:
+        return f"{count:,}"
+    text = f"{count:,}: {', '.join(names)}"
+    if count > len(names):
+        text += f" and {count - len(names):,} more"
+    return text
 
 
-def _percent(share: float | None) -> str:
+def _format_precise_percent(share: float | None) -> str:
     return PLACEHOLDER if share is None else f"{share * 100:.5g}%"
 
 
-def _alarms(summary: Summary) -> Summary | None:
-    """The delays of alarms; None if no value crossed one."""
+def _alarm_delays(summary: Summary) -> Summary | None:
+    """Return the alarm delays, or None if no value crossed an alarm threshold."""
     alarms: Summary = summary["alarm_seconds"]
     return alarms if alarms["count"] else None
 
 
-def _in_time(alarms: Mapping[str, float | None]) -> str:
-    """ "94% of 57 within 5 s"."""
+def _format_alarms_in_time(alarms: Mapping[str, float | None]) -> str:
+    """Format the share of timely alarms, such as "94% of 57 within 5 s"."""
     share = alarms.get("in_time")
-    return (
-        PLACEHOLDER
-        if share is None
-        else (
-            f"{format_percent(share)} of {alarms['count']:,} within "
-            f"{format_seconds(alarms['within'])}"
-        )
-    )
+    if share is None:
+        return PLACEHOLDER
+    limit = format_seconds(alarms["within"])
+    return f"{format_percent(share)} of {alarms['count']:,} within {limit}"
 
 
-def _once(summary: Summary) -> float | None:
-    """What telling every update once would take; the first release had another name for it."""
-    former = summary.get("lower_bound_bytes_per_node_per_second")
-    found: float | None = summary.get("every_update_once_bytes_per_node_per_second", former)
-    return found
+def _every_update_once(summary: Summary) -> float | None:
+    """Read the traffic of sending every update once. PrioMon 0.1.0 stored it under another key."""
+    old_value = summary.get("lower_bound_bytes_per_node_per_second")
+    value: float | None = summary.get("every_update_once_bytes_per_node_per_second", old_value)
+    return value
 
 
-def _in_percent(key: str) -> Callable[[Summary], float | None]:
+def _percent_reader(key: str) -> Callable[[Summary], float | None]:
     """Return a function that reads a share from a summary and converts it to percent."""
     share_of = CatalogEntry(key, "", "").value
 
@@ -225,12 +224,11 @@ def _in_percent(key: str) -> Callable[[Summary], float | None]:
     return read
 
 
-BYTES_KEY, MESSAGES_KEY = "bytes_per_node_per_second", "messages_per_node_per_second"
-QUANTILE_PARTS, MEDIAN_PARTS, SHARE_PARTS = (
-    {"p50": " p50", "p99": " p99"},
-    {"p50": ""},
-    {"t50": " to 50 %", "t99": " to 99 %", "t100": " to 100 %"},
-)
+BYTES_KEY = "bytes_per_node_per_second"
+MESSAGES_KEY = "messages_per_node_per_second"
+QUANTILE_PARTS = {"p50": " p50", "p99": " p99"}
+MEDIAN_PARTS = {"p50": ""}
+SHARE_PARTS = {"t50": " to 50 %", "t99": " to 99 %", "t100": " to 100 %"}
 IN_TIME_PARTS = {"in_time": " in time"}
 FALSE_POSITIVE_PARTS = {"all": "", "healthy": ", all healthy"}
 SETTLED_ERROR = "settled error"
@@ -240,7 +238,7 @@ NAME_ALIASES = {
     "lower_bound": "every update once",
     "bytes_over_the_lower_bound": "bytes over every update once",
 }
-"""What people call measures by the identifiers of short and former names."""
+"""Maps short and deprecated identifiers to the names of measures."""
 
 COLD_START_ENTRIES = (
     CatalogEntry(
@@ -250,16 +248,18 @@ COLD_START_ENTRIES = (
         "Gossip periods until every live node knows every other.",
         Tolerance(1, "round"),
     ),
-    CatalogEntry("convergence_seconds", "convergence time", "s", "The same in seconds."),
+    CatalogEntry(
+        "convergence_seconds", "convergence time", "s", "Time until coverage reaches 100%."
+    ),
 )
-"""Of runs whose nodes did not know each other at first."""
+"""Entries for runs in which the nodes start without knowing each other."""
 
 WARMUP_ENTRIES = (
     CatalogEntry(
         "start_up.seconds",
         "start",
         "s",
-        "The warm-up: time until traffic had settled. Rates and percentiles leave it out.",
+        "Length of the warm-up, which rates and percentiles leave out.",
     ),
     CatalogEntry(
         "start_up.bytes_per_node",
@@ -275,15 +275,15 @@ WARMUP_ENTRIES = (
         parts=QUANTILE_PARTS,
     ),
 )
-"""Of runs whose start is told apart."""
+"""Entries for runs that exclude a warm-up."""
 
 COMMON_ENTRIES = (
     CatalogEntry(
         "coverage_final",
         "coverage at the end",
         "",
-        "Share of pairs of live nodes in which one knows the other.",
-        formatter=_percent,
+        "Share of the pairs of live nodes in which one node knows the other.",
+        formatter=_format_precise_percent,
     ),
     CatalogEntry(
         BYTES_KEY,
@@ -298,8 +298,12 @@ COMMON_ENTRIES = (
         "B/s",
         "Traffic of the node that sends the most.",
     ),
-    CatalogEntry(_once, "every update once", "B/s"),
-    CatalogEntry(lambda s: _ratio(s[BYTES_KEY], _once(s)), "bytes over every update once", "times"),
+    CatalogEntry(_every_update_once, "every update once", "B/s"),
+    CatalogEntry(
+        lambda s: _ratio(s[BYTES_KEY], _every_update_once(s)),
+        "bytes over every update once",
+        "times",
+    ),
     CatalogEntry(MESSAGES_KEY, "messages per node", "/s", "Messages that a node sends on average."),
     CatalogEntry(lambda s: _ratio(s[BYTES_KEY], s[MESSAGES_KEY]), "bytes per message", "B"),
     CatalogEntry(
@@ -317,15 +321,15 @@ COMMON_ENTRIES = (
         "",
         (
             "Share of the datagrams that never arrived: lost, dropped by a full queue, "
-            "or to nodes out of reach."
+            "or sent to an unreachable node."
         ),
-        formatter=_percent,
+        formatter=_format_precise_percent,
     ),
     CatalogEntry(
         "lag_seconds",
         "lag",
         "s",
-        "Time since the oldest update that an observer lacks; 0 if it lacks none.",
+        "Time since the oldest update that a node is missing, or 0 if it is up to date.",
         Tolerance(0.15),
         QUANTILE_PARTS,
     ),
@@ -333,7 +337,7 @@ COMMON_ENTRIES = (
         "age_seconds",
         "age",
         "s",
-        "Age of Information: time since the sample behind a held value was taken.",
+        "Age of Information: time since a node's copy of a value was sampled.",
         parts=QUANTILE_PARTS,
     ),
     CatalogEntry(
@@ -343,11 +347,13 @@ COMMON_ENTRIES = (
         "Median time until 50%, 99% and 100% of the nodes have an update.",
         parts=SHARE_PARTS,
     ),
-    CatalogEntry(_published, "published", "%"),
-    CatalogEntry(_worst("error_in_bounds"), "error", "bounds", parts=QUANTILE_PARTS),
-    CatalogEntry(_worst("settled_error_in_bounds"), SETTLED_ERROR, "bounds", parts={"max": ""}),
+    CatalogEntry(_published_percent, "published", "%"),
+    CatalogEntry(_worst_metric_reader("error_in_bounds"), "error", "bounds", parts=QUANTILE_PARTS),
+    CatalogEntry(
+        _worst_metric_reader("settled_error_in_bounds"), SETTLED_ERROR, "bounds", parts={"max": ""}
+    ),
 )
-"""Of every run."""
+"""Entries for every run."""
 
 DETECTION_ENTRIES = (
     CatalogEntry(
@@ -356,7 +362,7 @@ DETECTION_ENTRIES = (
         "",
         "Nodes that stopped without notice.",
         parts={"crashes": ""},
-        formatter=_crashes,
+        formatter=_format_crashes,
     ),
     CatalogEntry(
         "detection.unnoticed",
@@ -368,124 +374,124 @@ DETECTION_ENTRIES = (
         "detection.seconds.suspected",
         "crash suspected",
         "s",
-        "From a crash until the first node suspects it.",
+        "Median time from a crash until the first node suspects it.",
         parts=MEDIAN_PARTS,
     ),
     CatalogEntry(
         "detection.seconds.first",
         "first holds it dead",
         "s",
-        "From a crash until the first node declares it dead.",
+        "Median time from a crash until the first node declares it dead.",
         parts=MEDIAN_PARTS,
     ),
     CatalogEntry(
         "detection.seconds.t99",
         "99 % hold it dead",
         "s",
-        "The same for 99% of the nodes that knew it.",
+        "Median time from a crash until 99% of the nodes that knew it declare it dead.",
         parts=MEDIAN_PARTS,
     ),
     CatalogEntry(
         "detection.seconds.t100",
         "all hold it dead",
         "s",
-        "The same for all of them.",
+        "Median time from a crash until all nodes that knew it declare it dead.",
         parts=MEDIAN_PARTS,
     ),
     CatalogEntry(
-        _accused("suspicions", "suspicion"),
+        _false_positive_reader("suspicions", "suspicion"),
         "false suspicions",
         "",
-        "Suspicions of nodes that ran and could be reached, counted at each observer.",
+        "Running, reachable nodes that were suspected, counted at each observer.",
         parts=FALSE_POSITIVE_PARTS,
-        formatter=_counts,
+        formatter=_format_false_positives,
     ),
     CatalogEntry(
-        _accused("deaths", "death"),
+        _false_positive_reader("deaths", "death"),
         "false deaths",
         "",
         "Running, reachable nodes that were declared dead, counted at each observer.",
         parts=FALSE_POSITIVE_PARTS,
-        formatter=_counts,
+        formatter=_format_false_positives,
     ),
 )
-"""Of runs whose nodes judge each other."""
+"""Entries for runs with failure detection."""
 
 QUERY_ENTRIES = (
-    CatalogEntry("queries.count", "queries", "", "Quorum reads that ended."),
+    CatalogEntry("queries.count", "queries", "", "Number of quorum reads that finished."),
     CatalogEntry(
         "queries.success",
         "query success",
         "",
-        "Share of the reads that met their level in time.",
-        formatter=_percent,
+        "Share of the reads that met their consistency level in time.",
+        formatter=_format_precise_percent,
     ),
     CatalogEntry(
         "queries.partial",
         "partial answers",
         "",
-        "Share of the reads that answered with less than their level.",
-        formatter=_percent,
+        "Share of the reads that got an answer but missed their consistency level.",
+        formatter=_format_precise_percent,
     ),
     CatalogEntry(
         "queries.latency_seconds",
         "query latency",
         "s",
-        "From the beginning of a read to its end, partial ones too.",
+        "Duration of a read, including partial reads.",
         parts=QUANTILE_PARTS,
     ),
     CatalogEntry(
         "queries.messages_per_query",
         "messages per query",
         "",
-        "Questions sent and answers received.",
+        "Requests sent plus responses received.",
     ),
     CatalogEntry(
         "queries.age_seconds",
         "age of answers",
         "s",
-        "From the sample that a read returned to the read's end.",
+        "Age of the returned sample when the read finishes.",
         parts=QUANTILE_PARTS,
     ),
 )
-"""Of runs whose nodes read each other."""
+"""Entries for runs with quorum reads."""
 
 ALARM_ENTRIES = (
     CatalogEntry(
-        _alarms,
+        _alarm_delays,
         "alarm",
         "s",
-        "From the crossing of an alarm until 99% of the nodes know it.",
+        "Time from crossing an alarm threshold until 99% of the nodes know.",
         parts=QUANTILE_PARTS,
     ),
     CatalogEntry(
         "alarm_seconds",
         "alarms",
         "",
-        "Share of the alarms that 99% of the nodes know in time.",
+        "Share of the alarms that reach 99% of the nodes in time.",
         parts=IN_TIME_PARTS,
-        formatter=_in_time,
+        formatter=_format_alarms_in_time,
     ),
 )
-"""Of runs whose metrics have alarms."""
+"""Entries for runs whose metrics have alarm thresholds."""
 
 BUDGET_ENTRIES = (
     CatalogEntry(
         "budget_used",
         "data budget used",
         "%",
-        "What a node spent of its data budget for the time of the run.",
+        "Share of a node's data budget that it used, prorated to the run's duration.",
         parts={"p50": "", "max": " max"},
     ),
 )
-"""Of runs with data budgets."""
+"""Entries for runs with data budgets."""
 
 DELIVERY_ENTRIES = (
     CatalogEntry(
-        _in_percent("delivery.rate"),
+        _percent_reader("delivery.rate"),
         "delivery rate",
         "%",
-        "Share of updates that reach a node, or are replaced there, by the deadline.",
+        "Share of updates that reach a node, or are superseded there, by the deadline.",
     ),
     CatalogEntry(
         "delivery",
@@ -497,27 +503,27 @@ DELIVERY_ENTRIES = (
 )
 ACCURACY_ENTRIES = (
     CatalogEntry(
-        _in_percent("within_bound.share"),
+        _percent_reader("within_bound.share"),
         "within bound",
         "%",
-        "Share of the held values that are within their error bound.",
+        "Share of the nodes' values that are within their error bound.",
     ),
 )
 BOTTLENECK_ENTRIES = (
     CatalogEntry(
-        _in_percent("bottleneck.utilization"),
+        _percent_reader("bottleneck.utilization"),
         "line utilization",
         "%",
-        "Share of the time in which the busiest line is in use.",
+        "Share of the time in which the busiest link is in use.",
     ),
     CatalogEntry(
-        _in_percent("bottleneck.queue_loss"),
+        _percent_reader("bottleneck.queue_loss"),
         "queue loss",
         "%",
         "Share of the datagrams that a full queue dropped.",
     ),
 )
-"""Of runs with limited bandwidth."""
+"""Entries for runs with limited bandwidth."""
 
 PRIORITIES = tuple(priority.name.lower() for priority in Priority)
 
@@ -530,49 +536,45 @@ OPTIONAL_ENTRIES = {
     "queries": QUERY_ENTRIES,
     "alarm_seconds": ALARM_ENTRIES,
 }
-"""Lines that not all runs have, by the part of a summary that they are in."""
+"""Entries that only some runs have, by the summary key that holds their values."""
 
 
 def common_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
-    """The lines that all of these runs have; runs in older stores have fewer.
+    """Return the entries that all of the runs have. Runs of older releases have fewer.
 
-    Those of alarms are left out if no run had one.
+    The alarm entries are omitted if no run had an alarm.
     """
-    cold = (
-        () if any(summary.get("start") == "known" for summary in summaries) else COLD_START_ENTRIES
-    )
-    start = WARMUP_ENTRIES if all(summary.get("start_up") for summary in summaries) else ()
-    parts = [part for part in OPTIONAL_ENTRIES if all(summary.get(part) for summary in summaries)]
-    if "alarm_seconds" in parts and not any(map(_alarms, summaries)):
-        parts.remove("alarm_seconds")
-    found = [
-        *cold,
-        *start,
-        *COMMON_ENTRIES,
-        *(line for part in parts for line in OPTIONAL_ENTRIES[part]),
-    ]
+    entries: list[CatalogEntry] = []
+    if all(summary.get("start") != "known" for summary in summaries):
+        entries += COLD_START_ENTRIES
+    if all(summary.get("start_up") for summary in summaries):
+        entries += WARMUP_ENTRIES
+    entries += COMMON_ENTRIES
+    for key, optional in OPTIONAL_ENTRIES.items():
+        if not all(summary.get(key) for summary in summaries):
+            continue
+        if key != "alarm_seconds" or any(map(_alarm_delays, summaries)):
+            entries += optional
+    by_priority = [(summary.get("delivery") or {}).get("by_priority", {}) for summary in summaries]
     for priority in PRIORITIES:
-        if all(
-            priority in (summary.get("delivery") or {}).get("by_priority", {})
-            for summary in summaries
-        ):
-            found += priority_entries(priority)
-    return [*found, *custom_entries(summaries)]
+        if all(priority in deliveries for deliveries in by_priority):
+            entries += priority_entries(priority)
+    return entries + custom_entries(summaries)
 
 
 def custom_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
-    """Return a line for each measure that a user's protocol or process recorded in any of these
-    runs (see custom.py).
-    """
+    """Return an entry for each custom measure (see custom.py) that any of the runs recorded."""
     described = {
-        name: about
+        name: details
         for summary in summaries
-        for name, about in summary.get("custom_measures", {}).items()
+        for name, details in summary.get("custom_measures", {}).items()
     }
-    return [_custom_line(name, about["kind"], about["unit"]) for name, about in described.items()]
+    return [
+        _custom_entry(name, details["kind"], details["unit"]) for name, details in described.items()
+    ]
 
 
-def _custom_line(name: str, kind: str, unit: str) -> CatalogEntry:
+def _custom_entry(name: str, kind: str, unit: str) -> CatalogEntry:
     def recorded(summary: Summary) -> Any:
         return summary.get("custom_measures", {}).get(name, {})
 
@@ -591,16 +593,16 @@ def _custom_line(name: str, kind: str, unit: str) -> CatalogEntry:
 
 def built_in_identifiers() -> set[str]:
     """Return the identifiers that a custom measure cannot have."""
-    table = [
+    entries = [
         *COLD_START_ENTRIES,
         *WARMUP_ENTRIES,
         *COMMON_ENTRIES,
-        *(line for group in OPTIONAL_ENTRIES.values() for line in group),
+        *(entry for group in OPTIONAL_ENTRIES.values() for entry in group),
     ]
-    table += [line for priority in PRIORITIES for line in priority_entries(priority)]
+    entries += [entry for priority in PRIORITIES for entry in priority_entries(priority)]
     names = [
-        *(line.name for line in table),
-        *(measure.name for measure in measures_in(table)),
+        *(entry.name for entry in entries),
+        *(measure.name for measure in measures_in(entries)),
         *NAME_ALIASES,
     ]
     # The last four are columns of a sweep.
@@ -608,11 +610,11 @@ def built_in_identifiers() -> set[str]:
 
 
 def priority_entries(priority: str) -> list[CatalogEntry]:
-    """Return the lines for the updates of one priority, such as "critical"."""
+    """Return the entries for the updates of one priority, such as "critical"."""
     key = f"delivery.by_priority.{priority}"
     return [
         CatalogEntry(
-            _in_percent(f"{key}.rate"),
+            _percent_reader(f"{key}.rate"),
             f"{priority} delivery rate",
             "%",
             f"Delivery rate of {priority}-priority updates.",
@@ -628,15 +630,12 @@ def priority_entries(priority: str) -> list[CatalogEntry]:
 
 
 def describe_warmup(summary: Summary) -> str:
-    """Say how the warm-up affects the figures.
-
-    Return "" for runs of releases that did not separate it.
-    """
-    start = summary.get("start_up")
-    if start:
+    """Describe how the warm-up affects a run's figures. Return "" if the run does not say."""
+    warmup = summary.get("start_up")
+    if warmup:
         text = (
             "Rates and percentiles leave out the warm-up, the first "
-            f"{format_seconds(start['seconds'])}."
+            f"{format_seconds(warmup['seconds'])}."
         )
         if summary["settled"] is False:
             text += " The run is too short to be sure that the warm-up was over by then."
@@ -647,38 +646,38 @@ def describe_warmup(summary: Summary) -> str:
 
 
 def warmup_mismatch_warning(a: Iterable[Summary], b: Iterable[Summary]) -> str:
-    """A warning if rates and percentiles of two groups of runs are not of the same part of a run;
-    else nothing.
-    """
-    ours, theirs = ({bool(summary.get("start_up")) for summary in group} for group in (a, b))
-    if len(ours | theirs) == 1:
+    """Return a warning if only some of the runs exclude the warm-up, and otherwise ""."""
+    excludes_a = {bool(summary.get("start_up")) for summary in a}
+    excludes_b = {bool(summary.get("start_up")) for summary in b}
+    if len(excludes_a | excludes_b) == 1:
         return ""
-    words = {
-        (True,): "leaves it out",
-        (False,): "counts it",
-        (False, True): "leaves it out in some runs",
-    }
-    sides = " and ".join(
-        f"{name} {words[tuple(sorted(side))]}" for name, side in (("A", ours), ("B", theirs))
+
+    def describe(excludes: set[bool]) -> str:
+        if len(excludes) > 1:
+            return "excludes it in some runs"
+        return "excludes it" if True in excludes else "includes it"
+
+    return (
+        "Warning: the warm-up has many times the usual traffic, but "
+        f"A {describe(excludes_a)} and B {describe(excludes_b)}."
     )
-    return f"Beware of the start of the runs, which costs many times the usual traffic: {sides}."
 
 
 def reported_entries(summaries: Sequence[Summary]) -> list[CatalogEntry]:
-    """The lines of these runs for people."""
-    return [line for line in common_entries(summaries) if line.meaning]
+    """Return the entries that a report of these runs shows."""
+    return [entry for entry in common_entries(summaries) if entry.meaning]
 
 
-def measures_in(table: Iterable[CatalogEntry]) -> list[Measure]:
-    """The measures in some lines."""
-    return [measure for line in table for measure in line.measures()]
+def measures_in(entries: Iterable[CatalogEntry]) -> list[Measure]:
+    """Return the individual measures of some entries."""
+    return [measure for entry in entries for measure in entry.measures()]
 
 
 def metric_measures(metric: str) -> list[Measure]:
-    """The measures of one metric, with errors in bounds."""
+    """Return the measures of one metric: its published share, and its error in bounds."""
 
     def published(summary: Summary) -> float | None:
-        return _published(
+        return _published_percent(
             {part: {metric: summary[part][metric]} for part in ("published", "filtered")}
         )
 
@@ -692,16 +691,13 @@ def metric_measures(metric: str) -> list[Measure]:
 
 
 def metric_error_measure(metric: str, unit: str) -> Measure:
-    """The 99th percentile of a metric's error, in its unit."""
+    """Return the measure for the p99 error of a metric, in the metric's own unit."""
     return Measure(f"{metric}: error p99", unit, lambda summary: summary["error"][metric]["p99"])
 
 
 @dataclass(frozen=True, slots=True)
 class Goal:
-    """A measure that has to stay at or below a limit (`relation` <=), or at or above it (>=).
-
-    `limit` is in the unit of the measure.
-    """
+    """A limit on a measure, in the measure's unit. `relation` is "<=" or ">="."""
 
     measure: Measure
     relation: str
@@ -714,45 +710,44 @@ class Goal:
         )
 
     def worst(self, values: Iterable[float | None]) -> float:
-        """Of the values with several seeds the one that serves the goal least; None, what never
-        came to be, is infinitely bad.
-        """
-        bad = math.inf if self.relation == "<=" else -math.inf
-        known = [bad if value is None else value for value in values]
-        return max(known) if self.relation == "<=" else min(known)
+        """Return the value that is worst for the goal. None counts as infinitely bad."""
+        if self.relation == "<=":
+            return max(math.inf if value is None else value for value in values)
+        return min(-math.inf if value is None else value for value in values)
 
     def shortfall(self, value: float) -> float:
-        """By which share of its limit a value misses the goal; 0 if it meets it."""
+        """Return how far a value misses the goal, as a share of the limit, or 0 if it does not."""
         beyond = value - self.limit if self.relation == "<=" else self.limit - value
         return max(0.0, beyond / (abs(self.limit) or 1.0))
 
 
 def measure_identifier(name: str) -> str:
-    """The name of a measure as goals have it: `error p99` is `error_p99`."""
+    """Convert a measure's name to the form used in goals: "error p99" becomes "error_p99"."""
     return re.sub(r"[^0-9a-z]+", "_", name.lower()).strip("_")
 
 
 def resolve_measure_name(text: str, names: Iterable[str]) -> str:
-    """The one of some measures' names that is meant by `text`.
+    """Return the name among `names` that the user's `text` refers to.
 
-    Raises `SettingError` that lists all.
+    Raises `SettingError`, which lists the valid names.
     """
     known = {measure_identifier(name): name for name in names}
     wanted = measure_identifier(text)
     wanted = measure_identifier(NAME_ALIASES.get(wanted, wanted))
     if wanted in known:
         return known[wanted]
-    near = get_close_matches(wanted, known, n=1)
-    advice = f"did you mean {known[near[0]]}? " if near else ""
+    similar = get_close_matches(wanted, known, n=1)
+    hint = f"did you mean {known[similar[0]]}? " if similar else ""
     raise SettingError(
-        f"unknown measure {text.strip()!r}; {advice}expected one of {', '.join(known.values())}"
+        f"unknown measure {text.strip()!r}; {hint}expected one of {', '.join(known.values())}"
     )
 
 
 def format_quantity(value: float, unit: str) -> str:
-    """A value with its unit, which parses back to the same number."""
-    short = f"{value:g}"
-    return (
-        f"{short if float(short) == value else repr(value)} "
-        f"{SINGULAR_UNITS.get(unit, unit) if value == 1 else unit}"
-    ).strip()
+    """Format a value and its unit without losing precision, so that the text can be parsed back."""
+    number = f"{value:g}"
+    if float(number) != value:
+        number = repr(value)
+    if value == 1:
+        unit = SINGULAR_UNITS.get(unit, unit)
+    return f"{number} {unit}".strip()

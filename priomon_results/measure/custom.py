@@ -1,5 +1,4 @@
-"""Custom measures: counters and values that a user's protocol or SimPy process records during a
-run.
+"""Collects the custom counters and values that a user's protocol or SimPy process records.
 
 Only the count, sum, minimum and maximum are kept, for the whole run and for each interval between
 two probes. Memory therefore does not depend on how many values are recorded.
@@ -82,9 +81,7 @@ class CustomMeasures:
             )
 
     def take_rows(self, now: int) -> list[SampleRow]:
-        """Return a row for each measure that was recorded since the last call, and start a new
-        interval at `now` (ns).
-        """
+        """Return the rows for the interval that ends at `now` (ns), and start a new interval."""
         rows = []
         for name, measure in self._measures.items():
             recent = measure.since_probe

@@ -24,8 +24,9 @@ Integers = NDArray[np.int64]
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Deliveries that are all complete or all pending: when each update was published (ns), its
-    priority, and the time taken (s).
+    """Deliveries that are either all complete or all pending.
+
+    The arrays give each delivery's publication time (ns), priority and duration (s).
     """
 
     published: Integers
@@ -53,7 +54,7 @@ class DeliveryTracker:
         self._priorities = np.array([metric.priority for metric in metrics], np.int64)
         # [nodes, origins]: the newest version that needs no delivery, because the node has it or
         # was down when it was published.
-        self._settled: Integers = np.zeros((nodes, len(origins)), np.int64)
+        self._accounted_for: Integers = np.zeros((nodes, len(origins)), np.int64)
         self._live: NDArray[np.bool_] = np.ones(nodes, np.bool_)
         self._publications: Publications | None = None
         self._now = 0
@@ -67,35 +68,34 @@ class DeliveryTracker:
         now: int,
         arrivals: Arrivals | None,
     ) -> None:
-        """Record what happened since the last call.
-
-        The arguments are those of `SpreadTracker.update`.
-        """
-        held = versions.take(self._origins, axis=1).astype(np.int64)
+        """Record the deliveries since the last call. See `DisseminationTracker.update`."""
+        current = versions.take(self._origins, axis=1).astype(np.int64)
         if arrivals is None:
-            nodes, columns = np.nonzero((held > self._settled) & live[:, None])
-            arrivals = np.column_stack([np.full(len(nodes), now), nodes, self._origins[columns]])
-            arrivals = np.column_stack(
-                [arrivals, self._settled[nodes, columns], held[nodes, columns]]
-            )
-        self._publications, self._now = publications, now
+            # Without exact arrival times, assume that every new version arrived just now.
+            nodes, columns = np.nonzero((current > self._accounted_for) & live[:, None])
+            before = self._accounted_for[nodes, columns]
+            after = current[nodes, columns]
+            times = np.full(len(nodes), now)
+            arrivals = np.column_stack([times, nodes, self._origins[columns], before, after])
+        self._publications = publications
+        self._now = now
         self._record_arrivals(arrivals)
-        self._settled = np.maximum(self._settled, held)
+        self._accounted_for = np.maximum(self._accounted_for, current)
 
         stopped = self._live & ~live
         if stopped.any():
-            self._batches.append(self._pending(stopped[:, None]))
-        self._settled[~(self._live & live)] = publications.newest[self._origins]
+            self._batches.append(self._pending_batch(stopped[:, None]))
+        # A node that is down, or was until now, is owed nothing that was published so far.
+        self._accounted_for[~(self._live & live)] = publications.newest[self._origins]
         self._live = live
 
     def drop(self, origin: int) -> None:
-        """Stop following an origin that has restarted, because its versions are numbered from one
-        again.
-        """
+        """Stop tracking an origin that has restarted, because its versions start at 1 again."""
         dropped = self._origins == origin
         if dropped.any():
-            self._batches.append(self._pending(dropped[None, :]))
-            self._origins, self._settled = self._origins[~dropped], self._settled[:, ~dropped]
+            self._batches.append(self._pending_batch(dropped[None, :]))
+            self._origins = self._origins[~dropped]
+            self._accounted_for = self._accounted_for[:, ~dropped]
 
     def take(self) -> list[Batch]:
         """Return and forget the deliveries that have ended since the last call."""
@@ -104,7 +104,7 @@ class DeliveryTracker:
 
     def pending(self) -> Batch:
         """Return the deliveries that were still under way at the last update."""
-        return self._pending(np.True_)
+        return self._pending_batch(np.True_)
 
     def _record_arrivals(self, arrivals: Arrivals) -> None:
         column_of = np.full(len(self._live), -1)
@@ -116,44 +116,40 @@ class DeliveryTracker:
         )
         times, nodes, origins, before, after = arrivals.compress(relevant, axis=0).T
         columns = column_of[origins]
-        before = np.maximum(before, self._settled[nodes, columns])
-        self._batches.append(self._batch(origins, before, after, times, complete=True))
-        np.maximum.at(self._settled, (nodes, columns), after)
+        before = np.maximum(before, self._accounted_for[nodes, columns])
+        self._batches.append(self._make_batch(origins, before, after, times, complete=True))
+        np.maximum.at(self._accounted_for, (nodes, columns), after)
 
-    def _pending(self, selected: Any) -> Batch:
-        """Return the pending deliveries among the `selected` pairs, a mask that broadcasts to
-        [nodes, origins].
-        """
+    def _pending_batch(self, selected: Any) -> Batch:
+        """Return the pending deliveries of the pairs in the [nodes, origins] mask `selected`."""
         if self._publications is None:
-            nothing = np.zeros(0, np.int64)
-            return Batch(nothing, nothing, np.zeros(0), complete=False)
+            empty = np.zeros(0, np.int64)
+            return Batch(empty, empty, np.zeros(0), complete=False)
         newest = self._publications.newest[self._origins]
-        nodes, columns = np.nonzero((self._settled < newest) & selected)
+        nodes, columns = np.nonzero((self._accounted_for < newest) & selected)
         times = np.full(len(nodes), self._now)
-        return self._batch(
+        return self._make_batch(
             self._origins[columns],
-            self._settled[nodes, columns],
+            self._accounted_for[nodes, columns],
             newest[columns],
             times,
             complete=False,
         )
 
-    def _batch(
+    def _make_batch(
         self, origins: Integers, before: Integers, after: Integers, times: Integers, complete: bool
     ) -> Batch:
-        """Return one delivery for each version in (before, after] of each origin, observed until
-        `times`.
-        """
+        """Return one delivery for each version in (before, after], observed until `times`."""
         assert self._publications is not None
         counts = np.maximum(after - before, 0)
+        # Concatenate the ranges before + 1 ... after, without a Python loop.
         versions = np.repeat(after - counts.cumsum(), counts) + np.arange(1, counts.sum() + 1)
         origins = np.repeat(origins, counts)
         published = self._publications.times[origins, versions]
         priority = np.full(len(versions), Priority.LOW, np.int64)
-        for index, of_metric in enumerate(self._priorities.tolist()):
-            if of_metric < Priority.LOW:
+        for index, metric_priority in enumerate(self._priorities.tolist()):
+            if metric_priority < Priority.LOW:
                 changed = self._publications.last_change[origins, versions, index] == versions
-                priority[changed & (priority > of_metric)] = of_metric
-        return Batch(
-            published, priority, np.maximum(np.repeat(times, counts) - published, 0) / 1e9, complete
-        )
+                priority[changed & (priority > metric_priority)] = metric_priority
+        seconds = np.maximum(np.repeat(times, counts) - published, 0) / 1e9
+        return Batch(published, priority, seconds, complete)

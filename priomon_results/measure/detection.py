@@ -1,20 +1,20 @@
-"""Judges failure detection: how soon the end of a node is noticed, and which live nodes are wrongly
-suspected or declared dead.
+"""Measures failure detection: how soon a stop is detected, and how often live nodes are accused.
 
-A *life* is one generation of a node, from its start until it crashes or leaves. The caller numbers
-the lives and reports everything that happens and that nodes notice, in the order of time, in
-nanoseconds.
+An *instance* is one generation of a node, from its start until it crashes or leaves. The caller
+numbers the instances, and reports all faults and verdicts in time order. Times are in nanoseconds.
 
-The *audience* of an end are the lives that ran and knew the node then, with no cut between them.
-One leaves the audience when it stops itself or hears of the node's next life first.
+The *audience* of a stop is the set of instances that are expected to detect it: those that were
+running, knew the node, and were not partitioned from it. An instance leaves the audience if it
+stops too, or if it first hears of the node's next generation.
 
-An accusation is a *false positive* if its subject was running, not paused, and not cut off from the
-observer then or lately: so shortly ago that an old suspicion may still be on its way. Those among
-healthy nodes are the ones that a detector has no excuse for.
+An accusation (a suspicion or a death verdict) is a *false positive* if its subject was running, not
+paused, and not partitioned from the observer. A partition that healed recently still counts,
+because a suspicion from that time may still be spreading.
 """
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
@@ -24,8 +24,8 @@ from priomon_results.stats.quantiles import percentiles
 
 Accusation = Literal["suspicion", "death"]
 Circumstances = Literal["healthy", "starved observer", "starved subject", "parted"]
-"""Of a false positive: both were well, one had been paused lately, or a cut separates one of them
-from others, now or lately.
+"""The context of a false positive: both nodes were healthy, one was recently paused ("starved"), or
+one was recently partitioned from other nodes ("parted").
 """
 CIRCUMSTANCES: tuple[Circumstances, ...] = (
     "healthy",
@@ -38,9 +38,7 @@ DETECTION_STAGES = ("suspected", "first", "t50", "t99", "t100")
 
 
 class FalsePositive(NamedTuple):
-    """An accusation of a live node (`subject`) by another node (`observer`) at `at` (ns), as in the
-    table `false_positive`.
-    """
+    """A row of the table `false_positive`: `observer` wrongly accused `subject` at `at` (ns)."""
 
     at: int
     kind: Accusation
@@ -50,11 +48,11 @@ class FalsePositive(NamedTuple):
 
 
 class Detection(NamedTuple):
-    """How the end of a life at `at` (ns) became known to its `audience`, as in the table
-    `detection`; `missed` of them did not notice it.
+    """A row of the table `detection`: how quickly a stop at `at` (ns) was detected.
 
-    Seconds from the end until the first suspicion, and until the first, 50 %, 99 % and all of the
-    audience considered it dead or gone; None for what did not happen.
+    `audience` is the number of expected observers, of which `missed` never detected the stop. The
+    remaining fields are the seconds until the first suspicion, and until one, 50%, 99% and all of
+    the audience had declared the node dead. They are None if that never happened.
     """
 
     at: int
@@ -70,8 +68,8 @@ class Detection(NamedTuple):
 
 
 @dataclass(slots=True)
-class _End:
-    """The end of a life: who has not noticed it yet, and when others did."""
+class _Stop:
+    """A stop, with the observers that have not detected it yet and the times of those that have."""
 
     at: int
     node: int
@@ -82,39 +80,38 @@ class _End:
 
     def detection(self) -> Detection:
         audience = len(self.noticed) + len(self.waiting)
-        times = [
-            self.suspected,
-            *(self._reached(-(-audience * percent // 100)) for percent in (0, 50, 99, 100)),
-        ]
+        times = [self.suspected]
+        for percent in (0, 50, 99, 100):
+            times.append(self._time_noticed_by(math.ceil(audience * percent / 100)))
         seconds = [None if time is None else (time - self.at) / 1e9 for time in times]
         return Detection(self.at, self.node, self.kind, audience, len(self.waiting), *seconds)
 
-    def _reached(self, count: int) -> int | None:
-        """When `count` observers, one at least, had noticed."""
-        place = max(count, 1) - 1
-        return self.noticed[place] if place < len(self.noticed) else None
+    def _time_noticed_by(self, count: int) -> int | None:
+        """Return when `count` observers (at least one) had detected the stop, or None."""
+        index = max(count, 1) - 1
+        return self.noticed[index] if index < len(self.noticed) else None
 
 
 @dataclass(slots=True)
-class _Cut:
-    """No datagram passes from `sources` to `targets`, until a time if the cut is over."""
+class _Partition:
+    """A one-way partition from `sources` to `targets`. `until` is the time at which it healed."""
 
     sources: frozenset[int]
     targets: frozenset[int]
     until: int | None = None
 
-    def lies_between(self, a: int, b: int) -> bool:
-        return (a in self.sources and b in self.targets) or (
-            b in self.sources and a in self.targets
-        )
+    def separates(self, a: int, b: int) -> bool:
+        a_to_b = a in self.sources and b in self.targets
+        b_to_a = b in self.sources and a in self.targets
+        return a_to_b or b_to_a
 
 
 class DetectionTracker:
-    """Follows a run; `nodes[life]` is the node of a life, and all nodes run their `first` life from
-    the start.
+    """The record of detections and false positives in one run.
 
-    `lately` (ns) is how long an old suspicion may live. The caller takes the `false_positives`
-    away; `counts` has their number so far, by (kind, circumstances).
+    `nodes[instance]` is the node of each instance, and `first` lists the instances that run from
+    the start. `lately` (ns) is how long a suspicion can outlive its cause. The caller drains
+    `false_positives`, while `counts` keeps their totals by kind and circumstances.
     """
 
     def __init__(self, nodes: Sequence[int], first: Sequence[int], lately: int) -> None:
@@ -122,181 +119,186 @@ class DetectionTracker:
         self.counts: Counter[tuple[Accusation, Circumstances]] = Counter()
         self._accused: dict[Accusation, set[int]] = {"suspicion": set(), "death": set()}
         self._nodes = nodes
-        self._present: dict[int, int] = dict(enumerate(first))  # node -> life, of those that run
+        self._current: dict[int, int] = dict(enumerate(first))  # running node -> its instance
         self._running = set(first)
-        self._lately = lately
-        self._down: dict[int, int] = {}  # node -> since when
-        self._lost = 0
-        self._still: set[int] = set()
-        self._thawed: dict[int, int] = {}
-        self._cuts: dict[int, _Cut] = {}
-        # Running life -> who considers it dead.
-        self._held: defaultdict[int, set[int]] = defaultdict(set)
-        self._ends: dict[int, _End] = {}
+        self._suspicion_lifetime = lately
+        self._down_since: dict[int, int] = {}  # by node
+        self._past_downtime = 0
+        self._paused: set[int] = set()
+        self._resumed_at: dict[int, int] = {}  # by instance
+        self._partitions: dict[int, _Partition] = {}
+        # For each running instance, the observers that wrongly consider it dead.
+        self._declared_dead_by: defaultdict[int, set[int]] = defaultdict(set)
+        self._stops: dict[int, _Stop] = {}  # by instance
         self._detections: list[Detection] = []
 
     def current_instance(self, node: int) -> int:
-        """The life of a node that runs."""
-        return self._present[node]
+        """Return the instance of a running node."""
+        return self._current[node]
 
     def on_stop(self, node: int, at: int, *, announced: bool, knowing: Iterable[int]) -> None:
-        """A node's life ends; `knowing` are the lives that know it."""
-        life = self._present.pop(node)
-        self._running.discard(life)
-        self._still.discard(life)
-        self._thawed.pop(life, None)
-        self._down[node] = at
-        for end in self._ends.values():
-            end.waiting.discard(life)
-        for observers in self._held.values():
-            observers.discard(life)
-        self._finish_ends()
-        asked = (self._running & set(knowing)) - self._held.pop(life, set())
-        cuts = [cut for cut in self._cuts.values() if cut.until is None]
-        asked = {
-            other
-            for other in asked
-            if not any(cut.lies_between(self._nodes[other], node) for cut in cuts)
-        }
-        self._ends[life] = _End(at, node, "leave" if announced else "crash", asked)
+        """Record that a node crashed or left. `knowing` are the instances that know it."""
+        instance = self._current.pop(node)
+        self._running.discard(instance)
+        self._paused.discard(instance)
+        self._resumed_at.pop(instance, None)
+        self._down_since[node] = at
+        for stop in self._stops.values():
+            stop.waiting.discard(instance)
+        for observers in self._declared_dead_by.values():
+            observers.discard(instance)
+        self._archive_detected_stops()
+        # Observers that already consider the node dead, or cannot reach it, have nothing to detect.
+        audience = (self._running & set(knowing)) - self._declared_dead_by.pop(instance, set())
+        for partition in self._partitions.values():
+            if partition.until is None:
+                audience = {
+                    other for other in audience if not partition.separates(self._nodes[other], node)
+                }
+        self._stops[instance] = _Stop(at, node, "leave" if announced else "crash", audience)
 
-    def on_start(self, life: int, at: int) -> None:
-        """A node that was down begins a life."""
-        node = self._nodes[life]
-        self._present[node] = life
-        self._running.add(life)
-        self._lost += at - self._down.pop(node)
+    def on_start(self, instance: int, at: int) -> None:
+        """Record that a stopped node starts a new instance."""
+        node = self._nodes[instance]
+        self._current[node] = instance
+        self._running.add(instance)
+        self._past_downtime += at - self._down_since.pop(node)
 
     def on_pause(self, node: int) -> None:
-        """A running node is paused."""
-        self._still.add(self._present[node])
+        """Record that a running node is paused."""
+        self._paused.add(self._current[node])
 
     def on_resume(self, node: int, at: int) -> None:
-        """A node goes on."""
-        self._still.discard(self._present[node])
-        self._thawed[self._present[node]] = at
+        """Record that a paused node resumes."""
+        self._paused.discard(self._current[node])
+        self._resumed_at[self._current[node]] = at
 
     def on_partition(self, number: int, sources: frozenset[int], targets: frozenset[int]) -> None:
-        """No datagram passes from the nodes `sources` to `targets` any more."""
-        self._cuts[number] = _Cut(sources, targets)
+        """Record that datagrams no longer pass from the nodes `sources` to `targets`."""
+        self._partitions[number] = _Partition(sources, targets)
 
     def on_heal(self, number: int, at: int) -> None:
-        """A cut is over."""
-        self._cuts[number].until = at
-        self._cuts = {
-            number: cut for number, cut in self._cuts.items() if self._is_fresh(cut.until, at)
+        """Record that a partition has healed, and forget those that healed long ago."""
+        self._partitions[number].until = at
+        self._partitions = {
+            number: partition
+            for number, partition in self._partitions.items()
+            if self._is_recent(partition.until, at)
         }
 
     def on_suspicion(self, at: int, observer: int, subject: int) -> None:
-        """A life suspects another."""
+        """Record that the instance `observer` suspects the instance `subject`."""
+        stop = self._stops.get(subject)
         if subject in self._running:
-            self._judge("suspicion", at, observer, subject)
-        elif (
-            (end := self._ends.get(subject)) is not None
-            and end.suspected is None
-            and observer in end.waiting
-        ):
-            end.suspected = at
+            self._record_if_false("suspicion", at, observer, subject)
+        elif stop is not None and stop.suspected is None and observer in stop.waiting:
+            stop.suspected = at
 
     def on_declared_dead(self, at: int, observer: int, subject: int) -> None:
-        """A life considers another dead or gone."""
+        """Record that the instance `observer` considers the instance `subject` dead or gone."""
+        stop = self._stops.get(subject)
         if subject in self._running:
-            self._held[subject].add(observer)
-            self._judge("death", at, observer, subject)
-        elif (end := self._ends.get(subject)) is not None and observer in end.waiting:
-            end.waiting.remove(observer)
-            end.noticed.append(at)
+            self._declared_dead_by[subject].add(observer)
+            self._record_if_false("death", at, observer, subject)
+        elif stop is not None and observer in stop.waiting:
+            stop.waiting.remove(observer)
+            stop.noticed.append(at)
 
     def on_declared_alive(self, observer: int, subject: int) -> None:
-        """A life considers another alive again."""
-        if subject in self._held:
-            self._held[subject].discard(observer)
+        """Record that the instance `observer` considers the instance `subject` alive again."""
+        if subject in self._declared_dead_by:
+            self._declared_dead_by[subject].discard(observer)
 
     def on_newer_generation(self, observer: int, subject: int) -> None:
-        """A life has heard of the next life of the same node."""
-        if (end := self._ends.get(subject)) is not None:
-            end.waiting.discard(observer)
+        """Record that `observer` has heard of a newer generation of the instance `subject`."""
+        if subject in self._stops:
+            self._stops[subject].waiting.discard(observer)
 
     def detections(self) -> list[Detection]:
-        """All ends so far, in order."""
-        self._finish_ends()
-        return sorted(
-            [*self._detections, *(end.detection() for end in self._ends.values())],
-            key=lambda end: end[:2],
-        )
+        """Return the detection of every stop so far, ordered by time and node."""
+        self._archive_detected_stops()
+        unfinished = [stop.detection() for stop in self._stops.values()]
+        return sorted(self._detections + unfinished, key=lambda stop: (stop.at, stop.node))
 
     def downtime(self, now: int) -> int:
-        """Nanoseconds in which nodes did not run, added up over all nodes."""
-        return self._lost + sum(now - since for since in self._down.values())
+        """Return the total time (ns) for which nodes were down, summed over all nodes."""
+        return self._past_downtime + sum(now - since for since in self._down_since.values())
 
     def summary(self, period: int, names: Sequence[str] = ()) -> dict[str, Any]:
-        """For a run's summary: counts, and the times of crashes in seconds and in gossip periods
-        (`period` in ns).
+        """Return the `detection` entry of a run's summary.
 
-        `crashed` are the `names` of the first nodes that did, `accused` says how many nodes were
-        wrongly suspected or held dead. In quantiles, what did not happen comes last; mean and
-        maximum are of what did.
+        Detection times are given in seconds and in gossip periods (`period` is in ns). `crashed`
+        has the `names` of the first nodes that crashed, and `accused` counts the distinct nodes
+        that were wrongly suspected or declared dead. Undetected crashes sort last in the quantiles,
+        and are left out of the mean and the maximum.
         """
-        ends = self.detections()
-        crashes = [end for end in ends if end.kind == "crash" and end.audience]
-        seconds = {name: [getattr(end, name) for end in crashes] for name in DETECTION_STAGES}
+        stops = self.detections()
+        crashes = [stop for stop in stops if stop.kind == "crash" and stop.audience]
+        seconds = {name: [getattr(stop, name) for stop in crashes] for name in DETECTION_STAGES}
+        crashed_names = [
+            names[stop.node] for stop in stops if stop.kind == "crash" and stop.node < len(names)
+        ]
         return {
-            "crashes": sum(end.kind == "crash" for end in ends),
-            "crashed": [
-                names[end.node] for end in ends if end.kind == "crash" and end.node < len(names)
-            ][:MAX_CRASHED_NAMES],
+            "crashes": sum(stop.kind == "crash" for stop in stops),
+            "crashed": crashed_names[:MAX_CRASHED_NAMES],
             "accused": {kind: len(nodes) for kind, nodes in self._accused.items()},
-            "leaves": sum(end.kind == "leave" for end in ends),
-            "unnoticed": sum(end.first is None for end in crashes),
-            "missed": sum(end.missed for end in ends),
-            "seconds": {name: _described(values, 1) for name, values in seconds.items()},
-            "periods": {name: _described(values, period / 1e9) for name, values in seconds.items()},
-            "false_suspicions": self._counted("suspicion"),
-            "false_deaths": self._counted("death"),
+            "leaves": sum(stop.kind == "leave" for stop in stops),
+            "unnoticed": sum(stop.first is None for stop in crashes),
+            "missed": sum(stop.missed for stop in stops),
+            "seconds": {name: _describe_times(values, 1) for name, values in seconds.items()},
+            "periods": {
+                name: _describe_times(values, period / 1e9) for name, values in seconds.items()
+            },
+            "false_suspicions": self._count_by_circumstances("suspicion"),
+            "false_deaths": self._count_by_circumstances("death"),
         }
 
-    def _counted(self, kind: Accusation) -> dict[str, int]:
+    def _count_by_circumstances(self, kind: Accusation) -> dict[str, int]:
         return {circumstances: self.counts[kind, circumstances] for circumstances in CIRCUMSTANCES}
 
-    def _finish_ends(self) -> None:
-        """Keep only the figures of ends that the whole audience has noticed."""
-        for life in [life for life, end in self._ends.items() if not end.waiting]:
-            self._detections.append(self._ends.pop(life).detection())
+    def _archive_detected_stops(self) -> None:
+        """Replace each stop that its whole audience has detected by its final figures."""
+        for instance in [instance for instance, stop in self._stops.items() if not stop.waiting]:
+            self._detections.append(self._stops.pop(instance).detection())
 
-    def _judge(self, kind: Accusation, at: int, observer: int, subject: int) -> None:
-        """Count an accusation of a running life if it is a false positive."""
+    def _record_if_false(self, kind: Accusation, at: int, observer: int, subject: int) -> None:
+        """Record an accusation of a running instance, unless a pause or partition justifies it."""
         nodes = self._nodes[observer], self._nodes[subject]
-        fresh = [cut for cut in self._cuts.values() if self._is_fresh(cut.until, at)]
-        if subject in self._still or any(cut.lies_between(*nodes) for cut in fresh):
+        recent = [
+            partition
+            for partition in self._partitions.values()
+            if self._is_recent(partition.until, at)
+        ]
+        if subject in self._paused or any(partition.separates(*nodes) for partition in recent):
             return
         circumstances: Circumstances = "healthy"
-        if self._starved(subject, at):
+        if self._was_paused(subject, at):
             circumstances = "starved subject"
-        elif self._starved(observer, at):
+        elif self._was_paused(observer, at):
             circumstances = "starved observer"
-        elif any(node in cut.sources or node in cut.targets for cut in fresh for node in nodes):
+        elif any(
+            node in partition.sources or node in partition.targets
+            for partition in recent
+            for node in nodes
+        ):
             circumstances = "parted"
         self.counts[kind, circumstances] += 1
         self._accused[kind].add(nodes[1])
         self.false_positives.append(FalsePositive(at, kind, *nodes, circumstances))
 
-    def _starved(self, life: int, at: int) -> bool:
-        return life in self._still or (
-            life in self._thawed and self._is_fresh(self._thawed[life], at)
-        )
+    def _was_paused(self, instance: int, at: int) -> bool:
+        if instance in self._paused:
+            return True
+        return instance in self._resumed_at and self._is_recent(self._resumed_at[instance], at)
 
-    def _is_fresh(self, until: int | None, at: int) -> bool:
-        return until is None or at - until <= self._lately
+    def _is_recent(self, until: int | None, at: int) -> bool:
+        return until is None or at - until <= self._suspicion_lifetime
 
 
-def _described(seconds: Sequence[float | None], unit: float) -> dict[str, float | None] | None:
-    """Mean, median, 99th percentile and largest of some times in units of so many seconds, None if
-    there are none.
-    """
+def _describe_times(seconds: Sequence[float | None], unit: float) -> dict[str, float | None] | None:
+    """Return the mean, p50, p99 and maximum of some times in multiples of `unit` seconds."""
     times = [None if time is None else time / unit for time in seconds]
     known = [time for time in times if time is not None]
-    return (
-        {"mean": sum(known) / len(known), **percentiles(times), "max": max(known)}
-        if known
-        else None
-    )
+    if not known:
+        return None
+    return {"mean": sum(known) / len(known), **percentiles(times), "max": max(known)}

@@ -1,5 +1,7 @@
-"""How updates spread: when 50, 99 and 100 % of the other live nodes have an update or a newer one;
-also by priority, and for alarms.
+"""Measures dissemination time: how long an update takes to reach 50%, 99% and 100% of the nodes.
+
+A node has an update once it has that version or a newer one. Only live nodes other than the origin
+count.
 """
 
 from __future__ import annotations
@@ -24,15 +26,14 @@ from priomon_results.stats.quantiles import (
 SHARES = (0.5, 0.99, 1.0)
 
 Arrivals = NDArray[np.int64]
-"""What nodes learned, in the order of time: rows of (when in ns, observer, origin, version held
-before, version held then).
-"""
+"""Rows of (time in ns, observer, origin, old version, new version), in time order."""
 
 
 @dataclass(slots=True)
 class TrackedUpdate:
-    """One update: seconds from its publication until each of SHARES was seen to hold it, nan if not
-    seen.
+    """One update, published at `published_at` (ns).
+
+    `reached` has the seconds until each of `SHARES` of the nodes had it, or NaN if they never did.
     """
 
     origin: int
@@ -42,35 +43,36 @@ class TrackedUpdate:
 
 
 class DisseminationTracker:
-    """Follows every update of some origins, by looks at who holds what, and by what arrived since
-    the last one.
+    """A tracker for every update of a sample of `origins`.
 
-    Where a look comes without arrivals, times are known to the interval between looks, and rounded
-    up. `first_contact` float64 [nodes] is when (seconds since its publication) each node came to
-    hold the first update of the first origin. `lags` has the lags of the other nodes in every
-    microsecond since `take_lags` was called last; None without arrivals, or where an origin is
-    followed no more.
+    If the caller supplies the arrivals between two snapshots, times are exact. Otherwise they are
+    rounded up to the next snapshot.
+
+    `first_contact` (float64 [nodes]) has the seconds that the first update of the first origin took
+    to reach each node. `lags` is the time-weighted lag distribution since the last `take_lags()`.
+    It is None if there are no arrivals, or if an origin has been dropped.
     """
 
     def __init__(self, origins: Sequence[int], nodes: int) -> None:
         self.origins = list(origins)
         self.first_contact: NDArray[np.float64] = np.full(nodes, math.nan)
-        self._first = self.origins[0]
-        # From version 1 on.
-        self._spreads: dict[int, list[TrackedUpdate]] = {origin: [] for origin in self.origins}
-        # The newest version of each origin.
-        self._followed: NDArray[np.int64] = np.zeros(nodes, np.int64)
-        # The newest one that each share has held.
-        self._reached: NDArray[np.int64] = np.zeros((len(SHARES), nodes), np.int64)
         self.lags: Histogram | None = None
-        self._looked = 0  # when the last look was (ns)
-        self._live: NDArray[np.bool_] = np.ones(nodes, np.bool_)  # at that time
-        # The origins that were followed then.
-        self._watched: NDArray[np.int64] = np.zeros(0, np.int64)
-        # What live nodes held of each, sorted.
-        self._held: NDArray[np.int64] = np.zeros((0, nodes), np.int64)
-        # What each held of itself, if it is among them.
-        self._own: NDArray[np.int64] = np.zeros(0, np.int64)
+        self._first_origin = self.origins[0]
+        # The updates of each origin. Version 1 is at index 0.
+        self._updates: dict[int, list[TrackedUpdate]] = {origin: [] for origin in self.origins}
+        # [origins]: the newest version that has an entry in `_updates`.
+        self._newest_tracked: NDArray[np.int64] = np.zeros(nodes, np.int64)
+        # [shares, origins]: the newest version that has reached each share of the nodes.
+        self._reached: NDArray[np.int64] = np.zeros((len(SHARES), nodes), np.int64)
+
+        # The state at the previous snapshot, which the next arrivals build on.
+        self._last_time = 0
+        self._last_live: NDArray[np.bool_] = np.ones(nodes, np.bool_)
+        self._last_origins: NDArray[np.int64] = np.zeros(0, np.int64)
+        # [tracked origins, live nodes]: the versions that the live nodes had, sorted.
+        self._last_versions: NDArray[np.int64] = np.zeros((0, nodes), np.int64)
+        # [tracked origins]: each origin's own version, or 0 if it was down.
+        self._last_own_versions: NDArray[np.int64] = np.zeros(0, np.int64)
 
     def update(
         self,
@@ -81,99 +83,112 @@ class DisseminationTracker:
         now: int,
         arrivals: Arrivals | None = None,
     ) -> None:
-        """`versions` [observers, origins] is what nodes hold at `now` (ns), `newest` and `times`
-        [origins, depth] what was published.
+        """Process a snapshot taken at `now` (ns), and the `arrivals` since the previous one.
 
-        Only `live` bool [nodes] count as observers, but an origin's updates go on spreading when it
-        has stopped. With `arrivals`, there has to be a look whenever a node begins or ceases to
-        live.
+        `versions` [observers, origins] is each node's version of each origin. `newest` and `times`
+        are as in `Publications`. Only `live` nodes count as observers, but the updates of a stopped
+        origin keep spreading. A caller that supplies arrivals must also call this whenever a node
+        starts or stops.
         """
-        origins, observers = np.array(self.origins, np.int64), np.flatnonzero(live)
-        for origin in origins[newest[origins] > self._followed[origins]].tolist():
-            for version in range(int(self._followed[origin]) + 1, int(newest[origin]) + 1):
-                self._spreads[origin].append(
-                    TrackedUpdate(
-                        origin, version, int(times[origin, version]), [math.nan] * len(SHARES)
-                    )
-                )
-            self._followed[origin] = newest[origin]
-        if newest[self._first]:
-            self.first_contact[self._first] = 0.0  # who publishes holds it at once
-        held = versions.take(origins, axis=1).astype(np.int64)
-        ordered = np.sort(held.T.take(observers, axis=1))
+        origins = np.array(self.origins, np.int64)
+        observers = np.flatnonzero(live)
+        self._add_new_updates(origins, newest, times)
+        tracked_versions = versions.take(origins, axis=1).astype(np.int64)
+        sorted_versions = np.sort(tracked_versions.T.take(observers, axis=1))
         if arrivals is not None:
-            arrivals = arrivals.compress(
-                self._live[arrivals[:, 1]] & (arrivals[:, 1] != arrivals[:, 2]), axis=0
-            )
-            self._hear(arrivals)
-            self._count_lags(arrivals, held, newest, times, now)
-            self._live, self._watched, self._held = live, origins, ordered
-            self._own = np.where(live[origins], versions[origins, origins], 0)
-        self._looked = now
+            relevant = self._last_live[arrivals[:, 1]] & (arrivals[:, 1] != arrivals[:, 2])
+            arrivals = arrivals.compress(relevant, axis=0)
+            self._apply_arrivals(arrivals)
+            self._count_lags(arrivals, tracked_versions, newest, times, now)
+            self._last_live = live
+            self._last_origins = origins
+            self._last_versions = sorted_versions
+            self._last_own_versions = np.where(live[origins], versions[origins, origins], 0)
+        self._last_time = now
         if not len(origins) or not len(observers):
             return
-        if origins[0] == self._first and newest[self._first]:
-            reached = observers[(held[observers, 0] > 0) & np.isnan(self.first_contact[observers])]
-            self.first_contact[reached] = (now - int(times[self._first, 1])) / 1e9
-        others = len(observers) - live[origins]  # an origin is no observer of itself
-        lacking = others - _most(others)  # so many may still hold less
-        levels = np.where(others, ordered[range(len(origins)), lacking], 0)
-        for index, at in np.argwhere(levels > self._reached[:, origins]).tolist():
-            self._reach(index, self.origins[at], int(levels[index, at]), now)
 
-    def _reach(self, index: int, origin: int, version: int, now: int) -> None:
-        """A share of the nodes, given by its index, has come to hold this version or a newer one."""
-        for spread in self._spreads[origin][self._reached[index, origin] : version]:
-            spread.reached[index] = (now - spread.published_at) / 1e9
+        # Anything that the arrivals did not account for gets the time of this snapshot.
+        if origins[0] == self._first_origin and newest[self._first_origin]:
+            is_new = (tracked_versions[observers, 0] > 0) & np.isnan(self.first_contact[observers])
+            self.first_contact[observers[is_new]] = (now - int(times[self._first_origin, 1])) / 1e9
+        others = len(observers) - live[origins]  # an origin does not observe itself
+        allowed_behind = others - _nodes_needed(others)
+        # [shares, tracked origins]: the newest version that each share of the nodes has.
+        reached = np.where(others, sorted_versions[range(len(origins)), allowed_behind], 0)
+        for share, column in np.argwhere(reached > self._reached[:, origins]).tolist():
+            self._mark_reached(share, self.origins[column], int(reached[share, column]), now)
+
+    def _add_new_updates(
+        self, origins: NDArray[np.int64], newest: NDArray[np.int64], times: NDArray[np.int64]
+    ) -> None:
+        """Start tracking the versions that were published since the previous snapshot."""
+        for origin in origins[newest[origins] > self._newest_tracked[origins]].tolist():
+            for version in range(int(self._newest_tracked[origin]) + 1, int(newest[origin]) + 1):
+                published_at = int(times[origin, version])
+                update = TrackedUpdate(origin, version, published_at, [math.nan] * len(SHARES))
+                self._updates[origin].append(update)
+            self._newest_tracked[origin] = newest[origin]
+        if newest[self._first_origin]:
+            self.first_contact[self._first_origin] = 0.0  # an origin has its own update at once
+
+    def _mark_reached(self, index: int, origin: int, version: int, now: int) -> None:
+        """Record that `SHARES[index]` of the nodes have had all versions up to `version` since
+        `now`.
+        """
+        for update in self._updates[origin][self._reached[index, origin] : version]:
+            update.reached[index] = (now - update.published_at) / 1e9
         self._reached[index, origin] = max(version, self._reached[index, origin])
 
-    def _hear(self, arrivals: Arrivals) -> None:
-        """Find out at which of these arrivals a share of the nodes came to hold an update."""
-        places = self._places(self._watched)[arrivals[:, 2]]
-        useful = (places >= 0) & (arrivals[:, 4] > arrivals[:, 3])
+    def _apply_arrivals(self, arrivals: Arrivals) -> None:
+        """Find the exact arrival that took each update to each share of the nodes."""
+        columns = self._index_by_node(self._last_origins)[arrivals[:, 2]]
+        useful = (columns >= 0) & (arrivals[:, 4] > arrivals[:, 3])
         if not useful.any():
             return
-        at, observers, origins, before, after = arrivals.compress(useful, axis=0).T
-        new = (origins == self._first) & (before == 0) & np.isnan(self.first_contact[observers])
-        if new.any():
-            self.first_contact[observers[new]] = (
-                at[new] - self._spreads[self._first][0].published_at
-            ) / 1e9
-        # An update is one number: its origin's place times this, and its version.
-        depth = max(after.max(), self._held.max()) + 1
-        gained = after - before  # who goes from version 3 to 5 comes to hold 4 and 5
-        updates = (
-            np.repeat(places[useful] * depth + after - gained.cumsum(), gained)
-            + np.arange(gained.sum())
-            + 1
+        times, observers, origins, before, after = arrivals.compress(useful, axis=0).T
+        is_first_contact = (
+            (origins == self._first_origin)
+            & (before == 0)
+            & np.isnan(self.first_contact[observers])
         )
-        order = _order(updates)
-        updates, moments = updates[order], np.repeat(at, gained)[order]
-        first = np.flatnonzero(np.diff(updates, prepend=-1))
-        count = np.diff(first, append=len(updates))
-        places, versions = np.divmod(updates[first], depth)
-        origins, living = self._watched[places], self._held.shape[1]
-        held = (self._held + depth * np.arange(len(self._held))[:, None]).ravel()
-        # It, or a newer one.
-        had = (
-            (places + 1) * living
-            - np.searchsorted(held, updates[first])
-            - (self._own[places] >= versions)
-        )
-        lacked = _most(living - self._live[origins]) - had
-        for index, update in np.argwhere((lacked > 0) & (lacked <= count)).tolist():
-            self._reach(
-                index,
-                int(origins[update]),
-                int(versions[update]),
-                int(moments[first[update] + lacked[index, update] - 1]),
-            )
+        if is_first_contact.any():
+            delays = times[is_first_contact] - self._updates[self._first_origin][0].published_at
+            self.first_contact[observers[is_first_contact]] = delays / 1e9
 
-    def _places(self, origins: NDArray[np.int64]) -> NDArray[np.int64]:
-        """The place of each node among some origins, -1 if it has none."""
-        places = np.full(len(self._live), -1)
-        places[origins] = np.arange(len(origins))
-        return places
+        # Expand each arrival into the updates that it delivers: going from version 3 to 5 delivers
+        # 4 and 5. An update's key is `column * stride + version`.
+        stride = max(after.max(), self._last_versions.max()) + 1
+        gained = after - before
+        offsets = columns[useful] * stride + after - gained.cumsum()
+        keys = np.repeat(offsets, gained) + np.arange(gained.sum()) + 1
+
+        # Group the deliveries by update. The stable sort keeps each group in time order.
+        order = _stable_order(keys)
+        keys = keys[order]
+        delivery_times = np.repeat(times, gained)[order]
+        group_starts = np.flatnonzero(np.diff(keys, prepend=-1))
+        group_sizes = np.diff(group_starts, append=len(keys))
+        columns, versions = np.divmod(keys[group_starts], stride)
+        origins = self._last_origins[columns]
+
+        # Count the nodes other than the origin that had each update at the previous snapshot.
+        tracked_count, live_count = self._last_versions.shape
+        last_keys = (self._last_versions + stride * np.arange(tracked_count)[:, None]).ravel()
+        had = (columns + 1) * live_count - np.searchsorted(last_keys, keys[group_starts])
+        had -= self._last_own_versions[columns] >= versions
+
+        # If a share was n nodes short, the nth delivery of the group completes it.
+        missing = _nodes_needed(live_count - self._last_live[origins]) - had
+        for share, group in np.argwhere((missing > 0) & (missing <= group_sizes)).tolist():
+            time = delivery_times[group_starts[group] + missing[share, group] - 1]
+            self._mark_reached(share, int(origins[group]), int(versions[group]), int(time))
+
+    def _index_by_node(self, origins: NDArray[np.int64]) -> NDArray[np.int64]:
+        """Return each node's index in `origins`, or -1 for nodes that are not in it."""
+        indexes = np.full(len(self._last_live), -1)
+        indexes[origins] = np.arange(len(origins))
+        return indexes
 
     def _count_lags(
         self,
@@ -183,70 +198,69 @@ class DisseminationTracker:
         times: NDArray[np.int64],
         now: int,
     ) -> None:
-        """Count for how long since the last look each live node lagged how far behind each live
-        origin.
+        """Add the lag of every live (observer, origin) pair since the previous snapshot to `lags`.
 
-        From one arrival to the next, a node holds one version, and its lag grows from the
-        publication of the next one on. `versions` has a column for each origin that is followed.
+        Between two arrivals, an observer has one version, and its lag is the time since the next
+        version was published. `versions` has one column for each tracked origin.
         """
-        if len(self.origins) < len(self._spreads):
-            self.lags = None  # the others would not stand for all
+        if len(self.origins) < len(self._updates):
+            self.lags = None  # the remaining origins would be a biased sample
             return
-        origins = np.array(self.origins)
-        arrivals = arrivals.compress(self._live[arrivals[:, 2]], axis=0)
-        pair = arrivals[:, 1] * len(origins) + self._places(origins)[arrivals[:, 2]]
-        order = _order(pair)  # and of each pair by time
-        pair, ends, origin, held = (
-            pair[order],
-            arrivals[:, 0][order],
-            arrivals[:, 2][order],
-            arrivals[:, 3][order],
-        )
-        begins = np.full(len(ends), self._looked)
-        again = pair[1:] == pair[:-1]
-        begins[1:][again] = ends[:-1][again]
-        # When each pair came to hold what it holds at the end.
-        since = np.full(versions.size, self._looked)
-        since[pair] = ends
-        late = np.flatnonzero(
-            (versions < newest[origins]) & self._live[:, None] & self._live[origins]
-        )
-        origin = np.concatenate([origin, origins[late % len(origins)]])
-        held = np.concatenate([held, versions.take(late)])
-        begins = np.concatenate([begins, since[late]])
+        live = self._last_live
+        tracked = np.array(self.origins)
+        arrivals = arrivals.compress(live[arrivals[:, 2]], axis=0)
+
+        # Each arrival ends an interval that began with the pair's previous arrival.
+        pairs = arrivals[:, 1] * len(tracked) + self._index_by_node(tracked)[arrivals[:, 2]]
+        order = _stable_order(pairs)
+        pairs = pairs[order]
+        ends = arrivals[:, 0][order]
+        origins = arrivals[:, 2][order]
+        old_versions = arrivals[:, 3][order]
+        starts = np.full(len(ends), self._last_time)
+        same_pair = pairs[1:] == pairs[:-1]
+        starts[1:][same_pair] = ends[:-1][same_pair]
+
+        # Each pair that is still behind has one more interval, which ends now.
+        last_arrival = np.full(versions.size, self._last_time)
+        last_arrival[pairs] = ends
+        late = np.flatnonzero((versions < newest[tracked]) & live[:, None] & live[tracked])
+        origins = np.concatenate([origins, tracked[late % len(tracked)]])
+        old_versions = np.concatenate([old_versions, versions.take(late)])
+        starts = np.concatenate([starts, last_arrival[late]])
         ends = np.concatenate([ends, np.full(len(late), now)])
-        behind = held < newest[origin]
-        published = times[origin[behind], held[behind] + 1]
-        low, high = (np.maximum(moments[behind] - published, 0) / 1e9 for moments in (begins, ends))
+
+        behind = old_versions < newest[origins]
+        next_published = times[origins[behind], old_versions[behind] + 1]
+        low = np.maximum(starts[behind] - next_published, 0) / 1e9
+        high = np.maximum(ends[behind] - next_published, 0) / 1e9
+        pair_count = int(live[tracked].sum()) * (int(live.sum()) - 1)
         self.lags = self.lags or Histogram()
-        pairs = int(self._live[origins].sum()) * (int(self._live.sum()) - 1)
-        self.lags.add_spans(low[high > 0], high[high > 0], pairs * (now - self._looked) / 1e9)
+        self.lags.add_spans(
+            low[high > 0], high[high > 0], pair_count * (now - self._last_time) / 1e9
+        )
 
     def take_lags(self) -> Histogram | None:
-        """The `lags` so far, which begin anew."""
+        """Return `lags` and reset it."""
         lags, self.lags = self.lags, None
         return lags
 
     def drop(self, origin: int) -> None:
-        """Follow an origin no more: it has begun a new life, whose updates are numbered from one
-        again.
-        """
+        """Stop tracking an origin that has restarted, because its versions start at 1 again."""
         if origin in self.origins:
             self.origins.remove(origin)
 
     def updates(self, since: int = 0) -> list[TrackedUpdate]:
-        """Every update followed so far that was published `since` then (ns), by origin and version."""
+        """Return the updates published at or after `since` (ns), by origin and version."""
         return [
-            spread
-            for _, spreads in sorted(self._spreads.items())
-            for spread in spreads
-            if spread.published_at >= since
+            update
+            for _, tracked in sorted(self._updates.items())
+            for update in tracked
+            if update.published_at >= since
         ]
 
     def histogram(self, share: float, since: int = 0) -> Histogram:
-        """Times until `share` (one of SHARES) of the nodes held an update, over the updates of
-        `updates` that reached it.
-        """
+        """Return the times that updates took to reach `share`, leaving out those that did not."""
         times = self._times(share, since)
         times = times[~np.isnan(times)]
         result = Histogram()
@@ -254,52 +268,58 @@ class DisseminationTracker:
         return result
 
     def median(self, share: float, since: int = 0) -> float:
-        """The median of the times until `share` of the nodes held an update; infinite if half of
-        the updates have not come so far.
-        """
+        """Return the median time to reach `share`, or infinity if half of the updates did not."""
         return median(self._times(share, since))
 
     def _times(self, share: float, since: int) -> NDArray[np.float64]:
-        """One time per update; nan for those still under way."""
+        """Return each update's time to reach `share`, or NaN if it has not."""
         index = SHARES.index(share)
-        return np.array([spread.reached[index] for spread in self.updates(since)])
+        return np.array([update.reached[index] for update in self.updates(since)])
 
 
-def _order(numbers: NDArray[np.int64]) -> NDArray[np.intp]:
-    """The order that sorts numbers from 0 on, equal ones as they stand. numpy sorts those of 16
-    bits ten times as fast.
+def _stable_order(numbers: NDArray[np.int64]) -> NDArray[np.intp]:
+    """Return the indexes that stably sort non-negative integers.
+
+    The integers are narrowed first, because numpy sorts 16-bit values ten times as fast.
     """
     return np.argsort(numbers.astype(np.min_scalar_type(numbers.max(initial=0))), kind="stable")
 
 
-def _most(others: int | NDArray[np.int64]) -> NDArray[np.int64]:
-    """How many of so many nodes each of SHARES is."""
+def _nodes_needed(others: int | NDArray[np.int64]) -> NDArray[np.int64]:
+    """Return how many of `others` nodes make up each of `SHARES`, rounded up."""
     return np.ceil(np.round(np.multiply.outer(SHARES, others), 9)).astype(np.int64)
 
 
 def priorities_of(metrics: Sequence[Metric]) -> list[Priority]:
-    """The classes that a run has, the most urgent first."""
+    """Return the distinct priorities of some metrics, most urgent first."""
     return sorted({metric.priority for metric in metrics})
 
 
 def dissemination_by_priority(
-    spreads: Iterable[TrackedUpdate], publications: Publications, metrics: Sequence[Metric]
+    tracked: Iterable[TrackedUpdate], publications: Publications, metrics: Sequence[Metric]
 ) -> dict[str, dict[str, float | None]]:
-    """Median seconds until 50, 99 and 100 % of the nodes held an update, by the most urgent class
-    among its changed metrics.
+    """Return the median dissemination times, in seconds, for each priority.
+
+    An update has the priority of its most urgent changed metric.
     """
     times: dict[Priority, list[list[float]]] = {priority: [] for priority in priorities_of(metrics)}
-    for spread in spreads:
-        changed = publications.last_change[spread.origin, spread.version] == spread.version
+    for update in tracked:
+        changed = publications.last_change[update.origin, update.version] == update.version
         priority = min(
-            (metric.priority for metric, new in zip(metrics, changed, strict=True) if new),
+            (
+                metric.priority
+                for metric, is_changed in zip(metrics, changed, strict=True)
+                if is_changed
+            ),
             default=None,
         )
         if priority is not None:
-            times[priority].append(spread.reached)
+            times[priority].append(update.reached)
     return {
         priority.name.lower(): {
-            f"t{share * 100:g}": finite_or_none(median([each[i] for each in reached]))
+            f"t{share * 100:g}": finite_or_none(
+                median([update_times[i] for update_times in reached])
+            )
             for i, share in enumerate(SHARES)
         }
         for priority, reached in times.items()
@@ -307,27 +327,26 @@ def dissemination_by_priority(
 
 
 def alarm_delays(
-    spreads: Iterable[TrackedUpdate],
+    tracked: Iterable[TrackedUpdate],
     publications: Publications,
     metrics: Sequence[Metric],
     now: int,
     within: int,
 ) -> dict[str, float | None]:
-    """Seconds from a published crossing of an alarm until 99 % of the nodes held it, and how many
-    crossings were followed.
+    """Return the seconds from crossing an alarm threshold until 99% of the nodes have the update.
 
-    `in_time` is the share for which that took at most `within` ns. Those still under way at `now`
-    count as `kaplan_meier_weights` says.
+    `in_time` is the share of the alarms that took at most `within` ns. Alarms that are still
+    spreading at `now` are censored observations (see `kaplan_meier_weights`).
     """
     crossed = alarm_crossings(publications, metrics)
-    alarms = [spread for spread in spreads if crossed[spread.origin, spread.version]]
+    alarms = [update for update in tracked if crossed[update.origin, update.version]]
     delays, counts = kaplan_meier_weights(
-        [spread.reached[SHARES.index(0.99)] for spread in alarms],
-        [(now - spread.published_at) / 1e9 for spread in alarms],
+        [update.reached[SHARES.index(0.99)] for update in alarms],
+        [(now - update.published_at) / 1e9 for update in alarms],
     )
-    in_time = (
-        min(1.0, float(counts[delays <= within / 1e9].sum()) / len(alarms)) if alarms else None
-    )
+    in_time = None
+    if alarms:
+        in_time = min(1.0, float(counts[delays <= within / 1e9].sum()) / len(alarms))
     return {
         "count": len(alarms),
         **percentiles(delays, counts),
@@ -337,7 +356,7 @@ def alarm_delays(
 
 
 def alarm_crossings(publications: Publications, metrics: Sequence[Metric]) -> NDArray[np.bool_]:
-    """Which publications took a metric to the other side of its alarm: bool [origins, depth]."""
+    """Return which updates crossed an alarm threshold in either direction: [origins, depth]."""
     crossed = np.zeros(publications.levels.shape[:2], np.bool_)
     for index, metric in enumerate(metrics):
         levels = publications.levels[:, :, index]

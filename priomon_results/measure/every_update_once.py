@@ -1,16 +1,13 @@
-"""The bytes that tell every node every update exactly once: the size of what there was to tell, to
-compare strategies with.
+"""Computes the traffic needed to send every update to every node once, as a yardstick.
 
-Every node but the origin receives each published update once, in the smallest form that the wire
-has for it (an entry of a push: 1 B to name the origin among others in order, its version, an age
-code, a bit mask of the metrics and the levels that changed), in datagrams that are full, so that
-headers are shared as widely as can be. Nothing is lost, repeated, asked for or acknowledged.
-Updates of the very start, which everybody is taken to know, and those of nodes' former lives are
-not counted.
+Every node except the origin receives each update once, as an entry of a push message, which is the
+smallest form on the wire. An entry has the origin, the version, an age code, a bit mask of the
+metrics, and the changed levels. All datagrams are full, and nothing is lost, repeated, requested or
+acknowledged. The initial values and the updates of earlier generations are not counted.
 
-This is no lower bound. Nobody needs a version that a newer one has overtaken, so a strategy that
-takes its time may send less, and does where nodes publish several times a round. How little would
-do depends on how late a node may learn of an update.
+This is not a lower bound. A node does not need a version that has been superseded, so a slow
+strategy can send less, especially if nodes publish several times per round. The true minimum
+depends on how much lag is acceptable.
 """
 
 from __future__ import annotations
@@ -24,12 +21,12 @@ from priomon_core.encoding import NEGATIVE_FLAG
 from priomon_core.metrics import Metric
 from priomon_results.measure.staleness import Publications
 
-ORIGIN_BYTES = 1  # bytes that name the next origin in a sequence
+ORIGIN_BYTES = 1  # identifies the next origin in a sorted sequence
 AGE_BYTES = 1
-MAX_PAYLOAD_BYTES = 1200  # largest UDP payload
-UDP_IPV4_HEADER_BYTES = 28  # of UDP and IPv4
-PUSH_HEADER_BYTES = 17  # what a datagram of updates says beside them, at least
-# Bytes on the wire for a byte of updates.
+MAX_PAYLOAD_BYTES = 1200
+UDP_IPV4_HEADER_BYTES = 28
+PUSH_HEADER_BYTES = 17  # the smallest header of a push message
+# Bytes on the wire per byte of updates, in a full datagram.
 WIRE_OVERHEAD_FACTOR = (MAX_PAYLOAD_BYTES + UDP_IPV4_HEADER_BYTES) / (
     MAX_PAYLOAD_BYTES - PUSH_HEADER_BYTES
 )
@@ -42,10 +39,9 @@ def every_update_once(
     seconds: float,
     since: int = 0,
 ) -> float:
-    """Bytes per node and second in the `seconds` since a time (ns); see the top of this file. 0
-    where nothing was published.
-    """
-    newest, depth = publications.newest, int(publications.newest.max(initial=0)) + 1
+    """Return the bytes per node and second for the `seconds` that follow `since` (ns)."""
+    newest = publications.newest
+    depth = int(newest.max(initial=0)) + 1
     versions = np.arange(depth)
     counted = (
         (versions > 0) & (versions <= newest[:, None]) & (publications.times[:, :depth] > since)
@@ -65,18 +61,16 @@ def every_update_once(
 
 
 def mask_size(metrics: int) -> int:
-    """Bytes that say which of so many metrics changed, if the last one did."""
+    """Return the size in bytes of a bit mask for this many metrics, with its last bit set."""
     return 1 + (metrics - 1) // 7
 
 
 def level_sizes(levels: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Bytes that each of these levels takes."""
+    """Return the encoded size of each level, in bytes."""
     return varint_sizes(np.where(levels < 0, NEGATIVE_FLAG, levels))
 
 
 def varint_sizes(numbers: NDArray[np.int64]) -> NDArray[np.int64]:
-    """Bytes that each of these takes as a varint."""
-    return np.asarray(
-        1 + np.searchsorted([1 << bits for bits in range(7, 63, 7)], numbers, side="right"),
-        np.int64,
-    )
+    """Return the size of each number as a varint, in bytes."""
+    thresholds = [1 << bits for bits in range(7, 63, 7)]
+    return np.asarray(1 + np.searchsorted(thresholds, numbers, side="right"), np.int64)

@@ -1,8 +1,7 @@
-"""The distribution of delivery latency, and the delivery rate: the share of deliveries that
-complete within a deadline.
+"""Computes delivery latency and the delivery rate, which is the share delivered by a deadline.
 
 Some deliveries are still pending when their observation ends. Counting them as failures would
-punish the last updates of every run, and leaving them out would hide a backlog. They are
+penalize the last updates of every run, and leaving them out would hide a backlog. They are
 right-censored observations, so the Kaplan-Meier estimator combines them with the completed ones.
 """
 
@@ -24,9 +23,7 @@ EPSILON = 1e-9
 
 @dataclass(slots=True)
 class Latencies:
-    """Seconds that `complete` deliveries took, and seconds that `pending` ones had waited when
-    their observation ended.
-    """
+    """The durations of `complete` deliveries, and the time that `pending` ones have waited (s)."""
 
     complete: Histogram = field(default_factory=Histogram)
     pending: Histogram = field(default_factory=Histogram)
@@ -75,8 +72,9 @@ LatenciesByPriority = dict[Priority, Latencies]
 def delivery_curve(
     seconds: Floats, counts: NDArray[np.int64], complete: NDArray[np.bool_]
 ) -> tuple[Floats, Floats]:
-    """Return rising times and the share of deliveries completed by each, from histogram bins of
-    complete and pending deliveries.
+    """Return increasing times and the share of the deliveries that are complete by each time.
+
+    The arguments describe histogram bins of complete and pending deliveries.
     """
     times, index = np.unique(seconds, return_inverse=True)
     completed = np.bincount(index, counts * complete)
@@ -93,14 +91,12 @@ def combine_latencies(parts: Iterable[Latencies]) -> Latencies:
 
 
 def series_name(priority: Priority, complete: bool) -> str:
-    """Return the value of the column `metric` under which the table `distribution` stores these
-    latencies.
-    """
+    """Return the name of a latency histogram in the `metric` column of `distribution`."""
     return f"{'complete' if complete else 'pending'} {priority.name.lower()}"
 
 
 def named_histograms(latencies: LatenciesByPriority) -> Iterator[tuple[str, Histogram]]:
     """Yield every histogram with its `series_name`."""
-    for priority, of_priority in sorted(latencies.items()):
-        yield series_name(priority, True), of_priority.complete
-        yield series_name(priority, False), of_priority.pending
+    for priority, histograms in sorted(latencies.items()):
+        yield series_name(priority, True), histograms.complete
+        yield series_name(priority, False), histograms.pending

@@ -1,8 +1,7 @@
-"""Observes a cluster: measures what its nodes know, follows how updates spread, and writes rows to
-the store.
+"""Observes a cluster: measures what its nodes know, tracks updates, and writes rows to the store.
 
-An observer knows no driver. The simulator and the orchestrator of real agents show it a
-`ClusterSnapshot` now and then, so the same code measures both.
+The simulator and the orchestrator of real agents both pass `ClusterSnapshot` objects to an
+`Observer`, so the same code measures simulated and live runs.
 """
 
 from __future__ import annotations
@@ -26,7 +25,13 @@ from priomon_results.measure.dissemination import (
 )
 from priomon_results.measure.latency import named_histograms
 from priomon_results.measure.queries import Query
-from priomon_results.measure.staleness import Publications, Versions, count_known, measure_staleness
+from priomon_results.measure.staleness import (
+    Distributions,
+    Publications,
+    Versions,
+    count_known,
+    measure_staleness,
+)
 from priomon_results.measure.warmup import SampleCounts, Traffic, WarmupSplit, Window, Windows
 from priomon_results.stats.histogram import Histogram
 from priomon_results.stats.quantiles import finite_or_none, median
@@ -35,13 +40,14 @@ from priomon_results.store import RunWriter
 
 @dataclass(frozen=True, slots=True)
 class ClusterSnapshot:
-    """The knowledge in a cluster at `now` (ns): the version that each observer has of each origin,
-    and what origins have published.
+    """The state of all nodes at the time `now` (ns).
 
-    `versions` is [observers, origins], with the nodes in the same order both ways and none ahead of
-    `publications.newest`. `live` bool [nodes] are the nodes that run now. `lives` int64 [nodes] are
-    the numbers of their lives, None if each has only one. `believed` int64 [nodes] is how many
-    nodes each considers alive, None without failure detection.
+    - `versions` [observers, origins]: each node's version of each origin. Both axes list the nodes
+      in the same order, and no version exceeds `publications.newest`.
+    - `live` [nodes]: which nodes are running.
+    - `instances` [nodes]: each node's current instance, or None if no node ever restarts.
+    - `believed_alive` [nodes]: how many nodes each node considers alive, or None without failure
+      detection.
     """
 
     now: int
@@ -52,9 +58,9 @@ class ClusterSnapshot:
     believed_alive: NDArray[np.int64] | None = None
 
     def live_only(self) -> ClusterSnapshot:
-        """The same with live observers and live origins only."""
+        """Return the snapshot without the nodes that are down."""
         if self.live.all():
-            return self  # a copy of a million pairs at every look would be felt
+            return self  # avoid copying up to millions of pairs
         among = np.flatnonzero(self.live)
         return ClusterSnapshot(
             self.now,
@@ -65,13 +71,14 @@ class ClusterSnapshot:
 
 
 class Observer:
-    """Measures a run and changes nothing. It follows the updates of `followed` origins, spread
-    evenly over all `nodes`, until each begins another life. The caller reports events of failure
-    detection to `verdicts`.
+    """The measuring side of a run. It never affects the nodes.
 
-    `publications` are those of the last look, `coverage` is that of the last probe, `stretches`
-    have the distributions over all probes, and `converged_at` is the first time (ns) at which all
-    live nodes, at least two, knew each other.
+    It tracks the updates of `followed` origins, spaced evenly among the `nodes`, until they
+    restart. The caller reports failure detection events to the `detection` attribute.
+
+    `publications` comes from the latest snapshot and `coverage` from the latest probe. `windows`
+    holds the distributions of all probes. `converged_at` is the first time (ns) at which at least
+    two nodes were live and all of them knew each other.
     """
 
     def __init__(
@@ -80,106 +87,122 @@ class Observer:
         metrics: Sequence[Metric],
         nodes: int,
         followed: int,
-        verdicts: DetectionTracker | None = None,
-        stretches: Windows | None = None,
+        detection: DetectionTracker | None = None,
+        windows: Windows | None = None,
     ) -> None:
         self.metrics = metrics
         self.converged_at: int | None = None
         self.publications: Publications | None = None
         self.coverage = 0.0
-        self.windows = stretches or Windows(len(metrics))
+        self.windows = windows or Windows(len(metrics))
         origins = np.linspace(0, nodes - 1, min(nodes, followed)).round().astype(int)
         self.dissemination = DisseminationTracker(origins.tolist(), nodes)
         self._deliveries = DeliveryTracker(origins.tolist(), nodes, metrics)
-        self.detection = verdicts
+        self.detection = detection
         self.queries: list[Query] = []
         self.unconverged_node = 0
-        """A node that did not know all others at the last look."""
-        self._numbers = count()  # of false positives
-        self._lives: NDArray[np.int64] | None = None
+        """A node that did not know all others in the latest snapshot."""
+        self._false_positive_ids = count()
+        self._instances: NDArray[np.int64] | None = None
         self._writer = writer
         self._followed_share = len(origins) / nodes
         self._probed_at = 0
         self._had_exact_lags = False
 
-    def track_updates(self, look: ClusterSnapshot, arrivals: Arrivals | None = None) -> None:
-        """Follow updates, with what has arrived since the last such look. Without that, the time
-        between two looks is the resolution of dissemination times; it always is that of the
-        convergence time."""
-        if look.instances is not None:
-            for origin in (
-                []
-                if self._lives is None
-                else np.flatnonzero(look.instances != self._lives).tolist()
-            ):
-                self.dissemination.drop(origin)
-                self._deliveries.drop(origin)
-            self._lives = look.instances
-        self.publications = look.publications
+    def track_updates(self, snapshot: ClusterSnapshot, arrivals: Arrivals | None = None) -> None:
+        """Track updates, given a snapshot and the `arrivals` since the previous one.
+
+        The interval between two calls is the resolution of the convergence time. Without
+        `arrivals`, it is also the resolution of dissemination times.
+        """
+        if snapshot.instances is not None:
+            if self._instances is not None:
+                for restarted in np.flatnonzero(snapshot.instances != self._instances).tolist():
+                    self.dissemination.drop(restarted)
+                    self._deliveries.drop(restarted)
+            self._instances = snapshot.instances
+        self.publications = snapshot.publications
         self.dissemination.update(
-            look.versions,
-            look.publications.newest,
-            look.publications.times,
-            look.live,
-            look.now,
+            snapshot.versions,
+            snapshot.publications.newest,
+            snapshot.publications.times,
+            snapshot.live,
+            snapshot.now,
             arrivals,
         )
-        self._deliveries.update(look.versions, look.publications, look.live, look.now, arrivals)
-        if self.converged_at is None and self._has_converged(look):
-            self.converged_at = look.now
+        self._deliveries.update(
+            snapshot.versions, snapshot.publications, snapshot.live, snapshot.now, arrivals
+        )
+        if self.converged_at is None and self._has_converged(snapshot):
+            self.converged_at = snapshot.now
 
-    def _has_converged(self, look: ClusterSnapshot) -> bool:
-        """Whether all live nodes know each other.
-
-        Asks the one first that did not at the last look.
-        """
-        live = np.flatnonzero(look.live)
-        if len(live) < 2 or (
-            look.live[self.unconverged_node]
-            and not look.versions[self.unconverged_node, live].all()
-        ):
+    def _has_converged(self, snapshot: ClusterSnapshot) -> bool:
+        """Return whether all live nodes know each other."""
+        live = np.flatnonzero(snapshot.live)
+        if len(live) < 2:
             return False
-        unaware = live[~look.live_only().versions.all(axis=1)]
-        self.unconverged_node = int(unaware[-1]) if len(unaware) else 0
-        return not len(unaware)
+        # The node that was behind last time usually still is, which saves checking all pairs.
+        suspect = self.unconverged_node
+        if snapshot.live[suspect] and not snapshot.versions[suspect, live].all():
+            return False
+        unconverged = live[~snapshot.live_only().versions.all(axis=1)]
+        self.unconverged_node = int(unconverged[-1]) if len(unconverged) else 0
+        return not len(unconverged)
 
-    def probe(self, look: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic) -> None:
-        """Measure and store a look.
+    def probe(
+        self, snapshot: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic
+    ) -> None:
+        """Measure a snapshot and store the results.
 
-        `truth` float64 [nodes, metrics] has the newest samples, nan if there is none.
+        `truth` [nodes, metrics] has each node's latest samples, or NaN where there are none.
         """
-        among = look.live_only()
+        live = snapshot.live_only()
         measured = measure_staleness(
-            among.versions, among.publications, truth[look.live], self.metrics, look.now
+            live.versions, live.publications, truth[snapshot.live], self.metrics, snapshot.now
         )
         self.coverage = measured.coverage
-        t = look.now / 1e9
-        self._writer.add(
-            "sample",
-            [
-                (
-                    t,
-                    measured.coverage,
-                    len(among.versions),
-                    sum(traffic.bytes_sent),
-                    sum(traffic.datagrams_sent),
-                    traffic.messages_sent,
-                    traffic.published,
-                    traffic.delivered,
-                    *map(finite_or_none, measured.lag.quantiles(0.5, 0.99, 1.0)),
-                    *map(finite_or_none, measured.age.quantiles(0.5, 0.99)),
-                )
-            ],
+        seconds = snapshot.now / 1e9
+        self._write_sample(seconds, len(live.versions), measured, traffic)
+
+        # The row above has the lag at this instant; the summary needs it over the whole interval.
+        measured.lag = self._lags_since_last_probe(snapshot.now, measured.lag)
+        downtime = 0 if self.detection is None else self.detection.downtime(snapshot.now)
+        self.windows.add(Window(snapshot.now, measured, traffic, downtime))
+        self._collect_deliveries()
+
+        self._write_node_samples(seconds, snapshot, measured, traffic)
+        self._write_metric_samples(seconds, measured, traffic)
+        if snapshot.believed_alive is not None and snapshot.live.any():
+            alive = snapshot.believed_alive[snapshot.live]
+            row = (seconds, int(alive.min()), median(alive), int(alive.max()))
+            self._writer.add("belief", [row])
+        self._write_false_positives()
+
+    def _write_sample(
+        self, seconds: float, live_count: int, measured: Distributions, traffic: Traffic
+    ) -> None:
+        row = (
+            seconds,
+            measured.coverage,
+            live_count,
+            sum(traffic.bytes_sent),
+            sum(traffic.datagrams_sent),
+            traffic.messages_sent,
+            traffic.published,
+            traffic.delivered,
+            *map(finite_or_none, measured.lag.quantiles(0.5, 0.99, 1.0)),
+            *map(finite_or_none, measured.age.quantiles(0.5, 0.99)),
         )
-        measured.lag = self._lags_until(look.now, measured.lag)
-        absent = 0 if self.detection is None else self.detection.downtime(look.now)
-        self.windows.add(Window(look.now, measured, traffic, absent))
-        self._file_deliveries()
-        known = count_known(look.versions).tolist()
+        self._writer.add("sample", [row])
+
+    def _write_node_samples(
+        self, seconds: float, snapshot: ClusterSnapshot, measured: Distributions, traffic: Traffic
+    ) -> None:
+        known = count_known(snapshot.versions).tolist()
         lags = np.full(len(known), np.nan)
-        lags[look.live] = measured.lag_by_observer
+        lags[snapshot.live] = measured.lag_by_observer
         columns = (
-            [t] * len(known),
+            [seconds] * len(known),
             range(len(known)),
             traffic.bytes_sent,
             traffic.datagrams_sent,
@@ -188,60 +211,51 @@ class Observer:
             map(finite_or_none, lags.tolist()),
         )
         self._writer.add("node_sample", zip(*columns, strict=True))
-        self._writer.add(
-            "metric_sample",
-            [
-                (
-                    t,
-                    metric.name,
-                    *traffic.samples[metric.name],
-                    *map(finite_or_none, errors.quantiles(0.5, 0.99, 1.0)),
-                )
-                for metric, errors in zip(self.metrics, measured.error_in_bounds, strict=True)
-            ],
-        )
-        if look.believed_alive is not None and look.live.any():
-            held = look.believed_alive[look.live]
-            self._writer.add("belief", [(t, int(held.min()), median(held), int(held.max()))])
-        self._write_false_positives()
+
+    def _write_metric_samples(
+        self, seconds: float, measured: Distributions, traffic: Traffic
+    ) -> None:
+        rows = []
+        for metric, errors in zip(self.metrics, measured.error_in_bounds, strict=True):
+            quantiles = map(finite_or_none, errors.quantiles(0.5, 0.99, 1.0))
+            rows.append((seconds, metric.name, *traffic.samples[metric.name], *quantiles))
+        self._writer.add("metric_sample", rows)
 
     def split(self) -> WarmupSplit:
-        """Return the measurements so far, split at the end of the warm-up, including the deliveries
-        that are still pending.
-        """
-        self._file_deliveries()
+        """Return the measurements so far, split at the end of the warm-up."""
+        self._collect_deliveries()
         split = self.windows.split(self.converged_at)
         pending = self._deliveries.pending()
-        pending.add_to(
-            split.steady.deliveries,
-            pending.published >= (0 if split.warmup is None else split.warmup.end),
-        )
+        pending.add_to(split.steady.deliveries, pending.published >= split.steady_since)
         return split
 
-    def _file_deliveries(self) -> None:
+    def _collect_deliveries(self) -> None:
         for batch in self._deliveries.take():
             self.windows.add_deliveries(batch)
 
-    def _lags_until(self, now: int, seen: Histogram) -> Histogram:
-        """The lags since the last probe: those of the followed origins in every microsecond, or
-        else those `seen` by the probe at `now`.
+    def _lags_since_last_probe(self, now: int, probed: Histogram) -> Histogram:
+        """Return the lag distribution since the previous probe.
 
-        A restart ends the former in the middle of a run. A probe then has to weigh as much as they
-        would have, or it would not count.
+        Prefer the exact, time-weighted lags of the tracked origins, and fall back to the `probed`
+        lags at `now`.
         """
-        lasted, self._probed_at = now - self._probed_at, now
-        if (exact := self.dissemination.take_lags()) is not None:
+        elapsed = now - self._probed_at
+        self._probed_at = now
+        exact = self.dissemination.take_lags()
+        if exact is not None:
             self._had_exact_lags = True
             # The probe covers all origins, so it may have seen a longer lag.
-            if seen.maximum > exact.maximum:
-                exact.add(np.array([seen.maximum]), np.ones(1, np.int64))
+            if probed.maximum > exact.maximum:
+                exact.add(np.array([probed.maximum]), np.ones(1, np.int64))
             return exact
         if self._had_exact_lags:
-            seen.counts *= max(1, round(lasted / 1000 * self._followed_share))
-        return seen
+            # A restart has ended the exact lags, which count once per microsecond. Give the probe
+            # the same weight, or the rest of the run would hardly count.
+            probed.counts *= max(1, round(elapsed / 1000 * self._followed_share))
+        return probed
 
     def record_queries(self, queries: Sequence[Query]) -> None:
-        """Keep and store reads that have ended."""
+        """Record and store finished quorum reads."""
         first = len(self.queries)
         self._writer.add(
             "query", [(number, *query.row()) for number, query in enumerate(queries, first)]
@@ -256,83 +270,72 @@ class Observer:
         samples: Sequence[Sequence[SampleCounts]],
         faults: Sequence[tuple[Any, ...]] = (),
     ) -> None:
-        """Store what is known only at the end: distributions, spreads, and of every node its name,
-        place in the picture and `samples`.
+        """Store the tables that are complete only at the end of a run.
 
-        `samples` [nodes, metrics] are counts; `edges` are pairs of nodes that are neighbours;
-        `faults` are rows of the table `fault`.
+        `places` are the nodes' positions in the topology plot, `edges` are pairs of neighbours,
+        `samples` is indexed by [node][metric], and `faults` are rows of the table `fault`.
         """
-        writer = self._writer
-        metrics = [metric.name for metric in self.metrics]
-        writer.add(
-            "metric_count",
-            [
-                (node, name, *counts)
-                for node, row in enumerate(samples)
-                for name, counts in zip(metrics, row, strict=True)
-            ],
+        counts = []
+        for node, node_samples in enumerate(samples):
+            for metric, (published, filtered) in zip(self.metrics, node_samples, strict=True):
+                counts.append((node, metric.name, published, filtered))
+        self._writer.add("metric_count", counts)
+        self._write_distributions()
+        self._write_tracked_updates()
+
+        first_contact = map(finite_or_none, self.dissemination.first_contact.tolist())
+        nodes = enumerate(zip(names, places, first_contact, strict=True))
+        self._writer.add(
+            "node", [(node, name, x, y, reached) for node, (name, (x, y), reached) in nodes]
         )
-        start, seen, _ = self.split()
-        since = 0 if start is None else start.end
-        distributions = [("lag", "", seen.lag), ("age", "", seen.age)]
-        distributions += [
-            ("error", name, errors)
-            for name, errors in zip(metrics, seen.error_in_units, strict=True)
-        ]
-        distributions += [
-            ("error_in_bounds", name, errors)
-            for name, errors in zip(metrics, seen.error_in_bounds, strict=True)
-        ]
-        distributions += [
-            ("settled_error", name, errors)
-            for name, errors in zip(metrics, seen.settled_error, strict=True)
-        ]
-        distributions += [
-            ("spread", f"t{share * 100:g}", self.dissemination.histogram(share, since))
-            for share in SHARES
-        ]
-        distributions += [
-            ("spread", name, histogram) for name, histogram in named_histograms(seen.deliveries)
-        ]
-        for measured, metric, histogram in distributions:
-            writer.add("distribution", [(measured, metric, *row) for row in histogram.bins()])
-        spreads = self.dissemination.updates()
-        crossed = (
-            alarm_crossings(self.publications, self.metrics)
-            if self.publications is not None and spreads
-            else np.zeros((0, 0), np.bool_)
-        )
-        writer.add(
-            "update_spread",
-            [
-                (
-                    s.origin,
-                    s.version,
-                    s.published_at / 1e9,
-                    *map(finite_or_none, s.reached),
-                    bool(crossed[s.origin, s.version]),
-                )
-                for s in spreads
-            ],
-        )
-        reached = map(finite_or_none, self.dissemination.first_contact.tolist())
-        writer.add(
-            "node",
-            [
-                (i, name, *place, seen)
-                for i, (name, place, seen) in enumerate(zip(names, places, reached, strict=True))
-            ],
-        )
-        writer.add("edge", [(min(a, b), max(a, b)) for a, b in edges])
-        writer.add("fault", faults)
+        self._writer.add("edge", [(min(a, b), max(a, b)) for a, b in edges])
+        self._writer.add("fault", faults)
         self._write_false_positives()
-        ends = [] if self.detection is None else self.detection.detections()
-        writer.add(
-            "detection", [(number, end.at / 1e9, *end[1:]) for number, end in enumerate(ends)]
+        stops = [] if self.detection is None else self.detection.detections()
+        self._writer.add(
+            "detection", [(number, stop.at / 1e9, *stop[1:]) for number, stop in enumerate(stops)]
         )
+
+    def _write_distributions(self) -> None:
+        def write(measure: str, series: str, histogram: Histogram) -> None:
+            self._writer.add("distribution", [(measure, series, *row) for row in histogram.bins()])
+
+        split = self.split()
+        steady = split.steady
+        write("lag", "", steady.lag)
+        write("age", "", steady.age)
+        for index, metric in enumerate(self.metrics):
+            write("error", metric.name, steady.error_in_units[index])
+            write("error_in_bounds", metric.name, steady.error_in_bounds[index])
+            write("settled_error", metric.name, steady.settled_error[index])
+        for share in SHARES:
+            write(
+                "spread",
+                f"t{share * 100:g}",
+                self.dissemination.histogram(share, split.steady_since),
+            )
+        for name, histogram in named_histograms(steady.deliveries):
+            write("spread", name, histogram)
+
+    def _write_tracked_updates(self) -> None:
+        if self.publications is None:
+            return
+        crossed = alarm_crossings(self.publications, self.metrics)
+        rows = []
+        for update in self.dissemination.updates():
+            reached = map(finite_or_none, update.reached)
+            is_alarm = bool(crossed[update.origin, update.version])
+            rows.append(
+                (update.origin, update.version, update.published_at / 1e9, *reached, is_alarm)
+            )
+        self._writer.add("update_spread", rows)
 
     def _write_false_positives(self) -> None:
-        if self.detection is not None and self.detection.false_positives:
-            found, self.detection.false_positives = self.detection.false_positives, []
-            rows = [(next(self._numbers), f.at / 1e9, *f[1:]) for f in found]
-            self._writer.add("false_positive", rows)
+        if self.detection is None or not self.detection.false_positives:
+            return
+        rows = [
+            (next(self._false_positive_ids), accusation.at / 1e9, *accusation[1:])
+            for accusation in self.detection.false_positives
+        ]
+        self.detection.false_positives = []
+        self._writer.add("false_positive", rows)

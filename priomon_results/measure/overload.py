@@ -1,5 +1,4 @@
-"""Decides whether the host of a live run was too busy for the run to be compared with its
-simulation.
+"""Decides whether the host was too busy for a live run to be compared with its simulation.
 
 Every agent has a timer that fires at fixed times, and records when it fires late. An agent that is
 late for this timer is also late with its datagrams, which causes retransmissions and false
@@ -30,7 +29,7 @@ def is_overloaded(timers: Mapping[str, Any] | None) -> bool:
 
 
 def overload_reason(summaries: Iterable[Mapping[str, Any]]) -> str | None:
-    """Explain in which of these runs the host was overloaded; None if it was in none."""
+    """Describe the overload of the host during these runs, or return None if there was none."""
     overloaded = [summary for summary in summaries if is_overloaded(summary.get("timers"))]
     if not overloaded:
         return None

@@ -1,4 +1,4 @@
-"""Quorum reads as they ended, and what they come to."""
+"""Records and summarises finished quorum reads."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ QueryRow = tuple[float, int, int, str, int, int, float | None, int, float | None
 
 @dataclass(frozen=True, slots=True)
 class Query:
-    """A read of node `target` by node `reader`, begun `at` (ns).
+    """A read of node `target` by node `reader`, which started at `at`. Times are in ns.
 
-    `ok`: the level was met in time; `partial`: it was not, and the answer is what there was;
-    neither: there was nothing, and then `latency`, `age` (ns) of the answer and `behind`, the
-    number of versions published since, are None. `messages` were sent and received.
+    `ok` means that the consistency level was met in time, and `partial` that it was not but there
+    was an answer. `behind` counts the versions published after the returned one. Without an answer,
+    `latency`, `age` and `behind` are None. `messages` counts those sent and those received.
     """
 
     at: int
@@ -34,27 +34,29 @@ class Query:
     behind: int | None
 
     def row(self) -> QueryRow:
-        """The row of the table `query`, without its number."""
-        latency, age = (None if span is None else span / 1e9 for span in (self.latency, self.age))
-        ends = (int(self.ok), int(self.partial), latency, self.messages, age, self.behind)
-        return (self.at / 1e9, self.reader, self.target, self.level, *ends)
+        """Return the row for the table `query`, without the `number` column."""
+        latency, age = (
+            None if nanoseconds is None else nanoseconds / 1e9
+            for nanoseconds in (self.latency, self.age)
+        )
+        outcome = (int(self.ok), int(self.partial), latency, self.messages, age, self.behind)
+        return (self.at / 1e9, self.reader, self.target, self.level, *outcome)
 
 
 def summarise_queries(queries: Iterable[Query], since: int = 0) -> dict[str, Any] | None:
-    """What reads begun from `since` (ns) on came to: count, shares, means and quantiles (seconds);
-    None if there are none.
+    """Summarise the reads that started at or after `since` (ns), or return None if there are none.
 
-    Latency and age are those of all reads that had an answer, partial ones among them.
+    Latency and age are in seconds, and cover all answered reads, including partial ones.
     """
-    read = [query for query in queries if query.at >= since]
-    if not read:
+    included = [query for query in queries if query.at >= since]
+    if not included:
         return None
-    answered = [query for query in read if query.latency is not None]
+    answered = [query for query in included if query.latency is not None]
     return {
-        "count": len(read),
-        "success": sum(query.ok for query in read) / len(read),
-        "partial": sum(query.partial for query in read) / len(read),
-        "messages_per_query": sum(query.messages for query in read) / len(read),
+        "count": len(included),
+        "success": sum(query.ok for query in included) / len(included),
+        "partial": sum(query.partial for query in included) / len(included),
+        "messages_per_query": sum(query.messages for query in included) / len(included),
         "latency_seconds": percentiles(
             np.array([query.latency for query in answered], float) / 1e9
         ),

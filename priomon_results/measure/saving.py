@@ -52,21 +52,31 @@ from priomon_results.measure.staleness import Publications
 from priomon_results.schema import Run
 from priomon_results.store import Store
 
-PROTOTYPE_STRATEGY, DIGEST_STRATEGY = "demon", "scuttlebutt"
-CODEC_IDEA, NO_RESEND_IDEA, FILTER_IDEA, NO_DIGEST_IDEA = (
-    "binary codec",
-    "nothing sent twice",
-    "filter",
-    "no digest",
-)
-# Of the metric in which it is largest.
-WORST_METRIC_ERROR = next(line for line in COMMON_ENTRIES if line.name == "error")
+PROTOTYPE_STRATEGY = "demon"
+DIGEST_STRATEGY = "scuttlebutt"
+# The values of "ideas" in the JSON document, which name what each rung adds.
+CODEC_IDEA = "binary codec"
+NO_RESEND_IDEA = "nothing sent twice"
+FILTER_IDEA = "filter"
+NO_DIGEST_IDEA = "no digest"
+WORST_METRIC_ERROR = next(entry for entry in COMMON_ENTRIES if entry.name == "error")
 BASELINE_DESCRIPTION = "which sends all state as JSON in every round"
 HEADINGS = ("step", "sent per node", "saving", "within bound", "lag p99 (s)", "error p99 (bounds)")
-TABLE_NOTE = """Each row adds one change to the row above, and the savings multiply. Within bound is the share of held values that are within
-their error bound; the error is that of the worst metric, in multiples of its bound. Computed rows assume no failures or retransmissions."""
+TABLE_NOTE = (
+    "Each row adds one change to the row above, and the savings multiply. Within bound is the "
+    "share of the nodes' values that are within their error bound. The error is that of the worst "
+    "metric, in multiples of its bound. Computed rows assume no failures or retransmissions."
+)
 SAVING_RUNS = "saving_runs"  # the key under which `with_saving_runs` adds summaries to a run's own
 
+PROTOTYPE_FANOUT = 3
+# The measured size of the prototype's messages (results/reference/seed_traffic.csv).
+JSON_EXCHANGE_BYTES = 2780  # per exchange
+JSON_RECORD_BYTES = 648  # per node in the exchange
+# Sizes in the binary format.
+KEY_BYTES = 4  # identifies an origin in a delta
+DIGEST_HEADER_BYTES = 12
+COUNT_BYTES = 2  # the number of entries
 Variant = tuple[str, bool]
 """A strategy, and whether samples are filtered."""
 
@@ -84,7 +94,7 @@ class Step:
 
     @property
     def within_bound(self) -> float | None:
-        """The share of held values that were within their error bound."""
+        """The share of the nodes' values that were within their error bound."""
         return (self.summary.get("within_bound") or {}).get("share")
 
 
@@ -109,9 +119,7 @@ class Saving:
         return self.steps[0].bytes_per_second / self.steps[1].bytes_per_second
 
     def breakdown(self) -> str:
-        """Name the factors, such as "180x from the encoding and the protocol, 2.2x from the
-        filter".
-        """
+        """Describe the factors, such as "50x from the encoding, 8x from the protocol ..."."""
         if self.by_filter is None:
             return (
                 f"{format_factor(self.by_encoding)} from the encoding, "
@@ -124,10 +132,12 @@ class Saving:
 
 
 def find_saving(strategy: str, measured: Mapping[Variant, Summary]) -> Saving | None:
-    """Return the saving of the `load_saving_runs` run with this strategy; None for the baseline
-    itself and for a run that sent nothing.
+    """Return the saving of `strategy`, given the summaries of the `measured` variants.
+
+    Return None for the baseline itself, and for a run that sent nothing.
     """
-    filtered, unfiltered = measured.get((strategy, True)), measured.get((strategy, False))
+    filtered = measured.get((strategy, True))
+    unfiltered = measured.get((strategy, False))
     summary = filtered or unfiltered or {}
     computed = summary.get("prototype_bytes_per_node_per_second")
     encoded = summary.get("prototype_in_our_codec_bytes_per_node_per_second")
@@ -138,21 +148,11 @@ def find_saving(strategy: str, measured: Mapping[Variant, Summary]) -> Saving | 
     else:
         steps = [Step("baseline: all state as JSON (computed)", computed, {})]
     steps.append(Step("+ binary encoding (computed)", encoded, {}))
+    name = f"+ {short_class_name(strategy)} protocol"
     if not unfiltered:
-        return Saving(
-            [
-                *steps,
-                Step(
-                    f"+ {short_class_name(strategy)} protocol and priority filter",
-                    summary[BYTES_KEY],
-                    summary,
-                ),
-            ],
-            None,
-        )
-    steps.append(
-        Step(f"+ {short_class_name(strategy)} protocol", unfiltered[BYTES_KEY], unfiltered)
-    )
+        steps.append(Step(f"{name} and priority filter", summary[BYTES_KEY], summary))
+        return Saving(steps, None)
+    steps.append(Step(name, unfiltered[BYTES_KEY], unfiltered))
     if filtered:
         steps.append(Step("+ priority filter", filtered[BYTES_KEY], filtered))
     return Saving(steps, unfiltered[BYTES_KEY] / summary[BYTES_KEY])
@@ -170,14 +170,14 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
     )
     if within_bound is not None:
         sentence += (
-            f" {format_percent(within_bound)} of the held values are within their error bound."
+            f" {format_percent(within_bound)} of the nodes' values are within their error bound."
         )
-    rows = [_cells(saving.steps[0], None)]
+    rows = [_step_cells(saving.steps[0], None)]
     rows += [
-        _cells(step, before.bytes_per_second / step.bytes_per_second)
+        _step_cells(step, before.bytes_per_second / step.bytes_per_second)
         for before, step in pairwise(saving.steps)
     ]
-    rows.append(_cells(replace(saving.steps[-1], name="total"), saving.total))
+    rows.append(_step_cells(replace(saving.steps[-1], name="total"), saving.total))
     note = TABLE_NOTE
     if saving.by_filter is None:
         note += (
@@ -185,31 +185,33 @@ def saving_findings(strategy: str, measured: Mapping[Variant, Summary]) -> Findi
             "python -m priomon_sim saving SCENARIO"
         )
 
-    both_measured = (strategy, True) in measured and (strategy, False) in measured
-    document = {
+    document: dict[str, Any] = {
         "total": saving.total,
         "by_encoding": saving.by_encoding,
-        "by_encoding_and_protocol": None
-        if saving.by_filter is None
-        else saving.total / saving.by_filter,
-        "by_filter": saving.by_filter if both_measured else None,
+        "by_encoding_and_protocol": None,
+        "by_filter": None,
         "within_bound": within_bound,
         "rungs": _rungs(strategy, measured),
-        "unfiltered": _rung(f"beside: {strategy}, every sample", measured[strategy, False])
-        if both_measured
-        else None,
+        "unfiltered": None,
     }
+    if saving.by_filter is not None:
+        document["by_encoding_and_protocol"] = saving.total / saving.by_filter
+    if (strategy, True) in measured and (strategy, False) in measured:
+        document["by_filter"] = saving.by_filter
+        document["unfiltered"] = _rung(
+            f"beside: {strategy}, every sample", measured[strategy, False]
+        )
     return Findings([sentence], [Section("Saving", HEADINGS, rows, note)], document)
 
 
-def _cells(step: Step, saved: float | None) -> list[str]:
+def _step_cells(step: Step, factor: float | None) -> list[str]:
     lag = step.summary.get("lag_seconds", {}).get("p99")
     error = WORST_METRIC_ERROR.value(step.summary)["p99"] if step.summary else None
     traffic = f"{format_bytes(step.bytes_per_second)}/s"
     return [
         step.name,
         traffic,
-        PLACEHOLDER if saved is None else format_factor(saved),
+        PLACEHOLDER if factor is None else format_factor(factor),
         format_percent(step.within_bound),
         format_number(lag),
         format_number(error),
@@ -221,50 +223,38 @@ def _rungs(strategy: str, measured: Mapping[Variant, Summary]) -> list[dict[str,
 
     An unmeasured step is merged into the next one.
     """
-    own = (strategy, (strategy, True) in measured)
-    summary, prototype = measured[own], measured.get((PROTOTYPE_STRATEGY, False))
-    computed = {BYTES_KEY: summary["prototype_bytes_per_node_per_second"]}
-    rungs = [
-        _rung("the prototype", prototype)
-        if prototype
-        else _rung("the prototype (computed)", computed)
-    ]
-    rungs.append(
-        _rung(
-            "the same in our codec (computed)",
-            {BYTES_KEY: summary["prototype_in_our_codec_bytes_per_node_per_second"]},
-            CODEC_IDEA,
-        )
-    )
+    is_filtered = (strategy, True) in measured
+    own = (strategy, is_filtered)
+    summary = measured[own]
+    if prototype := measured.get((PROTOTYPE_STRATEGY, False)):
+        rungs = [_rung("the prototype", prototype)]
+    else:
+        computed = {BYTES_KEY: summary["prototype_bytes_per_node_per_second"]}
+        rungs = [_rung("the prototype (computed)", computed)]
+    encoded = {BYTES_KEY: summary["prototype_in_our_codec_bytes_per_node_per_second"]}
+    rungs.append(_rung("the same in our codec (computed)", encoded, CODEC_IDEA))
+
+    steps = {(DIGEST_STRATEGY, False): NO_RESEND_IDEA}
+    steps.setdefault((DIGEST_STRATEGY, is_filtered), FILTER_IDEA)
+    steps.setdefault(own, NO_DIGEST_IDEA)
     ideas: list[str] = []
-    before = ""
-    for protocol in dict.fromkeys([(DIGEST_STRATEGY, False), (DIGEST_STRATEGY, own[1]), own]):
-        ideas.append(
-            NO_RESEND_IDEA
-            if not before
-            else FILTER_IDEA
-            if protocol[0] == before
-            else NO_DIGEST_IDEA
-        )
-        before = protocol[0]
-        if found := measured.get(protocol):
-            name = (
-                f"{strategy} (this run)"
-                if protocol == own
-                else f"{DIGEST_STRATEGY}, {'filtered' if protocol[1] else 'every sample'}"
-            )
-            rungs.append(_rung(name, found, *ideas))
-            ideas = []
-    for one, other in pairwise(rungs):
-        other["factor"] = one[BYTES_KEY] / other[BYTES_KEY]
+    for variant, idea in steps.items():
+        ideas.append(idea)
+        if not measured.get(variant):
+            continue
+        if variant == own:
+            name = f"{strategy} (this run)"
+        else:
+            name = f"{DIGEST_STRATEGY}, {'filtered' if variant[1] else 'every sample'}"
+        rungs.append(_rung(name, measured[variant], *ideas))
+        ideas = []
+    for previous, rung in pairwise(rungs):
+        rung["factor"] = previous[BYTES_KEY] / rung[BYTES_KEY]
     return rungs
 
 
 def _rung(name: str, summary: Summary, *ideas: str) -> dict[str, Any]:
-    """A protocol on the run's workload, and what it does that the rung before does not.
-
-    What is computed has bytes alone.
-    """
+    """Return one rung as JSON data. A computed rung has only its traffic."""
     errors = WORST_METRIC_ERROR.value(summary) if "error_in_bounds" in summary else {}
     figures = {"lag_seconds": summary.get("lag_seconds", {}), "error_in_bounds": errors}
     return {
@@ -280,23 +270,23 @@ def _rung(name: str, summary: Summary, *ideas: str) -> dict[str, Any]:
 def load_saving_runs(
     store: Store, scenario_hash: str, code_version: str, seed: int
 ) -> dict[Variant, Summary]:
-    """What the verb `saving` has measured of a scenario, in its store."""
+    """Return the summaries that the `saving` command has stored for a scenario and seed."""
     rows = store.query(
         "SELECT summary FROM point JOIN sweep ON sweep.id = sweep"
-        " WHERE (scenario_hash, code_version, seed, status) = (?, ?, ?, "
-        "'complete') AND number IS NOT NULL",
-        *(scenario_hash, code_version, seed),
+        " WHERE (scenario_hash, code_version, seed, status) = (?, ?, ?, 'complete')"
+        " AND number IS NOT NULL",
+        scenario_hash,
+        code_version,
+        seed,
     )
-    return {
-        (summary["strategy"], _filters(summary)): summary
-        for summary in (json.loads(text) for (text,) in rows)
-    }
+    summaries = [json.loads(text) for (text,) in rows]
+    return {(summary["strategy"], _is_filtered(summary)): summary for summary in summaries}
 
 
 def with_saving_runs(run: Run, store: Store) -> Run:
-    """Return the run with what the command `saving` has measured of its scenario.
+    """Return the run with the results of the `saving` command added to its summary.
 
-    Live runs are not compared with simulated ones.
+    A live run is returned unchanged, because it cannot be compared with simulated ones.
     """
     if not run.summary or run.mode != "sim":
         return run
@@ -308,7 +298,10 @@ def variants_of(run: Run) -> dict[Variant, Summary]:
     """Return the run's own summary and those that `with_saving_runs` has added."""
     if not run.summary:
         return {}
-    return {**run.summary.get(SAVING_RUNS, {}), (run.strategy, _filters(run.summary)): run.summary}
+    return {
+        **run.summary.get(SAVING_RUNS, {}),
+        (run.strategy, _is_filtered(run.summary)): run.summary,
+    }
 
 
 def run_saving_findings(run: Run, store: Store) -> Findings | None:
@@ -316,34 +309,20 @@ def run_saving_findings(run: Run, store: Store) -> Findings | None:
     return saving_findings(run.strategy, variants_of(with_saving_runs(run, store)))
 
 
-def _filters(summary: Summary) -> bool:
+def _is_filtered(summary: Summary) -> bool:
     return any(summary["filtered"].values())
 
 
-PROTOTYPE_FANOUT = 3
-# Bytes of an exchange and of each node in it, as measured (results/reference/seed_traffic.csv).
-JSON_EXCHANGE_BYTES, JSON_RECORD_BYTES = 2780, 648
-KEY_BYTES = 4  # bytes that name an origin in a delta
-DIGEST_HEADER_BYTES = 12  # bytes of a digest beside its versions, and of its count
-COUNT_BYTES = 2
-
-
 def prototype_json_traffic(nodes: int, period: int) -> float:
-    """Bytes that a node of the prototype sends per second, with a round per `period` (ns)."""
-    return (
-        min(PROTOTYPE_FANOUT, nodes - 1)
-        * (JSON_EXCHANGE_BYTES + JSON_RECORD_BYTES * nodes)
-        * 1e9
-        / period
-    )
+    """Return the prototype's bytes per node and second, with one round per `period` (ns)."""
+    exchange_bytes = JSON_EXCHANGE_BYTES + JSON_RECORD_BYTES * nodes
+    return min(PROTOTYPE_FANOUT, nodes - 1) * exchange_bytes * 1e9 / period
 
 
 def prototype_binary_traffic(
     publications: Publications, metrics: Sequence[Metric], nodes: int, period: int
 ) -> float:
-    """Bytes per node and second of the same exchanges in our codec, with the newest versions and
-    levels of `publications`.
-    """
+    """Return the prototype's bytes per node and second if it used the binary format."""
     newest = publications.newest
     versions = varint_sizes(newest)
     levels = publications.levels[np.arange(len(newest)), newest]

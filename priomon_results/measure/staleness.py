@@ -1,9 +1,8 @@
-"""What a look at all nodes says: coverage, lag, age and error, as docs/validation.md defines them.
+"""Computes coverage, lag, age and error from one snapshot of all nodes (see docs/validation.md).
 
-All of it follows from one count: how many observers hold which version of each origin. Lag, age and
-error of a pair depend on (origin, version) alone, so they are worked out once per version and
-weighted by the count; a million pairs cost one pass of counting. The simulator and live runs use
-this same code.
+All four follow from one count: how many observers have each version of each origin. The lag, age
+and error of an (observer, origin) pair depend only on the origin and the version, so they are
+computed once per version and weighted by the count. A million pairs cost one counting pass.
 """
 
 from __future__ import annotations
@@ -19,17 +18,20 @@ from priomon_results.measure.latency import Latencies, LatenciesByPriority
 from priomon_results.stats.histogram import Histogram
 
 Versions = NDArray[np.unsignedinteger | np.int64]
-CHUNK_PAIRS = 1 << 17  # pairs counted at once: as many as fit the processor's caches
-SAMPLED_OBSERVERS = 9  # observers that say which version of an origin is the usual one
+CHUNK_PAIRS = 1 << 17  # pairs per counting step, sized to fit the processor's caches
+SAMPLED_OBSERVERS = 9  # observers sampled to guess the most common version of an origin
 
 
 @dataclass(frozen=True, slots=True)
 class Publications:
-    """What origins have published: `times` int64 [origins, depth] (ns), `last_change` and `levels`
-    [origins, depth, metrics].
+    """Everything that the origins have published, indexed by origin and version.
 
-    `newest` int64 [origins] is each origin's newest version; version 0 means nothing, and lines
-    past the newest mean nothing either.
+    - `newest` [origins]: each origin's newest version.
+    - `times` [origins, depth]: the publication time (ns) of each version.
+    - `last_change` [origins, depth, metrics]: the version in which each metric last changed.
+    - `levels` [origins, depth, metrics]: the quantized value of each metric.
+
+    Version 0 means "nothing published". Entries beyond an origin's newest version are undefined.
     """
 
     newest: NDArray[np.int64]
@@ -38,7 +40,7 @@ class Publications:
     levels: NDArray[np.int64]
 
     def select(self, origins: NDArray[np.int64]) -> Publications:
-        """Those of some origins, given by their indexes."""
+        """Return the publications of the origins with these indexes."""
         return Publications(
             self.newest[origins],
             self.times[origins],
@@ -49,15 +51,14 @@ class Publications:
 
 @dataclass(slots=True)
 class Distributions:
-    """Distributions over pairs of different nodes: lag and age in seconds, and per metric the error
-    in bounds and in its unit.
+    """Distributions over (observer, origin) pairs. Times are in seconds, and lists are per metric.
 
-    `classes` are the lags again, counting only updates of one priority class each, from the most
-    urgent on that the metrics have. `settled` is the error in bounds of the pairs that lack no
-    publication: what the filter alone costs, without what is under way. `within_bound` counts, per
-    metric, the pairs whose error is at most one bound. `deliveries` are those of the updates that
-    were published in the same period. `by_observer` is the mean lag of each observer, in a single
-    look only.
+    - `lag_by_priority`: the lag if only the updates of one priority count.
+    - `settled_error`: the error in bounds of the pairs that are up to date, which is the error
+      caused by the filter alone.
+    - `within_bound`: the number of pairs whose error is at most one bound.
+    - `deliveries`: the latencies of the updates that were published in the same period.
+    - `lag_by_observer`: each observer's mean lag. It is valid only for a single snapshot.
     """
 
     coverage: float = 0.0
@@ -73,12 +74,11 @@ class Distributions:
 
     @staticmethod
     def empty(metrics: int) -> Distributions:
-        """Distributions of nothing, to which looks can be added."""
-        bounds, settled, units = ([Histogram() for _ in range(metrics)] for _ in range(3))
+        """Return empty distributions for this many metrics."""
         return Distributions(
-            error_in_bounds=bounds,
-            settled_error=settled,
-            error_in_units=units,
+            error_in_bounds=[Histogram() for _ in range(metrics)],
+            settled_error=[Histogram() for _ in range(metrics)],
+            error_in_units=[Histogram() for _ in range(metrics)],
             within_bound=[0] * metrics,
         )
 
@@ -97,34 +97,32 @@ class Distributions:
             latencies.complete.compact()
             latencies.pending.compact()
 
-    def add(self, look: Distributions) -> None:
-        """Add another look's distributions; coverage becomes that look's."""
-        self.coverage = look.coverage
-        self.lag.merge(look.lag)
-        for priority, lag in look.lag_by_priority.items():
+    def add(self, later: Distributions) -> None:
+        """Merge later distributions into these. The coverage becomes that of `later`."""
+        self.coverage = later.coverage
+        self.lag.merge(later.lag)
+        for priority, lag in later.lag_by_priority.items():
             self.lag_by_priority.setdefault(priority, Histogram()).merge(lag)
-        self.age.merge(look.age)
-        for mine, theirs in zip(
+        self.age.merge(later.age)
+        for histogram, later_histogram in zip(
             self.error_in_bounds + self.settled_error + self.error_in_units,
-            look.error_in_bounds + look.settled_error + look.error_in_units,
+            later.error_in_bounds + later.settled_error + later.error_in_units,
             strict=True,
         ):
-            mine.merge(theirs)
-        for index, count in enumerate(look.within_bound):
+            histogram.merge(later_histogram)
+        for index, count in enumerate(later.within_bound):
             self.within_bound[index] += count
-        for priority, latencies in look.deliveries.items():
+        for priority, latencies in later.deliveries.items():
             self.deliveries.setdefault(priority, Latencies()).merge(latencies)
 
 
 def count_known(versions: Versions) -> NDArray[np.int64]:
-    """How many origins each observer knows.
-
-    Most know all, which is quicker to find out than to count.
-    """
+    """Return how many origins each observer knows."""
+    # Most observers know every origin, and checking that is faster than counting.
     known = np.full(len(versions), versions.shape[1])
-    unaware = versions.min(axis=1, initial=1) == 0
-    known[unaware] = [
-        np.count_nonzero(versions[observer]) for observer in np.flatnonzero(unaware).tolist()
+    incomplete = versions.min(axis=1, initial=1) == 0
+    known[incomplete] = [
+        np.count_nonzero(versions[observer]) for observer in np.flatnonzero(incomplete).tolist()
     ]
     return known
 
@@ -132,36 +130,43 @@ def count_known(versions: Versions) -> NDArray[np.int64]:
 def count_holders(
     versions: Versions, publications: Publications, now: int
 ) -> tuple[NDArray[np.int64], NDArray[np.float64]]:
-    """How many observers other than the origin are how many versions behind, int64 [origins, most +
-    1], and the mean lag in seconds of what each observer holds of the others, float64 [observers].
+    """Count how far the observers are behind each origin, and compute their mean lags.
 
-    Observers and origins of `versions` are the same nodes in the same order. Most observers hold
-    the same version of an origin. So all are counted as if they held the usual one, and only the
-    exceptions are looked at one by one.
+    The first array is [origins, width]: element [o, n] counts the other nodes that are n versions
+    behind origin o. The second is [observers], in seconds. Both axes of `versions` must list the
+    same nodes in the same order.
+
+    Most observers have the same version of an origin. All pairs are therefore counted as having
+    that typical version, and only the exceptions are then corrected individually.
     """
-    newest, nodes = publications.newest, len(versions)
+    newest = publications.newest
+    nodes = len(versions)
     width = int((newest - versions.min(axis=0)).max()) + 1
-    lacked = np.maximum(newest[:, None] + 1 - np.arange(1, width), 0)
-    # Ns since the first publication that each holder lacks.
-    waits = np.zeros((nodes, width), np.int64)
-    waits[:, 1:] = now - np.take_along_axis(publications.times, lacked, axis=1)
+    # lags[o, n] is the lag (ns) of an observer that is n versions behind origin o.
+    oldest_missing = np.maximum(newest[:, None] + 1 - np.arange(1, width), 0)
+    lags = np.zeros((nodes, width), np.int64)
+    lags[:, 1:] = now - np.take_along_axis(publications.times, oldest_missing, axis=1)
+
     sample = np.sort(versions[:: max(1, nodes // SAMPLED_OBSERVERS)], axis=0)
-    usual = sample[len(sample) // 2]
-    cells = np.arange(nodes) * width + newest  # less a version, its cell in `waits` and `counts`
-    usual_waits = waits.take(cells - usual)
-    waits -= usual_waits[:, None]
-    counts, sums = np.zeros(nodes * width, np.int64), np.full(nodes, usual_waits.sum())
-    rows = max(1, CHUNK_PAIRS // nodes)
-    for first in range(0, nodes, rows):
-        chunk = versions[first : first + rows]
-        pairs = np.flatnonzero(chunk != usual)
-        observers = pairs // nodes
-        held = cells.take(pairs - observers * nodes) - chunk.take(pairs)
-        np.add.at(counts, held, 1)
-        np.add.at(sums[first:], observers, waits.take(held))
-    counts[cells - usual] = nodes - counts.reshape(nodes, width).sum(axis=1)
-    counts[cells - np.diagonal(versions)] -= 1
-    return counts.reshape(nodes, width), sums / 1e9 / max(nodes - 1, 1)
+    typical = sample[len(sample) // 2]
+    # `cell_base[o] - version` is the flat index of that version in `lags` and `counts`.
+    cell_base = np.arange(nodes) * width + newest
+    typical_lags = lags.take(cell_base - typical)
+    lags -= typical_lags[:, None]  # now the correction for an exception
+    counts = np.zeros(nodes * width, np.int64)
+    lag_sums = np.full(nodes, typical_lags.sum())
+
+    rows_per_chunk = max(1, CHUNK_PAIRS // nodes)
+    for first in range(0, nodes, rows_per_chunk):
+        chunk = versions[first : first + rows_per_chunk]
+        exceptions = np.flatnonzero(chunk != typical)
+        observers = exceptions // nodes
+        cells = cell_base.take(exceptions - observers * nodes) - chunk.take(exceptions)
+        np.add.at(counts, cells, 1)
+        np.add.at(lag_sums[first:], observers, lags.take(cells))
+    counts[cell_base - typical] = nodes - counts.reshape(nodes, width).sum(axis=1)
+    counts[cell_base - np.diagonal(versions)] -= 1  # an origin does not observe itself
+    return counts.reshape(nodes, width), lag_sums / 1e9 / max(nodes - 1, 1)
 
 
 def measure_staleness(
@@ -171,63 +176,61 @@ def measure_staleness(
     metrics: Sequence[Metric],
     now: int,
 ) -> Distributions:
-    """One look at `now` (ns). `truth` float64 [nodes, metrics] holds the newest samples, nan where
-    there is none.
+    """Return the distributions of a snapshot taken at `now` (ns).
 
-    A pair without knowledge has no age and no error; its lag runs from the origin's first
-    publication. Nor has one that knows a metric as not measured. Fewer than two nodes are no pair,
-    and nothing is counted.
+    `truth` [nodes, metrics] has each node's latest samples, or NaN where there are none. If an
+    observer does not know an origin, its lag counts from the origin's first publication, and it has
+    no age or error. A metric that the origin does not measure has no age or error either. With
+    fewer than two nodes, the distributions are empty.
     """
-    look = Distributions.empty(len(metrics))
+    result = Distributions.empty(len(metrics))
     nodes = len(versions)
     if nodes < 2:
-        return look
-    holders, look.lag_by_observer = count_holders(versions, publications, now)
-    holders[publications.newest == 0] = 0  # nobody lacks what does not exist
-    origins, behind = np.nonzero(holders)  # only a few versions of each origin are held at a time
-    pairs, held = holders[origins, behind], publications.newest[origins] - behind
-    look.coverage = float(pairs[held > 0].sum() / (nodes * (nodes - 1)))
+        return result
+    holders, result.lag_by_observer = count_holders(versions, publications, now)
+    holders[publications.newest == 0] = 0  # an origin that has published nothing has no pairs
+    # From here on, each array element stands for all pairs with the same origin and version.
+    origins, behind = np.nonzero(holders)
+    pairs = holders[origins, behind]
+    their_versions = publications.newest[origins] - behind
+    result.coverage = float(pairs[their_versions > 0].sum() / (nodes * (nodes - 1)))
 
-    # Versions, the newest first.
+    # recent[o, n] is the version that is n behind the newest of origin o.
     recent = np.maximum(publications.newest[:, None] - np.arange(holders.shape[1]), 0)
-    times, last_change = (
-        table[np.arange(nodes)[:, None], recent]
-        for table in (publications.times, publications.last_change)
-    )
+    times = publications.times[np.arange(nodes)[:, None], recent]
+    last_change = publications.last_change[np.arange(nodes)[:, None], recent]
     changed = (last_change == recent[:, :, None]) & (recent > 0)[:, :, None]
 
-    def lag(relevant: NDArray[np.bool_]) -> NDArray[np.float64]:
-        """Seconds since the oldest of the `relevant` publications after each version held, 0 if
-        there is none.
-        """
+    def lag_of(relevant: NDArray[np.bool_]) -> NDArray[np.float64]:
+        """Return the seconds since the oldest missing update that is `relevant`, or 0."""
         oldest = np.full(recent.shape, now)
         oldest[:, 1:] = np.minimum.accumulate(np.where(relevant, times, now), axis=1)[:, :-1]
         return np.asarray((now - oldest[origins, behind]) / 1e9)
 
-    look.lag.add(lag(recent > 0), pairs)
+    result.lag.add(lag_of(recent > 0), pairs)
     for priority in sorted({metric.priority for metric in metrics}):
-        of_class = [index for index, metric in enumerate(metrics) if metric.priority == priority]
-        look.lag_by_priority[priority] = Histogram()
-        look.lag_by_priority[priority].add(lag(changed[:, :, of_class].any(axis=2)), pairs)
+        columns = [index for index, metric in enumerate(metrics) if metric.priority == priority]
+        result.lag_by_priority[priority] = Histogram()
+        result.lag_by_priority[priority].add(lag_of(changed[:, :, columns].any(axis=2)), pairs)
     for index, metric in enumerate(metrics):
-        since, levels = (
-            last_change[origins, behind, index],
-            publications.levels[origins, held, index],
-        )
-        known = (since > 0) & (levels < ABSENT)
-        look.age.add((now - publications.times[origins, since])[known] / 1e9, pairs[known])
+        changed_in = last_change[origins, behind, index]
+        levels = publications.levels[origins, their_versions, index]
+        known = (changed_in > 0) & (levels < ABSENT)
+        result.age.add((now - publications.times[origins, changed_in])[known] / 1e9, pairs[known])
         known &= np.isfinite(truth[origins, index])
-        true, levels, weights = truth[origins, index][known], levels[known], pairs[known]
-        errors = np.abs(_positions(metric, true) - levels / STEPS_PER_BOUND)
-        look.error_in_bounds[index].add(errors, weights)
-        look.within_bound[index] = int(weights[errors <= 1].sum())
-        look.settled_error[index].add(errors, np.where(behind[known], 0, weights))
-        look.error_in_units[index].add(np.abs(true - _values(metric, levels)), weights)
-    return look
+        true_values = truth[origins, index][known]
+        levels = levels[known]
+        weights = pairs[known]
+        errors = np.abs(to_positions(metric, true_values) - levels / STEPS_PER_BOUND)
+        result.error_in_bounds[index].add(errors, weights)
+        result.within_bound[index] = int(weights[errors <= 1].sum())
+        result.settled_error[index].add(errors, np.where(behind[known], 0, weights))
+        result.error_in_units[index].add(np.abs(true_values - _to_values(metric, levels)), weights)
+    return result
 
 
-def _positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.float64]:
-    """`Metric.position` of many values."""
+def to_positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Convert values to multiples of the error bound, like a vectorized `Metric.position`."""
     if metric.scale == "log":
         return np.asarray(
             np.log(np.maximum(values, metric.floor) / metric.floor) / np.log(metric.bound)
@@ -235,11 +238,12 @@ def _positions(metric: Metric, values: NDArray[np.float64]) -> NDArray[np.float6
     return values / metric.bound
 
 
-def _values(metric: Metric, levels: NDArray[np.int64]) -> NDArray[np.float64]:
-    """`Metric.value` of many levels, but "at most the floor" counts as the floor."""
+def _to_values(metric: Metric, levels: NDArray[np.int64]) -> NDArray[np.float64]:
+    """Convert levels to values, like a vectorized `Metric.value`.
+
+    Level 0 of a log scale is its floor.
+    """
     positions = levels / STEPS_PER_BOUND
-    return np.asarray(
-        metric.floor * metric.bound**positions
-        if metric.scale == "log"
-        else positions * metric.bound
-    )
+    if metric.scale == "log":
+        return np.asarray(metric.floor * metric.bound**positions)
+    return np.asarray(positions * metric.bound)

@@ -1,14 +1,15 @@
-"""Where the start of a run ends, and its steady state begins.
+"""Finds where the warm-up of a run ends and its steady state begins.
 
-At the start, nodes get to know each other and build what their protocol needs. That costs many
-times the usual traffic, so an average over a whole run would depend on how long the run is. The
-start ends when all know each other and the traffic has settled: where what is left of it varies
-least around its mean, for its length. That is the MSER rule (White, An Effective Truncation
-Heuristic for Bias Reduction in Simulation Output, Simulation 69(6), 1997), here for running
-medians, because some rounds cost more than others for good.
+During the warm-up, nodes discover each other and build their protocol state. That takes many times
+the usual traffic, so an average over the whole run would depend on the run's length. The warm-up
+ends when the cluster has converged and the traffic has settled.
 
-At least half of the run is left. Faults belong to no start, so only the time before the first one
-is looked at.
+The MSER rule decides when traffic has settled: cut where the rest of the series has the smallest
+standard error (White, An Effective Truncation Heuristic for Bias Reduction in Simulation Output,
+Simulation 69(6), 1997). It is applied to a running median, because some rounds always cost more
+than others.
+
+Only the time before the first fault is examined, and at most half of that counts as warm-up.
 """
 
 from __future__ import annotations
@@ -25,23 +26,23 @@ from priomon_results.measure.delivery import Batch
 from priomon_results.measure.staleness import Distributions
 from priomon_results.stats.quantiles import median, quantiles
 
-MIN_HALF_RUN_ROUNDS = 4  # rounds in half of a run, from which on the end of its start can be told
-MAX_DRIFT = 0.2  # share by which the traffic may still change after the start
+MIN_HALF_RUN_ROUNDS = 4  # a run needs twice this many rounds for its warm-up to be detected
+MAX_DRIFT = 0.2  # the share by which traffic may still change in the steady state
 EPSILON = 1e-12
-RECENT_WINDOWS = 8  # stretches that late deliveries are likely to have expanded again
-MAX_WINDOWS = 64  # stretches in which a run is remembered
+RECENT_WINDOWS = 8  # compacted again, because late deliveries may have expanded them
+MAX_WINDOWS = 64  # beyond this, neighbouring windows are merged
 
-SampleCounts = tuple[int, int]  # samples that were published, and that were filtered
+SampleCounts = tuple[int, int]  # published and filtered samples
 
 
 @dataclass(frozen=True, slots=True)
 class Traffic:
-    """What nodes have sent, received and sampled since the start of the run.
+    """Cumulative traffic and sample counters since the start of the run.
 
-    Per node: `bytes_sent` and `bytes_received` on the wire, with headers, and `datagrams_sent`. In
-    total: `messages_sent` (datagrams and stream messages), updates `published` and `delivered`,
-    also repeated ones, the `samples` of each metric, the datagrams `lost`, and how many of those
-    were `queue_drops`.
+    The first three fields are per node, and bytes include headers. The others are cluster totals.
+    `messages_sent` counts datagrams and stream messages, `delivered` counts received updates
+    including duplicates, and `samples` is per metric. `lost` counts datagrams, including the
+    `queue_drops`.
     """
 
     bytes_sent: Sequence[int]
@@ -55,15 +56,15 @@ class Traffic:
     queue_drops: int = 0
 
     def since(self, before: Traffic) -> Traffic:
-        """The difference from an earlier moment of the same run."""
+        """Return the increase of every counter since an earlier time in the same run."""
 
-        def less(now: Sequence[int], then: Sequence[int]) -> list[int]:
-            return [one - other for one, other in zip(now, then, strict=True)]
+        def subtract(now: Sequence[int], then: Sequence[int]) -> list[int]:
+            return [current - earlier for current, earlier in zip(now, then, strict=True)]
 
         return Traffic(
-            less(self.bytes_sent, before.bytes_sent),
-            less(self.datagrams_sent, before.datagrams_sent),
-            less(self.bytes_received, before.bytes_received),
+            subtract(self.bytes_sent, before.bytes_sent),
+            subtract(self.datagrams_sent, before.datagrams_sent),
+            subtract(self.bytes_received, before.bytes_received),
             self.messages_sent - before.messages_sent,
             self.published - before.published,
             self.delivered - before.delivered,
@@ -78,8 +79,11 @@ class Traffic:
 
 @dataclass(slots=True)
 class Window:
-    """A part of a run, up to its `end` (ns): what was `seen` in it, the `traffic` of the run until
-    then, and how long (ns, added up) nodes had not run until then."""
+    """A time interval of a run, which lasts until `end` (ns).
+
+    `distributions` covers only this interval. `traffic` and `downtime` (ns, summed over all nodes)
+    are cumulative since the start of the run.
+    """
 
     end: int
     distributions: Distributions
@@ -87,134 +91,148 @@ class Window:
     downtime: int
 
     def extend(self, later: Window) -> None:
-        """Let this stretch go on to the end of the next one."""
+        """Merge the following window into this one."""
         self.distributions.add(later.distributions)
-        self.end, self.traffic, self.downtime = later.end, later.traffic, later.downtime
+        self.end = later.end
+        self.traffic = later.traffic
+        self.downtime = later.downtime
 
 
 class WarmupSplit(NamedTuple):
-    """The `start` of a run, None if nothing is left out, and the distributions `after` it.
+    """A run's measurements, split into the `warmup` (None if there is none) and the `steady` state.
 
-    `settled` says whether the run was long enough for its start to end; None: the scenario says
-    where it does.
+    `settled` is whether the run was long enough to reach a steady state. It is None if the scenario
+    sets the length of the warm-up.
     """
 
     warmup: Window | None
     steady: Distributions
     settled: bool | None
 
+    @property
+    def steady_since(self) -> int:
+        """The time (ns) at which the steady state begins."""
+        return 0 if self.warmup is None else self.warmup.end
+
 
 class Windows:
-    """A run as stretches, of which the first are its start. That lasts for `start` ns, or until the
-    run has settled if that is None.
+    """A run's measurements as a bounded list of time windows, so the warm-up can be cut off later.
 
-    The first fault strikes at `disturbed` (ns), if there is one.
+    `start` is the length of the warm-up (ns), or None to detect it. `disturbed` is the time of the
+    first fault (ns), if there is one.
     """
 
     def __init__(
         self, metrics: int, start: int | None = None, disturbed: int | None = None
     ) -> None:
         self._metrics = metrics
-        self._start = start
-        self._disturbed = disturbed
-        self._stretches: list[Window] = []
-        self._sent = array("q")  # times, each with the bytes that all nodes had sent by then
+        self._fixed_warmup = start
+        self._first_fault = disturbed
+        self._windows: list[Window] = []
+        self._bytes_sent = array("q")  # alternating times and cumulative bytes of all nodes
 
     def note_fault(self, now: int) -> None:
         """Note a fault at `now` (ns) that was not known in advance.
 
         The warm-up ends before the first fault.
         """
-        if self._disturbed is None or now < self._disturbed:
-            self._disturbed = now
+        if self._first_fault is None or now < self._first_fault:
+            self._first_fault = now
 
     def record_bytes_sent(self, now: int, sent: int) -> None:
-        """Note what all nodes have sent so far, once a round.
+        """Record the cumulative bytes of all nodes, once per round.
 
-        Without that, the end of the start is sought in the stretches.
+        If this is never called, the end of the warm-up is detected from the coarser windows.
         """
-        self._sent.extend((now, sent))
+        self._bytes_sent.extend((now, sent))
 
-    def add(self, stretch: Window) -> None:
-        """The run has gone on. Long runs are remembered in longer stretches."""
-        known = self._stretches
-        if self._start is not None and len(known) == 1 and known[0].end < self._start:
-            known[0].extend(stretch)
+    def add(self, window: Window) -> None:
+        """Append the next window. When there are too many, merge them in pairs."""
+        windows = self._windows
+        if (
+            self._fixed_warmup is not None
+            and len(windows) == 1
+            and windows[0].end < self._fixed_warmup
+        ):
+            windows[0].extend(window)
             return
-        for recent in known[-RECENT_WINDOWS:]:
+        for recent in windows[-RECENT_WINDOWS:]:
             recent.distributions.compact()
-        known.append(stretch)
-        if len(known) > MAX_WINDOWS:
-            first = 0 if self._start is None else 1
-            for one, other in zip(known[first::2], known[first + 1 :: 2], strict=False):
-                one.extend(other)
-                one.distributions.compact()
-            del known[first + 1 :: 2]
+        windows.append(window)
+        if len(windows) > MAX_WINDOWS:
+            first = 0 if self._fixed_warmup is None else 1  # keep a fixed warm-up separate
+            for earlier, later in zip(windows[first::2], windows[first + 1 :: 2], strict=False):
+                earlier.extend(later)
+                earlier.distributions.compact()
+            del windows[first + 1 :: 2]
 
     def add_deliveries(self, batch: Batch) -> None:
-        """Count each delivery in the stretch in which its update was published, so that the
-        warm-up's updates can be left out.
-        """
-        if not self._stretches:
+        """Add each delivery to the window in which its update was published."""
+        if not self._windows:
             return
-        ends = [stretch.end for stretch in self._stretches[:-1]]
+        ends = [window.end for window in self._windows[:-1]]
         indexes = np.searchsorted(ends, batch.published, side="right")
         for index in np.flatnonzero(np.bincount(indexes)).tolist():
-            batch.add_to(self._stretches[index].distributions.deliveries, indexes == index)
+            batch.add_to(self._windows[index].distributions.deliveries, indexes == index)
 
     def split(self, converged: int | None = 0) -> WarmupSplit:
-        """What belongs to the start so far, and what does not, if all nodes knew each other when
-        the run had `converged` (ns).
-        """
-        end, settled = (self._start, None) if self._start is not None else self._settles(converged)
-        start, after = Distributions.empty(self._metrics), Distributions.empty(self._metrics)
-        last = None
-        for stretch in self._stretches:
+        """Split the windows at the end of the warm-up. `converged` is the convergence time (ns)."""
+        if self._fixed_warmup is None:
+            end, settled = self._find_warmup_end(converged)
+        else:
+            end, settled = self._fixed_warmup, None
+        warmup = Distributions.empty(self._metrics)
+        steady = Distributions.empty(self._metrics)
+        last = None  # the last window of the warm-up
+        for window in self._windows:
             if end > 0 and (last is None or last.end < end):
-                start.add(stretch.distributions)
-                last = stretch
+                warmup.add(window.distributions)
+                last = window
             else:
-                after.add(stretch.distributions)
-        if last is None or last is self._stretches[-1]:
-            return WarmupSplit(None, after if last is None else start, settled)
-        return WarmupSplit(Window(last.end, start, last.traffic, last.downtime), after, settled)
+                steady.add(window.distributions)
+        if last is None:
+            return WarmupSplit(None, steady, settled)
+        if last is self._windows[-1]:  # nothing would be left, so exclude nothing
+            return WarmupSplit(None, warmup, settled)
+        return WarmupSplit(Window(last.end, warmup, last.traffic, last.downtime), steady, settled)
 
-    def _settles(self, converged: int | None) -> tuple[int, bool]:
-        """When the start ends (ns), and whether the run is long enough to tell."""
-        told = (
-            np.array(self._sent, np.int64)
-            if self._sent
-            else np.array([(s.end, sum(s.traffic.bytes_sent)) for s in self._stretches])
-        )
-        told = np.concatenate([[[0, 0]], told.reshape(-1, 2)]).astype(np.int64)
-        if self._disturbed is not None:
-            told = told[told[:, 0] <= self._disturbed]
-        times, rates = told[1:, 0], np.diff(told[:, 1]) / np.maximum(1, np.diff(told[:, 0]))
+    def _find_warmup_end(self, converged: int | None) -> tuple[int, bool | None]:
+        """Return the end of the warm-up (ns), and whether the run has reached a steady state."""
+        if self._bytes_sent:
+            points = np.array(self._bytes_sent, np.int64)
+        else:
+            points = np.array(
+                [(window.end, sum(window.traffic.bytes_sent)) for window in self._windows]
+            )
+        points = np.concatenate([[[0, 0]], points.reshape(-1, 2)]).astype(np.int64)
+        if self._first_fault is not None:
+            points = points[points[:, 0] <= self._first_fault]
+        times, total_bytes = points.T
+        rates = np.diff(total_bytes) / np.maximum(1, np.diff(times))
         half = len(rates) // 2
         if half < MIN_HALF_RUN_ROUNDS:
             return 0, False
-        first = mser_truncation(rates)
-        middle = (first + len(rates)) // 2
-        early, late = median(rates[first:middle]), median(rates[middle:])
-        latest = int(times[half - 1])
-        settled = (
-            abs(early - late) <= MAX_DRIFT * max(early, late)
-            and converged is not None
-            and converged <= latest
-        )
-        return min(
-            latest, max(int(told[first, 0]), latest if converged is None else converged)
-        ), settled
+
+        latest_end = int(times[half])
+        if converged is None or converged > latest_end:
+            return latest_end, False
+        cut = mser_truncation(rates)
+        middle = (cut + len(rates)) // 2
+        early = median(rates[cut:middle])
+        late = median(rates[middle:])
+        settled = abs(early - late) <= MAX_DRIFT * max(early, late)
+        return min(latest_end, max(int(times[cut]), converged)), settled
 
 
 def mser_truncation(values: NDArray[np.float64]) -> int:
-    """How many of the first values, at most half of them, the others do without best."""
+    """Return how many leading values the MSER rule discards, which is at most half of them."""
     padded = np.pad(values, 2, "edge")
-    smooth = quantiles(
-        np.stack([padded[shift : len(values) + shift] for shift in range(5)]), [0.5]
-    )[0]
-    left = np.arange(len(values), 0, -1)
-    sums, squares = (np.cumsum(each[::-1])[::-1] for each in (smooth, smooth**2))
-    errors = (squares - sums**2 / left) / left**2
+    neighbourhoods = np.stack([padded[shift : len(values) + shift] for shift in range(5)])
+    smooth = quantiles(neighbourhoods, [0.5])[0]  # a running median of five
+    # For each possible cut, compute the squared standard error of the values that remain.
+    remaining = np.arange(len(values), 0, -1)
+    sums = np.cumsum(smooth[::-1])[::-1]
+    squares = np.cumsum(smooth[::-1] ** 2)[::-1]
+    errors = (squares - sums**2 / remaining) / remaining**2
     errors = errors[: len(values) // 2 + 1]
     return int(np.argmax(errors <= errors.min() + EPSILON * smooth.mean() ** 2))

@@ -1,1 +1,1 @@
-"""Plots, drawn from the store only."""
+"""Plots of stored runs. chart.py defines charts as data, and run.py lists the plots."""

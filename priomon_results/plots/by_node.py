@@ -1,4 +1,4 @@
-"""Plots that show every node: what each sends, and who is left behind."""
+"""Plots that show individual nodes: their traffic and their lag."""
 
 from __future__ import annotations
 
@@ -14,118 +14,117 @@ from priomon_results.plots.groups import Groups, make_chart, totals_after_warmup
 from priomon_results.schema import RunRows
 from priomon_results.stats.quantiles import median
 
+# The upper limit of each lag range in seconds, and its colour.
 LAG_COLOURS = (
     (2.0, "#DDE6EE"),
     (5.0, "#F6C85F"),
     (10.0, "#EE8A3C"),
     (30.0, "#C8432B"),
     (math.inf, "#5B1A2E"),
-)  # seconds up to which, and a colour
-MAX_ROWS = 120  # of a map; more nodes share a line, which shows the one that lags most
+)
+# The size of the lag map. With more nodes or probes, a cell shows the worst of several.
+MAX_ROWS = 120
 MAX_COLUMNS = 240
 MAX_NODE_LABELS = 10
-MAP_HEIGHT_PX = 400  # px of all lines
+MAP_HEIGHT_PX = 400
 
 
 def plot_traffic_by_node(groups: Groups) -> Chart:
-    """What each node sends per second, from the one that sends least to the busiest."""
-    title = "What each node sends"
+    """Plot each node's traffic, sorted from the quietest node to the busiest."""
+    title = "Traffic by node"
+    names = {0.02: "quietest", 0.5: "median", 0.97: "busiest"}
     panel = Panel(
-        Axis(
-            "nodes, from the one that sends least",
-            high=1.0,
-            names={0.02: "least", 0.5: "median", 0.97: "busiest"},
-        )
+        Axis("nodes, sorted by traffic", high=1.0, names=names),
+        Axis("sent per second", formatter=format_bytes),
     )
-    panel.y = Axis("sent per second", formatter=format_bytes)
     for index, (label, members) in enumerate(groups.items()):
-        rates = [_rates(run) for run in members]
-        sent = np.sort(np.concatenate([each for each in rates if len(each)] or [np.zeros(0)]))
-        if len(sent):
-            middle, most = median(sent), sent[-1]
-            panel.line(
-                np.linspace(0, 1, len(sent)),
-                sent,
-                PALETTE[index % len(PALETTE)],
-                f"{label}: busiest {most / middle:.2g} times the median",
-            )
-    return make_chart(
-        title,
-        groups,
-        [panel] if panel.shapes else [],
-        reason="" if panel.shapes else "No traffic of the nodes was stored.",
-    )
+        rates = np.sort([rate for run in members for rate in _send_rates(run)])
+        if len(rates):
+            label += f": the busiest node sends {rates[-1] / median(rates):.2g} times the median"
+            panel.line(np.linspace(0, 1, len(rates)), rates, PALETTE[index % len(PALETTE)], label)
+    if not panel.shapes:
+        return make_chart(title, groups, reason="No traffic by node was stored.")
+    return make_chart(title, groups, [panel])
 
 
 def plot_lag_by_node(run: RunRows) -> Chart:
-    """A line for each node, dark while what it holds of the others is old."""
-    title = "Who is left behind, and when"
+    """Plot a heat map of each node's mean lag over time."""
+    title = "Lag by node over time"
     rows = run.rows("node_sample", "t", "node", "lag")
-    times, nodes = np.unique(rows["t"]), np.unique(rows["node"])
     if not np.isfinite(rows["lag"]).any():
-        return make_chart(title, {"": [run]}, reason="No lag of the nodes was stored.")
+        return make_chart(title, {"": [run]}, reason="No lag by node was stored.")
+    times = np.unique(rows["t"])
+    nodes = np.unique(rows["node"])
     lags = np.full((len(nodes), len(times)), np.nan)
     lags[np.searchsorted(nodes, rows["node"]), np.searchsorted(times, rows["t"])] = rows["lag"]
-    known = run.rows("node", "node", "name")
-    by_number = dict(zip(known["node"].tolist(), known["name"].tolist(), strict=True))
-    names = np.array([by_number.get(node, "") for node in nodes.tolist()])
+
+    node_rows = run.rows("node", "node", "name")
+    name_of = dict(zip(node_rows["node"].tolist(), node_rows["name"].tolist(), strict=True))
+    names = np.array([name_of.get(node, "") for node in nodes.tolist()])
     order = np.argsort(names, kind="stable")[::-1]  # the first name is at the top
-    names, lags = names[order], lags[order]
-    behind = np.fmax(lags - LAG_COLOURS[0][0], 0.0).sum(axis=1)
-    across, along = -(-len(nodes) // MAX_ROWS), -(-len(times) // MAX_COLUMNS)
-    lags = _worst_of(_worst_of(lags, across).T, along).T
-    edges = np.append(times[::along], times[-1] + (times[-1] - times[0]) / max(len(times) - 1, 1))
+    names = names[order]
+    lags = lags[order]
+    excess_lag = np.fmax(lags - LAG_COLOURS[0][0], 0.0).sum(axis=1)
+
+    nodes_per_row = math.ceil(len(nodes) / MAX_ROWS)
+    probes_per_column = math.ceil(len(times) / MAX_COLUMNS)
+    cells = _merge_rows(_merge_rows(lags, nodes_per_row).T, probes_per_column).T
+    probe_interval = (times[-1] - times[0]) / max(len(times) - 1, 1)
+    edges = np.append(times[::probes_per_column], times[-1] + probe_interval)
+    rows_per_label = len(cells) * LINE_HEIGHT_PX / MAP_HEIGHT_PX
+    labels = _label_worst_nodes(names.tolist(), excess_lag, nodes_per_row, rows_per_label)
     panel = Panel(
         Axis("time since the start (s)", low=float(edges[0]), high=float(edges[-1])),
-        Axis("nodes", high=float(len(lags))),
+        Axis("nodes", high=float(len(cells)), names=labels),
     )
-    panel.y.names = _worst(
-        names.tolist(), behind, across, len(lags) * LINE_HEIGHT_PX / MAP_HEIGHT_PX
-    )
-    low = 0.0
-    for limit, colour in LAG_COLOURS:
-        label = f"{low:g} to {limit:g} s" if math.isfinite(limit) else f"{low:g} s and more"
-        line, step = np.nonzero((lags > low) & (lags <= limit) if low else lags <= limit)
-        x, y = (
-            np.column_stack([edges[step], edges[step + 1]]),
-            np.repeat(line[:, None] + 0.5, 2, axis=1),
-        )
-        if len(line):
-            panel.shapes.append(
-                Shape(x, y, colour, f"mean lag {label}", width=MAP_HEIGHT_PX / len(lags) + 0.5)
-            )
-        low = limit
+    _draw_cells(panel, cells, edges)
     mark_faults(panel, [run])
-    note = (
-        f"each line is {across} nodes, of which it shows the one that lags most"
-        if across > 1
-        else "white: does not run"
-    )
+    note = "white: the node is not running"
+    if nodes_per_row > 1:
+        note = f"each row shows the worst of {nodes_per_row} nodes"
     return make_chart(title, {"": [run]}, [panel], note, height=MAP_HEIGHT_PX + 60)
 
 
-def _rates(run: RunRows) -> Floats:
-    # The columns that `traffic` has read.
-    rows = totals_after_warmup(
-        run, run.rows("node_sample", "t", "bytes_sent", "lag"), "t", "bytes_sent"
-    )
-    return np.asarray(rows["bytes_sent"] / np.maximum(rows["t"], 1e-9))
+def _draw_cells(panel: Panel, cells: Floats, edges: Floats) -> None:
+    """Draw each cell of the lag map as a short thick line, with one shape per colour."""
+    low = 0.0
+    for high, colour in LAG_COLOURS:
+        in_range = cells <= high
+        if low:
+            in_range &= cells > low
+        rows, columns = np.nonzero(in_range)
+        if len(rows):
+            x = np.column_stack([edges[columns], edges[columns + 1]])
+            y = np.repeat(rows[:, None] + 0.5, 2, axis=1)
+            label = f"{low:g} to {high:g} s" if math.isfinite(high) else f"over {low:g} s"
+            thickness = MAP_HEIGHT_PX / len(cells) + 0.5
+            panel.shapes.append(Shape(x, y, colour, f"mean lag {label}", width=thickness))
+        low = high
 
 
-def _worst(names: Sequence[str], behind: Floats, across: int, apart: float) -> dict[float, str]:
-    """The names of some nodes that are most `behind`, each at its line of `across` nodes and
-    `apart` from the others.
-    """
-    named: dict[float, str] = {}
-    for node in np.argsort(-behind, kind="stable")[: np.count_nonzero(behind)].tolist():
-        line = node // across + 0.5
-        if len(named) < MAX_NODE_LABELS and all(abs(line - other) >= apart for other in named):
-            named[line] = names[node]
-    return named
+def _send_rates(run: RunRows) -> Floats:
+    """Return each node's bytes per second after the warm-up."""
+    # Ask for the same columns as `plot_traffic`, so that the cached rows are reused.
+    samples = run.rows("node_sample", "t", "bytes_sent", "lag")
+    totals = totals_after_warmup(run, samples, "t", "bytes_sent")
+    return np.asarray(totals["bytes_sent"] / np.maximum(totals["t"], 1e-9))
 
 
-def _worst_of(lags: Floats, size: int) -> Floats:
-    """The largest value of every `size` lines, NaN where there is none."""
-    padded = np.full((-(-len(lags) // size) * size, lags.shape[1]), np.nan)
-    padded[: len(lags)] = lags
-    return np.asarray(np.fmax.reduce(padded.reshape(-1, size, lags.shape[1]), axis=1))
+def _label_worst_nodes(
+    names: Sequence[str], excess_lag: Floats, nodes_per_row: int, min_distance: float
+) -> dict[float, str]:
+    """Return axis labels for the nodes that lagged most, at least `min_distance` rows apart."""
+    labels: dict[float, str] = {}
+    for node in np.argsort(-excess_lag, kind="stable")[: np.count_nonzero(excess_lag)].tolist():
+        row = node // nodes_per_row + 0.5
+        has_room = all(abs(row - other) >= min_distance for other in labels)
+        if has_room and len(labels) < MAX_NODE_LABELS:
+            labels[row] = names[node]
+    return labels
+
+
+def _merge_rows(values: Floats, size: int) -> Floats:
+    """Replace each group of `size` rows by its maximum, ignoring NaN."""
+    padded = np.full((math.ceil(len(values) / size) * size, values.shape[1]), np.nan)
+    padded[: len(values)] = values
+    return np.asarray(np.fmax.reduce(padded.reshape(-1, size, values.shape[1]), axis=1))

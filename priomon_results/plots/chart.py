@@ -1,14 +1,14 @@
-"""Charts as data: panels with axes, lines and areas, and where everything lies in the picture.
+"""Describes charts as data (panels, axes, lines and areas), and lays them out in pixels.
 
-Every run ends with the pictures of its report, which may not take longer than the run. So
-`render.py` writes them as SVG itself, within milliseconds; matplotlib, which takes a second for a
-report, only makes PNG.
+Every run ends by drawing its report, which should not take longer than the run itself. matplotlib
+needs about a second per report, so render.py writes SVG directly, in milliseconds, and uses
+matplotlib only for PNG and PDF.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from textwrap import wrap
 from typing import NamedTuple
@@ -19,29 +19,33 @@ from numpy.typing import ArrayLike, NDArray
 Floats = NDArray[np.float64]
 Box = tuple[float, float, float, float]  # left, top, width and height in px
 
-# The colours of Okabe and Ito, which colour-blind readers can tell apart; without yellow, which is
+# The Okabe-Ito palette, which is safe for colour-blind readers. Yellow is left out, because it is
 # too light for a line on white.
 PALETTE = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#000000")
-TEXT, MUTED, GRID = "#222222", "#666666", "#DDDDDD"
-WIDTH_PX, MARGIN_PX = 900, 8  # px
-MIN_PANEL_WIDTH_PX = 260  # px of a panel beside others
-# Px that a line of text is high, and that a character is wide.
-LINE_HEIGHT_PX, CHARACTER_WIDTH_PX = 18, 7
+TEXT = "#222222"
+MUTED = "#666666"
+GRID = "#DDDDDD"
+WIDTH_PX = 900
+MARGIN_PX = 8
+MIN_PANEL_WIDTH_PX = 260
+LINE_HEIGHT_PX = 18
+CHARACTER_WIDTH_PX = 7
 
 
 def format_tick(value: float) -> str:
-    """A number as people write it: 2,000 and not 2e3."""
+    """Format an axis value as "2,000", and use an exponent only from a million up."""
     return f"{value:,.12g}" if abs(value) < 1e6 else f"{value:g}".replace("e+0", "e")
 
 
 def format_percent_tick(share: float) -> str:
-    """ "50%" of 0.5."""
+    """Format a share as a percentage, such as "50%"."""
     return f"{share * 100:.6g}%"
 
 
 class Shape(NamedTuple):
-    """Lines through points, a line per row if `x` and `y` have rows; without a `width` the area
-    that they enclose.
+    """A line through points, or the area that it encloses if `width` is 0.
+
+    If `x` and `y` are two-dimensional, each row is a separate line.
     """
 
     x: Floats
@@ -54,7 +58,7 @@ class Shape(NamedTuple):
 
 
 class Text(NamedTuple):
-    """Text that starts, ends or has its middle at a point."""
+    """Text at a point. `anchor` is "start", "middle" or "end", as in SVG."""
 
     x: float
     y: float
@@ -66,17 +70,15 @@ class Text(NamedTuple):
 
 
 Mark = tuple[Shape, Box] | Text
-"""What a picture is made of, in px from its upper left corner.
-
-What a shape has outside its box is cut off.
-"""
+"""One element of a picture, in pixels from the top left corner. A shape is clipped to its box."""
 
 
 @dataclass(slots=True)
 class Axis:
-    """A direction from `low` to `high` (None: as far as the shapes go).
+    """An axis from `low` to `high`. If `high` is None, the axis is fitted to the data.
 
-    `form` writes its numbers; `names` has words instead.
+    `formatter` formats the tick values. `names` replaces the automatic ticks with labelled
+    positions.
     """
 
     label: str = ""
@@ -87,26 +89,23 @@ class Axis:
     names: Mapping[float, str] | None = None
 
     def normalize(self, values: ArrayLike) -> Floats:
-        """Where values lie, 0 at `low` and 1 at `high`.
-
-        What is far outside, such as infinity, is moved nearer.
-        """
-        found, low, high = np.asarray(values, np.float64), self.low, self.high or 1.0
+        """Map values to positions, with `low` at 0 and `high` at 1. Infinity becomes finite."""
+        positions = np.asarray(values, np.float64)
+        low = self.low
+        high = self.high or 1.0
         if self.log:
-            found, low, high = (
-                np.log10(np.maximum(found, low / 1e3)),
-                math.log10(low),
-                math.log10(high),
-            )
-        return np.clip((found - low) / (high - low), -9.0, 9.0)
+            positions = np.log10(np.maximum(positions, low / 1e3))
+            low = math.log10(low)
+            high = math.log10(high)
+        return np.clip((positions - low) / (high - low), -9.0, 9.0)
 
     def with_span(self, span: float) -> Axis:
-        """An axis with the same middle that goes on for `span`."""
+        """Return an axis that has the same centre and covers a range of `span`."""
         middle = (self.low + (self.high or 1.0)) / 2
         return replace(self, low=middle - span / 2, high=middle + span / 2)
 
-    def ticks(self, most: float) -> list[tuple[float, str]]:
-        """Round values and their texts, about as many as there is room for."""
+    def ticks(self, max_count: float) -> list[tuple[float, str]]:
+        """Return round values and their labels, up to about `max_count` of them."""
         if self.names is not None:
             return [*self.names.items()]
         low, high = self.low, self.high or 1.0
@@ -115,13 +114,13 @@ class Axis:
             factors = (1, 2, 5) if len(powers) < 4 else (1,)
             values = [
                 factor * 10.0**power
-                for power in powers[:: 1 + int(len(powers) / most)]
+                for power in powers[:: 1 + int(len(powers) / max_count)]
                 for factor in factors
             ]
         else:
-            rough = (high - low) / most
-            unit = 10.0 ** math.floor(math.log10(rough))
-            step = unit * next(factor for factor in (1, 2, 5, 10) if unit * factor >= rough)
+            min_step = (high - low) / max_count
+            unit = 10.0 ** math.floor(math.log10(min_step))
+            step = unit * next(factor for factor in (1, 2, 5, 10) if unit * factor >= min_step)
             values = [
                 step * number
                 for number in range(math.ceil(low / step), math.floor(high / step) + 1)
@@ -131,10 +130,10 @@ class Axis:
 
 @dataclass(slots=True)
 class Panel:
-    """What is drawn over a pair of axes. Infinite coordinates reach to the border; `notes` are
-    texts at points.
+    """A pair of axes and the shapes drawn on them. `notes` are (x, y, text) annotations.
 
-    In a map both axes have the same scale, so that a circle is round in a picture of any shape.
+    Infinite coordinates extend to the border. If `is_map` is set, both axes have the same scale, so
+    that circles stay round.
     """
 
     x: Axis = field(default_factory=Axis)
@@ -167,13 +166,13 @@ class Panel:
         width: float = 2.0,
         dash: str = "",
     ) -> None:
-        """Draw values each of which holds until the next."""
+        """Draw a step function, in which each value lasts until the next one."""
         self.line(np.repeat(x, 2)[1:], np.repeat(y, 2)[:-1], colour, label, width, dash)
 
     def dots(
         self, x: ArrayLike, y: ArrayLike, colour: str, label: str = "", width: float = 8.0
     ) -> None:
-        """Draw points: lines of no length."""
+        """Draw dots, as lines of zero length with round ends."""
         self.line(np.column_stack([x, x]), np.column_stack([y, y]), colour, label, width)
 
     def area(
@@ -185,91 +184,93 @@ class Panel:
         label: str = "",
         opacity: float = 0.25,
     ) -> None:
-        """Fill what lies between two lines."""
+        """Fill the area between two lines."""
         x, low, high = np.broadcast_arrays(np.asarray(x, np.float64), low, high)
         self.shapes.append(
             Shape(np.append(x, x[::-1]), np.append(low, high[::-1]), colour, label, opacity=opacity)
         )
 
     def marks(self, left: float, top: float, width: float, height: float) -> Iterator[Mark]:
-        """The panel inside a rectangle."""
-        for axis, places in (
-            (self.x, [shape.x for shape in self.shapes]),
-            (self.y, [shape.y for shape in self.shapes]),
-        ):
-            if axis.high is None:
-                axis.high = (
-                    max(
-                        (float(values[np.isfinite(values)].max(initial=0.0)) for values in places),
-                        default=0.0,
-                    )
-                    or 1.0
-                )
-        rows, columns = self.y.ticks(height / 45), self.x.ticks(width / 90)
-        beside = (
-            8
-            + CHARACTER_WIDTH_PX * max((len(text) for _, text in rows), default=0)
-            + (LINE_HEIGHT_PX if self.y.label else 0)
-        )
-        room = int((width - beside) / max(len(columns), 1) / CHARACTER_WIDTH_PX)
-        under = [
-            (value, wrap(text, max(room, 1), break_long_words=False)) for value, text in columns
+        """Lay out the panel in a rectangle, and yield its marks."""
+        if self.x.high is None:
+            self.x.high = _finite_maximum(shape.x for shape in self.shapes) or 1.0
+        if self.y.high is None:
+            self.y.high = _finite_maximum(shape.y for shape in self.shapes) or 1.0
+
+        # Reserve room for the labels. The rest of the rectangle is the plot area.
+        y_ticks = self.y.ticks(height / 45)
+        x_ticks = self.x.ticks(width / 90)
+        left_margin = 8 + CHARACTER_WIDTH_PX * max((len(text) for _, text in y_ticks), default=0)
+        if self.y.label:
+            left_margin += LINE_HEIGHT_PX
+        tick_characters = int((width - left_margin) / max(len(x_ticks), 1) / CHARACTER_WIDTH_PX)
+        x_labels = [
+            (value, wrap(text, max(tick_characters, 1), break_long_words=False))
+            for value, text in x_ticks
         ]
-        above, below = (
-            4 + LINE_HEIGHT_PX * bool(self.title),
-            LINE_HEIGHT_PX
-            * (max((len(lines) for _, lines in under), default=0) + bool(self.x.label)),
-        )
-        box = left + beside, top + above, width - beside, height - above - below
-        ends = np.array([-math.inf, math.inf])
-        across, up = self.x, self.y
-        if self.is_map:
-            sizes = tuple(zip((across, up), box[2:], strict=True))
-            scale = max(((axis.high or 1.0) - axis.low) / size for axis, size in sizes)
-            across, up = (axis.with_span(scale * size) for axis, size in sizes)
+        label_lines = max((len(lines) for _, lines in x_labels), default=0) + bool(self.x.label)
+        top_margin = 4 + LINE_HEIGHT_PX * bool(self.title)
+        area_left = left + left_margin
+        area_top = top + top_margin
+        area_width = width - left_margin
+        area_height = height - top_margin - LINE_HEIGHT_PX * label_lines
+        box = (area_left, area_top, area_width, area_height)
+        x_axis, y_axis = self._axes_for(area_width, area_height)
 
-        def at(x: ArrayLike, y: ArrayLike) -> tuple[Floats, Floats]:
-            return box[0] + across.normalize(x) * box[2], box[1] + (1 - up.normalize(y)) * box[3]
+        def to_pixels(x: ArrayLike, y: ArrayLike) -> tuple[Floats, Floats]:
+            return area_left + x_axis.normalize(x) * area_width, area_top + (
+                1 - y_axis.normalize(y)
+            ) * area_height
 
-        for value, text in rows:
+        borders = np.array([-math.inf, math.inf])
+        for value, text in y_ticks:
+            x, y = to_pixels(borders, np.full(2, value))
             if self.y.names is None:
-                yield Shape(*at(ends, np.full(2, value)), GRID, width=1), box
-            yield Text(box[0] - 6, float(at(0, value)[1]) + 4, text, "end", MUTED)
-        for value, lines in under:
-            yield Shape(*at(np.full(2, value), ends), GRID, width=1), box
+                yield Shape(x, y, GRID, width=1), box
+            yield Text(area_left - 6, float(y[0]) + 4, text, "end", MUTED)
+        for value, lines in x_labels:
+            x, y = to_pixels(np.full(2, value), borders)
+            yield Shape(x, y, GRID, width=1), box
             for row, text in enumerate(lines):
-                yield Text(
-                    float(at(value, 0)[0]),
-                    box[1] + box[3] + 14 + LINE_HEIGHT_PX * row,
-                    text,
-                    "middle",
-                    MUTED,
-                )
+                baseline = area_top + area_height + 14 + LINE_HEIGHT_PX * row
+                yield Text(float(x[0]), baseline, text, "middle", MUTED)
         for shape in self.shapes:
-            x, y = at(shape.x, shape.y)
+            x, y = to_pixels(shape.x, shape.y)
             yield shape._replace(x=x, y=y), box
-        for *point, text in self.notes:
-            x, y = at(*point)
-            inside = x + 5 + 0.9 * CHARACTER_WIDTH_PX * len(text) < left + width
-            yield Text(
-                float(x) + 5 if inside else box[0] + box[2],
-                float(y) - 4,
-                text,
-                "start" if inside else "end",
-                MUTED,
-            )
-        yield Text(box[0], top + 13, self.title)
-        yield Text(box[0] + box[2] / 2, top + height - 3, self.x.label, "middle")
-        yield Text(left + 11, box[1] + box[3] / 2, self.y.label, "middle", vertical=True)
+        for note_x, note_y, text in self.notes:
+            x, y = to_pixels(note_x, note_y)
+            if x + 5 + 0.9 * CHARACTER_WIDTH_PX * len(text) < left + width:
+                yield Text(float(x) + 5, float(y) - 4, text, "start", MUTED)
+            else:  # the note would overflow, so align it with the right border
+                yield Text(area_left + area_width, float(y) - 4, text, "end", MUTED)
+        yield Text(area_left, top + 13, self.title)
+        yield Text(area_left + area_width / 2, top + height - 3, self.x.label, "middle")
+        yield Text(left + 11, area_top + area_height / 2, self.y.label, "middle", vertical=True)
+
+    def _axes_for(self, width: float, height: float) -> tuple[Axis, Axis]:
+        """Return the axes for a plot area. A map's axes are widened until they have one scale."""
+        if not self.is_map:
+            return self.x, self.y
+        x_scale = ((self.x.high or 1.0) - self.x.low) / width
+        y_scale = ((self.y.high or 1.0) - self.y.low) / height
+        scale = max(x_scale, y_scale)
+        return self.x.with_span(scale * width), self.y.with_span(scale * height)
+
+
+def _finite_maximum(arrays: Iterable[Floats]) -> float:
+    """Return the largest finite value in the arrays, or 0 if none is positive."""
+    return max(
+        (float(values[np.isfinite(values)].max(initial=0.0)) for values in arrays), default=0.0
+    )
 
 
 @dataclass(slots=True)
 class Chart:
-    """A picture `width` px wide: panels of `height` px in `columns`, with title, legend and
-    caption; `reason` says why there are none.
+    """A grid of panels with a title, a legend and a caption.
 
-    Letters always have the same size, so a narrow picture has fewer columns and longer texts on
-    several lines.
+    `width` is that of the whole chart and `height` that of one panel, in pixels. `reason` is shown
+    when there are no panels. The font size is fixed, so a narrow chart has fewer columns and wraps
+    its text.
     """
 
     title: str
@@ -281,25 +282,16 @@ class Chart:
     width: float = WIDTH_PX
 
     def marks(self) -> tuple[float, list[Mark]]:
-        """The height of the picture, and what it is made of."""
+        """Lay out the chart, and return its height in pixels and its marks."""
         marks: list[Mark] = []
-        x, top, labels = float(MARGIN_PX), 2.0, {""}
-        for line in self._lines(self.title, 15):
+        top = 2.0
+        for line in self._wrap(self.title, 15):
             marks.append(Text(MARGIN_PX, top + 18, line, size=15))
             top += LINE_HEIGHT_PX + 2
-        top += 8 if marks else 0
-        for shape in (shape for panel in self.panels for shape in panel.shapes):
-            if shape.label not in labels:
-                labels.add(shape.label)
-                wide = 36 + CHARACTER_WIDTH_PX * len(shape.label)
-                if x > MARGIN_PX and x + wide > self.width:
-                    x, top = float(MARGIN_PX), top + LINE_HEIGHT_PX
-                sample = shape._replace(
-                    x=np.array([x, x + 20]), y=np.full(2, top + 9), width=min(shape.width or 9, 9)
-                )
-                marks += (sample, (x, top, 20, LINE_HEIGHT_PX)), Text(x + 25, top + 13, shape.label)
-                x += wide
-        top += 4 + LINE_HEIGHT_PX * (len(labels) > 1)
+        if marks:
+            top += 8
+        top, legend = self._legend(top)
+        marks += legend
         columns = min(self.columns, max(int(self.width / MIN_PANEL_WIDTH_PX), 1))
         width = (self.width - 2 * MARGIN_PX) / columns
         height = min(self.height, max(width, MIN_PANEL_WIDTH_PX))
@@ -311,13 +303,37 @@ class Chart:
                 width - MARGIN_PX,
                 height - MARGIN_PX,
             )
-        top += height * -(-len(self.panels) // columns) if self.panels else 80
+        top += height * math.ceil(len(self.panels) / columns) if self.panels else 80
         marks.append(Text(self.width / 2, top - 40, self.reason, "middle", MUTED))
-        for line in self._lines(self.caption, 10):
+        for line in self._wrap(self.caption, 10):
             marks.append(Text(MARGIN_PX, top + 12, line, colour=MUTED, size=10))
             top += 14
         return top + 6, marks
 
-    def _lines(self, text: str, size: float) -> list[str]:
-        """A text on as many lines as it needs in letters of this size (px)."""
+    def _legend(self, top: float) -> tuple[float, list[Mark]]:
+        """Lay out one legend entry per distinct label. Return the legend's bottom and its marks."""
+        examples: dict[str, Shape] = {}
+        for panel in self.panels:
+            for shape in panel.shapes:
+                if shape.label:
+                    examples.setdefault(shape.label, shape)
+        marks: list[Mark] = []
+        x = float(MARGIN_PX)
+        for label, shape in examples.items():
+            entry_width = 36 + CHARACTER_WIDTH_PX * len(label)
+            if x > MARGIN_PX and x + entry_width > self.width:
+                x = float(MARGIN_PX)
+                top += LINE_HEIGHT_PX
+            swatch = shape._replace(
+                x=np.array([x, x + 20]), y=np.full(2, top + 9), width=min(shape.width or 9, 9)
+            )
+            marks.append((swatch, (x, top, 20, LINE_HEIGHT_PX)))
+            marks.append(Text(x + 25, top + 13, label))
+            x += entry_width
+        if examples:
+            top += LINE_HEIGHT_PX
+        return top + 4, marks
+
+    def _wrap(self, text: str, size: float) -> list[str]:
+        """Wrap text to the width of the chart, for a font of `size` pixels."""
         return wrap(text, int((self.width - 2 * MARGIN_PX) / (0.58 * size)))

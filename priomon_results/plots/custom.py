@@ -1,4 +1,4 @@
-"""The plot of the measures that a user's protocol or SimPy process has recorded."""
+"""Plots the measures that a user's protocol or SimPy process has recorded."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from priomon_results.plots.chart import Axis, Chart, Panel
-from priomon_results.plots.groups import Curve, Groups, draw_bands, make_chart
+from priomon_results.plots.groups import Curve, Groups, draw_bands, filter_groups, make_chart
 from priomon_results.schema import RunRows
 
 MAX_PANELS = 6
@@ -19,33 +19,31 @@ def has_custom_measures(runs: Sequence[RunRows]) -> bool:
 
 
 def plot_custom_measures(groups: Groups, only: str | None = None) -> Chart:
-    """Draw each custom measure, or `only` one, over time: the running total of a counter, or the
-    mean of a value between two probes.
+    """Plot each custom measure over time, or just the one named `only`.
+
+    A counter shows its running total, and a value shows its mean between two probes.
     """
     runs = [run for members in groups.values() for run in members]
     described = {
-        name: about
+        name: details
         for run in runs
-        for name, about in run.run.summary.get("custom_measures", {}).items()
+        for name, details in run.run.summary.get("custom_measures", {}).items()
         if only in (None, name)
     }
     panels = []
-    for name, about in [*described.items()][:MAX_PANELS]:
-        is_counter = about["kind"] == "counter"
+    for name, details in [*described.items()][:MAX_PANELS]:
+        is_counter = details["kind"] == "counter"
         label = "total so far" if is_counter else "mean"
-        if about["unit"]:
-            label += f" ({about['unit']})"
+        if details["unit"]:
+            label += f" ({details['unit']})"
         panel = Panel(
-            Axis("time (s)"), Axis(label, low=min(0.0, about.get("min", about["total"]))), name
+            Axis("time (s)"), Axis(label, low=min(0.0, details.get("min", details["total"]))), name
         )
         curves = {
             group: [_curve(run, name, is_counter) for run in members]
             for group, members in groups.items()
         }
-        curves = {
-            group: [curve for curve in found if len(curve[0])] for group, found in curves.items()
-        }
-        draw_bands(panel, {group: found for group, found in curves.items() if found})
+        draw_bands(panel, filter_groups(curves, lambda curve: len(curve[0]) > 0))
         panels.append(panel)
     note = (
         f"the first {MAX_PANELS} of {len(described)} measures"

@@ -1,6 +1,4 @@
-"""Plots of delivery: the share of updates that have reached a node over the time since their
-publication, overall and by priority.
-"""
+"""Plots the share of updates that have reached a node, against the time since publication."""
 
 from __future__ import annotations
 
@@ -27,11 +25,11 @@ def plot_delivery(groups: Groups) -> Chart:
     title = "Delivery rate: the share of updates that have reached a node"
     curves = {}
     for label, runs in groups.items():
-        if found := _curves(runs, Priority):
+        if group_curves := _curves(runs, Priority):
             rate = median([run.run.summary.get("delivery", {}).get("rate") for run in runs])
-            curves[f"{label}: {format_percent(rate)} in time" if math.isfinite(rate) else label] = (
-                found
-            )
+            if math.isfinite(rate):
+                label += f": {format_percent(rate)} in time"
+            curves[label] = group_curves
     if not curves:
         return make_chart(title, groups, reason=NO_DATA)
     return make_chart(
@@ -42,11 +40,10 @@ def plot_delivery(groups: Groups) -> Chart:
 def plot_priorities(runs: Sequence[RunRows]) -> Chart:
     """Plot one delivery curve per priority, for runs that differ only in their seed."""
     title = "Latency by priority: the share of updates that have reached a node"
-    curves = {
-        priority.name.lower(): found
-        for priority in Priority
-        if (found := _curves(runs, [priority]))
-    }
+    curves = {}
+    for priority in Priority:
+        if priority_curves := _curves(runs, [priority]):
+            curves[priority.name.lower()] = priority_curves
     if not curves:
         return make_chart(title, {"": runs}, reason=NO_DATA)
     return make_chart(title, {"": runs}, [_panel(curves, runs)])
@@ -65,9 +62,8 @@ def has_several_priorities(run: RunRows) -> bool:
 
 def _curves(runs: Iterable[RunRows], wanted: Iterable[Priority]) -> list[Curve]:
     """Return the delivery curve of each run that has updates of the `wanted` priorities."""
-    complete, pending = (
-        [series_name(priority, done) for priority in wanted] for done in (True, False)
-    )
+    complete = [series_name(priority, complete=True) for priority in wanted]
+    pending = [series_name(priority, complete=False) for priority in wanted]
     curves = []
     for run in runs:
         rows = run.rows("distribution")
@@ -85,17 +81,21 @@ def _curves(runs: Iterable[RunRows], wanted: Iterable[Priority]) -> list[Curve]:
 def _panel(curves: Mapping[str, Sequence[Curve]], runs: Sequence[RunRows]) -> Panel:
     deadline = max(run.run.summary.get("delivery", {}).get("deadline", 0.0) for run in runs)
     end = 1.2 * deadline
-    for found in curves.values():
-        for times, shares in found:
+    for group_curves in curves.values():
+        for times, shares in group_curves:
             end = max(end, float(times[shares >= SHOWN_SHARE].min(initial=times[-1])))
     time_axis = Axis("time since the update was published (s)", high=end)
     if end > LOG_AXIS_FACTOR * deadline > 0:
-        time_axis.log, time_axis.low = True, deadline / 100
+        time_axis.log = True
+        time_axis.low = deadline / 100
     panel = Panel(time_axis, Axis("updates delivered", high=1.02, formatter=format_percent_tick))
     # A curve that has reached 100% stays there; any other ends where its observations end.
     draw_bands(
         panel,
-        {label: [_extended(curve, end) for curve in found] for label, found in curves.items()},
+        {
+            label: [_extended(curve, end) for curve in group_curves]
+            for label, group_curves in curves.items()
+        },
     )
     panel.line([deadline, deadline], [-math.inf, math.inf], TEXT, width=1.2, dash="5 3")
     panel.notes.append((deadline, 0.05, f"deadline: {format_seconds(deadline)}"))

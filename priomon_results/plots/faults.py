@@ -1,4 +1,4 @@
-"""Plots of runs in which nodes fail, and the marks of faults in plots against time."""
+"""Plots failure detection, and marks faults in plots over time."""
 
 from __future__ import annotations
 
@@ -7,12 +7,13 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
+from priomon_results.formatting import format_count
 from priomon_results.plots.chart import PALETTE, TEXT, Axis, Chart, Panel, format_percent_tick
 from priomon_results.plots.groups import cumulative_curve, make_chart
 from priomon_results.schema import RunRows
 from priomon_results.stats.quantiles import median
 
-MAX_STOP_LINES = 12  # more stops than this are dots at the foot of a plot
+MAX_STOP_LINES = 12  # more stops than this are drawn as dots on the x axis
 SPAN_COLOURS = {
     "partition": PALETTE[3],
     "pause": PALETTE[4],
@@ -21,86 +22,77 @@ SPAN_COLOURS = {
     "skew": PALETTE[2],
 }
 STOP_STYLES = {"crash": (TEXT, "5 3"), "leave": (PALETTE[2], "2 3")}
+# The column, the label, and the index of the colour in the palette.
 DETECTION_CURVES = (
     ("suspected", "first suspicion", 4),
-    ("first", "first node holds it dead", 5),
+    ("first", "first node declares it dead", 5),
     ("t50", "half of the nodes", 2),
-    ("t99", "99 % of the nodes", 0),
+    ("t99", "99% of the nodes", 0),
     ("t100", "all nodes", 1),
 )
 
 
 def plot_detection(run: RunRows) -> Chart:
-    """Share of the crashes that had become known so far, within a time after the crash."""
-    title = "How soon the others know that a node has crashed"
+    """Plot the share of the crashes that were detected by each time after the crash."""
+    title = "Crash detection time"
     rows = run.rows("detection")
     crashes = (rows["kind"] == "crash") & (rows["audience"] > 0)
     if not crashes.any():
-        return make_chart(
-            title, {"": [run]}, reason="No crash of a node that others knew was stored."
-        )
-    end = (
-        1.03
-        * max(
-            float(np.nanmax(rows[column][crashes], initial=0.0))
-            for column, _, _ in DETECTION_CURVES
-        )
-        or 1.0
-    )
+        return make_chart(title, {"": [run]}, reason="No crash of a known node was stored.")
+    times = {column: rows[column][crashes] for column, _, _ in DETECTION_CURVES}
+    longest = max(float(np.nanmax(values, initial=0.0)) for values in times.values())
+    end = 1.03 * longest or 1.0
     panel = Panel(
         Axis("time since the crash (s)", high=end),
-        Axis("crashes known so far", high=1.02, formatter=format_percent_tick),
+        Axis("crashes detected", high=1.02, formatter=format_percent_tick),
     )
     for column, label, colour in DETECTION_CURVES:
-        if column == "t99" and np.array_equal(
-            rows["t99"][crashes], rows["t100"][crashes], equal_nan=True
-        ):
-            continue  # of fewer than 100 nodes 99 % are all
-        middle = median(rows[column][crashes])
-        known = f"median {middle:.3g} s" if math.isfinite(middle) else "no more than half"
-        panel.line(
-            *cumulative_curve(rows[column][crashes], end), PALETTE[colour], f"{label}: {known}"
-        )
-    note = (
-        f"{crashes.sum():,} crashes; a curve that ends below 100 % has crashes that never got so "
-        "far"
-    )
+        if column == "t99" and np.array_equal(times["t99"], times["t100"], equal_nan=True):
+            continue  # with fewer than 100 nodes, 99% means all of them
+        median_time = median(times[column])
+        if math.isfinite(median_time):
+            label += f": median {median_time:.3g} s"
+        else:
+            label += ": at most half of the crashes"
+        panel.line(*cumulative_curve(times[column], end), PALETTE[colour], label)
+    count = format_count(int(crashes.sum()), "crash event")
+    note = f"{count}; a curve ends below 100% if some never reached that stage"
     return make_chart(title, {"": [run]}, [panel], note)
 
 
 def plot_alive(run: RunRows) -> Chart:
-    """Nodes that run over time, and how many the nodes themselves hold alive."""
-    title = "How many nodes live, and how many the nodes believe to live"
-    sample, belief = run.rows("sample"), run.rows("belief")
+    """Plot the number of running nodes, and the number that the nodes consider alive."""
+    title = "Running nodes, and nodes considered alive"
+    sample = run.rows("sample")
+    alive = run.rows("belief")
     if not len(sample["t"]):
         return make_chart(title, {"": [run]}, reason="No samples of the nodes were stored.")
     panel = Panel(
         Axis("time since the start (s)", high=float(sample["t"][-1]) or None),
         Axis("nodes", high=run.run.nodes * 1.05),
     )
-    if len(belief["t"]):
-        panel.area(belief["t"], belief["low"], belief["high"], PALETTE[0], "believed: all nodes")
-        panel.line(belief["t"], belief["median"], PALETTE[0], "believed: median of the nodes")
-    panel.steps(sample["t"], sample["live"], PALETTE[1], "run and do not stand still", 1.5, "5 2")
+    if len(alive["t"]):
+        panel.area(alive["t"], alive["low"], alive["high"], PALETTE[0], "considered alive: range")
+        panel.line(alive["t"], alive["median"], PALETTE[0], "considered alive: median")
+    panel.steps(sample["t"], sample["live"], PALETTE[1], "running and not paused", 1.5, "5 2")
     mark_faults(panel, [run])
     return make_chart(title, {"": [run]}, [panel])
 
 
 def mark_faults(panel: Panel, runs: Sequence[RunRows]) -> None:
-    """Show the faults that all these runs had at the same times: stops as upright lines or dots,
-    what lasted as shades.
-    """
-    common = set.intersection(*(_faults(run) for run in runs))
+    """Mark the faults that all runs share: stops as lines or dots, other faults as shading."""
+    common = set.intersection(*(_fault_spans(run) for run in runs))
     last = max(float(run.rows("sample")["t"][-1]) for run in runs)
     for kind, colour in SPAN_COLOURS.items():
-        for begin, end in _merged(
+        spans = [
             (begin, min(end, last))
-            for found, begin, end in common
-            if found == kind and begin < last
-        ):
+            for fault_kind, begin, end in common
+            if fault_kind == kind and begin < last
+        ]
+        for begin, end in _merge_overlaps(spans):
             panel.area([begin, end], -math.inf, math.inf, colour, kind, 0.18)
     for kind, (colour, dash) in STOP_STYLES.items():
-        times = sorted({begin for found, begin, _ in common if found == kind})
+        times = sorted({begin for fault_kind, begin, _ in common if fault_kind == kind})
         if len(times) > MAX_STOP_LINES:
             panel.dots(times, np.zeros(len(times)), colour, kind, 5)
         elif times:
@@ -114,15 +106,15 @@ def mark_faults(panel: Panel, runs: Sequence[RunRows]) -> None:
             )
 
 
-def _faults(run: RunRows) -> set[tuple[str, float, float]]:
-    """(Kind, begin, end) of the faults of a run; infinite where there is no end."""
+def _fault_spans(run: RunRows) -> set[tuple[str, float, float]]:
+    """Return the (kind, start, end) of each fault. The end of a permanent fault is infinite."""
     rows = run.rows("fault")
     ends = np.where(np.isnan(rows["until"]), np.inf, rows["until"])
     return {*zip(rows["kind"].tolist(), rows["t"].tolist(), ends.tolist(), strict=True)}
 
 
-def _merged(spans: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
-    """The same times without overlaps, so that no shade is darker for being drawn twice."""
+def _merge_overlaps(spans: Iterable[tuple[float, float]]) -> list[tuple[float, float]]:
+    """Merge overlapping time spans, so that no shading is drawn twice."""
     merged: list[tuple[float, float]] = []
     for begin, end in sorted(spans):
         if merged and begin <= merged[-1][1]:

@@ -1,11 +1,12 @@
-"""Runs as plots show them: in groups that differ in the seed alone, each as a median with a band
-between the quartiles.
+"""Helpers for plotting groups of runs that differ only in their seed.
+
+A group is drawn as its median, with a band between the quartiles.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, TypeVar
 
 import numpy as np
 
@@ -15,27 +16,27 @@ from priomon_results.plots.chart import PALETTE, Chart, Floats, Panel
 from priomon_results.schema import Rows, Run, RunRows
 from priomon_results.stats.quantiles import QUARTILES, quantiles
 
+T = TypeVar("T")
 Groups = Mapping[str, Sequence[RunRows]]
 Curve = tuple[Floats, Floats]
 UNITS = {metric.name: metric.unit for metric in BUILT_IN}
 
 
 def group_by_scenario(runs: Sequence[RunRows]) -> dict[str, list[RunRows]]:
-    """Runs that differ in the seed alone, under a label that tells them from the others."""
+    """Group runs that differ only in their seed, and give each group a distinct label."""
     groups: dict[tuple[str, str, str, str], list[RunRows]] = {}
     for rows in runs:
         run = rows.run
-        groups.setdefault((run.scenario, run.mode, run.scenario_hash, run.code_version), []).append(
-            rows
-        )
+        key = (run.scenario, run.mode, run.scenario_hash, run.code_version)
+        groups.setdefault(key, []).append(rows)
     labelled = {}
-    for (scenario, mode, content, version), members in groups.items():
-        label = (
-            f"{scenario} "
-            f"({short_class_name(members[0].run.strategy)}{', live' if mode == 'live' else ''})"
-        )
+    for (scenario, mode, scenario_hash, version), members in groups.items():
+        details = short_class_name(members[0].run.strategy)
+        if mode == "live":
+            details += ", live"
+        label = f"{scenario} ({details})"
         if label in labelled:
-            label += f" {content[:6]} {version}"
+            label += f" {scenario_hash[:6]} {version}"
         labelled[label] = members
     return labelled
 
@@ -45,55 +46,54 @@ def make_chart(
     groups: Groups,
     panels: Sequence[Panel] = (),
     note: str = "",
-    several: str = "line: median of the seeds, band: quartiles",
+    seeds_note: str = "line: median of the seeds, band: quartiles",
     **layout: Any,
 ) -> Chart:
-    """A chart whose caption says of which runs it is, and how to read it; `several` is about more
-    than one seed.
-    """
+    """Return a chart whose caption describes the runs. `seeds_note` is added for several seeds."""
     runs = [run.run for members in groups.values() for run in members]
     seeds = max(map(len, groups.values()), default=0)
     return Chart(
         title,
-        " · ".join(filter(None, [describe_runs(runs), several if seeds > 1 else "", note])),
+        " · ".join(filter(None, [describe_runs(runs), seeds_note if seeds > 1 else "", note])),
         [*panels],
         **layout,
     )
 
 
-def _start(run: RunRows) -> float:
-    """Seconds at the beginning of a run that its figures leave out."""
+def _warmup_seconds(run: RunRows) -> float:
+    """Return the length of the warm-up that the run's figures exclude."""
     return float((run.run.summary.get("start_up") or {"seconds": 0.0})["seconds"])
 
 
 def rows_after_warmup(run: RunRows, table: str, time: str = "t") -> Rows:
-    """The rows of a table that figures are about, by the column of their `time`: those of the start
-    of the run are left out.
-    """
+    """Return the rows of a table whose column `time` is after the warm-up."""
     rows = run.rows(table)
-    return {name: column[rows[time] >= _start(run)] for name, column in rows.items()}
+    return {name: column[rows[time] >= _warmup_seconds(run)] for name, column in rows.items()}
 
 
 def totals_after_warmup(run: RunRows, rows: Rows, *counters: str) -> Rows:
-    """The last rows of a table of samples, whose `counters` begin after the start of the run."""
-    last, first = (
-        {name: column[rows["t"] == t] for name, column in rows.items()}
-        for t in (rows["t"].max(initial=0.0), _start(run))
-    )
+    """Return the rows of the last probe, with the warm-up subtracted from the `counters`."""
+
+    def rows_at(time: float) -> Rows:
+        return {name: column[rows["t"] == time] for name, column in rows.items()}
+
+    last = rows_at(rows["t"].max(initial=0.0))
+    first = rows_at(_warmup_seconds(run))
     return last | {name: last[name] - first[name] for name in counters if len(first[name])}
 
 
 def describe_runs(runs: Sequence[Run]) -> str:
-    """Scenarios, nodes, seeds and code versions of what is drawn, each named once."""
+    """Return a caption with the scenarios, cluster sizes, seeds and versions of some runs."""
     if not runs:
         return ""
     seeds = sorted({run.seed for run in runs})
+    seeds_text = f"seed {seeds[0]}"
+    if len(seeds) > 1:
+        seeds_text = f"{len(seeds)} seeds ({seeds[0]} to {seeds[-1]})"
     parts = [
         ", ".join(dict.fromkeys(run.scenario for run in runs)),
         ", ".join(f"{nodes:,}" for nodes in sorted({run.nodes for run in runs})) + " nodes",
-        f"seed {seeds[0]}"
-        if len(seeds) == 1
-        else f"{len(seeds)} seeds ({seeds[0]} to {seeds[-1]})",
+        seeds_text,
         "PrioMon " + ", ".join(sorted({run.code_version for run in runs})),
     ]
     if any(run.mode == "live" for run in runs):
@@ -107,22 +107,28 @@ def describe_runs(runs: Sequence[Run]) -> str:
 
 
 def has_cold_start(runs: Iterable[RunRows]) -> bool:
-    """Whether nodes had yet to meet each other in any of these runs."""
+    """Return whether the nodes started without knowing each other in any of the runs."""
     return any(run.run.summary.get("start") != "known" for run in runs)
 
 
 def groups_with_rows(groups: Groups, table: str) -> Groups:
-    """The runs that have two rows or more in a table, and the groups that have such runs."""
-    found = {
-        label: [run for run in members if len(run.rows(table)["t"]) > 1]
-        for label, members in groups.items()
-    }
-    return {label: members for label, members in found.items() if members}
+    """Keep only the runs that have at least two rows in a table."""
+    return filter_groups(groups, lambda run: len(run.rows(table)["t"]) > 1)
+
+
+def filter_groups(
+    groups: Mapping[str, Sequence[T]], keep: Callable[[T], bool]
+) -> dict[str, list[T]]:
+    """Keep the members that pass a test, and drop the groups that become empty."""
+    filtered = {label: list(filter(keep, members)) for label, members in groups.items()}
+    return {label: members for label, members in filtered.items() if members}
 
 
 def draw_bands(panel: Panel, groups: Mapping[str, Sequence[Curve]]) -> None:
-    """Draw groups of curves: the first full and broad, the others dashed on top of it, so that they
-    show where they agree.
+    """Draw the median and quartiles of each group of curves.
+
+    The first group is solid and the others are dashed, so that they stay visible where they
+    overlap.
     """
     for index, (label, curves) in enumerate(groups.items()):
         colour = PALETTE[index % len(PALETTE)]
@@ -130,36 +136,32 @@ def draw_bands(panel: Panel, groups: Mapping[str, Sequence[Curve]]) -> None:
         if len(curves) > 1:
             panel.area(x, low, high, colour)
             label += f", {len(curves)} seeds"
-        panel.line(
-            x, median, colour, label, *((2, "6 3") if index else (3 if len(groups) > 1 else 2,))
-        )
+        if index:
+            panel.line(x, median, colour, label, dash="6 3")
+        else:
+            panel.line(x, median, colour, label, width=3 if len(groups) > 1 else 2)
 
 
 def quartile_curves(curves: Sequence[Curve]) -> Curve:
-    """Places (shape [k]) and the lower quartile, median and upper quartile of the curves (shape [3,
-    k]), as far as all of them go.
-    """
+    """Return x values [k] and the three quartiles [3, k] of the curves, up to the shortest end."""
     if len(curves) == 1:
         return curves[0][0], np.tile(curves[0][1], (3, 1))
     end = min(x[-1] for x, _ in curves)
-    places = [x[x <= end] for x, _ in curves]
-    # Just before them, so that they stay upright.
-    jumps = [np.nextafter(x[1:][np.diff(x) == 0], -np.inf) for x in places]
-    grid = np.unique(np.concatenate([*places, *jumps]))
+    x_values = [x[x <= end] for x, _ in curves]
+    # Add a point just before each jump, so that interpolation keeps the jump vertical.
+    jumps = [np.nextafter(x[1:][np.diff(x) == 0], -np.inf) for x in x_values]
+    grid = np.unique(np.concatenate([*x_values, *jumps]))
     return grid, quantiles(np.array([np.interp(grid, x, y) for x, y in curves]), QUARTILES)
 
 
 def cumulative_curve(times: Floats, end: float) -> Curve:
-    """The share of some events that had happened by each time up to `end`; nan stands for what did
-    not happen.
-    """
-    there = np.sort(times[~np.isnan(times)])
-    return np.repeat([0.0, *there, end], 2)[1:-1], np.repeat(
-        np.arange(len(there) + 1) / len(times), 2
-    )
+    """Return the share of events that had happened by each time up to `end`. NaN means never."""
+    happened = np.sort(times[~np.isnan(times)])
+    shares = np.arange(len(happened) + 1) / len(times)
+    return np.repeat([0.0, *happened, end], 2)[1:-1], np.repeat(shares, 2)
 
 
 def metric_unit(run: Run, metric: str) -> str:
-    """The unit of a metric: what the scenario says, else what is built in, else nothing."""
+    """Return a metric's unit from the scenario, falling back to the built-in unit or ""."""
     described = run.parameters.get("metrics", {}).get(metric, {})
     return str(described.get("unit") or UNITS.get(metric, ""))

@@ -1,4 +1,4 @@
-"""Charts as files: SVG, and PNG where somebody needs pixels. Equal charts give equal bytes."""
+"""Renders charts as SVG, PNG or PDF. The same chart always gives the same bytes."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ WIDTH_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*(mm|cm|in)")
 
 
 def render_svg(chart: Chart, size: str = "") -> str:
-    """The chart as SVG, for a file or inside a page; `size` may say how wide it is on paper, as an
-    attribute.
-    """
+    """Return a chart as SVG. `size` is extra attributes for the root element, such as a width."""
     height, marks = chart.marks()
-    drawn = "".join(_text(mark) if isinstance(mark, Text) else _path(*mark) for mark in marks)
+    drawn = "".join(
+        _svg_text(mark) if isinstance(mark, Text) else _svg_path(*mark) for mark in marks
+    )
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {chart.width:g} {height:g}"{size}'
         f' font-family="{FONT}, Verdana, sans-serif" role="img"'
@@ -37,30 +37,32 @@ def render_svg(chart: Chart, size: str = "") -> str:
 def save_chart(
     chart: Chart, stem: Path, *, png: bool = True, width: str = "", title: bool = True
 ) -> list[Path]:
-    """Write `stem`.svg, and `stem`.png with 1,350 px of width if wanted, or PDF if `width` says how
-    wide it is on paper; returns the files.
+    """Save a chart as `stem`.svg and in a second format, and return the files.
 
-    Raises as `save_chart_as` does.
+    The second format is PDF if a print `width` is given, and otherwise a PNG of 1,350 pixels unless
+    `png` is false. See `save_chart_as` for the other arguments and the errors.
     """
-    files = [
-        stem.with_suffix(ending)
-        for ending in (".svg", ".pdf" if width else ".png" if png else "")
-        if ending
-    ]
+    files = [stem.with_suffix(".svg")]
+    if width:
+        files.append(stem.with_suffix(".pdf"))
+    elif png:
+        files.append(stem.with_suffix(".png"))
     for file in files:
         save_chart_as(chart, file, width, title)
     return files
 
 
 def save_chart_as(chart: Chart, path: Path, width: str = "", title: bool = True) -> None:
-    """Write the chart as what the name ends in: .svg, .pdf or .png.
+    """Save a chart in the format of the path's extension: .svg, .pdf or .png.
 
-    `width` is that on paper, such as "85 mm" or "3.3 in"; letters have 8 to 9 points then. Without
-    a `title` there is no caption either. Raises `SettingError` for another ending or width, and
-    `OutputError`.
+    `width` is the printed width, such as "85 mm" or "3.3 in", at which text is 8 to 9 points high.
+    `title=False` omits the title and the caption. Raises `SettingError` for an invalid extension or
+    width, and `OutputError`.
     """
     if path.suffix.lower() not in (".svg", ".pdf", ".png"):
-        raise SettingError(f"{path}: found the ending {path.suffix!r}, expected .svg, .pdf or .png")
+        raise SettingError(
+            f"{path}: found the extension {path.suffix!r}, expected .svg, .pdf or .png"
+        )
     match = WIDTH_PATTERN.fullmatch(width.strip())
     if width and not match:
         raise SettingError(
@@ -74,71 +76,77 @@ def save_chart_as(chart: Chart, path: Path, width: str = "", title: bool = True)
     if not title:
         chart = replace(chart, title="", caption="")
     if path.suffix.lower() == ".svg":
-        replace_file(
-            path, render_svg(chart, f' width="{match[1]}{match[2]}"' if match else "").encode()
-        )
+        size = f' width="{match[1]}{match[2]}"' if match else ""
+        replace_file(path, render_svg(chart, size).encode())
+    elif match:
+        _save_with_matplotlib(chart, path, dpi=300, pixels_per_inch=96)
     else:
-        _draw(chart, path, 300 if match else 150, 96 if match else 100)
+        _save_with_matplotlib(chart, path, dpi=150, pixels_per_inch=100)
 
 
-def _text(word: Text) -> str:
-    if not word.text:
+def _svg_text(text: Text) -> str:
+    if not text.text:
         return ""
-    place = (
-        f'transform="translate({word.x:.1f} {word.y:.1f}) rotate(-90)"'
-        if word.vertical
-        else f'x="{word.x:.1f}" y="{word.y:.1f}"'
+    position = (
+        f'transform="translate({text.x:.1f} {text.y:.1f}) rotate(-90)"'
+        if text.vertical
+        else f'x="{text.x:.1f}" y="{text.y:.1f}"'
     )
     return (
-        f'<text {place} font-size="{word.size:g}" text-anchor="{word.anchor}" '
-        f'fill="{word.colour}">{escape(word.text)}</text>'
+        f'<text {position} font-size="{text.size:g}" text-anchor="{text.anchor}" '
+        f'fill="{text.colour}">{escape(text.text)}</text>'
     )
 
 
-def _path(shape: Shape, box: Box) -> str:
+def _svg_path(shape: Shape, box: Box) -> str:
     left, top, width, height = box
     lines = (
         np.stack([np.atleast_2d(shape.x) - left, np.atleast_2d(shape.y) - top], axis=-1)
         .round(1)
         .tolist()
     )
-    # Points that fall together are written once. With "h0" a line of no length is a dot, for its
-    # ends are round.
+    # Repeated points are written once. "h0" makes a single point show as a dot with round caps.
     path = "".join(
         "M" + " ".join(f"{x:g},{y:g}" for (x, y), _ in groupby(line)) + "h0" for line in lines
     )
-    look = f'fill="{shape.colour}"'
+    style = f'fill="{shape.colour}"'
     if shape.width:
         ends = f'stroke-dasharray="{shape.dash}"' if shape.dash else 'stroke-linecap="round"'
-        look = (
+        style = (
             f'fill="none" stroke="{shape.colour}" stroke-width="{shape.width:g}" '
             f'stroke-linejoin="round" {ends}'
         )
-    window = f'x="{left:.1f}" y="{top:.1f}" width="{width:.1f}" height="{height:.1f}"'
-    return f'<svg {window}><path d="{path}" {look} opacity="{shape.opacity:g}"/></svg>'
+    viewport = f'x="{left:.1f}" y="{top:.1f}" width="{width:.1f}" height="{height:.1f}"'
+    return f'<svg {viewport}><path d="{path}" {style} opacity="{shape.opacity:g}"/></svg>'
 
 
-def _draw(chart: Chart, path: Path, dpi: int = 150, inch: int = 100) -> None:
-    """Write a PNG or PDF file, in which so many px are an `inch`. Raises `OutputError`."""
+def _save_with_matplotlib(chart: Chart, path: Path, dpi: int, pixels_per_inch: int) -> None:
+    """Save a chart as PNG or PDF. Raises `OutputError`."""
+    # Importing matplotlib takes half a second, which SVG output does not need.
     from matplotlib import rc_context
-    from matplotlib.figure import Figure  # half a second that SVG need not wait for
+    from matplotlib.figure import Figure
     from matplotlib.patches import PathPatch
     from matplotlib.path import Path as Lines
     from matplotlib.transforms import Affine2D, Bbox, TransformedBbox
 
     height, marks = chart.marks()
-    figure = Figure((chart.width / inch, height / inch), dpi=dpi)
-    px = Affine2D().scale(1 / inch, -1 / inch).translate(0, height / inch) + figure.dpi_scale_trans
-    point = 72 / inch
+    figure = Figure((chart.width / pixels_per_inch, height / pixels_per_inch), dpi=dpi)
+    from_pixels = (
+        Affine2D()
+        .scale(1 / pixels_per_inch, -1 / pixels_per_inch)
+        .translate(0, height / pixels_per_inch)
+        + figure.dpi_scale_trans
+    )
+    points_per_pixel = 72 / pixels_per_inch
     for mark in marks:
         if isinstance(mark, Text):
             figure.text(
                 mark.x,
                 mark.y,
                 mark.text,
-                transform=px,
+                transform=from_pixels,
                 ha={"start": "left", "middle": "center", "end": "right"}[mark.anchor],
-                fontsize=point * mark.size,
+                fontsize=points_per_pixel * mark.size,
                 fontfamily=FONT,
                 color=mark.colour,
                 rotation=90 * mark.vertical,
@@ -146,31 +154,33 @@ def _draw(chart: Chart, path: Path, dpi: int = 150, inch: int = 100) -> None:
                 parse_math=False,
             )
             continue
-        shape, (left, top, width, high) = mark
+        shape, (left, top, width, box_height) = mark
         x, y = np.atleast_2d(shape.x), np.atleast_2d(shape.y)
         codes = np.full(x.shape, Lines.LINETO)
         codes[:, 0] = Lines.MOVETO
-        x[:, -1] += 0.1  # a dot of no length would not be drawn
+        x[:, -1] += 0.1  # matplotlib skips lines of zero length
         lines = Lines(np.column_stack([x.ravel(), y.ravel()]), codes.ravel())
         patch = PathPatch(
             lines,
-            transform=px,
+            transform=from_pixels,
             color=shape.colour,
             fill=not shape.width,
             alpha=shape.opacity,
-            linewidth=point * shape.width,
+            linewidth=points_per_pixel * shape.width,
         )
         if shape.dash:
             patch.set_linestyle((0, [float(part) / shape.width for part in shape.dash.split()]))
         else:
             patch.set_capstyle("round")
-        patch.set_snap(False)  # dots would be moved out of sight
+        patch.set_snap(False)  # snapping to pixels would make dots disappear
         figure.add_artist(patch)
-        patch.set_clip_box(TransformedBbox(Bbox([[left, top], [left + width, top + high]]), px))
+        patch.set_clip_box(
+            TransformedBbox(Bbox([[left, top], [left + width, top + box_height]]), from_pixels)
+        )
     drawn = io.BytesIO()
-    # TrueType, which journals ask for.
+    # Type 42 embeds TrueType fonts, which journals require.
     with warnings.catch_warnings(), rc_context({"pdf.fonttype": 42}):
-        # Names may be in any script; SVG shows them all.
+        # Names can use any script. The font lacks some, but the SVG version shows them.
         warnings.filterwarnings("ignore", "Glyph .* missing")
         if path.suffix.lower() == ".pdf":
             figure.savefig(drawn, format="pdf", metadata={"CreationDate": None})

@@ -1,1 +1,1 @@
-"""TODO: say what stats is about."""
+"""Statistics that know nothing about gossip: quantiles, histograms and significance tests."""

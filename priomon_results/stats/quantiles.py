@@ -1,16 +1,17 @@
-"""The one rule for quantiles, the median among them, in summaries, comparisons, sweeps and plots.
+"""Defines quantiles once, for summaries, comparisons, sweeps and plots.
 
-Of n sorted values the quantile of a share lies at the place share * (n - 1), counted from 0, and in
-proportion between two neighbours: the default of numpy and R. So the median of 1 and 3 is 2. None,
-NaN and infinity stand for what has not happened, which comes after all that has; a quantile that
-takes in such a value is infinite.
+The quantile q of n sorted values is at index q * (n - 1), with linear interpolation. That is the
+default in numpy and R, and makes the median of 1 and 3 equal 2.
+
+None, NaN and infinity all mean "never happened". Such values sort last, and a quantile that depends
+on one is infinite.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -18,13 +19,11 @@ from numpy.typing import ArrayLike, NDArray
 Values = ArrayLike | Sequence[float | None]
 QUARTILES = (0.25, 0.5, 0.75)
 PERCENTILES = {"p50": 0.5, "p99": 0.99, "max": 1.0}
-MIN_VALUES_FOR_INTERVAL = 6  # numbers for an interval of 95 %
+MIN_VALUES_FOR_INTERVAL = 6  # fewer values cannot give a 95% interval of the median
 
 
 class Estimate(NamedTuple):
-    """A median between its quartiles or the ends of its interval; infinite where so many values
-    never happened.
-    """
+    """A median, with its quartiles or its confidence interval."""
 
     low: float
     median: float
@@ -34,110 +33,102 @@ class Estimate(NamedTuple):
 def quantiles(
     values: Values, shares: Sequence[float], counts: ArrayLike | None = None
 ) -> NDArray[np.float64]:
-    """The quantiles of `values` [n, ...] along the first axis, [shares, ...]; NaN if there are
-    none.
+    """Return the quantiles of `values` along the first axis, or NaN if there are no values.
 
-    `counts` [n] says how often each of n numbers counts, not necessarily a whole number of times;
-    without it, once.
+    The result has one row per share. `counts` gives optional weights, which need not be integers.
     """
     values = np.asarray(values, np.float64)
     order = np.argsort(values, axis=0)
-    ends = (
-        np.arange(1, len(values) + 1)
-        if counts is None
-        else _whole(np.cumsum(np.asarray(counts, np.float64)[order]))
-    )
-    if not len(ends) or not ends[-1]:
+    if counts is None:
+        cumulative: NDArray[Any] = np.arange(1, len(values) + 1)
+    else:
+        cumulative = _snap_to_integers(np.cumsum(np.asarray(counts, np.float64)[order]))
+    if not len(cumulative) or not cumulative[-1]:
         return np.full((len(shares), *values.shape[1:]), math.nan)
     ordered = np.take_along_axis(values, order, axis=0)
-    places = _whole(np.multiply(shares, ends[-1] - 1.0))
-    low, high = (
-        ordered[np.searchsorted(ends, place, side="right")]
-        for place in (np.floor(places), np.ceil(places))
-    )
-    part = (places % 1).reshape(-1, *[1] * (values.ndim - 1))
+    ranks = _snap_to_integers(np.multiply(shares, cumulative[-1] - 1.0))
+    low = ordered[np.searchsorted(cumulative, np.floor(ranks), side="right")]
+    high = ordered[np.searchsorted(cumulative, np.ceil(ranks), side="right")]
+    fraction = (ranks % 1).reshape(-1, *[1] * (values.ndim - 1))
     with np.errstate(invalid="ignore"):
-        return np.where(np.isfinite(high), low + part * (high - low), math.inf)
+        return np.where(np.isfinite(high), low + fraction * (high - low), math.inf)
 
 
-def _whole(numbers: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Numbers, exactly whole where they should be: 0.07 * 100 is a little more than 7."""
+def _snap_to_integers(numbers: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Round numbers that miss an integer only by floating-point error, such as 0.07 * 100."""
     nearest = np.rint(numbers)
     return np.where(np.abs(numbers - nearest) <= 1e-9 + 1e-12 * nearest, nearest, numbers)
 
 
 def quantile(values: Values, share: float, counts: ArrayLike | None = None) -> float:
-    """One quantile of n numbers."""
+    """Return one quantile of some numbers."""
     return float(quantiles(values, [share], counts)[0])
 
 
 def median(values: Values) -> float:
-    """The median of n numbers."""
+    """Return the median of some numbers."""
     return quantile(values, 0.5)
 
 
 def quartiles(values: Values) -> Estimate:
-    """The median of n numbers between their quartiles."""
+    """Return the lower quartile, the median and the upper quartile."""
     return Estimate(*quantiles(values, QUARTILES).tolist())
 
 
 def percentiles(values: Values, counts: ArrayLike | None = None) -> dict[str, float | None]:
-    """What summaries tell of n numbers: `p50`, `p99` and `max`, None for what has not happened."""
-    return dict(
-        zip(
-            PERCENTILES,
-            map(finite_or_none, quantiles(values, [*PERCENTILES.values()], counts)),
-            strict=True,
-        )
-    )
+    """Return `p50`, `p99` and `max` for a summary, with None for "never"."""
+    results = quantiles(values, list(PERCENTILES.values()), counts)
+    return dict(zip(PERCENTILES, map(finite_or_none, results), strict=True))
 
 
 def kaplan_meier_weights(
     delays: Values, waited: Values
 ) -> tuple[NDArray[np.float64], NDArray[np.float64]]:
-    """Delays, and how often each counts, where some (None or NaN) are not over yet and have
-    `waited` for so long.
+    """Return sorted delays and their weights, allowing for delays that have not ended yet.
 
-    Each of these counts as those that took longer than it has waited, and as infinite only if there
-    are none (Kaplan and Meier, Nonparametric Estimation from Incomplete Observations, 1958). So
-    what began just before the end is not taken for what never happens.
+    An unfinished delay is None or NaN, and `waited` says how long it has lasted. Its weight moves
+    to the delays that are longer than that, or to infinity if there are none (Kaplan and Meier,
+    Nonparametric Estimation from Incomplete Observations, 1958). An event that began just before
+    the end of a run is therefore not mistaken for one that never completes.
     """
     values = np.asarray(delays, np.float64)
-    is_open = ~np.isfinite(values)
-    values = np.where(is_open, np.asarray(waited, np.float64), values)
-    order = np.lexsort([is_open, values])
-    values, is_over = values[order], ~is_open[order]
-    left = np.arange(len(values), 0, -1)
-    # The share that takes longer than each.
-    longer = np.cumprod(np.where(is_over, 1 - 1 / left, 1.0))
-    counts = np.where(is_over, np.concatenate([[1.0], longer[:-1]]) * len(values) / left, 0.0)
-    return np.append(values, math.inf), np.append(counts, longer[-1:].sum() * len(values))
+    is_censored = ~np.isfinite(values)
+    values = np.where(is_censored, np.asarray(waited, np.float64), values)
+    order = np.lexsort([is_censored, values])
+    values, is_observed = values[order], ~is_censored[order]
+    at_risk = np.arange(len(values), 0, -1)
+    # The estimated share of the delays that are longer than each value.
+    survival = np.cumprod(np.where(is_observed, 1 - 1 / at_risk, 1.0))
+    counts = np.where(
+        is_observed, np.concatenate([[1.0], survival[:-1]]) * len(values) / at_risk, 0.0
+    )
+    return np.append(values, math.inf), np.append(counts, survival[-1:].sum() * len(values))
 
 
 def finite_or_none(value: float) -> float | None:
-    """A finite number as JSON and databases hold it, None for any other."""
+    """Return a finite number unchanged, and None otherwise, as JSON and SQLite require."""
     return float(value) if math.isfinite(value) else None
 
 
 def median_interval(values: Values) -> tuple[float, float]:
-    """A 95 % interval of the median that n numbers were drawn around, whatever their distribution;
-    of fewer than `MIN_VALUES_FOR_INTERVAL`, their range.
+    """Return a distribution-free 95% confidence interval for the median.
 
-    It reaches from one of the numbers to another: the median lies outside if all but a few fall on
-    one side of it, as coins would.
+    The ends are order statistics. Each value is below the true median with probability 1/2, so the
+    binomial distribution gives the confidence. With fewer than `MIN_VALUES_FOR_INTERVAL` values,
+    the result is their range.
     """
-    ordered = sorted(
-        math.inf if value is None or math.isnan(value) else value
-        for value in np.asarray(values, np.float64).tolist()
-    )
-    count, outside, left = len(ordered), 0.5 ** len(ordered), 0
-    while 2 * outside <= 0.05 and left < count:
-        left += 1
-        outside += math.comb(count, left) * 0.5**count
-    left = max(left, 1)
-    return ordered[left - 1], ordered[count - left]
+    numbers = np.asarray(values, np.float64).tolist()
+    ordered = sorted(math.inf if math.isnan(number) else number for number in numbers)
+    count = len(ordered)
+    rank = 0
+    tail_probability = 0.5**count  # that at most `rank` values are below the median
+    while 2 * tail_probability <= 0.05 and rank < count:
+        rank += 1
+        tail_probability += math.comb(count, rank) * 0.5**count
+    rank = max(rank, 1)
+    return ordered[rank - 1], ordered[count - rank]
 
 
 def interval_name(count: int) -> str:
-    """What `median_interval` gives of so many numbers."""
-    return "95 % interval" if count >= MIN_VALUES_FOR_INTERVAL else "range"
+    """Return the label for the result of `median_interval` with `count` values."""
+    return "95% interval" if count >= MIN_VALUES_FOR_INTERVAL else "range"

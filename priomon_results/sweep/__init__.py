@@ -1,1 +1,1 @@
-"""What a sweep came to: store, tables, comparison."""
+"""Stores, tabulates, plots, compares and reports the results of parameter sweeps."""

@@ -1,16 +1,15 @@
-"""Two sweeps of the same points side by side: which measures differ by more than chance explains,
-and at which points.
+"""Compares two sweeps of the same points, and finds the measures that differ significantly.
 
-Runs are paired by point and seed, since both met the same network and workload. A difference is
-relative to the mean of the pair. Student's t test says whether chance explains the mean of several
-differences. Over all points, the noise is the spread of all differences. At one point there are few
-seeds, so the noise of all points is taken into account as well; but only with the weight of
-`POOLED_WEIGHT` seeds, because some points are several times noisier than others.
+Runs are paired by point and seed, because both had the same network and workload. Each pair's
+difference is relative to the pair's mean, and a paired t test is applied to these differences: once
+over all points, and once at each point. A single point has few seeds, so its variance is blended
+with the pooled variance of all points. The pooled variance counts only as much as `POOLED_WEIGHT`
+seeds, because some points are several times noisier than others.
 
-A comparison has hundreds of such lines, so their chances are corrected for that by Holm's method:
-where two sweeps behave alike, the chance that any line says otherwise is at most
-`SIGNIFICANCE_LEVEL`. Holm's method needs no independence, and measures do depend on each other.
-With one seed per point the noise there is unknown, and every difference is shown.
+A comparison makes hundreds of tests, so the p-values are adjusted with Holm's method. If the sweeps
+behave alike, the probability of reporting any difference is at most `SIGNIFICANCE_LEVEL`, even
+though the measures are correlated. With one seed per point, the variance at a point is unknown, and
+every difference is reported.
 """
 
 from __future__ import annotations
@@ -22,30 +21,30 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from statistics import fmean
 
-from priomon_results.compare import SIGNIFICANCE_LEVEL, CompareError, t_test_p_value
+from priomon_results.compare import CompareError
 from priomon_results.formatting import Findings, Section
 from priomon_results.measure.catalog import Summary, warmup_mismatch_warning
+from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, holm_correction, t_test_p_value
 from priomon_results.store import Store
 from priomon_results.sweep.store import Sweep, find_sweep
 
-# With more, noisy points are reported too often: tried on runs that differed in their luck alone.
+# Tuned on sweeps that differed only in their seeds: a higher weight flags noisy points too often.
 POOLED_WEIGHT = 3
-MIN_RELATIVE_DIFFERENCE = 1e-9  # relative differences below are rounding
+MIN_RELATIVE_DIFFERENCE = 1e-9  # smaller differences are rounding errors
 ALL_POINTS = "all points"
-MAX_LISTED = 20  # differences at single points, on the screen
+MAX_LISTED = 20  # differences at single points in the table
 
-# What a run came to on either side; None for what was never reached.
+# One measure in a pair of runs. None means that the run has no value.
 Pair = tuple[float | None, float | None]
 
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """How a measure differs at a point (or at all of them): means of both sides, and the mean
-    relative difference of `pairs` runs.
+    """The difference in one measure, at one point or at `ALL_POINTS`. The fields are JSON keys.
 
-    `chance` is how likely any line of the comparison would stand out as much by chance alone, None
-    if that is unknown. `never` counts runs that came to a value on one side only; they differ by
-    200 %, as from an infinite value.
+    `a` and `b` are the means of the two sweeps, and `relative` is the mean relative difference of
+    the `pairs` of runs. `chance` is the adjusted p-value, or None if it is unknown. `never` counts
+    the pairs in which only one run has a value; those count as a difference of 200%.
     """
 
     measure: str
@@ -59,15 +58,28 @@ class Difference:
 
     @property
     def is_significant(self) -> bool:
-        """Whether it is more than chance explains."""
-        return self.relative != 0 if self.chance is None else self.chance <= SIGNIFICANCE_LEVEL
+        """Whether the difference is statistically significant, or nonzero and untestable."""
+        if self.chance is None:
+            return self.relative != 0
+        return self.chance <= SIGNIFICANCE_LEVEL
+
+    def cells(self) -> list[str]:
+        """Return the difference as table cells."""
+        relative = f"{self.relative * 100:+.3g}%"
+        if self.never:
+            relative += f" ({self.never} only on one side)"
+        if self.chance is None:
+            p_value = "unknown"
+        elif self.chance < 1e-4:
+            p_value = "< 0.01%"
+        else:
+            p_value = f"{self.chance * 100:.2g}%"
+        return [self.measure, self.point, f"{self.a:.4g}", f"{self.b:.4g}", relative, p_value]
 
 
 @dataclass(frozen=True, slots=True)
 class SweepComparison:
-    """Both sweeps, the number of points and runs they share, and all differences: of the whole
-    first, then point by point.
-    """
+    """The result of comparing two sweeps. `points` and `runs` count those that both share."""
 
     a: Sweep
     b: Sweep
@@ -75,79 +87,61 @@ class SweepComparison:
     runs: int
     differences: Sequence[Difference]
     warning: str = ""
-    """What readers must know of both."""
 
     @property
     def significant(self) -> list[Difference]:
-        """What differs by more than chance explains."""
-        return [one for one in self.differences if one.is_significant]
+        """The significant differences."""
+        return [difference for difference in self.differences if difference.is_significant]
 
     def findings(self) -> Findings:
-        """These differences, over all points and at single ones, the largest first.
-
-        JSON knows no infinity.
-        """
-        sides = {
-            key: {"scenario": one.scenario, "code_version": one.code_version}
-            for key, one in (("a", self.a), ("b", self.b))
-        }
+        """Return the significant differences, largest first, as sentences, tables and JSON."""
         sentences = [
-            f"{key.upper()}: {side['scenario']}, PrioMon {side['code_version']}"
-            for key, side in sides.items()
+            f"A: {self.a.scenario}, PrioMon {self.a.code_version}",
+            f"B: {self.b.scenario}, PrioMon {self.b.code_version}",
+            f"the sweeps share {self.points:,} points and {self.runs:,} runs",
         ]
-        sentences.append(f"{self.points:,} points and {self.runs:,} runs are in both")
         if self.warning:
             sentences.append(self.warning)
         if not self.significant:
-            sentences.append("no measure differs by more than chance explains")
-        whole: list[list[str]] = []
-        single: list[list[str]] = []
-        for one in sorted(self.significant, key=lambda one: -abs(one.relative)):
-            chance = (
-                "unknown"
-                if one.chance is None
-                else "< 0.01 %"
-                if one.chance < 1e-4
-                else f"{one.chance * 100:.2g} %"
-            )
-            relative = f"{one.relative * 100:+.3g} %" + (
-                f" ({one.never} only on one side)" if one.never else ""
-            )
-            cells = [one.measure, one.point, f"{one.a:.4g}", f"{one.b:.4g}", relative, chance]
-            (whole if one.point == ALL_POINTS else single).append(cells)
-        headings = ("measure", "point", "mean of A", "mean of B", "difference", "by chance")
-        title = f"The largest differences at single points, of {len(single):,} (--json has all)"
+            sentences.append("no measure differs significantly")
+
+        ordered = sorted(self.significant, key=lambda difference: -abs(difference.relative))
+        overall = [difference.cells() for difference in ordered if difference.point == ALL_POINTS]
+        by_point = [difference.cells() for difference in ordered if difference.point != ALL_POINTS]
+        headings = ("measure", "point", "mean of A", "mean of B", "difference", "p-value")
+        title = f"Largest of {len(by_point):,} differences at single points (--json has all)"
         sections = [
-            Section("Differences over all points", headings, whole, text_columns=2),
-            Section(title, headings, single[:MAX_LISTED], text_columns=2),
+            Section("Differences over all points", headings, overall, text_columns=2),
+            Section(title, headings, by_point[:MAX_LISTED], text_columns=2),
         ]
-        rows = [
-            {key: None if value is math.nan else value for key, value in asdict(one).items()}
-            for one in self.significant
-        ]
-        return Findings(
-            sentences,
-            sections,
-            {**sides, "points": self.points, "runs": self.runs, "differences": rows},
-        )
+
+        rows = []
+        for difference in self.significant:  # JSON has no NaN
+            values = asdict(difference).items()
+            rows.append({key: None if value is math.nan else value for key, value in values})
+        document = {
+            "a": {"scenario": self.a.scenario, "code_version": self.a.code_version},
+            "b": {"scenario": self.b.scenario, "code_version": self.b.code_version},
+            "points": self.points,
+            "runs": self.runs,
+            "differences": rows,
+        }
+        return Findings(sentences, sections, document)
 
 
 def is_sweep_store(store: Store) -> bool:
-    """Whether a store is that of a sweep; one of runs may have a sweep beside them.
-
-    Raises `StoreError`.
-    """
+    """Return whether a store has sweeps and no individual runs. Raises `StoreError`."""
     return bool(store.query("SELECT 1 FROM sweep WHERE NOT EXISTS (SELECT 1 FROM run) LIMIT 1"))
 
 
 def compare_sweeps(first: Store, second: Store) -> SweepComparison:
-    """Compare the sweeps that were begun last in two stores.
+    """Compare the most recently started sweep of each store.
 
-    Raises `CompareError` if they share no runs, `SweepError`, `StoreError`.
+    Raises `CompareError` if they share no runs, `SweepError` or `StoreError`.
     """
     a, b = find_sweep(first), find_sweep(second)
-    ours, theirs = _values(first, a.id), _values(second, b.id)
-    shared = ours.keys() & theirs.keys()
+    values_a, values_b = _load_values(first, a.id), _load_values(second, b.id)
+    shared = values_a.keys() & values_b.keys()
     if not shared:
         raise CompareError(
             f"{first.path} and {second.path}: the sweeps share no point and seed (they vary "
@@ -155,12 +149,13 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
             " compare sweeps of the same points"
         )
     pairs: dict[str, dict[str, list[Pair]]] = defaultdict(lambda: defaultdict(list))
-    reached = {key[:2] for key in shared if (ours[key], theirs[key]) != (None, None)}
-    for key in ours:
+    # Skip a measure at a point if no run has a value for it.
+    reached = {key[:2] for key in shared if (values_a[key], values_b[key]) != (None, None)}
+    for key in values_a:
         if key in shared and key[:2] in reached:
             measure, point, _ = key
-            pairs[measure][point].append((ours[key], theirs[key]))
-    beware = warmup_mismatch_warning(_summaries(first, a.id), _summaries(second, b.id))
+            pairs[measure][point].append((values_a[key], values_b[key]))
+    beware = warmup_mismatch_warning(_load_summaries(first, a.id), _load_summaries(second, b.id))
     return SweepComparison(
         a,
         b,
@@ -172,37 +167,33 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
 
 
 def find_differences(pairs: Mapping[str, Mapping[str, Sequence[Pair]]]) -> list[Difference]:
-    """All lines of a comparison, given what runs came to on both sides, by measure and point: those
-    over all points come first.
-    """
-    lines = [line for measure, points in pairs.items() for line in _of_measure(measure, points)]
-    # A measure that is equal in every pair of runs can never stand out. Counting it would only hide
-    # differences in the others.
-    varying = {line.measure for line in lines if line.relative != 0}
-    tested = {
-        index: line.chance
-        for index, line in enumerate(lines)
-        if line.chance is not None and line.measure in varying
-    }
-    corrected = list(lines)
-    for index, chance in zip(tested, holm_correction(list(tested.values())), strict=True):
-        corrected[index] = replace(lines[index], chance=chance)
-    return sorted(corrected, key=lambda line: line.point != ALL_POINTS)
+    """Test the `pairs`, given by measure and point. The results over all points come first."""
+    differences = []
+    for measure, points in pairs.items():
+        differences += _measure_differences(measure, points)
+    # A measure that is equal in every pair can never be significant. Counting its tests would only
+    # make the correction hide differences in other measures.
+    varying = {difference.measure for difference in differences if difference.relative != 0}
+    p_values = {}
+    for index, difference in enumerate(differences):
+        if difference.chance is not None and difference.measure in varying:
+            p_values[index] = difference.chance
+    for index, adjusted in zip(p_values, holm_correction(list(p_values.values())), strict=True):
+        differences[index] = replace(differences[index], chance=adjusted)
+    return sorted(differences, key=lambda difference: difference.point != ALL_POINTS)
 
 
-def _values(store: Store, sweep: int) -> dict[tuple[str, str, int], float | None]:
-    """By measure, axes and seed."""
+def _load_values(store: Store, sweep: int) -> dict[tuple[str, str, int], float | None]:
+    """Return a sweep's values, keyed by measure, point and seed."""
     rows = store.query(
-        (
-            "SELECT measure, axes, seed, value FROM point_measure WHERE sweep = ? ORDER BY "
-            "number, seed, measure"
-        ),
+        "SELECT measure, axes, seed, value FROM point_measure WHERE sweep = ?"
+        " ORDER BY number, seed, measure",
         sweep,
     )
     return {(measure, axes, seed): value for measure, axes, seed, value in rows}
 
 
-def _summaries(store: Store, sweep: int) -> list[Summary]:
+def _load_summaries(store: Store, sweep: int) -> list[Summary]:
     rows = store.query(
         "SELECT summary FROM point WHERE sweep = ? AND status = 'complete' AND number IS NOT NULL",
         sweep,
@@ -210,30 +201,38 @@ def _summaries(store: Store, sweep: int) -> list[Summary]:
     return [json.loads(text) for (text,) in rows]
 
 
-def _of_measure(measure: str, points: Mapping[str, Sequence[Pair]]) -> Iterator[Difference]:
-    """The difference over all points, then that of each; their chances are not corrected yet."""
-    relative = [[_relative(*pair) for pair in pairs] for pairs in points.values()]
-    freedom = sum(len(own) - 1 for own in relative)
-    shared = sum(map(_squares, relative)) / freedom if freedom else None
-    yield _difference(
+def _measure_differences(
+    measure: str, points: Mapping[str, Sequence[Pair]]
+) -> Iterator[Difference]:
+    """Yield the difference over all points, then at each point, with unadjusted p-values."""
+    relative = [[_relative_difference(*pair) for pair in pairs] for pairs in points.values()]
+    freedom = sum(len(point_differences) - 1 for point_differences in relative)
+    pooled_variance = sum(map(_sum_of_squares, relative)) / freedom if freedom else None
+    yield _test_difference(
         measure, ALL_POINTS, [pair for pairs in points.values() for pair in pairs], 0, 0.0
     )
     for point, pairs in points.items():
-        yield _difference(measure, point, pairs, POOLED_WEIGHT, shared)
+        yield _test_difference(measure, point, pairs, POOLED_WEIGHT, pooled_variance)
 
 
-def _difference(
-    measure: str, point: str, pairs: Sequence[Pair], more: int, shared: float | None
+def _test_difference(
+    measure: str,
+    point: str,
+    pairs: Sequence[Pair],
+    pooled_weight: int,
+    pooled_variance: float | None,
 ) -> Difference:
-    """The difference of at least one pair of runs.
-
-    Its noise is also that of `more` others with the variance `shared`, None if unknown.
-    """
-    relative = [_relative(*pair) for pair in pairs]
-    mean, freedom, chance = fmean(relative), len(relative) - 1 + more, None
-    if shared is not None and freedom:
-        noise = (_squares(relative) + more * shared) / freedom / len(relative)
-        chance = t_test_p_value(mean / math.sqrt(noise), freedom) if noise else float(not mean)
+    """Run a paired t test, adding `pooled_weight` degrees of freedom with `pooled_variance`."""
+    relative = [_relative_difference(*pair) for pair in pairs]
+    mean = fmean(relative)
+    freedom = len(relative) - 1 + pooled_weight
+    chance = None
+    if pooled_variance is not None and freedom:
+        variance = (_sum_of_squares(relative) + pooled_weight * pooled_variance) / freedom
+        if variance:
+            chance = t_test_p_value(mean / math.sqrt(variance / len(relative)), freedom)
+        else:
+            chance = float(mean == 0)
     a, b = ([value for value in side if value is not None] for side in zip(*pairs, strict=True))
     never = sum(pair.count(None) == 1 for pair in pairs)
     return Difference(
@@ -248,34 +247,18 @@ def _difference(
     )
 
 
-def _relative(a: float | None, b: float | None) -> float:
-    """The difference as a share of the mean of both, from -2 to 2.
-
-    Two runs that never came to a value are alike.
-    """
+def _relative_difference(a: float | None, b: float | None) -> float:
+    """Return the difference as a share of the mean, from -2 to 2. None counts as infinite."""
     if a is None and b is None:
         return 0.0
     if a is None or b is None:
         return 2.0 if b is None else -2.0
-    middle = (abs(a) + abs(b)) / 2
-    relative = (b - a) / middle if middle else 0.0
+    magnitude = (abs(a) + abs(b)) / 2
+    relative = (b - a) / magnitude if magnitude else 0.0
     return relative if abs(relative) > MIN_RELATIVE_DIFFERENCE else 0.0
 
 
-def _squares(values: Sequence[float]) -> float:
-    """The sum of the squared distances from the mean."""
+def _sum_of_squares(values: Sequence[float]) -> float:
+    """Return the sum of the squared deviations from the mean."""
     mean = fmean(values)
     return sum((value - mean) ** 2 for value in values)
-
-
-def holm_correction(chances: Sequence[float]) -> list[float]:
-    """The same chances, corrected for their number (Holm 1979).
-
-    Of those that are due to noise alone, any falls to a level or below with at most that chance,
-    however they depend on each other.
-    """
-    corrected, least = [1.0] * len(chances), 0.0
-    for rank, index in enumerate(sorted(range(len(chances)), key=chances.__getitem__)):
-        least = max(least, min(1.0, chances[index] * (len(chances) - rank)))
-        corrected[index] = least
-    return corrected

@@ -1,29 +1,30 @@
-"""Points between two measures, of which both should be small: the strategies of a tournament, or
-the trials of a search.
-"""
+"""Plots the trade-off between two measures, for a tournament or a tuning search."""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
+from itertools import chain, cycle
 from typing import NamedTuple
 
 from priomon_results.plots.chart import MUTED, PALETTE, TEXT, Chart, Panel
 from priomon_results.stats.quantiles import Estimate
 from priomon_results.sweep.plots import describe_points, fit_axis, line_panel
-from priomon_results.sweep.table import PointRows, format_setting
+from priomon_results.sweep.table import PointRows, SweepTable, Value, format_setting
 from priomon_results.sweep.tournament import BYTES_MEASURE, STRATEGY_PATH, Tournament
 
-LAG_MEASURE, ONCE_MEASURE, NODES_PATH = "lag p99", "every update once", "nodes"
+LAG_MEASURE = "lag p99"
+ONCE_MEASURE = "every update once"
+NODES_PATH = "nodes"
 MAX_COLUMNS = 4
 LOG_AXIS_FACTOR = 4  # a measure that spans a larger factor gets a log axis
 BACKGROUND = "#ffffff"
 
 
 class ScatterPoint(NamedTuple):
-    """A point with the range of each measure, in the colour of its group.
+    """A point with error bars, coloured by `group`.
 
-    `ring` is the label of a ring around it, if it has one.
+    If `ring` is set, it labels a ring around it.
     """
 
     x: Estimate
@@ -42,154 +43,140 @@ def plot_scatter(
     y: str,
     columns: int = 1,
 ) -> Chart:
-    """Points over the measures `x` and `y`, as the axes are labelled, in panels by their titles."""
-    marks = [
-        mark
-        for found in panels.values()
-        for mark in found
-        if math.isfinite(mark.x.median) and math.isfinite(mark.y.median)
-    ]
-    if not marks:
-        return Chart(title, caption, reason="Nothing came to both measures.")
-    colours = dict(
-        zip(dict.fromkeys(mark.group for mark in marks), PALETTE * len(marks), strict=False)
-    )
-    rings = dict(
-        zip(dict.fromkeys(mark.ring for mark in marks if mark.ring), (MUTED, TEXT), strict=False)
-    )
+    """Plot points in panels, which are keyed by title. `x` and `y` are the axis labels."""
+    points = [point for point in chain(*panels.values()) if _is_finite(point)]
+    if not points:
+        return Chart(title, caption, reason="No point has a value for both measures.")
+    colours = dict(zip(dict.fromkeys(point.group for point in points), cycle(PALETTE)))
+    rings = dict.fromkeys(point.ring for point in points if point.ring)
+    ring_colours = dict(zip(rings, (MUTED, TEXT), strict=False))
     drawn = []
-    for name, found in panels.items():
-        across, up = (
-            fit_axis(label, [getattr(mark, side).median for mark in marks], LOG_AXIS_FACTOR)
-            for label, side in ((x, "x"), (y, "y"))
-        )
-        panel = Panel(across, up, name)
-        for mark in filter(marks.__contains__, found):
-            colour, at = colours[mark.group], ([mark.x.median], [mark.y.median])
-            panel.line([mark.x.low, mark.x.high], at[1] * 2, colour, width=1.5)
-            panel.line(at[0] * 2, [mark.y.low, mark.y.high], colour, width=1.5)
-            if mark.ring:
-                panel.dots(*at, rings[mark.ring], mark.ring, mark.size + 8)
-                panel.dots(*at, BACKGROUND, width=mark.size + 5)
-            panel.dots(*at, colour, mark.group, mark.size)
-            if not mark.filled:
-                panel.dots(*at, BACKGROUND, width=mark.size - 3)
+    for name, panel_points in panels.items():
+        x_axis = fit_axis(x, [point.x.median for point in points], LOG_AXIS_FACTOR)
+        y_axis = fit_axis(y, [point.y.median for point in points], LOG_AXIS_FACTOR)
+        panel = Panel(x_axis, y_axis, name)
+        for point in filter(_is_finite, panel_points):
+            _draw_point(panel, point, colours[point.group], ring_colours)
         drawn.append(panel)
     return Chart(title, caption, drawn, columns, 260 if len(drawn) > 1 else 460)
 
 
-def plot_frontier(verdict: Tournament) -> Chart:
-    """Bytes against lag: a panel for each setting, a point for each strategy; the lower left wins."""
-    panels, limits, units = {}, [], verdict.table.sweep.units
-    for setting in verdict.settings:
-        place = dict(zip(verdict.paths, setting, strict=True))
-        entries = [entry for entry in verdict.entries if entry.setting == setting]
-        marks = [_mark(entry.figures, entry.strategy) for entry in entries]
-        marks += [
-            _mark(entry.unfiltered, entry.strategy, filled=False)
-            for entry in entries
-            if entry.unfiltered
-        ]
-        for figures in verdict.table.points():
-            first = next(iter(figures.values()))
-            if first.is_baseline and all(
-                first.axes.get(path, value) == value for path, value in place.items()
-            ):
-                marks.append(_mark(figures, "baseline", filled=False))
-        panels[
-            ", ".join(format_setting(path, value, units[path]) for path, value in place.items())
-        ] = marks
-        limits.append(
-            next(
-                (
-                    row.median
-                    for entry in entries
-                    if (row := entry.figures.get(ONCE_MEASURE)) and row.median
-                ),
-                math.inf,
-            )
-        )
-    columns = min(MAX_COLUMNS, len(verdict.table.levels(verdict.paths[-1]))) if verdict.paths else 1
-    caption = (
-        f"PrioMon {verdict.table.sweep.code_version} · {describe_points(verdict.table)} · hollow: "
-        "every sample published"
-    )
-    chart = plot_scatter(
-        f"Bytes against lag: {verdict.table.sweep.scenario}",
-        caption,
-        panels,
-        "B/s per node",
-        f"{LAG_MEASURE} (s)",
-        columns,
-    )
-    for panel, once in zip(chart.panels, limits, strict=False):
+def _is_finite(point: ScatterPoint) -> bool:
+    return math.isfinite(point.x.median) and math.isfinite(point.y.median)
+
+
+def _draw_point(
+    panel: Panel, point: ScatterPoint, colour: str, ring_colours: Mapping[str, str]
+) -> None:
+    x = point.x.median
+    y = point.y.median
+    panel.line([point.x.low, point.x.high], [y, y], colour, width=1.5)
+    panel.line([x, x], [point.y.low, point.y.high], colour, width=1.5)
+    if point.ring:
+        panel.dots([x], [y], ring_colours[point.ring], point.ring, point.size + 8)
+        panel.dots([x], [y], BACKGROUND, width=point.size + 5)
+    panel.dots([x], [y], colour, point.group, point.size)
+    if not point.filled:
+        panel.dots([x], [y], BACKGROUND, width=point.size - 3)
+
+
+def plot_frontier(tournament: Tournament) -> Chart:
+    """Plot traffic against lag, with a panel per configuration and a point per strategy."""
+    table = tournament.table
+    panels = {}
+    once_traffic = []  # per panel, the traffic of sending every update once
+    for setting in tournament.settings:
+        values = dict(zip(tournament.paths, setting, strict=True))
+        entries = [entry for entry in tournament.entries if entry.setting == setting]
+        points = [_to_point(entry.figures, entry.strategy) for entry in entries]
+        for entry in entries:
+            if entry.unfiltered:
+                points.append(_to_point(entry.unfiltered, entry.strategy, filled=False))
+        panels[_describe_settings(table, values)] = points + _baseline_points(table, values)
+        known = filter(None, (_once_traffic(entry.figures) for entry in entries))
+        once_traffic.append(next(known, math.inf))
+
+    columns = 1
+    if tournament.paths:
+        columns = min(MAX_COLUMNS, len(table.levels(tournament.paths[-1])))
+    title = f"Traffic against lag: {table.sweep.scenario}"
+    caption = f"{_caption(table)} · hollow: without the filter"
+    chart = plot_scatter(title, caption, panels, "B/s per node", f"{LAG_MEASURE} (s)", columns)
+    borders = [-math.inf, math.inf]
+    for panel, once in zip(chart.panels, once_traffic, strict=False):
         if math.isfinite(once):
-            panel.x.low = min(panel.x.low, min(limits) / 1.2)
-            panel.line([once, once], [-math.inf, math.inf], MUTED, ONCE_MEASURE, 1, "5 3")
-        for goal in verdict.goals:
+            panel.x.low = min(panel.x.low, min(once_traffic) / 1.2)
+            panel.line([once, once], borders, MUTED, ONCE_MEASURE, 1, "5 3")
+        for goal in tournament.goals:
             if goal.measure.name == LAG_MEASURE:
-                panel.line(
-                    [-math.inf, math.inf],
-                    [goal.limit, goal.limit],
-                    MUTED,
-                    f"goal: {goal}",
-                    1,
-                    "2 3",
-                )
+                panel.line(borders, [goal.limit, goal.limit], MUTED, f"goal: {goal}", 1, "2 3")
     return chart
 
 
-def plot_growth(verdict: Tournament) -> Chart:
-    """Bytes over the number of nodes, with a line for each strategy and one for every update once:
-    a panel for each other setting.
-    """
-    table, units = verdict.table, verdict.table.sweep.units
-    settings: dict[str, list[PointRows]] = {}
-    for entry in verdict.entries:
-        others = [
-            format_setting(path, value, units[path])
-            for path, value in zip(verdict.paths, entry.setting, strict=True)
-            if path != NODES_PATH
-        ]
-        settings.setdefault(", ".join(others), []).append(entry.figures)
+def plot_growth(tournament: Tournament) -> Chart:
+    """Plot each strategy's traffic against the cluster size, with a panel per other setting."""
+    table = tournament.table
+    by_title: dict[str, list[PointRows]] = {}
+    for entry in tournament.entries:
+        values = dict(zip(tournament.paths, entry.setting, strict=True))
+        values.pop(NODES_PATH, None)
+        by_title.setdefault(_describe_settings(table, values), []).append(entry.figures)
     panels = []
-    for title, points in settings.items():
-        panel = line_panel(
-            table,
-            [figures[BYTES_MEASURE] for figures in points if BYTES_MEASURE in figures],
-            NODES_PATH,
-            STRATEGY_PATH,
-        )
-        once = {
-            float(row.axes[NODES_PATH]): row.median
-            for figures in points
-            if (row := figures.get(ONCE_MEASURE)) and row.median
-        }
-        if once and panel.y.log:
-            panel.y.low = min(panel.y.low, *once.values())
-        panel.line([*once.keys()], [*once.values()], MUTED, ONCE_MEASURE, dash="5 3")
+    for title, points in by_title.items():
+        rows = [figures[BYTES_MEASURE] for figures in points if BYTES_MEASURE in figures]
+        panel = line_panel(table, rows, NODES_PATH, STRATEGY_PATH)
         panel.title = title
+        once_by_nodes = {}
+        for figures in points:
+            if once := _once_traffic(figures):
+                once_by_nodes[float(figures[ONCE_MEASURE].axes[NODES_PATH])] = once
+        if once_by_nodes and panel.y.log:
+            panel.y.low = min(panel.y.low, *once_by_nodes.values())
+        panel.line([*once_by_nodes], [*once_by_nodes.values()], MUTED, ONCE_MEASURE, dash="5 3")
         panels.append(panel)
-    caption = f"PrioMon {table.sweep.code_version} · {describe_points(table)}"
-    return Chart(
-        f"Bytes as the cluster grows: {table.sweep.scenario}", caption, panels, min(len(panels), 2)
-    )
+    title = f"Traffic by cluster size: {table.sweep.scenario}"
+    return Chart(title, _caption(table), panels, min(len(panels), 2))
 
 
-def tournament_charts(verdict: Tournament) -> dict[str, Chart]:
-    """The pictures of a tournament, by their files' names."""
-    return {"frontier": plot_frontier(verdict)} | (
-        {"growth": plot_growth(verdict)} if NODES_PATH in verdict.paths else {}
-    )
+def tournament_charts(tournament: Tournament) -> dict[str, Chart]:
+    """Return the charts of a tournament, keyed by file name."""
+    charts = {"frontier": plot_frontier(tournament)}
+    if NODES_PATH in tournament.paths:
+        charts["growth"] = plot_growth(tournament)
+    return charts
 
 
-def _mark(figures: PointRows, group: str, *, filled: bool = True) -> ScatterPoint:
-    """A point with the intervals of its measures."""
+def _caption(table: SweepTable) -> str:
+    return f"PrioMon {table.sweep.code_version} · {describe_points(table)}"
 
-    def place(measure: str) -> Estimate:
+
+def _describe_settings(table: SweepTable, values: Mapping[str, Value]) -> str:
+    units = table.sweep.units
+    return ", ".join(format_setting(path, value, units[path]) for path, value in values.items())
+
+
+def _once_traffic(figures: PointRows) -> float | None:
+    return figures[ONCE_MEASURE].median if ONCE_MEASURE in figures else None
+
+
+def _baseline_points(table: SweepTable, values: Mapping[str, Value]) -> list[ScatterPoint]:
+    """Return the baselines that match a configuration. A baseline may not vary every setting."""
+    points = []
+    for figures in table.points():
+        row = next(iter(figures.values()))
+        matches = all(row.axes.get(path, value) == value for path, value in values.items())
+        if row.is_baseline and matches:
+            points.append(_to_point(figures, "baseline", filled=False))
+    return points
+
+
+def _to_point(figures: PointRows, group: str, *, filled: bool = True) -> ScatterPoint:
+    """Return the traffic and lag of a sweep point, with their confidence intervals."""
+
+    def estimate(measure: str) -> Estimate:
         row = figures.get(measure)
         if row is None or row.median is None:
             return Estimate(math.inf, math.inf, math.inf)
         return Estimate(row.interval[0], row.median, row.interval[1])
 
-    return ScatterPoint(place(BYTES_MEASURE), place(LAG_MEASURE), group, filled)
+    return ScatterPoint(estimate(BYTES_MEASURE), estimate(LAG_MEASURE), group, filled)

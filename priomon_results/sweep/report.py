@@ -1,6 +1,4 @@
-"""The report of a sweep as a single HTML file: what it came to in words, the pictures, tables, and
-how to repeat it.
-"""
+"""Writes the report of a sweep: one HTML file with a summary, plots, tables and the scenario."""
 
 from __future__ import annotations
 
@@ -8,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import yaml
-from jinja2 import Environment, PackageLoader, StrictUndefined
 
 from priomon_results.files import replace_file
 from priomon_results.formatting import NO_FINDINGS, PLACEHOLDER, Findings, Section, format_count
@@ -24,10 +21,14 @@ from priomon_results.sweep.table import (
     point_section,
     sensitivities,
 )
+from priomon_results.templating import render_template
 
-MAX_TABLE_POINTS = 200  # in the table; the store has all
-SENSITIVITY_NOTE = """Share of a measure's variation between points that a setting explains on its own, and in brackets the rank correlation: + rises
-with it, - falls. What is missing to 100 % is due to settings together, or to chance."""
+MAX_TABLE_POINTS = 200  # the store has the rest
+SENSITIVITY_NOTE = (
+    "Each cell gives the share of a measure's variation between points that one setting explains "
+    "on its own. The rank correlation is in brackets: positive if the measure rises with the "
+    "setting. The remainder up to 100% is due to interactions between settings, or to noise."
+)
 
 
 def write_sweep_report(
@@ -38,37 +39,38 @@ def write_sweep_report(
     findings: Findings = NO_FINDINGS,
     charts: Mapping[str, Chart] | None = None,
 ) -> None:
-    """Write the report of a sweep to `path`, which is replaced whole or not at all, and its
-    pictures into the folder `plots` beside it.
+    """Write the report of a sweep to `path`, and its plots to the folder `plots` next to it.
 
-    `findings` and `charts` are what there is to tell of this sweep beside what is told of every
-    one. Raises `StoreError` and `OutputError`.
+    `findings` and `charts` are added to the standard content, for example by a tournament. Raises
+    `StoreError` or `OutputError`.
     """
-    environment = Environment(
-        loader=PackageLoader("priomon_results"),
-        autoescape=True,
-        undefined=StrictUndefined,
-        trim_blocks=True,
-    )
     failed = planned_points(store, table.sweep.id, ["failed"])
     failures = [
-        (", ".join(f"{name}={value}" for name, value in one.axes.items()), str(one.seed), one.error)
-        for one in failed
+        (
+            ", ".join(f"{name}={value}" for name, value in item.axes.items()),
+            str(item.seed),
+            item.error,
+        )
+        for item in failed
     ]
-    found = sensitivities(table)
+    effects = sensitivities(table)
     pending = len(planned_points(store, table.sweep.id, ["pending"]))
     charts = {"sweep": plot_overview(table), **(charts or {})}
     (path.parent / "plots").mkdir(exist_ok=True)
     for name, chart in charts.items():
         save_chart(chart, path.parent / "plots" / name)
-    html = environment.get_template("sweep.html").render(
+    html = render_template(
+        "sweep.html",
         kind=path.stem,
         sweep=table.sweep,
-        sentences=[*findings.sentences, *_sentences(table, found, pending, len(failures))],
+        sentences=[
+            *findings.sentences,
+            *_summary_sentences(table, effects, pending, len(failures)),
+        ],
         pictures=[render_svg(chart) for chart in charts.values()],
         sections=[
             *findings.sections,
-            _weight_section(table, found),
+            _sensitivity_section(table, effects),
             point_section(table, MAX_TABLE_POINTS),
             Section("Failures", ("point", "seed", "error"), failures),
         ],
@@ -80,39 +82,32 @@ def write_sweep_report(
     replace_file(path, html.encode())
 
 
-def _sentences(
-    table: SweepTable, found: Sequence[Sensitivity], pending: int, failed: int
+def _summary_sentences(
+    table: SweepTable, effects: Sequence[Sensitivity], pending: int, failed: int
 ) -> list[str]:
-    """The sweep in plain words."""
-    rows = [row for row in table.rows if not row.is_baseline]
-    result = [
-        (
-            f"{format_count(len({row.point for row in rows}), 'point')}, "
-            f"each with {format_count(table.seeds, 'seed')}."
-        )
-    ]
+    """Summarise the sweep in a few sentences."""
+    points = len({row.point for row in table.rows if not row.is_baseline})
+    result = [f"{format_count(points, 'point')}, each with {format_count(table.seeds, 'seed')}."]
     if pending:
-        result.append(
-            f"{format_count(pending, 'run')} still to do: the same command goes on from there."
-        )
+        result.append(f"{format_count(pending, 'run')} still to do; repeat the command to resume.")
     if failed:
         result.append(f"{format_count(failed, 'run')} failed; the reasons are below.")
-    heaviest = {weight.measure: weight for weight in reversed(found)}  # the first of each measure
+    strongest = {effect.measure: effect for effect in reversed(effects)}  # first one wins
     for measure in MAIN_MEASURES:
-        if measure in heaviest and heaviest[measure].share >= 0.5:
+        if measure in strongest and strongest[measure].share >= 0.5:
             result.append(
-                f"{heaviest[measure].share * 100:.0f} % of the variation of {measure} is due to "
-                f"{heaviest[measure].path}."
+                f"{strongest[measure].share * 100:.0f}% of the variation of {measure} is due to "
+                f"{strongest[measure].path}."
             )
     return result
 
 
-def _weight_section(table: SweepTable, found: Sequence[Sensitivity]) -> Section:
-    """A line per measure with a cell per setting."""
-    cells = {(weight.measure, weight.path): str(weight) for weight in found}
+def _sensitivity_section(table: SweepTable, effects: Sequence[Sensitivity]) -> Section:
+    """Return a table with a row per measure and a column per setting."""
+    cells = {(effect.measure, effect.path): str(effect) for effect in effects}
     paths = table.dimensions()
     rows = [
         [measure, *(cells.get((measure, path), PLACEHOLDER) for path in paths)]
-        for measure in dict.fromkeys(one.measure for one in found)
+        for measure in dict.fromkeys(item.measure for item in effects)
     ]
-    return Section("What decides what", ["measure", *paths], rows, SENSITIVITY_NOTE)
+    return Section("Sensitivity", ["measure", *paths], rows, SENSITIVITY_NOTE)

@@ -1,8 +1,7 @@
-"""Sweeps in a store: the points that were planned, what became of each, and the measures of those
-that are complete.
+"""Stores sweeps: the planned points, the status of each, and the measures of the complete ones.
 
-All points are stored as pending before the first is run, so whoever opens the file later knows what
-is missing. Every result is committed at once: a sweep that is killed loses only what was in flight.
+All points are stored as pending before the first one runs, so the file always shows what is
+missing. Each result is committed immediately, so a killed sweep loses only its running points.
 """
 
 from __future__ import annotations
@@ -32,14 +31,14 @@ PointStatus = Literal["pending", "complete", "failed"]
 
 
 class SweepError(PriomonError):
-    """A store has no sweep that can be read as asked."""
+    """The requested sweep is missing, or cannot be used this way."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sweep:
-    """A sweep. `units` names the settings that vary, in order, and the unit of their numbers.
+    """A stored sweep. `units` maps each varying setting, in order, to the unit of its values.
 
-    `started` is ISO 8601 in UTC: when it was last begun or resumed.
+    `started` is when the sweep was last started or resumed, as an ISO 8601 time in UTC.
     """
 
     scenario: str
@@ -54,10 +53,10 @@ class Sweep:
 
 @dataclass(frozen=True, slots=True)
 class Point:
-    """A point with one seed. `parameters` are values as a scenario has them, `axes` the same as
-    numbers in the sweep's units.
+    """One run of a sweep: a combination of settings and a seed.
 
-    `baseline` is the number of the point to compare with.
+    `parameters` has the values as written in a scenario, and `axes` has them as numbers in the
+    sweep's units. `baseline` is the number of the point that this one is compared with.
     """
 
     number: int
@@ -71,7 +70,7 @@ class Point:
 
 
 class Outcome(NamedTuple):
-    """What became of a point with a seed, given by its id: a summary as JSON, or an error."""
+    """The result of the point with the id `point`: a JSON summary, or an error."""
 
     point: int
     status: PointStatus
@@ -81,21 +80,15 @@ class Outcome(NamedTuple):
 
 
 def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
-    """Store the plan of a sweep; returns its id.
+    """Store the plan of a sweep and return its id. Raises `StoreError`.
 
-    What is known of a sweep with the same key stays. Raises `StoreError`.
+    If a sweep with the same key exists, its results are kept.
     """
-    units = [
-        *measures_in(
-            [
-                *COLD_START_ENTRIES,
-                *COMMON_ENTRIES,
-                *chain(*OPTIONAL_ENTRIES.values()),
-                *chain(*map(priority_entries, PRIORITIES)),
-            ]
-        )
-    ]
-    units += [
+    entries = [*COLD_START_ENTRIES, *COMMON_ENTRIES, *chain(*OPTIONAL_ENTRIES.values())]
+    for priority in PRIORITIES:
+        entries += priority_entries(priority)
+    measures = measures_in(entries)
+    measures += [
         metric_error_measure(name, metric.get("unit", ""))
         for name, metric in sweep.parameters.get("metrics", {}).items()
     ]
@@ -104,7 +97,7 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
         "paths": json.dumps([*sweep.units]),
         "code_version": sweep.code_version,
     }
-    about = {
+    details = {
         "scenario": sweep.scenario,
         "units": json.dumps(dict(sweep.units)),
         "parameters": json.dumps(sweep.parameters),
@@ -113,32 +106,34 @@ def begin_sweep(store: Store, sweep: Sweep, points: Iterable[Point]) -> int:
     }
     with store.transaction() as connection:
         # A view computes the saving.
-        _add_units(store, {measure.name: measure.unit for measure in units} | {"saving": "times"})
+        _add_units(
+            store, {measure.name: measure.unit for measure in measures} | {"saving": "times"}
+        )
         sweeps = store.db.table("sweep")
         if earlier := store.select(
             "sweep", "(scenario_hash, paths, code_version) = (?, ?, ?)", *key.values()
         ):
             number = earlier[0]["id"]
-            sweeps.update(number, about)
+            sweeps.update(number, details)
         else:
-            number = sweeps.insert(key | about).last_rowid
+            number = sweeps.insert(key | details).last_rowid
         connection.execute("UPDATE point SET number = NULL WHERE sweep = ?", (number,))
         connection.executemany(
-            "INSERT INTO point (sweep, number, is_baseline, baseline, parameters, axes, "
-            "seed) VALUES (?, ?, ?, ?, ?, ?, ?)"
+            "INSERT INTO point (sweep, number, is_baseline, baseline, parameters, axes, seed)"
+            " VALUES (?, ?, ?, ?, ?, ?, ?)"
             " ON CONFLICT (sweep, parameters, seed) DO UPDATE SET (number, is_baseline, baseline) ="
             " (excluded.number, excluded.is_baseline, excluded.baseline)",
             [
                 (
                     number,
-                    p.number,
-                    p.is_baseline,
-                    p.baseline,
-                    json.dumps(p.parameters),
-                    json.dumps(p.axes),
-                    p.seed,
+                    point.number,
+                    point.is_baseline,
+                    point.baseline,
+                    json.dumps(point.parameters),
+                    json.dumps(point.axes),
+                    point.seed,
                 )
-                for p in points
+                for point in points
             ],
         )
     return int(number)
@@ -152,7 +147,7 @@ def _add_units(store: Store, units: Mapping[str, str]) -> None:
 
 
 def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
-    """Store what became of points. Raises `StoreError`."""
+    """Store the results of some points in one transaction. Raises `StoreError`."""
     with store.transaction():
         for point, status, wall_seconds, summary, error in outcomes:
             result = {
@@ -163,22 +158,22 @@ def record_outcomes(store: Store, outcomes: Iterable[Outcome]) -> None:
             }
             store.db.table("point").update(point, result)
             if status == "complete":
-                known = json.loads(summary)
-                _declare_custom_measures(store, point, known)
-                found = [
-                    *measures_in(common_entries([known])),
-                    *(metric_error_measure(metric, "") for metric in known["error"]),
-                ]
-                values = (
-                    {"point": point, "measure": measure.name, "value": measure.read(known)}
-                    for measure in found
-                )
-                store.db.table("point_value").insert_all(values, replace=True)
+                _store_measures(store, point, json.loads(summary))
+
+
+def _store_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:
+    _declare_custom_measures(store, point, summary)
+    measures = measures_in(common_entries([summary]))
+    measures += [metric_error_measure(metric, "") for metric in summary["error"]]
+    rows = (
+        {"point": point, "measure": measure.name, "value": measure.read(summary)}
+        for measure in measures
+    )
+    store.db.table("point_value").insert_all(rows, replace=True)
 
 
 def _declare_custom_measures(store: Store, point: int, summary: Mapping[str, Any]) -> None:
-    """Store the units of a run's custom measures, and start each new counter at 0 in all runs of
-    the sweep.
+    """Store the units of a run's custom measures, and set each new counter to 0 in all runs.
 
     A run that never adds to a counter does not report it. Without the zeros, medians would leave
     such runs out.
@@ -191,21 +186,17 @@ def _declare_custom_measures(store: Store, point: int, summary: Mapping[str, Any
             "point_value", "point = ? AND measure = ?", point, name
         ):
             store.db.execute(
-                (
-                    "INSERT OR IGNORE INTO point_value SELECT id, ?, "
-                    "0 FROM point WHERE sweep = (SELECT sweep FROM point WHERE id = ?)"
-                ),
+                "INSERT OR IGNORE INTO point_value SELECT id, ?, 0 FROM point"
+                " WHERE sweep = (SELECT sweep FROM point WHERE id = ?)",
                 (name, point),
             )
 
 
 def custom_measure_names(store: Store, sweep: int) -> list[str]:
-    """Return the main measure of each counter or value that a user's protocol recorded in a sweep:
-    its total or its mean.
-    """
+    """Return the names of a sweep's custom measures: counter totals and value means."""
     rows = store.query(
-        "SELECT DISTINCT custom.key, json_extract(custom.value, '$.kind') FROM point, "
-        "json_each(summary, '$.custom_measures') AS custom"
+        "SELECT DISTINCT custom.key, json_extract(custom.value, '$.kind')"
+        " FROM point, json_each(summary, '$.custom_measures') AS custom"
         " WHERE sweep = ? AND status = 'complete' ORDER BY 1",
         sweep,
     )
@@ -216,49 +207,40 @@ def reset_failed_points(store: Store, sweep: int) -> None:
     """Make the failed points of a sweep pending again. Raises `StoreError`."""
     with store.transaction() as connection:
         connection.execute(
-            (
-                "UPDATE point SET (status, error) = ('pending', "
-                "'') WHERE sweep = ? AND status = 'failed'"
-            ),
+            "UPDATE point SET (status, error) = ('pending', '')"
+            " WHERE sweep = ? AND status = 'failed'",
             (sweep,),
         )
 
 
 def find_sweep(store: Store, number: int | None = None) -> Sweep:
-    """The sweep with this id, or the one that was begun last.
-
-    Raises `SweepError` if there is none.
-    """
-    names = [field.name for field in fields(Sweep)]
-    rows = [
-        {name: row[name] for name in names} for row in store.select("sweep", order_by="started, id")
-    ]
-    found = [row for row in rows if number in (None, row["id"])]
-    if not found:
-        there = ", ".join(str(row["id"]) for row in rows) or "none"
-        which = "no sweep" if number is None else f"no sweep {number}"
+    """Return the sweep with this id, or the most recently started one. Raises `SweepError`."""
+    rows = store.select("sweep", order_by="started, id")
+    matches = [row for row in rows if number in (None, row["id"])]
+    if not matches:
+        available = ", ".join(str(row["id"]) for row in rows) or "none"
+        wanted = "sweep" if number is None else f"sweep {number}"
         raise SweepError(
-            f"{store.path}: it holds {which} (sweeps in it: {there}); run one with: "
-            "python -m priomon_sim sweep SCENARIO"
+            f"{store.path}: the store has no {wanted} (its sweeps are: {available}); "
+            "run one with: python -m priomon_sim sweep SCENARIO"
         )
-    return Sweep(
-        **found[-1]
-        | {name: json.loads(found[-1][name]) for name in ("units", "parameters", "machine")}
-    )
+    values = {field.name: matches[-1][field.name] for field in fields(Sweep)}
+    for name in ("units", "parameters", "machine"):
+        values[name] = json.loads(values[name])
+    return Sweep(**values)
 
 
 def planned_points(store: Store, sweep: int, statuses: Sequence[PointStatus]) -> list[Point]:
-    """The points of the current plan with one of these statuses: all with the first seed, then all
-    with the second.
-    """
-    marks = ", ".join("?" * len(statuses))
+    """Return the points of the current plan that have one of the `statuses`, ordered by seed."""
+    placeholders = ", ".join("?" * len(statuses))
     rows = store.query(
         "SELECT number, seed, parameters, axes, is_baseline, baseline, id, error FROM point"
-        f" WHERE sweep = ? AND number IS NOT NULL AND status IN ({marks}) ORDER BY seed, number",
+        f" WHERE sweep = ? AND number IS NOT NULL AND status IN ({placeholders}) ORDER BY seed, "
+        "number",
         sweep,
         *statuses,
     )
     return [
-        Point(number, seed, json.loads(parameters), json.loads(axes), *more)
-        for number, seed, parameters, axes, *more in rows
+        Point(number, seed, json.loads(parameters), json.loads(axes), *other_fields)
+        for number, seed, parameters, axes, *other_fields in rows
     ]

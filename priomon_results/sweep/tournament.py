@@ -1,13 +1,14 @@
-"""Which strategy wins a sweep over strategies (a tournament), by a rule.
+"""Ranks the strategies of a tournament, which is a sweep that varies the gossip strategy.
 
-A *setting* is a point without its strategy: so many nodes, so much loss, this workload. Of the
-strategies that hold the goals in a setting, the one that sends the fewest bytes wins it. A default
-has to hold the goals in every setting. Of the strategies that do, it is the one with the least
-*excess*: its bytes over the fewest with which any strategy held the goals there, as the geometric
-mean over the settings.
+A *configuration* is a point without its strategy, such as a cluster size, a loss rate and a
+workload. The code and the JSON call it a `setting`. In each configuration, the winner is the
+strategy that meets the goals with the least traffic.
 
-All figures are medians over the seeds. Points that publish every sample (`filter: none`) take no
-part: where a sweep varies the filter, they tell how many bytes the filter saves their strategy.
+The overall winner must meet the goals in every configuration. Among those strategies, it has the
+lowest *excess*: the geometric mean of its traffic divided by that of each configuration's winner.
+
+All figures are medians over the seeds. Points with `filter: none` do not compete; they only show
+how much the filter saves for their strategy.
 """
 
 from __future__ import annotations
@@ -15,9 +16,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import exp, inf, log
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_number
+from priomon_results.formatting import PLACEHOLDER, Findings, Section, format_number, with_unit
 from priomon_results.measure.catalog import Goal
 from priomon_results.stats.quantiles import finite_or_none
 from priomon_results.sweep.store import SweepError
@@ -28,10 +29,11 @@ from priomon_results.sweep.table import (
     Value,
     format_level,
     title_with_seeds,
-    with_unit,
 )
 
-STRATEGY_PATH, FILTER_PATH, UNFILTERED = "gossip.strategy", "filter", "none"
+STRATEGY_PATH = "gossip.strategy"
+FILTER_PATH = "filter"
+UNFILTERED = "none"
 BYTES_MEASURE = "bytes per node"
 COLUMNS = (
     BYTES_MEASURE,
@@ -44,16 +46,24 @@ COLUMNS = (
     "settled error",
     "alarm p50",
 )
-RANKING_NOTE = """Of the strategies that hold the goals in a setting, the one with the fewest bytes wins it. A default has to hold the goals in
-every setting; of those that do, the one wins whose bytes over the fewest are the least, as the geometric mean over the settings."""
-COLUMNS_NOTE = """Errors are those of the worst metric; settled, where no publication is missed. Saving: bytes of the baseline over those of the
-strategy; by the filter: its own without filter over with it."""
+RANKING_NOTE = (
+    "In each configuration, the strategy that meets the goals with the least traffic wins. The "
+    "overall winner must meet the goals everywhere, and have the least traffic relative to each "
+    "configuration's winner (geometric mean)."
+)
+COLUMNS_NOTE = (
+    "Errors are those of the worst metric, and the settled error counts only up-to-date nodes. "
+    "The saving is the baseline's traffic divided by the strategy's. The filter saving is the "
+    "strategy's traffic without the filter divided by its traffic with the filter."
+)
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """A strategy in a setting: its figures, those of the same without a filter (None: not in the
-    sweep), and the goals that it misses.
+    """The results of one strategy in one configuration.
+
+    `unfiltered` has its results without the filter, if the sweep includes them. `missed` names the
+    measures whose goal it misses.
     """
 
     strategy: str
@@ -64,22 +74,22 @@ class Entry:
 
     @property
     def bytes(self) -> float:
-        """Bytes per node and second; infinite if there is no such figure."""
+        """The traffic per node and second, or infinity if it is unknown."""
         return _median(self.figures, BYTES_MEASURE) or inf
 
     @property
     def filter_saving(self) -> float | None:
-        """Bytes without the filter over bytes with it."""
-        return (
-            None
-            if self.unfiltered is None
-            else (_median(self.unfiltered, BYTES_MEASURE) or inf) / self.bytes
-        )
+        """The traffic without the filter divided by the traffic with it, if both are known."""
+        if self.unfiltered is None:
+            return None
+        return (_median(self.unfiltered, BYTES_MEASURE) or inf) / self.bytes
 
 
 class Standing(NamedTuple):
-    """What a strategy came to: in how many settings it held the goals, how many it won, and its
-    excess where it held (inf: nowhere).
+    """The overall result of a strategy. The fields are JSON keys.
+
+    `held` counts the configurations in which it meets the goals, and `won` those that it wins.
+    `excess` covers the former, and is infinite if there are none.
     """
 
     strategy: str
@@ -90,10 +100,9 @@ class Standing(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Tournament:
-    """See the top of this file.
+    """The entries of a tournament, sorted by configuration and strategy.
 
-    `paths` name what a setting is made of; entries are in the order of settings, then of
-    strategies.
+    `paths` are the settings that make up a configuration.
     """
 
     table: SweepTable
@@ -103,175 +112,157 @@ class Tournament:
 
     @property
     def settings(self) -> list[Key]:
-        """All settings."""
+        """The distinct configurations."""
         return list(dict.fromkeys(entry.setting for entry in self.entries))
 
     def winner(self, setting: Key) -> Entry | None:
-        """Who wins a setting; None if nobody holds the goals there."""
-        good = [entry for entry in self.entries if entry.setting == setting and not entry.missed]
-        return min(good, key=lambda entry: entry.bytes, default=None)
+        """Return the winner of a configuration, or None if no strategy meets the goals there."""
+        qualified = [
+            entry for entry in self.entries if entry.setting == setting and not entry.missed
+        ]
+        return min(qualified, key=lambda entry: entry.bytes, default=None)
 
     def standings(self) -> list[Standing]:
-        """All strategies, the best one first."""
+        """Return the standing of each strategy, best first."""
         winners = {setting: winner for setting in self.settings if (winner := self.winner(setting))}
-        found = []
+        results = []
         for strategy in dict.fromkeys(entry.strategy for entry in self.entries):
-            good = [
+            qualified = [
                 entry for entry in self.entries if entry.strategy == strategy and not entry.missed
             ]
-            logs = [log(entry.bytes / winners[entry.setting].bytes) for entry in good]
-            won = sum(entry is winners[entry.setting] for entry in good)
-            found.append(
-                Standing(strategy, len(good), won, exp(sum(logs) / len(logs)) if logs else inf)
+            logs = [log(entry.bytes / winners[entry.setting].bytes) for entry in qualified]
+            won = sum(entry is winners[entry.setting] for entry in qualified)
+            results.append(
+                Standing(strategy, len(qualified), won, exp(sum(logs) / len(logs)) if logs else inf)
             )
-        return sorted(found, key=lambda one: (-one.held, one.excess))
+        return sorted(results, key=lambda standing: (-standing.held, standing.excess))
 
     def findings(self) -> Findings:
-        """The verdict in plain words, the standings, and a line for each strategy in each setting."""
-        standings, count = self.standings(), len(self.settings)
-        first, settings = standings[0], "the one setting" if count == 1 else f"all {count} settings"
-        nobody = sum(self.winner(setting) is None for setting in self.settings)
-        sentences = [f"Goal: {', '.join(map(str, self.goals))}."]
-        if not self.goals:
-            sentences = [
-                (
-                    "No strategy wins without a goal, for who sends less may be later. "
-                    "Set sweep.goal, such as lag_p99 <= 3 s."
-                )
-            ]
-        elif first.held == count:
-            cost = (
-                "the fewest bytes"
-                if first.excess == 1
-                else f"{first.excess:.3g} times the fewest bytes (geometric mean)"
-            )
-            sentences.append(f"{first.strategy} wins: it holds the goal in {settings} with {cost}.")
-        else:
-            sentences.append(
-                f"No strategy holds it in {settings}; {first.strategy} does in {first.held}, "
-                f"and in {nobody} nobody does."
-            )
-        table = [
-            (
-                one.strategy,
-                f"{one.held} of {count}",
-                str(one.won),
-                format_number(finite_or_none(one.excess)),
-            )
-            for one in standings
-        ]
-        measures = [name for name in COLUMNS if name in self.table.measures]
-        headings = [
-            *(with_unit(path, self.table.sweep.units[path]) for path in self.paths),
-            STRATEGY_PATH,
-            "verdict",
-            "saving by the filter",
-        ]
-        headings += [with_unit(name, self.table.measures[name]) for name in measures]
-        lines, entries = [], []
-        for entry in self.entries:
-            result = (
-                f"misses {', '.join(entry.missed)}"
-                if entry.missed
-                else "wins"
-                if entry is self.winner(entry.setting)
-                else "holds"
-            )
-            result = result if self.goals else PLACEHOLDER
-            figures = [str(entry.figures.get(name, PLACEHOLDER)) for name in measures]
-            lines.append(
-                [
-                    *map(format_level, entry.setting),
-                    entry.strategy,
-                    result,
-                    format_number(entry.filter_saving),
-                    *figures,
-                ]
-            )
-            known = {
-                "strategy": entry.strategy,
-                "missed": entry.missed,
-                "filter_saving": entry.filter_saving,
-            }
-            medians = {measure: row.median for measure, row in entry.figures.items()}
-            entries.append(
-                {
-                    "setting": dict(zip(self.paths, entry.setting, strict=True)),
-                    **known,
-                    "figures": medians,
-                }
-            )
-        sections = [
-            Section(
-                "Standings",
-                ("strategy", "holds the goals", "wins", "bytes over the fewest"),
-                table,
-                RANKING_NOTE,
-            ),
-            Section(
-                title_with_seeds("Every setting", self.table),
-                headings,
-                lines,
-                COLUMNS_NOTE,
-                text_columns=len(self.paths) + 2,
-                terminal_columns=len(self.paths) + 6,
-            ),
-        ]
+        """Return the result as sentences, tables and a JSON document."""
+        standings = self.standings()
+        best = standings[0]
+        has_winner = bool(self.goals) and best.held == len(self.settings)
+        sections = [self._entries_section()]
+        if self.goals:
+            sections.insert(0, self._standings_section(standings))
         document = {
-            "default": first.strategy if self.goals and first.held == count else None,
+            "default": best.strategy if has_winner else None,
             "goals": [str(goal) for goal in self.goals],
             "standings": [
-                one._asdict() | {"excess": finite_or_none(one.excess)} for one in standings
+                standing._asdict() | {"excess": finite_or_none(standing.excess)}
+                for standing in standings
             ],
-            "entries": entries,
+            "entries": [self._entry_document(entry) for entry in self.entries],
         }
-        return Findings(sentences, sections if self.goals else sections[1:], document)
+        return Findings(self._sentences(best), sections, document)
+
+    def _sentences(self, best: Standing) -> list[str]:
+        if not self.goals:
+            return [
+                "There is no winner without a goal, because less traffic can mean more lag. "
+                "Set sweep.goal, such as lag_p99 <= 3 s."
+            ]
+        count = len(self.settings)
+        everywhere = "the only configuration" if count == 1 else f"all {count} configurations"
+        if best.held < count:
+            unwon = sum(self.winner(setting) is None for setting in self.settings)
+            result = (
+                f"No strategy meets the goal in {everywhere}. {best.strategy} meets it in "
+                f"{best.held}, and no strategy meets it in {unwon}."
+            )
+        else:
+            cost = "the least traffic"
+            if best.excess != 1:
+                cost = f"{best.excess:.3g} times the least possible traffic (geometric mean)"
+            result = f"{best.strategy} wins: it meets the goal in {everywhere} with {cost}."
+        return [f"Goal: {', '.join(map(str, self.goals))}.", result]
+
+    def _standings_section(self, standings: Sequence[Standing]) -> Section:
+        rows = []
+        for strategy, held, won, excess in standings:
+            meets = f"{held} of {len(self.settings)}"
+            rows.append((strategy, meets, str(won), format_number(finite_or_none(excess))))
+        headings = ("strategy", "meets the goals", "wins", "relative traffic")
+        return Section("Standings", headings, rows, RANKING_NOTE)
+
+    def _entries_section(self) -> Section:
+        units = self.table.measures
+        measures = [name for name in COLUMNS if name in units]
+        headings = [with_unit(path, self.table.sweep.units[path]) for path in self.paths]
+        headings += [STRATEGY_PATH, "verdict", "filter saving"]
+        headings += [with_unit(name, units[name]) for name in measures]
+        rows = []
+        for entry in self.entries:
+            row = [format_level(value) for value in entry.setting]
+            row += [entry.strategy, self._verdict(entry), format_number(entry.filter_saving)]
+            row += [str(entry.figures.get(name, PLACEHOLDER)) for name in measures]
+            rows.append(row)
+        return Section(
+            title_with_seeds("All configurations", self.table),
+            headings,
+            rows,
+            COLUMNS_NOTE,
+            text_columns=len(self.paths) + 2,
+            terminal_columns=len(self.paths) + 6,
+        )
+
+    def _verdict(self, entry: Entry) -> str:
+        if not self.goals:
+            return PLACEHOLDER
+        if entry.missed:
+            return f"misses {', '.join(entry.missed)}"
+        return "wins" if entry is self.winner(entry.setting) else "meets"
+
+    def _entry_document(self, entry: Entry) -> dict[str, Any]:
+        return {
+            "setting": dict(zip(self.paths, entry.setting, strict=True)),
+            "strategy": entry.strategy,
+            "missed": entry.missed,
+            "filter_saving": entry.filter_saving,
+            "figures": {measure: row.median for measure, row in entry.figures.items()},
+        }
 
 
 def rank_strategies(table: SweepTable, goals: Sequence[Goal]) -> Tournament:
-    """The verdict on a sweep. Raises `SweepError` if there are no two strategies with results."""
+    """Evaluate a sweep as a tournament. Raises `SweepError` if it has fewer than two strategies."""
     if len(table.levels(STRATEGY_PATH)) < 2:
         raise SweepError(
-            f"{table.sweep.scenario}: a tournament needs complete points of two strategies or "
-            "more; expected them in the sweep, such as "
-            f"'grid: {{{STRATEGY_PATH}: [scuttlebutt, tree]}}'"
+            f"{table.sweep.scenario}: a tournament needs results for at least two strategies; "
+            f"list them in the sweep, such as 'grid: {{{STRATEGY_PATH}: [scuttlebutt, tree]}}'"
         )
-    # Nodes change fastest, so that clusters that differ in their size alone stand beside each
-    # other.
-    paths = sorted(
-        (path for path in table.dimensions() if path not in (STRATEGY_PATH, FILTER_PATH)),
-        key=lambda path: path == "nodes",
-    )
-    found: dict[bool, dict[tuple[Key, Value], PointRows]] = {True: {}, False: {}}
+    paths = [path for path in table.dimensions() if path not in (STRATEGY_PATH, FILTER_PATH)]
+    # Sort by cluster size last, so that configurations that differ only in size are adjacent.
+    paths.sort(key=lambda path: path == "nodes")
+
+    filtered: dict[tuple[Key, Value], PointRows] = {}
+    unfiltered: dict[tuple[Key, Value], PointRows] = {}
     for point in table.points():
         row = next(iter(point.values()))
-        if not row.is_baseline:
-            found[row.axes.get(FILTER_PATH) != UNFILTERED][
-                tuple(row.axes[path] for path in paths), row.axes[STRATEGY_PATH]
-            ] = point
+        if row.is_baseline:
+            continue
+        key = (tuple(row.axes[path] for path in paths), row.axes[STRATEGY_PATH])
+        if row.axes.get(FILTER_PATH) == UNFILTERED:
+            unfiltered[key] = point
+        else:
+            filtered[key] = point
+
     entries = []
-    for (setting, strategy), figures in found[True].items():
-        missed = [
-            goal.measure.name
-            for goal in goals
-            if goal.shortfall(goal.worst([_median(figures, goal.measure.name)]))
+    for key, figures in filtered.items():
+        setting, strategy = key
+        missed = tuple(goal.measure.name for goal in goals if _misses(goal, figures))
+        entries.append(Entry(str(strategy), setting, figures, unfiltered.get(key), missed))
+    all_levels = [table.levels(path) for path in paths]
+
+    def position(entry: Entry) -> list[int]:
+        return [
+            levels.index(value) for levels, value in zip(all_levels, entry.setting, strict=True)
         ]
-        entries.append(
-            Entry(
-                str(strategy),
-                setting,
-                figures,
-                found[False].get((setting, strategy)),
-                tuple(missed),
-            )
-        )
-    order = [table.levels(path) for path in paths]
-    entries.sort(
-        key=lambda entry: [
-            levels.index(value) for levels, value in zip(order, entry.setting, strict=True)
-        ]
-    )
-    return Tournament(table, goals, paths, entries)
+
+    return Tournament(table, goals, paths, sorted(entries, key=position))
+
+
+def _misses(goal: Goal, figures: PointRows) -> bool:
+    return goal.shortfall(goal.worst([_median(figures, goal.measure.name)])) > 0
 
 
 def _median(figures: PointRows, measure: str) -> float | None:
