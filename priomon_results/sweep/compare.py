@@ -155,14 +155,14 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
         if key in shared and key[:2] in reached:
             measure, point, _ = key
             pairs[measure][point].append((values_a[key], values_b[key]))
-    beware = warmup_mismatch_warning(_load_summaries(first, a.id), _load_summaries(second, b.id))
+    warning = warmup_mismatch_warning(_load_summaries(first, a.id), _load_summaries(second, b.id))
     return SweepComparison(
         a,
         b,
         len({key[1] for key in shared}),
         len({key[1:] for key in shared}),
         find_differences(pairs),
-        beware,
+        warning,
     )
 
 
@@ -229,9 +229,10 @@ def _test_difference(
     chance = None
     if pooled_variance is not None and freedom:
         variance = (_sum_of_squares(relative) + pooled_weight * pooled_variance) / freedom
-        if variance:
+        if variance > 0:
             chance = t_test_p_value(mean / math.sqrt(variance / len(relative)), freedom)
         else:
+            # All pairs differ by the same amount, so any difference is certain.
             chance = float(mean == 0)
     a, b = ([value for value in side if value is not None] for side in zip(*pairs, strict=True))
     never = sum(pair.count(None) == 1 for pair in pairs)

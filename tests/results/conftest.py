@@ -1,4 +1,4 @@
-"""A small fake run, the same on every machine: a logistic epidemic on a ring, without a simulator."""
+"""Fixtures that store a small synthetic run or sweep, without using the simulator."""
 
 from __future__ import annotations
 
@@ -56,9 +56,7 @@ def header(
 def tables(
     seed: int, nodes: int, seconds: int, bytes_per_second: float
 ) -> dict[str, list[tuple[Any, ...]]]:
-    """The rows of a run in which coverage grows like 1 / (1 + e^(8 - t)) and traffic is spread
-    evenly with some noise.
-    """
+    """Return the rows of a run with logistic coverage and evenly spread, noisy traffic."""
     random = np.random.default_rng(seed)
     times = np.arange(seconds + 1.0)
     coverage = np.where(times >= 14, 1.0, 1 / (1 + np.exp(8 + 0.4 * seed - times)))
@@ -263,9 +261,7 @@ def make_header() -> Callable[..., RunHeader]:
 
 @pytest.fixture
 def make_run(tmp_path: Path) -> MakeRun:
-    """A function that stores a complete fake run in fake.sqlite and gives it back with its rows in
-    memory.
-    """
+    """Return a function that stores a complete run in fake.sqlite and returns it with its rows."""
 
     def make(seconds: int = 30, bytes_per_second: float = 1_000.0, **fields: Any) -> RunRows:
         start = header(**fields)
@@ -294,11 +290,11 @@ MakeSweep = Callable[..., Path]
 
 @pytest.fixture
 def make_sweep(tmp_path: Path) -> MakeSweep:
-    """A function that stores a sweep: `axes` maps settings to values, `traffic(seed, **last parts
-    of the settings)` gives bytes per node.
+    """Return a function that stores a sweep and returns the store's path.
 
-    It returns the path of the store. `change` may alter the summary of a run, or return an error in
-    its place.
+    `axes` maps settings to their values. `traffic` gets the seed and the last part of each
+    setting's path as keywords, and returns the bytes per node. `change` can modify a run's summary,
+    or return an error message to make the run fail.
     """
 
     def make(
@@ -311,15 +307,17 @@ def make_sweep(tmp_path: Path) -> MakeSweep:
         **fields: Any,
     ) -> Path:
         path = tmp_path / f"{name}.db"
-        start = {
+        defaults = {
             "scenario": name,
             "scenario_hash": "1",
             "code_version": "0.1.0",
             "machine": {"python": "3.11"},
         }
-        known = header()
-        about = Sweep(
-            **start | {"units": dict.fromkeys(axes, ""), "parameters": known.parameters} | fields
+        run_header = header()
+        sweep_header = Sweep(
+            **defaults
+            | {"units": dict.fromkeys(axes, ""), "parameters": run_header.parameters}
+            | fields
         )
         points = [dict(zip(axes, values, strict=True)) for values in product(*axes.values())]
         plan = [
@@ -328,20 +326,20 @@ def make_sweep(tmp_path: Path) -> MakeSweep:
             for number, point in enumerate(points, 1)
         ]
         with Store(path) as store:
-            sweep = begin_sweep(store, about, plan)
+            sweep = begin_sweep(store, sweep_header, plan)
             outcomes = []
             for point in planned_points(store, sweep, ["pending"]):
                 values = {
                     setting.rpartition(".")[2]: value for setting, value in point.axes.items()
                 } | {"seed": point.seed}
-                end = summary(known, 30, traffic(**values))
-                error = change(end, **values)
+                run_summary = summary(run_header, 30, traffic(**values))
+                error = change(run_summary, **values)
                 outcomes.append(
                     Outcome(
                         point.id,
                         "failed" if error else "complete",
                         0.5,
-                        json.dumps(end).encode(),
+                        json.dumps(run_summary).encode(),
                         error or "",
                     )
                 )

@@ -1,6 +1,4 @@
-"""Groups are chosen as a reader expects, differences and verdicts are right, and overlays show both
-groups.
-"""
+"""Tests how groups of runs are chosen, compared and plotted."""
 
 from __future__ import annotations
 
@@ -34,21 +32,22 @@ from priomon_results.measure.catalog import (
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.run import OVERLAYS, draw_comparison
 from priomon_results.schema import Run, RunRows
+from priomon_results.stats.significance import SIGNIFICANCE_LEVEL, welch_p_value
 
 MakeRun = Callable[..., RunRows]
 Groups = Mapping[str, Sequence[RunRows]]
 MEASURES = measures_in([*COLD_START_ENTRIES, *COMMON_ENTRIES])
-PLACES = ("a.db", "b.db")
+STORES = ("a.db", "b.db")
 
 
 @pytest.fixture
-def one(make_run: MakeRun) -> Run:
-    """A complete simulated run to make others of."""
+def base_run(make_run: MakeRun) -> Run:
+    """Return a complete simulated run from which the tests derive others."""
     return make_run().run
 
 
-def summaries(one: Run, key: str, *values: Any) -> list[dict[str, Any]]:
-    return [{**one.summary, key: value} for value in values]
+def summaries(base_run: Run, key: str, *values: Any) -> list[dict[str, Any]]:
+    return [{**base_run.summary, key: value} for value in values]
 
 
 def row(rows: list[ComparisonRow], name: str) -> ComparisonRow:
@@ -72,11 +71,11 @@ def row(rows: list[ComparisonRow], name: str) -> ComparisonRow:
         (Tolerance(0.15), math.inf, 4, False),
     ],
 )
-def test_tolerances(tolerance: Tolerance, a: float, b: float, holds: bool) -> None:
-    assert tolerance.accepts(a, b) is holds
+def test_tolerance_accepts_only_close_values(tolerance: Tolerance, a: float, b: float, accepted: bool) -> None:
+    assert tolerance.accepts(a, b) is accepted
 
 
-def test_the_tolerances_are_those_that_were_promised() -> None:
+def test_tolerances_have_their_documented_values() -> None:
     held = {measure.name: str(measure.tolerance) for measure in MEASURES if measure.tolerance}
     assert held == {
         "convergence": "1 round",
@@ -86,10 +85,12 @@ def test_the_tolerances_are_those_that_were_promised() -> None:
     }
 
 
-def test_medians_are_compared_and_differences_are_of_the_first(one: Run) -> None:
+def test_difference_of_medians_is_relative_to_group_a(base_run: Run) -> None:
     key = "bytes_per_node_per_second"
     found = row(
-        compare_summaries(summaries(one, key, 90, 100, 500), summaries(one, key, 104, 104)),
+        compare_summaries(
+            summaries(base_run, key, 90, 100, 500), summaries(base_run, key, 104, 104)
+        ),
         "bytes per node",
     )
     assert (found.a.low, found.a.median, found.a.high) == (95, 100, 300)
@@ -98,14 +99,15 @@ def test_medians_are_compared_and_differences_are_of_the_first(one: Run) -> None
     assert found.inside is True
     assert (
         row(
-            compare_summaries(summaries(one, key, 104), summaries(one, key, 90)), "bytes per node"
+            compare_summaries(summaries(base_run, key, 104), summaries(base_run, key, 90)),
+            "bytes per node",
         ).inside
         is False
     )
 
 
-def test_what_the_seeds_explain_is_no_difference(one: Run) -> None:
-    """The medians of all are 10 % apart, twice the tolerance."""
+def test_difference_within_seed_noise_is_unsure(base_run: Run) -> None:
+    """The medians differ by about 10%, which is twice the tolerance."""
     key = "bytes_per_node_per_second"
     for ours, theirs, inside, needed in (
         ((80, 100, 120), (90, 110, 130), None, 64),
@@ -116,38 +118,33 @@ def test_what_the_seeds_explain_is_no_difference(one: Run) -> None:
         ((99, 100, 101), (99, 99, 102), True, None),
     ):
         found = row(
-            compare_summaries(summaries(one, key, *ours), summaries(one, key, *theirs)),
+            compare_summaries(summaries(base_run, key, *ours), summaries(base_run, key, *theirs)),
             "bytes per node",
         )
         assert (found.inside, found.seeds_needed) == (inside, needed)
         assert (found.p_value is None) == (len(ours) == 1)
 
 
-def test_as_many_seeds_as_it_names_mostly_tell_a_difference(one: Run) -> None:
+def test_suggested_seed_count_gives_about_80_percent_power(base_run: Run) -> None:
     key, random = "bytes_per_node_per_second", np.random.default_rng(1)
     needed = row(
-        compare_summaries(summaries(one, key, 90, 110), summaries(one, key, 110, 130)),
+        compare_summaries(summaries(base_run, key, 90, 110), summaries(base_run, key, 110, 130)),
         "bytes per node",
     ).seeds_needed
     assert needed is not None
-    told = 0
+    significant = 0
     for _ in range(200):
         a, b = (random.normal(mean, math.sqrt(200), needed).tolist() for mean in (100, 120))
-        told += (
-            row(
-                compare_summaries(summaries(one, key, *a), summaries(one, key, *b)),
-                "bytes per node",
-            ).inside
-            is False
-        )
-    assert 0.7 < told / 200 < 0.95
+        significant += welch_p_value(a, b) <= SIGNIFICANCE_LEVEL
+    assert 0.7 < significant / 200 < 0.95
 
 
-def test_convergence_is_held_to_a_round_and_never_to_a_number(one: Run) -> None:
+def test_convergence_tolerance_is_one_round_and_never_differs_from_a_number(base_run: Run) -> None:
     def verdict(a: float | None, b: float | None) -> tuple[float | None, bool | None]:
         found = row(
             compare_summaries(
-                summaries(one, "convergence_rounds", a), summaries(one, "convergence_rounds", b)
+                summaries(base_run, "convergence_rounds", a),
+                summaries(base_run, "convergence_rounds", b),
             ),
             "convergence",
         )
@@ -159,27 +156,31 @@ def test_convergence_is_held_to_a_round_and_never_to_a_number(one: Run) -> None:
     assert verdict(None, None) == (0.0, True)
 
 
-def test_measures_without_a_tolerance_have_no_verdict(one: Run) -> None:
+def test_measures_without_a_tolerance_have_no_verdict(base_run: Run) -> None:
     found = row(
-        compare_summaries(summaries(one, "redundancy", 1.0), summaries(one, "redundancy", 9.0)),
+        compare_summaries(
+            summaries(base_run, "redundancy", 1.0), summaries(base_run, "redundancy", 9.0)
+        ),
         "redundancy",
     )
     assert (found.difference, found.inside) == (8.0, None)
 
 
-def test_derived_measures(one: Run) -> None:
-    rows = compare_summaries([one.summary], summaries(one, "messages_per_node_per_second", 4.5))
+def test_derived_measures_are_compared(base_run: Run) -> None:
+    rows = compare_summaries(
+        [base_run.summary], summaries(base_run, "messages_per_node_per_second", 4.5)
+    )
     size = row(rows, "bytes per message")
     assert (size.a.median, size.difference) == (1_000 / 2.25, -0.5)
     published = row(rows, "cpu: published")
     assert (published.a.median, published.measure.unit) == (10.0, "%")
-    idle = summaries(one, "messages_per_node_per_second", 0)
+    idle = summaries(base_run, "messages_per_node_per_second", 0)
     assert row(compare_summaries(idle, idle), "bytes per message").a.median == math.inf
 
 
-def test_only_metrics_of_all_runs_are_compared(one: Run) -> None:
-    other = summaries(one, "published", {"storage": 1, "cpu": 100, "temperature": 5})
-    names = [row.measure.name for row in compare_summaries([one.summary], other)]
+def test_only_metrics_that_all_runs_have_are_compared(base_run: Run) -> None:
+    other = summaries(base_run, "published", {"storage": 1, "cpu": 100, "temperature": 5})
+    names = [row.measure.name for row in compare_summaries([base_run.summary], other)]
     assert names[-6:] == [
         f"{name}: {what}"
         for name in ("cpu", "storage")
@@ -187,7 +188,7 @@ def test_only_metrics_of_all_runs_are_compared(one: Run) -> None:
     ]
 
 
-def test_detection_is_compared_where_all_runs_have_it(one: Run) -> None:
+def test_detection_is_compared_where_all_runs_have_it(base_run: Run) -> None:
     times = {name: {"p50": 2.0} for name in ("suspected", "first", "t99", "t100")}
     never = times | {"t100": {"p50": None}, "t99": None}
     counts = {"healthy": 1, "starved subject": 4}
@@ -199,7 +200,8 @@ def test_detection_is_compared_where_all_runs_have_it(one: Run) -> None:
         "false_deaths": counts,
     }
     rows = compare_summaries(
-        summaries(one, "detection", found), summaries(one, "detection", found | {"seconds": times})
+        summaries(base_run, "detection", found),
+        summaries(base_run, "detection", found | {"seconds": times}),
     )
     medians = {
         row.measure.name: (row.a.median, row.b.median)
@@ -218,10 +220,11 @@ def test_detection_is_compared_where_all_runs_have_it(one: Run) -> None:
         "false deaths": (5.0, 5.0),
         "false deaths, all healthy": (1.0, 1.0),
     }
-    # An older store, and nodes that judge nobody.
-    for other in ([one.summary], summaries(one, "detection", None)):
+    # A run of an older release, and a run without failure detection.
+    for other in ([base_run.summary], summaries(base_run, "detection", None)):
         names = [
-            row.measure.name for row in compare_summaries(summaries(one, "detection", found), other)
+            row.measure.name
+            for row in compare_summaries(summaries(base_run, "detection", found), other)
         ]
         assert "false deaths" not in names
 
@@ -230,68 +233,69 @@ def ids(groups: tuple[list[Run], list[Run]]) -> tuple[list[int], list[int]]:
     return [run.id for run in groups[0]], [run.id for run in groups[1]]
 
 
-def test_live_runs_are_compared_with_simulated_ones_of_their_scenario(one: Run) -> None:
+def test_live_runs_are_compared_with_simulated_ones_of_their_scenario(base_run: Run) -> None:
     runs = [
-        replace(one, id=1, mode="live"),
-        replace(one, id=2, mode="live", seed=2),
-        replace(one, id=3),
-        replace(one, id=4, seed=2),
-        replace(one, id=5, seed=3, status="interrupted"),
-        replace(one, id=6, scenario="other", scenario_hash="other"),
+        replace(base_run, id=1, mode="live"),
+        replace(base_run, id=2, mode="live", seed=2),
+        replace(base_run, id=3),
+        replace(base_run, id=4, seed=2),
+        replace(base_run, id=5, seed=3, status="interrupted"),
+        replace(base_run, id=6, scenario="other", scenario_hash="other"),
     ]
     assert ids(select_groups(runs, "a.db")) == ([3, 4], [1, 2])
     assert ids(
-        select_groups([*runs, replace(one, id=7, mode="live", code_version="0.2.0")], "a.db")
+        select_groups([*runs, replace(base_run, id=7, mode="live", code_version="0.2.0")], "a.db")
     ) == ([3, 4], [7])
 
 
-def test_else_the_last_two_scenarios_or_versions_are_compared(one: Run) -> None:
+def test_latest_two_groups_are_compared_without_live_runs(base_run: Run) -> None:
     runs = [
-        replace(one, id=1, scenario_hash="x"),
-        replace(one, id=2),
-        replace(one, id=3, code_version="0.2.0"),
-        replace(one, id=4, seed=2),
+        replace(base_run, id=1, scenario_hash="x"),
+        replace(base_run, id=2),
+        replace(base_run, id=3, code_version="0.2.0"),
+        replace(base_run, id=4, seed=2),
     ]
     assert ids(select_groups(runs, "a.db")) == ([3], [2, 4])
     assert ids(select_groups(runs[::-1], "a.db")) == ([3], [2, 4])
     assert [run.id for run in latest_group(runs, "a.db")] == [2, 4]
 
 
-def test_chosen_runs_have_to_be_complete_and_of_two_groups(one: Run) -> None:
+def test_chosen_runs_have_to_be_complete_and_of_two_groups(base_run: Run) -> None:
     runs = [
-        replace(one, id=1, scenario_hash="x"),
-        replace(one, id=2),
-        replace(one, id=3, code_version="0.2.0"),
+        replace(base_run, id=1, scenario_hash="x"),
+        replace(base_run, id=2),
+        replace(base_run, id=3, code_version="0.2.0"),
     ]
     assert ids(group_chosen_runs(runs[:2], "a.db")) == ([1], [2])
-    with pytest.raises(CompareError, match=r"make 3 groups .*run 1; .*run 2; .*run 3\)"):
+    with pytest.raises(CompareError, match=r"form 3 groups .*run 1; .*run 2; .*run 3\)"):
         group_chosen_runs(runs, "a.db")
     with pytest.raises(CompareError, match=r"a\.db: run 9 is failed"):
-        group_chosen_runs([*runs, replace(one, id=9, status="failed")], "a.db")
+        group_chosen_runs([*runs, replace(base_run, id=9, status="failed")], "a.db")
 
 
 @pytest.mark.parametrize("find", [select_groups, group_chosen_runs, latest_group])
 def test_a_store_without_complete_runs_has_nothing_to_compare(find: Callable[..., Any]) -> None:
-    with pytest.raises(CompareError, match=r"a\.db: it holds no complete run"):
+    with pytest.raises(CompareError, match=r"a\.db: the store has no complete run"):
         find([], "a.db")
 
 
-def test_seeds_of_one_scenario_are_one_group(one: Run) -> None:
+def test_seeds_of_one_scenario_are_one_group(base_run: Run) -> None:
     with pytest.raises(
         CompareError,
-        match=r"only one group of complete runs \(fake, scuttlebutt, simulated, 0\.1\.0: runs 1, 2\)",
+        match=r"only one group of complete runs \(fake, scuttlebutt, simulated, 0.1.0: runs 1, 2\)",
     ):
-        select_groups([one, replace(one, id=2, seed=2)], "a.db")
+        select_groups([base_run, replace(base_run, id=2, seed=2)], "a.db")
 
 
-def test_groups_of_other_sizes_or_lengths_are_refused(one: Run) -> None:
+def test_groups_with_different_size_or_duration_are_refused(base_run: Run) -> None:
     with pytest.raises(CompareError, match="number of nodes: 40 and 1,000"):
-        check_comparable([one], [replace(one, nodes=1_000)])
+        check_comparable([base_run], [replace(base_run, nodes=1_000)])
     with pytest.raises(CompareError, match="duration: 30 s and 29 s"):
-        check_comparable([one], [replace(one, virtual_seconds=29.0)])
+        check_comparable([base_run], [replace(base_run, virtual_seconds=29.0)])
     with pytest.raises(CompareError, match="duration"):
-        check_comparable([one], [one, replace(one, virtual_seconds=60.0)])
-    check_comparable([one], [replace(one, virtual_seconds=30.4)])  # a live run ends a moment late
+        check_comparable([base_run], [base_run, replace(base_run, virtual_seconds=60.0)])
+    # A live run ends a moment late.
+    check_comparable([base_run], [replace(base_run, virtual_seconds=30.4)])
 
 
 @pytest.mark.parametrize(
@@ -301,7 +305,7 @@ def test_groups_of_other_sizes_or_lengths_are_refused(one: Run) -> None:
         ({"scenario": "wan", "scenario_hash": "w"}, ("fake", "wan")),
         ({"code_version": "0.2.0"}, ("0.1.0", "0.2.0")),
         ({"mode": "live", "code_version": "0.2.0"}, ("simulated, 0.1.0", "live, 0.2.0")),
-        ({}, PLACES),
+        ({}, STORES),
         ({"scenario_hash": "0123456789ab"}, ("fake hash-o", "fake 012345")),
         ({"scenario_hash": "0", "strategy": "tree"}, ("scuttlebutt", "tree")),
         (
@@ -314,14 +318,14 @@ def test_groups_of_other_sizes_or_lengths_are_refused(one: Run) -> None:
     ],
 )
 def test_labels_say_what_differs(
-    one: Run, changes: dict[str, Any], expected: tuple[str, str]
+    base_run: Run, changes: dict[str, Any], expected: tuple[str, str]
 ) -> None:
-    assert label_groups([one], [replace(one, **changes)], PLACES) == expected
+    assert label_groups([base_run], [replace(base_run, **changes)], STORES) == expected
 
 
 @pytest.fixture
 def groups(make_run: MakeRun) -> Groups:
-    """Three runs, and two of twice the traffic."""
+    """Return a group of three runs, and a group of two runs with twice the traffic."""
     return {
         "before": [make_run(seed=seed) for seed in (1, 2, 3)],
         "after": [
@@ -346,17 +350,18 @@ def test_every_overlay_shows_both_groups_with_their_bands(
 
 
 @pytest.mark.parametrize("draw", [pytest.param(draw, id=name) for name, draw in OVERLAYS.items()])
-def test_an_overlay_without_rows_says_so(groups: Groups, draw: Callable[[Groups], Chart]) -> None:
+def test_overlay_without_data_gives_a_reason(groups: Groups, draw: Callable[[Groups], Chart]) -> None:
     full = groups["after"][0]
     empty = RunRows(
         full.run, lambda table: {name: values[:0] for name, values in full.rows(table).items()}
     )
     chart = draw({label: [empty, empty] for label in groups})
     assert not chart.panels
-    assert "stored" in chart.reason or "followed" in chart.reason
+    assert "stored" in chart.reason or "tracked" in chart.reason
 
 
-def test_every_overlay_has_its_files(groups: Groups, tmp_path: Path) -> None:
+@pytest.mark.verify
+def test_draw_comparison_writes_svg_and_png_for_every_overlay(groups: Groups, tmp_path: Path) -> None:
     paths = draw_comparison(groups, tmp_path / "a" / "b")
     assert [path.name for path in paths] == [
         f"{name}.{kind}" for name in OVERLAYS for kind in ("svg", "png")
@@ -364,7 +369,8 @@ def test_every_overlay_has_its_files(groups: Groups, tmp_path: Path) -> None:
     assert len({path.read_bytes() for path in paths}) == len(paths)
 
 
-def test_what_did_not_happen_has_no_picture(groups: Groups, tmp_path: Path) -> None:
+@pytest.mark.usefixtures("empty_pictures")
+def test_draw_comparison_skips_overlays_that_do_not_apply(groups: Groups, tmp_path: Path) -> None:
     for run in chain(*groups.values()):
         run.run.summary["start"] = "known"  # type: ignore[index]
         run.run.summary["alarm_seconds"]["count"] = 0

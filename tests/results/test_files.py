@@ -1,4 +1,4 @@
-"""Exported rows are the stored rows, in every format."""
+"""Tests that exported rows match the stored rows in every format."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def store(tmp_path: Path, make_header: Callable[..., RunHeader]) -> Iterator[Sto
         yield store
 
 
-def test_csv_gives_back_every_digit(store: Store, tmp_path: Path) -> None:
+def test_csv_export_keeps_full_precision(store: Store, tmp_path: Path) -> None:
     path = tmp_path / "node.csv"
     assert export_table(store, 1, "node", "csv", str(path)) == 2
     with path.open(encoding="utf-8", newline="") as file:
@@ -41,13 +41,13 @@ def test_csv_gives_back_every_digit(store: Store, tmp_path: Path) -> None:
     ] == ROWS
 
 
-def test_json_has_null_for_what_is_missing(store: Store, tmp_path: Path) -> None:
+def test_json_export_has_null_for_missing_values(store: Store, tmp_path: Path) -> None:
     path = tmp_path / "node.json"
     export_table(store, 1, "node", "json", str(path))
     assert [tuple(row.values()) for row in json.loads(path.read_text(encoding="utf-8"))] == ROWS
 
 
-def test_a_dash_is_standard_output(store: Store, capfdbinary: pytest.CaptureFixture[bytes]) -> None:
+def test_export_to_dash_writes_to_stdout(store: Store, capfdbinary: pytest.CaptureFixture[bytes]) -> None:
     assert export_table(store, 1, "edge", "csv", "-") == 0
     assert capfdbinary.readouterr().out == b"a,b\n"
 
@@ -61,7 +61,7 @@ def test_parquet_without_pyarrow_says_what_to_install(
     assert not list(tmp_path.glob("*.parquet"))
 
 
-def test_parquet_gets_columns_with_null(
+def test_parquet_export_has_null_for_missing_values(
     store: Store, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     arrow, parquet = ModuleType("pyarrow"), ModuleType("pyarrow.parquet")
@@ -84,16 +84,16 @@ def test_parquet_gets_columns_with_null(
     assert path.read_bytes() == b"PAR1"
 
 
-def test_a_file_that_cannot_be_replaced_stays(store: Store, tmp_path: Path) -> None:
+def test_failed_export_leaves_no_temporary_file(store: Store, tmp_path: Path) -> None:
     (tmp_path / "folder.csv").mkdir()
-    with pytest.raises(OutputError, match=r"folder\.csv: it could not be written"):
+    with pytest.raises(OutputError, match=r"folder\.csv: cannot write the file"):
         export_table(store, 1, "node", "csv", str(tmp_path / "folder.csv"))
     assert not list(tmp_path.glob(".*"))
 
 
 @pytest.mark.parametrize(
     ("run", "table", "message"),
-    [(9, "node", "holds no run 9; runs in it: 1"), (1, "nodes", "no table 'nodes'")],
+    [(9, "node", "has no run 9; its runs are: 1"), (1, "nodes", "no table 'nodes'")],
 )
 def test_unknown_runs_and_tables_are_refused(
     store: Store, tmp_path: Path, run: int, table: str, message: str

@@ -1,4 +1,4 @@
-"""The page that plays a run, in a real browser and without a server."""
+"""Tests the player in a real browser, without a server."""
 
 from __future__ import annotations
 
@@ -35,44 +35,44 @@ def recording(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 
 
 @pytest.fixture
-def guest(visitor: Visitor, recording: bytes, tmp_path: Path) -> Visitor:
+def page(visitor: Visitor, recording: bytes, tmp_path: Path) -> Visitor:
     write_player(recording, "bad-day", tmp_path / "play.html")
     visitor.site = f"file://{tmp_path}/"
     return visitor
 
 
-def open_page(guest: Visitor, motion: str = "no-preference", colours: str = "light") -> None:
+def open_page(page: Visitor, motion: str = "no-preference", colours: str = "light") -> None:
     features = [
         {"name": "prefers-reduced-motion", "value": motion},
         {"name": "prefers-color-scheme", "value": colours},
     ]
-    guest.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
-    guest.open("play.html")
-    WebDriverWait(guest.driver, PATIENCE).until(
+    page.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
+    page.open("play.html")
+    WebDriverWait(page.driver, PATIENCE).until(
         lambda driver: driver.execute_script("return !!window.player")
     )
 
 
-def test_it_plays_by_itself_and_obeys_the_keyboard(guest: Visitor) -> None:
-    open_page(guest)
+def test_player_autoplays_and_responds_to_the_keyboard(page: Visitor) -> None:
+    open_page(page)
     time = "return player.time"
-    WebDriverWait(guest.driver, PATIENCE).until(lambda driver: driver.execute_script(time) > 0.5)
-    guest.strike(" ")
-    assert guest.driver.execute_script("return player.isPlaying") is False
-    before = guest.driver.execute_script(time)
-    guest.strike(Keys.ARROW_RIGHT)
-    assert guest.driver.execute_script(time) == pytest.approx(before + 0.4)
-    guest.strike(Keys.ARROW_DOWN)
-    assert guest.read("h1") == "A cable is cut. 5 machines are on their own."
-    guest.keep("play-cut")
-    assert guest.complaints() == []
+    WebDriverWait(page.driver, PATIENCE).until(lambda driver: driver.execute_script(time) > 0.5)
+    page.strike(" ")
+    assert page.driver.execute_script("return player.isPlaying") is False
+    before = page.driver.execute_script(time)
+    page.strike(Keys.ARROW_RIGHT)
+    assert page.driver.execute_script(time) == pytest.approx(before + 0.4)
+    page.strike(Keys.ARROW_DOWN)
+    assert page.read("h1") == "A network partition cuts off 5 machines."
+    page.keep("play-cut")
+    assert page.complaints() == []
 
 
-def test_it_counts_who_knows_what_the_recording_says(guest: Visitor, recording: bytes) -> None:
+def test_player_progress_matches_the_recording(page: Visitor, recording: bytes) -> None:
     document, columns = unpack(recording)
-    open_page(guest, "reduce")
-    guest.driver.execute_script("player.play(false); player.go(9.5)")
-    scene = guest.driver.execute_script(
+    open_page(page, "reduce")
+    page.driver.execute_script("player.play(false); player.seek(9.5)")
+    scene = page.driver.execute_script(
         "return {node: player.scene.node, version: player.scene.version, at: player.scene.at}"
     )
     start = 0
@@ -85,34 +85,34 @@ def test_it_counts_who_knows_what_the_recording_says(guest: Visitor, recording: 
                     (versions >= scene["version"]) & (times * document["tick"] <= 9.5)
                 ].tolist()
             }
-    assert guest.read("#progress").startswith(f"{len(knowing) + 1} of 20 machines know")
+    assert page.read("#progress").startswith(f"{len(knowing) + 1} of 20 machines have the")
 
 
-def test_one_node_can_be_followed(guest: Visitor) -> None:
-    open_page(guest, "reduce")
-    guest.driver.execute_script("player.follow(3)")
+def test_player_can_follow_one_node(page: Visitor) -> None:
+    open_page(page, "reduce")
+    page.driver.execute_script("player.follow(3)")
     nodes = "return [...new Set(player.story.scenes.map(({ node }) => node))]"
-    assert guest.driver.execute_script(nodes) == [3]
-    guest.driver.execute_script("player.follow(-1)")
-    assert len(guest.driver.execute_script(nodes)) > 1
-    assert guest.complaints() == []
+    assert page.driver.execute_script(nodes) == [3]
+    page.driver.execute_script("player.follow(-1)")
+    assert len(page.driver.execute_script(nodes)) > 1
+    assert page.complaints() == []
 
 
 @pytest.mark.parametrize("colours", ["light", "dark"])
-def test_who_wants_no_motion_begins_with_a_picture_that_is_easy_to_read(
-    guest: Visitor, colours: str
+def test_player_starts_paused_and_legible_with_reduced_motion(
+    page: Visitor, colours: str
 ) -> None:
-    open_page(guest, "reduce", colours)
-    assert guest.driver.execute_script("return [player.isPlaying, player.time > 0]") == [
+    open_page(page, "reduce", colours)
+    assert page.driver.execute_script("return [player.isPlaying, player.time > 0]") == [
         False,
         True,
     ]
-    guest.until_legible()
-    guest.keep(f"play-{colours}")
+    page.until_legible()
+    page.keep(f"play-{colours}")
 
 
-def test_it_fits_a_phone(guest: Visitor) -> None:
-    guest.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", PHONE)
-    open_page(guest, "reduce")
-    assert guest.driver.execute_script("return document.documentElement.scrollWidth <= innerWidth")
-    guest.keep("play-phone")
+def test_player_fits_a_phone(page: Visitor) -> None:
+    page.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", PHONE)
+    open_page(page, "reduce")
+    assert page.driver.execute_script("return document.documentElement.scrollWidth <= innerWidth")
+    page.keep("play-phone")

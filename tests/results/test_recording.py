@@ -1,4 +1,4 @@
-"""What a recorder keeps of a run, and that it comes back as it was."""
+"""Tests what the recorder stores, and that a recording can be unpacked."""
 
 from __future__ import annotations
 
@@ -20,13 +20,14 @@ from priomon_results.recording import (
     unpack,
 )
 
-S = 1_000_000_000
-ABOUT = {"duration": 10 * S, "names": ["a", "b", "c"]}
+SECOND = 1_000_000_000
+ABOUT = {"duration": 10 * SECOND, "names": ["a", "b", "c"]}
 
 
-def look(now: int, versions: list[list[int]], live: list[bool]) -> ClusterSnapshot:
+def snapshot(now: int, versions: list[list[int]], live: list[bool]) -> ClusterSnapshot:
     newest = np.diagonal(np.array(versions)).copy()
-    times = np.tile(np.arange(6) * S, (len(versions), 1))  # version v was published at v seconds
+    # Version v was published at v seconds.
+    times = np.tile(np.arange(6) * SECOND, (len(versions), 1))
     nothing = np.zeros((len(versions), 6, 1), np.int64)
     return ClusterSnapshot(
         now, np.array(versions), Publications(newest, times, nothing, nothing), np.array(live)
@@ -36,8 +37,10 @@ def look(now: int, versions: list[list[int]], live: list[bool]) -> ClusterSnapsh
 def finish(
     recorder: Recorder, versions: int = 3
 ) -> tuple[dict[str, object], dict[str, np.ndarray]]:
-    told = [(np.arange(1, versions + 1) * S, np.arange(versions)[:, None]) for _ in recorder.tracks]
-    return unpack(recorder.finish(ABOUT, told, [(0, 0), (1, 0), (0, -1)], [(0, 1)]))
+    publications = [
+        (np.arange(1, versions + 1) * SECOND, np.arange(versions)[:, None]) for _ in recorder.tracks
+    ]
+    return unpack(recorder.finish(ABOUT, publications, [(0, 0), (1, 0), (0, -1)], [(0, 1)]))
 
 
 def test_documents_and_columns_survive_packing() -> None:
@@ -53,24 +56,24 @@ def test_documents_and_columns_survive_packing() -> None:
     }
 
 
-def test_only_what_is_new_to_others_is_learned() -> None:
+def test_recorder_skips_own_updates_and_unchanged_versions() -> None:
     recorder = Recorder([CPU], [0, 1, 2], [0, 1])
-    recorder.record_versions(1 * S, np.array([[1, 0], [0, 0], [0, 0]]))  # its own publication
-    recorder.record_arrival(2 * S, 1, 0, 0, 1)
-    recorder.record_versions(3 * S, np.array([[1, 0], [1, 0], [0, 0]]))
-    recorder.record_arrival(4 * S, 2, 1, 0, 3)
+    recorder.record_versions(1 * SECOND, np.array([[1, 0], [0, 0], [0, 0]]))  # its own publication
+    recorder.record_arrival(2 * SECOND, 1, 0, 0, 1)
+    recorder.record_versions(3 * SECOND, np.array([[1, 0], [1, 0], [0, 0]]))
+    recorder.record_arrival(4 * SECOND, 2, 1, 0, 3)
     document, columns = finish(recorder)
     # Ticks of a millisecond.
     assert columns["learned"].T.tolist() == [[2000, 1, 0, 1], [4000, 2, 1, 3]]
     assert [track["learned"] for track in document["tracks"]] == [2, 0]
 
 
-def test_of_too_much_the_first_tracks_are_kept_whole(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recorder_keeps_the_first_tracks_whole_when_full(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(recording, "MAX_ARRIVALS", 3)
     recorder = Recorder([CPU], [0, 1, 2], [0, 1, 2])
     for version in (1, 2):
         recorder.record_versions(
-            version * S, np.array([[0, 0, 0], [0, 0, 0], [version, version, 0]])
+            version * SECOND, np.array([[0, 0, 0], [0, 0, 0], [version, version, 0]])
         )
     document, columns = finish(recorder)
     assert (document["followed"], columns["learned"].shape) == (1, (4, 2))
@@ -79,41 +82,43 @@ def test_of_too_much_the_first_tracks_are_kept_whole(monkeypatch: pytest.MonkeyP
 def test_lag_is_the_age_of_the_first_update_that_is_missing() -> None:
     recorder = Recorder([CPU], [0, 1, 2], [0])
     recorder.record_snapshot(
-        look(5 * S, [[3, 1, 4], [1, 1, 4], [3, 1, 4]], [True, True, False]),
+        snapshot(5 * SECOND, [[3, 1, 4], [1, 1, 4], [3, 1, 4]], [True, True, False]),
         np.array([[50.0], [np.nan], [0.0]]),
     )
     _, columns = finish(recorder)
-    # B lacks what a published at 2 s; c is down, and nobody needs its news.
+    # Node b lacks the update that a published at 2 s. Node c is down, so it does not count.
     assert columns["lag"].tolist() == [[0, 60, UNKNOWN]]
     assert columns["known"].tolist() == [[2, 2, 2]]
     assert columns["truth"].tolist() == [[[100, NO_LEVEL, 0]]]
 
 
-def test_an_interrupted_look_costs_nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupted_snapshot_leaves_the_recording_intact(monkeypatch: pytest.MonkeyPatch) -> None:
     recorder, all_known = Recorder([CPU], [0, 1, 2], [0]), ([[1, 1, 1]] * 3, [True] * 3)
-    recorder.record_snapshot(look(S, *all_known), np.zeros((3, 1)))
-    for part in ("_lags", "levels_of"):
+    recorder.record_snapshot(snapshot(SECOND, *all_known), np.zeros((3, 1)))
+    for part in ("_mean_lags", "to_levels"):
         with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
             patch.setattr(recording, part, lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
-            recorder.record_snapshot(look(2 * S, *all_known), np.zeros((3, 1)))
+            recorder.record_snapshot(snapshot(2 * SECOND, *all_known), np.zeros((3, 1)))
     document, columns = finish(recorder)
     assert (document["looks"], columns["truth"].shape) == ([1.0], (1, 1, 3))
 
 
-def test_verdicts_are_counted_from_the_next_look_on() -> None:
+def test_verdicts_count_from_the_next_snapshot() -> None:
     recorder = Recorder([CPU], [0, 1, 2], [0])
     for now in range(4):
-        recorder.record_snapshot(look(now * S, [[1, 1, 1]] * 3, [True] * 3), np.zeros((3, 1)))
-    recorder.record_verdict(2 * S + 1, 1, 2, False)
-    recorder.record_verdict(S // 2, 0, 2, True)  # verdicts come in any order
-    recorder.record_verdict(S // 2, 1, 2, True)
-    recorder.record_verdict(S, 1, 2, True)  # it thought so already
+        recorder.record_snapshot(
+            snapshot(now * SECOND, [[1, 1, 1]] * 3, [True] * 3), np.zeros((3, 1))
+        )
+    recorder.record_verdict(2 * SECOND + 1, 1, 2, False)
+    recorder.record_verdict(SECOND // 2, 0, 2, True)  # verdicts come in any order
+    recorder.record_verdict(SECOND // 2, 1, 2, True)
+    recorder.record_verdict(SECOND, 1, 2, True)  # a repeated verdict
     _, columns = finish(recorder)
     assert columns["doubted"][:, 2].tolist() == [0, 2, 2, 1]
     assert columns["verdicts"].T.tolist() == [[500, 0, 2, 1], [500, 1, 2, 1], [2000, 1, 2, 0]]
 
 
-def test_samples_have_the_levels_that_nodes_publish() -> None:
+def test_to_levels_matches_the_published_levels() -> None:
     truth = np.array([[12.3, 5.0], [99.9, 3e6], [np.nan, 1e4]])
     levels = [[CPU.level(cpu), NETWORK.level(network)] for cpu, network in truth[:2]]
     assert to_levels(truth, (CPU, NETWORK)).tolist() == [*levels, [NO_LEVEL, 0]]
@@ -123,13 +128,13 @@ def test_samples_have_the_levels_that_nodes_publish() -> None:
     ("seconds", "nodes", "metrics", "step"),
     [(60, 2, 4, 0.5), (60, 1000, 1, 0.5), (60, 5000, 4, 2.5), (3600, 1000, 8, 60.0)],
 )
-def test_long_and_large_runs_are_looked_at_less_often(
+def test_snapshot_interval_grows_with_duration_and_size(
     seconds: int, nodes: int, metrics: int, step: float
 ) -> None:
-    assert snapshot_interval(seconds * S, nodes, metrics) == step * S
+    assert snapshot_interval(seconds * SECOND, nodes, metrics) == step * SECOND
 
 
-def test_all_lives_of_followed_nodes_are_followed() -> None:
+def test_all_instances_of_a_tracked_node_are_tracked() -> None:
     assert select_tracked_slots([[0, 1], [2]]) == [0, 1, 2]
     assert select_tracked_slots([[node] for node in range(10_000)]) == [
         round(i * 9999 / 11) for i in range(12)

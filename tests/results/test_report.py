@@ -1,4 +1,4 @@
-"""The report is one file that stands alone, tells the truth in words and escapes what it is given."""
+"""Tests the report of a run, and the summary sentences and rows in it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ VOID = {"meta", "img", "br", "link"}
 
 
 class Page(HTMLParser):
-    """The text, the attributes and the nesting of a page."""
+    """A parsed page: its text, its tags and their nesting."""
 
     def __init__(self, html: str) -> None:
         super().__init__()
@@ -54,7 +54,7 @@ def write(tmp_path: Path, runs: list[int], pictures: Sequence[Path] = ()) -> Pag
     return page
 
 
-def test_the_report_stands_alone_and_has_every_part(make_run: MakeRun, tmp_path: Path) -> None:
+def test_report_is_self_contained_and_complete(make_run: MakeRun, tmp_path: Path) -> None:
     pictures = [tmp_path / f"{plot.name}.svg" for plot in PLOTS]
     for picture in pictures:
         picture.write_text(f"<svg role='img'><text>{picture.stem}</text></svg>")
@@ -89,9 +89,9 @@ def test_the_report_stands_alone_and_has_every_part(make_run: MakeRun, tmp_path:
         assert part in page.text, part
 
 
-def test_a_saving_stands_beside_lag_and_error_of_both(make_run: MakeRun, tmp_path: Path) -> None:
+def test_baseline_comparison_shows_lag_and_error_of_both_runs(make_run: MakeRun, tmp_path: Path) -> None:
     page = write(tmp_path, [make_run().run.id])
-    (section,) = re.findall(r"Beside the baseline(.*)More plots", page.text, re.DOTALL)
+    (section,) = re.findall(r"Comparison with the baseline(.*)More plots", page.text, re.DOTALL)
     for part in (
         "1 kB/s",
         "25 kB/s (25 times this run)",
@@ -101,7 +101,7 @@ def test_a_saving_stands_beside_lag_and_error_of_both(make_run: MakeRun, tmp_pat
         assert part in section, part
 
 
-def test_what_comes_from_outside_is_escaped(make_run: MakeRun, tmp_path: Path) -> None:
+def test_report_escapes_user_supplied_text(make_run: MakeRun, tmp_path: Path) -> None:
     evil = "<script>alert(1)</script>"
     fields: dict[str, Any] = {
         "scenario": evil,
@@ -139,7 +139,7 @@ def test_an_interrupted_run_gets_a_report_that_says_so(
     assert "All measures" not in page.text
 
 
-def test_the_words_follow_the_numbers(make_run: MakeRun) -> None:
+def test_summary_sentences_reflect_the_results(make_run: MakeRun) -> None:
     run = make_run().run
     assert sentences(run) == [
         "40 nodes gossiped for 30 s with the scuttlebutt strategy (seed 1).",
@@ -153,12 +153,12 @@ def test_the_words_follow_the_numbers(make_run: MakeRun) -> None:
         "coverage_final": 0.875,
         "saving_vs_baseline": {"scenario": "b", "bytes_ratio": 0.5},
     }
-    told = sentences(replace(run, summary=worse))
+    text = sentences(replace(run, summary=worse))
     assert (
-        told[1]
+        text[1]
         == "The cluster did not converge: at the end, 87.5% of the node pairs knew each other."
     )
-    assert told[-1].endswith("2 times more than in b.")
+    assert text[-1].endswith("2 times more than in b.")
 
 
 DETECTION = {
@@ -174,10 +174,10 @@ DETECTION = {
 }
 
 
-def test_detection_is_in_the_words_and_in_the_table(make_run: MakeRun) -> None:
+def test_detection_appears_in_the_overview_and_the_measures(make_run: MakeRun) -> None:
     run = make_run().run
-    judged = {**run.summary, "detection": DETECTION}
-    found = {row.name: row for row in overview_rows(replace(run, summary=judged))}
+    with_detection = {**run.summary, "detection": DETECTION}
+    found = {row.name: row for row in overview_rows(replace(run, summary=with_detection))}
     assert found["Crashes"][1:] == (
         "5",
         (
@@ -189,7 +189,7 @@ def test_detection_is_in_the_words_and_in_the_table(make_run: MakeRun) -> None:
         "1,002",
         "times a running node was declared dead; 2 between healthy nodes",
     )
-    shown = {line.name: line.format(judged) for line in common_entries([judged])}
+    shown = {entry.name: entry.format(with_detection) for entry in common_entries([with_detection])}
     assert (shown["crashes"], shown["unnoticed crashes"]) == ("5", "1")
     assert shown["first holds it dead"] == "4 s (p50), 5 s (max)"
     assert shown["false suspicions"] == "0"
@@ -197,11 +197,11 @@ def test_detection_is_in_the_words_and_in_the_table(make_run: MakeRun) -> None:
 
 
 def test_false_positives_are_said_to_be_counted_at_each_observer(make_run: MakeRun) -> None:
-    judged = {
+    with_detection = {
         **make_run().run.summary,
         "detection": DETECTION | {"accused": {"suspicion": 0, "death": 3}},
     }
-    shown = {line.name: line.format(judged) for line in common_entries([judged])}
+    shown = {entry.name: entry.format(with_detection) for entry in common_entries([with_detection])}
     assert (
         shown["false deaths"]
         == "1,002 (2 healthy, 1,000 starved subject) about 3 nodes, counted at each observer"
@@ -215,23 +215,23 @@ def test_detection_without_a_crash_has_no_times(make_run: MakeRun) -> None:
         "seconds": dict.fromkeys(("suspected", "first", "t99")),
         "false_deaths": {"healthy": 0},
     }
-    judged = {**run.summary, "detection": calm}
+    with_detection = {**run.summary, "detection": calm}
     assert not {"Crashes", "False deaths"} & {
-        row.name for row in overview_rows(replace(run, summary=judged))
+        row.name for row in overview_rows(replace(run, summary=with_detection))
     }
-    assert {line.name: line.format(judged) for line in common_entries([judged])}[
+    assert {entry.name: entry.format(with_detection) for entry in common_entries([with_detection])}[
         "99 % hold it dead"
     ] == "-"
 
 
-def test_a_run_in_which_nobody_judges_has_no_lines_for_it(make_run: MakeRun) -> None:
+def test_detection_entries_are_omitted_if_a_run_has_no_detection(make_run: MakeRun) -> None:
     summary = make_run().run.summary
     assert "false deaths" not in {
-        line.name for line in common_entries([summary, {**summary, "detection": DETECTION}])
+        entry.name for entry in common_entries([summary, {**summary, "detection": DETECTION}])
     }
 
 
-def test_a_run_without_an_alarm_says_nothing_of_alarms(make_run: MakeRun) -> None:
+def test_alarm_entries_are_omitted_without_alarms(make_run: MakeRun) -> None:
     summary = make_run().run.summary
     quiet = {
         **summary,
@@ -244,15 +244,15 @@ def test_a_run_without_an_alarm_says_nothing_of_alarms(make_run: MakeRun) -> Non
             "within": 5.0,
         },
     }
-    assert "alarm" not in {line.name for line in common_entries([quiet])}
+    assert "alarm" not in {entry.name for entry in common_entries([quiet])}
     both = {
-        line.name: (line.format(summary), line.format(quiet))
-        for line in common_entries([summary, quiet])
+        entry.name: (entry.format(summary), entry.format(quiet))
+        for entry in common_entries([summary, quiet])
     }
     assert both["alarm"] == ("6 s (p50), 9 s (p99), 9.5 s (max)", "-")
 
 
-def test_what_checkers_said_of_real_agents_is_in_the_words(make_run: MakeRun) -> None:
+def test_summary_includes_the_checkers_verdict(make_run: MakeRun) -> None:
     run = make_run().run
     examined = {
         **run.summary,
@@ -269,7 +269,7 @@ def test_a_report_that_cannot_be_written_leaves_nothing(make_run: MakeRun, tmp_p
     (tmp_path / "taken" / "kept").touch()
     with Store(tmp_path / "fake.sqlite", readonly=True) as store:
         with pytest.raises(
-            OutputError, match=r"taken: it could not be written \(.*\); choose another place"
+            OutputError, match=r"taken: cannot write the file \(.*\); choose another path"
         ):
             write_report(store, [run], tmp_path / "taken", pictures=[], command=COMMAND)
         with pytest.raises(OutputError, match="No such file or directory"):

@@ -1,6 +1,4 @@
-"""The store keeps what was committed, replaces only when it has something better, and refuses
-clearly.
-"""
+"""Tests the store's durability, locking, migrations and error messages."""
 
 from __future__ import annotations
 
@@ -52,7 +50,7 @@ def statuses(store: Store) -> list[tuple[int, str]]:
     return [(run.id, run.status) for run in store.runs()]
 
 
-def test_a_run_comes_back_as_it_was_stored(path: Path, make_header: MakeHeader) -> None:
+def test_stored_run_is_read_back_unchanged(path: Path, make_header: MakeHeader) -> None:
     header = make_header(seed=7, notes=["a", "b"])
     with Store(path) as store:
         number = complete(store, header)
@@ -117,7 +115,7 @@ def test_rows_come_back_in_key_order_with_nan_for_null(
     assert np.isnan(got["error_max"]).all()
 
 
-def test_every_table_takes_and_gives_rows(make_run: Callable[..., RunRows]) -> None:
+def test_every_table_stores_and_returns_rows(make_run: Callable[..., RunRows]) -> None:
     fake = make_run(nodes=10)
     for table in TABLES:
         columns = fake.rows(table)
@@ -125,7 +123,7 @@ def test_every_table_takes_and_gives_rows(make_run: Callable[..., RunRows]) -> N
         assert len(next(iter(columns.values()))) > 0, table
 
 
-def test_batches_follow_the_clock_and_the_number_of_rows(
+def test_writer_commits_by_time_and_by_row_count(
     path: Path, make_header: MakeHeader
 ) -> None:
     clock = FakeClock()
@@ -190,7 +188,7 @@ def test_a_run_left_by_an_exception_keeps_its_rows(
         run = store.run(writer.run)
         assert (run.status, run.wall_seconds, run.virtual_seconds) == (status, 0.5, 2.0)
         assert store.rows(writer.run, "sample")["t"].tolist() == [0.0, 1.0, 2.0]
-        with pytest.raises(StoreError, match=rf"holds no complete run; runs in it: 1 \({status}\)"):
+        with pytest.raises(StoreError, match=rf"has no complete run; its runs are: 1 \({status}\)"):
             store.run()
 
 
@@ -219,7 +217,7 @@ class Interrupted:
 
 
 @pytest.mark.parametrize("after", ["INSERT INTO edge", "COMMIT"])
-def test_an_interrupt_while_committing_loses_and_doubles_nothing(
+def test_interrupt_during_commit_neither_loses_nor_duplicates_rows(
     path: Path, make_header: MakeHeader, after: str
 ) -> None:
     with Store(path) as store:
@@ -240,8 +238,9 @@ def test_a_killed_writer_leaves_an_interrupted_run_and_no_lock(path: Path) -> No
 import os, signal
 from priomon_results.schema import RunHeader
 from priomon_results.store import Store
-writer = Store({str(path)!r}).begin(RunHeader(mode="sim", scenario="s", scenario_hash="h", seed=1, code_version="1", strategy="x",
-                                              nodes=2, parameters={{}}, machine={{}}))
+header = RunHeader(mode="sim", scenario="s", scenario_hash="h", seed=1, code_version="1",
+                   strategy="x", nodes=2, parameters={{}}, machine={{}})
+writer = Store({str(path)!r}).begin(header)
 writer.add("edge", [(0, 1)])
 writer.flush()
 writer.add("edge", [(0, 2)])
@@ -301,13 +300,13 @@ def newer(path: Path) -> None:
     [
         (
             foreign,
-            "this SQLite database was not made by PrioMon; it was left alone; choose another file",
+            "this SQLite database was not made by PrioMon, and was left unchanged",
         ),
         (
             newer,
             (
                 f"schema version {VERSION + 1} is newer than {VERSION}, "
-                "the newest that this PrioMon knows; update PrioMon"
+                "the newest that this PrioMon supports; update PrioMon"
             ),
         ),
         (
@@ -320,7 +319,7 @@ def newer(path: Path) -> None:
         ),
     ],
 )
-def test_what_is_not_our_store_is_refused_untouched(
+def test_foreign_or_newer_file_is_refused_and_unchanged(
     path: Path, make: Callable[[Path], None], message: str, readonly: bool
 ) -> None:
     make(path)
@@ -347,8 +346,7 @@ def test_a_file_that_cannot_be_written_is_refused_but_can_be_read(
     with Store(path) as store:
         complete(store, make_header())
     connect = sqlite3.connect
-    # Permissions do not bind root, who may run the tests, so SQLite itself is told that the file is
-    # read-only.
+    # File permissions do not apply to root, so make SQLite itself open the file read-only.
     monkeypatch.setattr(
         sqlite3,
         "connect",
@@ -374,16 +372,16 @@ def test_a_missing_file_is_not_created_for_reading(path: Path) -> None:
     ("table", "row", "message"),
     [
         ("nodes", (1,), "there is no table 'nodes'; tables are sample, node_sample"),
-        ("edge", (1,), "the database refused: .*bindings"),
-        ("edge", (0, None), "the database refused: NOT NULL constraint failed: edge.b"),
+        ("edge", (1,), "database error: .*bindings"),
+        ("edge", (0, None), "database error: NOT NULL constraint failed: edge.b"),
         (
             "distribution",
             ("speed", "", 0.0, 1.0, 3),
-            "the database refused: CHECK constraint failed",
+            "database error: CHECK constraint failed",
         ),
     ],
 )
-def test_wrong_rows_are_refused(
+def test_invalid_rows_are_refused(
     path: Path, make_header: MakeHeader, table: str, row: tuple[object, ...], message: str
 ) -> None:
     with Store(path) as store:
@@ -393,12 +391,12 @@ def test_wrong_rows_are_refused(
         assert statuses(store) == [(writer.run, "failed")]
 
 
-def test_an_older_schema_is_read_as_the_newest_and_lifted_by_a_writer(
+def test_reader_sees_old_schema_upgraded_and_writer_upgrades_the_file(
     path: Path, make_header: MakeHeader, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with Store(path) as store:
         number = complete(store, make_header())
-        store.begin(make_header(seed=2))  # whose process ends without a word
+        store.begin(make_header(seed=2))  # never finished, as if its process had died
     before = path.read_bytes()
     monkeypatch.setattr(
         "priomon_results.store.MIGRATIONS",
@@ -416,7 +414,7 @@ def test_an_older_schema_is_read_as_the_newest_and_lifted_by_a_writer(
 
 
 @pytest.mark.parametrize("version", range(1, VERSION))
-def test_every_older_schema_is_lifted_with_its_runs(
+def test_every_older_schema_is_migrated_with_its_runs(
     path: Path, make_header: MakeHeader, monkeypatch: pytest.MonkeyPatch, version: int
 ) -> None:
     with monkeypatch.context() as patch:
@@ -430,7 +428,7 @@ def test_every_older_schema_is_lifted_with_its_runs(
         )
 
 
-def test_what_former_releases_lacked_or_named_otherwise_is_filled_in(
+def test_migration_fills_in_alarms_and_renames_measures(
     path: Path, make_header: MakeHeader, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
@@ -458,12 +456,12 @@ def test_a_failed_migration_changes_nothing(path: Path, monkeypatch: pytest.Monk
         assert list(store.columns("edge")) == ["a", "b"]
 
 
-def test_closing_folds_the_log_into_the_file(path: Path, make_header: MakeHeader) -> None:
+def test_close_checkpoints_the_log(path: Path, make_header: MakeHeader) -> None:
     with Store(path) as store:
         complete(store, make_header())
         wal = path.with_name("runs.sqlite-wal")
         assert wal.stat().st_size > 0
-        # As long as somebody reads, SQLite keeps the log file, emptied.
+        # While a reader is open, SQLite empties the log but does not delete it.
         reader = Store(path, readonly=True)
     assert wal.stat().st_size == 0
     reader.close()
@@ -471,7 +469,7 @@ def test_closing_folds_the_log_into_the_file(path: Path, make_header: MakeHeader
     assert int.from_bytes(header[68:72], "big") == APPLICATION_ID
 
 
-def test_a_snapshot_is_a_store_of_its_own(path: Path, make_header: MakeHeader) -> None:
+def test_snapshot_is_an_independent_store(path: Path, make_header: MakeHeader) -> None:
     copy = path.with_name("copy.sqlite")
     with Store(path) as store, store.begin(make_header()) as writer:
         writer.add("edge", [(3, 4)])
@@ -498,7 +496,7 @@ def test_parameters_keep_their_order(path: Path, make_header: MakeHeader) -> Non
         assert list(store.run().parameters.items()) == [("b", 1), ("a", [None, 2.5])]
 
 
-def test_opening_a_store_leaves_matplotlib_alone() -> None:
+def test_importing_the_store_loads_neither_matplotlib_nor_jinja() -> None:
     script = (
         "import sys, priomon_results.store; print([name for name in ('matplotlib', "
         "'jinja2') if name in sys.modules])"

@@ -1,4 +1,4 @@
-"""Delivery latency and delivery rate, on clusters of three nodes in which only node 0 publishes."""
+"""Tests delivery latency and rate, in clusters of three nodes in which only node 0 publishes."""
 
 import numpy as np
 import pytest
@@ -21,50 +21,56 @@ class NoStore:
         pass
 
 
-def observe(observer, now, held, live=(True, True, True), arrivals=None, lives=(0, 1, 2)):
-    """Show what the nodes hold of node 0, whose version 1 (at 1 s) is low and whose version 2 (at 4
-    s) is critical.
+def observe(
+    observer, now, node_versions, live=(True, True, True), arrivals=None, instances=(0, 1, 2)
+):
+    """Show the observer each node's version of node 0.
+
+    Version 1 has low priority and is published at 1 s. Version 2 is critical and is published at 4
+    s.
     """
     versions = np.zeros((3, 3), np.int64)
-    versions[:, 0] = held
+    versions[:, 0] = node_versions
     times = np.tile(np.array([0, SECOND, 4 * SECOND]), (3, 1))
     last_change = np.tile(np.array([[0, 0], [0, 1], [2, 1]]), (3, 1, 1))
     publications = Publications(
-        np.array([held[0], 0, 0]), times, last_change, np.zeros((3, 3, 2), np.int64)
+        np.array([node_versions[0], 0, 0]), times, last_change, np.zeros((3, 3, 2), np.int64)
     )
-    look = ClusterSnapshot(now * SECOND, versions, publications, np.array(live), np.array(lives))
-    observer.track_updates(look, None if arrivals is None else np.array(arrivals))
-    observer.probe(look, np.zeros((3, 2)), TRAFFIC)
+    snapshot = ClusterSnapshot(
+        now * SECOND, versions, publications, np.array(live), np.array(instances)
+    )
+    observer.track_updates(snapshot, None if arrivals is None else np.array(arrivals))
+    observer.probe(snapshot, np.zeros((3, 2)), TRAFFIC)
 
 
 def new_observer(warm_up=0):
-    return Observer(NoStore(), METRICS, 3, 1, stretches=Windows(2, warm_up * SECOND))
+    return Observer(NoStore(), METRICS, 3, 1, windows=Windows(2, warm_up * SECOND))
 
 
 def counts(observer):
     """Return (complete, pending) by priority."""
     return {
-        priority.name: (found.is_complete.total, found.pending.total)
-        for priority, found in observer.split().after.deliveries.items()
+        priority.name: (found.complete.total, found.pending.total)
+        for priority, found in observer.split().steady.deliveries.items()
     }
 
 
 def test_a_newer_version_delivers_the_older_ones_at_its_arrival_time():
     observer = new_observer()
     observe(observer, 9, [2, 2, 0], arrivals=[[5 * SECOND, 1, 0, 0, 2]])
-    deliveries = observer.split().after.deliveries
+    deliveries = observer.split().steady.deliveries
     assert (
-        deliveries[Priority.LOW].is_complete.maximum,
+        deliveries[Priority.LOW].complete.maximum,
         deliveries[Priority.LOW].pending.maximum,
     ) == (4, 8)
     assert (
-        deliveries[Priority.CRITICAL].is_complete.maximum,
+        deliveries[Priority.CRITICAL].complete.maximum,
         deliveries[Priority.CRITICAL].pending.maximum,
     ) == (1, 5)
     assert counts(observer) == counts(observer) == {"LOW": (1, 1), "CRITICAL": (1, 1)}
 
 
-def test_updates_of_the_warm_up_are_left_out_even_if_they_arrive_later():
+def test_warmup_updates_are_excluded_even_if_they_arrive_later():
     observer = new_observer(warm_up=2)
     observe(observer, 2, [1, 0, 0])
     observe(observer, 6, [2, 2, 0])
@@ -82,7 +88,7 @@ def test_a_node_is_not_owed_updates_published_while_it_is_down():
 def test_deliveries_stay_pending_when_their_origin_restarts():
     observer = new_observer()
     observe(observer, 2, [1, 1, 0])
-    observe(observer, 9, [2, 2, 2], lives=(3, 1, 2))
+    observe(observer, 9, [2, 2, 2], instances=(3, 1, 2))
     assert counts(observer) == {"LOW": (1, 1)}
 
 
@@ -98,7 +104,7 @@ def test_pending_deliveries_lower_the_rate_only_if_they_are_overdue(waited, rate
 @pytest.mark.parametrize(
     ("received", "drops", "saturated"), [(1_000, 0, False), (9_000, 0, True), (1_000, 5, True)]
 )
-def test_a_line_is_saturated_if_it_is_busy_or_its_queue_drops(received, drops, saturated):
+def test_link_is_saturated_if_it_is_busy_or_its_queue_drops(received, drops, saturated):
     traffic = Traffic([50_000, 100], [50, 50], [100, received], 100, 0, 0, {}, drops, drops)
     found = find_bottleneck(
         [Bandwidth(None, None), Bandwidth(8_000, 8_000)], traffic, 10.0, ["a", "b"]
@@ -111,7 +117,7 @@ def test_a_line_is_saturated_if_it_is_busy_or_its_queue_drops(received, drops, s
     assert found["saturated"] is saturated
 
 
-def test_unlimited_lines_have_no_bottleneck():
+def test_unlimited_links_have_no_bottleneck():
     assert find_bottleneck([Bandwidth(None, None)] * 3, TRAFFIC, 10.0, "abc") is None
 
 
@@ -127,5 +133,5 @@ def test_traffic_since_subtracts_every_counter():
     ("share", "text"),
     [(0, "0%"), (0.2, "20%"), (0.99996, "99.996%"), (1, "100%"), (0.00001, "0.001%")],
 )
-def test_percent_never_rounds_to_all_or_nothing(share, text):
+def test_format_percent_never_rounds_to_0_or_100(share, text):
     assert format_percent(share) == text

@@ -1,4 +1,4 @@
-"""Accounts by priority class: lags, dissemination and alarms, worked out by hand."""
+"""Tests lag, dissemination and alarm delays by priority, against hand-computed values."""
 
 import math
 
@@ -25,48 +25,48 @@ TABLE = Publications(
     np.array([[[0, 0], [1, 1], [2, 1], [2, 3]], [[0, 0], [1, 1], [0, 0], [0, 0]]]),
     np.array([[[0, 0], [10, 10], [30, 10], [30, 60]], [[0, 0], [10, 60], [0, 0], [0, 0]]]),
 )
-SPREADS = [
+UPDATES = [
     TrackedUpdate(0, 1, SECOND, [0.5, 1.0, 1.5]),
     TrackedUpdate(0, 2, 2 * SECOND, [1.0, 2.0, math.nan]),
     TrackedUpdate(0, 3, 3 * SECOND, [1.0, 1.5, 2.0]),
 ]
 
 
-def test_the_classes_of_a_run() -> None:
+def test_priorities_are_listed_most_urgent_first() -> None:
     assert priorities_of(METRICS) == [Priority.CRITICAL, Priority.LOW]
 
 
-def test_an_update_is_of_its_most_urgent_change() -> None:
-    assert dissemination_by_priority(SPREADS, TABLE, METRICS) == {
+def test_update_has_the_priority_of_its_most_urgent_change() -> None:
+    assert dissemination_by_priority(UPDATES, TABLE, METRICS) == {
         "critical": {"t50": 0.75, "t99": 1.25, "t100": 1.75},
         "low": {"t50": 1.0, "t99": 2.0, "t100": None},
     }
 
 
-def test_an_alarm_is_heard_when_99_percent_hold_the_crossing() -> None:
-    found = alarm_delays(SPREADS, TABLE, METRICS, 9 * SECOND, 2 * SECOND)
+def test_alarm_delay_is_the_time_to_reach_99_percent() -> None:
+    found = alarm_delays(UPDATES, TABLE, METRICS, 9 * SECOND, 2 * SECOND)
     assert found == {"count": 1, "p50": 1.5, "p99": 1.5, "max": 1.5, "in_time": 1.0, "within": 2.0}
-    assert alarm_delays(SPREADS, TABLE, METRICS, 9 * SECOND, SECOND)["in_time"] == 0
+    assert alarm_delays(UPDATES, TABLE, METRICS, 9 * SECOND, SECOND)["in_time"] == 0
 
 
-def test_alarms_of_the_last_seconds_do_not_count_as_never() -> None:
+def test_alarms_just_before_the_end_do_not_count_as_undelivered() -> None:
     crossings = Publications(
         *(
             np.repeat(table[:1], 100, axis=0)
             for table in (TABLE.newest, TABLE.times, TABLE.last_change, TABLE.levels)
         )
     )
-    spreads = [
+    updates = [
         TrackedUpdate(origin, 3, 3 * SECOND, [1.0, 1.0 + origin / 100, 2.0]) for origin in range(97)
     ]
     # Half a second before the end.
-    spreads += [TrackedUpdate(origin, 3, 8 * SECOND, [math.nan] * 3) for origin in range(97, 100)]
-    found = alarm_delays(spreads, crossings, METRICS, 8 * SECOND + SECOND // 2, 2 * SECOND)
+    updates += [TrackedUpdate(origin, 3, 8 * SECOND, [math.nan] * 3) for origin in range(97, 100)]
+    found = alarm_delays(updates, crossings, METRICS, 8 * SECOND + SECOND // 2, 2 * SECOND)
     assert (found["p99"], found["max"]) == (pytest.approx(1.95, abs=0.01), pytest.approx(1.96))
     assert found["in_time"] == pytest.approx(1)
-    # And these wait for ever.
+    # These alarms have waited longer than any that arrived.
     late = [
-        *spreads,
+        *updates,
         *(TrackedUpdate(origin, 3, 3 * SECOND, [math.nan] * 3) for origin in range(97, 100)),
     ]
     assert (
@@ -83,20 +83,20 @@ def test_the_first_value_crosses_no_alarm() -> None:
     )
 
 
-def test_what_is_not_measured_crosses_no_alarm() -> None:
+def test_unmeasured_value_crosses_no_alarm() -> None:
     levels = TABLE.levels.copy()
     levels[0, 3, 1] = ABSENT + 5
     table = Publications(TABLE.newest, TABLE.times, TABLE.last_change, levels)
-    assert alarm_delays(SPREADS, table, METRICS, 9 * SECOND, SECOND)["count"] == 0
+    assert alarm_delays(UPDATES, table, METRICS, 9 * SECOND, SECOND)["count"] == 0
 
 
-def test_a_lag_of_a_class_counts_only_its_updates() -> None:
+def test_lag_by_priority_counts_only_updates_of_that_priority() -> None:
     versions = np.array([[3, 1], [1, 1]])  # node 1 lacks versions 2 and 3 of node 0
-    look = measure_staleness(versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND)
-    assert look.lag.maximum == 8
-    assert look.lag_by_priority[Priority.LOW].maximum == 8
-    assert look.lag_by_priority[Priority.CRITICAL].maximum == 7
+    measured = measure_staleness(versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND)
+    assert measured.lag.maximum == 8
+    assert measured.lag_by_priority[Priority.LOW].maximum == 8
+    assert measured.lag_by_priority[Priority.CRITICAL].maximum == 7
     versions[1, 0] = 2
-    look = measure_staleness(versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND)
-    assert look.lag_by_priority[Priority.LOW].maximum == 0
-    assert look.lag_by_priority[Priority.CRITICAL].maximum == look.lag.maximum == 7
+    measured = measure_staleness(versions, TABLE, np.full((2, 2), math.nan), METRICS, 10 * SECOND)
+    assert measured.lag_by_priority[Priority.LOW].maximum == 0
+    assert measured.lag_by_priority[Priority.CRITICAL].maximum == measured.lag.maximum == 7

@@ -1,4 +1,4 @@
-"""The bytes of every update once, in cases worked out by hand."""
+"""Tests the traffic of sending every update once, against hand-computed values."""
 
 import numpy as np
 import pytest
@@ -14,7 +14,7 @@ SIGNED = Metric("b", "u", 1.0, signed=True)
 def publications(
     times: list[list[int]], changes: list[list[list[int]]], levels: list[list[list[int]]]
 ) -> Publications:
-    """By origin and version from 1 on; version 0 is put in front."""
+    """Build publications from lists indexed by origin and version, starting at version 1."""
     newest = np.array([len(row) for row in times], np.int64)
     metrics = len(levels[0][0])
     depth = int(newest.max()) + 1
@@ -33,14 +33,14 @@ def publications(
     return table
 
 
-def test_one_update_of_one_metric() -> None:
+def test_single_update_costs_five_bytes_plus_headers() -> None:
     table = publications([[5], []], [[[1]], []], [[[100]], []])
     assert every_update_once(table, [LINEAR], 2, 10.0) == pytest.approx(
         (1 + 1 + 1 + 1 + 1) * WIRE_OVERHEAD_FACTOR / 2 / 10
     )
 
 
-def test_wide_levels_signs_and_unchanged_metrics_count_as_on_the_wire() -> None:
+def test_level_sizes_match_the_wire_format() -> None:
     table = publications([[5, 6]], [[[1, 1], [1, 2]]], [[[200, -64], [200, 65]]])
     first = 1 + 1 + 1 + 1 + 2 + 8  # name, age, mask, version, 200 in two bytes, -64 in eight
     second = 1 + 1 + 1 + 1 + 1
@@ -49,7 +49,7 @@ def test_wide_levels_signs_and_unchanged_metrics_count_as_on_the_wire() -> None:
     )
 
 
-def test_long_versions_take_more() -> None:
+def test_large_version_numbers_take_more_bytes() -> None:
     versions = list(range(1, 131))
     table = publications([versions], [[[v] for v in versions]], [[[0]] * 130])
     assert every_update_once(table, [LINEAR], 2, 1.0) == pytest.approx(
@@ -57,16 +57,16 @@ def test_long_versions_take_more() -> None:
     )
 
 
-def test_what_everybody_knew_at_the_start_is_not_counted() -> None:
+def test_initial_values_are_not_counted() -> None:
     table = publications([[0, 7]], [[[1], [2]]], [[[1], [2]]])
     assert every_update_once(table, [LINEAR], 2, 1.0) == pytest.approx(5 * WIRE_OVERHEAD_FACTOR / 2)
 
 
-def test_nothing_published_needs_nothing() -> None:
+def test_traffic_is_zero_without_updates() -> None:
     nothing = np.zeros((2, 1), np.int64)
     table = Publications(nothing[:, 0], nothing, nothing[:, :, None], nothing[:, :, None])
     assert every_update_once(table, [LINEAR], 2, 1.0) == 0
 
 
-def test_headers_are_those_of_full_datagrams() -> None:
+def test_overhead_assumes_full_datagrams() -> None:
     assert pytest.approx(1228 / 1183) == WIRE_OVERHEAD_FACTOR

@@ -1,4 +1,4 @@
-"""The observer, shown clusters made by hand: only live nodes count, and rows say what it was told."""
+"""Tests the observer's measurements and rows with hand-written snapshots."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ SECOND = 1_000_000_000
 DEPTH = 5
 
 
-class Written:
-    """Keeps rows by table, as a store's writer would."""
+class RecordingWriter:
+    """A stand-in for `RunWriter` that keeps the rows in memory."""
 
     def __init__(self) -> None:
         self.rows: dict[str, list[tuple[Any, ...]]] = {}
@@ -35,18 +35,18 @@ class Written:
         self.rows.setdefault(table, []).extend(rows)
 
 
-def watched(nodes: int, followed: int = 1) -> tuple[Observer, dict[str, list[tuple[Any, ...]]]]:
-    """An observer, and the rows that it will have written."""
-    writer: Any = Written()
+def make_observer(
+    nodes: int, followed: int = 1
+) -> tuple[Observer, dict[str, list[tuple[Any, ...]]]]:
+    """Return an observer and the dict that will receive its rows."""
+    writer: Any = RecordingWriter()
     return Observer(writer, METRICS, nodes, followed), writer.rows
 
 
-def look(
+def snapshot(
     versions: Sequence[Sequence[int]], live: Sequence[bool] | None = None, now: int = SECOND
 ) -> ClusterSnapshot:
-    """Knowledge in a cluster whose nodes know all of themselves and publish every metric every 100
-    ms.
-    """
+    """Return a snapshot of nodes that publish every metric every 100 ms."""
     held = np.array(versions, np.uint16)
     nodes = len(held)
     times = np.tile(np.arange(DEPTH) * (SECOND // 10), (nodes, 1))
@@ -57,8 +57,8 @@ def look(
     )
 
 
-def seen(observer: Observer) -> Distributions:
-    """What an observer has measured."""
+def measured(observer: Observer) -> Distributions:
+    """Return the distributions that an observer has measured."""
     return observer.windows.split().steady
 
 
@@ -75,12 +75,12 @@ def truth(nodes: int) -> NDArray[np.float64]:
     return np.column_stack([np.linspace(10, 60, nodes), np.linspace(5, 20, nodes)])
 
 
-def content(of: Histogram) -> tuple[list[tuple[float, float, int]], float]:
-    return list(of.bins()), of.maximum if of.total else 0.0
+def content(source: Histogram) -> tuple[list[tuple[float, float, int]], float]:
+    return list(source.bins()), source.maximum if source.total else 0.0
 
 
 @given(st.integers(2, 7), st.integers(0, 2**32 - 1), st.data())
-def test_nodes_that_do_not_run_count_neither_as_observers_nor_as_origins(
+def test_stopped_nodes_count_neither_as_observers_nor_as_origins(
     nodes: int, seed: int, data: st.DataObject
 ) -> None:
     live = np.array(data.draw(st.lists(st.booleans(), min_size=nodes, max_size=nodes)))
@@ -88,12 +88,12 @@ def test_nodes_that_do_not_run_count_neither_as_observers_nor_as_origins(
     newest = random.integers(0, DEPTH, nodes)
     versions = np.minimum(random.integers(0, DEPTH, (nodes, nodes)), newest)
     np.fill_diagonal(versions, newest)
-    whole, rows = watched(nodes)
-    whole.probe(look(versions.tolist(), live.tolist()), truth(nodes), traffic(nodes))
-    alone, rows_alone = watched(nodes)
+    whole, rows = make_observer(nodes)
+    whole.probe(snapshot(versions.tolist(), live.tolist()), truth(nodes), traffic(nodes))
+    alone, rows_alone = make_observer(nodes)
     running = int(live.sum())
     alone.probe(
-        look(versions[np.ix_(live, live)].reshape(running, running)),
+        snapshot(versions[np.ix_(live, live)].reshape(running, running)),
         truth(nodes)[live],
         traffic(running),
     )
@@ -106,17 +106,25 @@ def test_nodes_that_do_not_run_count_neither_as_observers_nor_as_origins(
         [
             *map(
                 content,
-                [of.lag, of.age, *of.error_in_bounds, *of.settled_error, *of.error_in_units],
+                [
+                    source.lag,
+                    source.age,
+                    *source.error_in_bounds,
+                    *source.settled_error,
+                    *source.error_in_units,
+                ],
             )
         ]
-        for of in map(seen, (whole, alone))
+        for source in map(measured, (whole, alone))
     ]
     assert distributions[0] == distributions[1]
 
 
-def test_a_probe_stores_a_row_of_the_cluster_of_each_node_and_of_each_metric() -> None:
-    observer, rows = watched(3)
-    observer.probe(look([[2, 1, 0], [2, 3, 0], [0, 3, 4]], now=2 * SECOND), truth(3), traffic(3))
+def test_probe_stores_rows_for_the_cluster_each_node_and_each_metric() -> None:
+    observer, rows = make_observer(3)
+    observer.probe(
+        snapshot([[2, 1, 0], [2, 3, 0], [0, 3, 4]], now=2 * SECOND), truth(3), traffic(3)
+    )
     (sample,) = rows["sample"]
     assert sample[:8] == (2.0, pytest.approx(3 / 6), 3, 3_003, 33, 77, 40, 5)
     # SQLite would store a numpy integer as bytes.
@@ -131,8 +139,8 @@ def test_a_probe_stores_a_row_of_the_cluster_of_each_node_and_of_each_metric() -
 
 
 def test_a_node_that_stopped_keeps_its_traffic() -> None:
-    observer, rows = watched(3)
-    observer.probe(look([[1, 1, 1]] * 3, [True, False, True]), truth(3), traffic(3))
+    observer, rows = make_observer(3)
+    observer.probe(snapshot([[1, 1, 1]] * 3, [True, False, True]), truth(3), traffic(3))
     assert [row[1:5] for row in rows["node_sample"]] == [
         (0, 1_000, 10, 500),
         (1, 1_001, 11, 501),
@@ -143,42 +151,42 @@ def test_a_node_that_stopped_keeps_its_traffic() -> None:
 
 @pytest.mark.parametrize("live", [[False, False, False], [False, True, False]])
 def test_fewer_than_two_live_nodes_have_nothing_to_measure(live: list[bool]) -> None:
-    observer, rows = watched(3)
-    shown = look([[1, 1, 1]] * 3, live)
+    observer, rows = make_observer(3)
+    shown = snapshot([[1, 1, 1]] * 3, live)
     observer.track_updates(shown)
     observer.probe(shown, truth(3), traffic(3))
     assert rows["sample"][0][1:3] == (0.0, sum(live))
     assert rows["sample"][0][8:] == (None,) * 5
     assert all(row[4:] == (None, None, None) for row in rows["metric_sample"])
-    assert seen(observer).lag.total == 0
+    assert measured(observer).lag.total == 0
     assert observer.converged_at is None
 
 
 def test_convergence_is_when_all_live_nodes_first_know_all_live_nodes() -> None:
-    observer, _ = watched(3)
+    observer, _ = make_observer(3)
     stopped = [True, True, False]
-    observer.track_updates(look([[1, 0, 0], [1, 1, 0], [1, 1, 1]], stopped, SECOND))
+    observer.track_updates(snapshot([[1, 0, 0], [1, 1, 0], [1, 1, 1]], stopped, SECOND))
     assert observer.converged_at is None
-    observer.track_updates(look([[1, 1, 0], [1, 1, 0], [0, 0, 1]], stopped, 2 * SECOND))
+    observer.track_updates(snapshot([[1, 1, 0], [1, 1, 0], [0, 0, 1]], stopped, 2 * SECOND))
     assert observer.converged_at == 2 * SECOND
-    observer.track_updates(look([[1, 1, 1]] * 3, None, 3 * SECOND))
+    observer.track_updates(snapshot([[1, 1, 1]] * 3, None, 3 * SECOND))
     assert observer.converged_at == 2 * SECOND
 
 
-def test_a_live_node_that_nobody_knows_holds_convergence_up() -> None:
-    observer, _ = watched(3)
-    observer.track_updates(look([[1, 1, 0], [1, 1, 0], [1, 1, 1]]))
+def test_unknown_live_node_delays_convergence() -> None:
+    observer, _ = make_observer(3)
+    observer.track_updates(snapshot([[1, 1, 0], [1, 1, 0], [1, 1, 1]]))
     assert observer.converged_at is None
 
 
 @pytest.mark.parametrize(("followed", "origins"), [(1, [0]), (3, [0, 4, 8]), (50, list(range(9)))])
-def test_followed_origins_lie_evenly_over_all(followed: int, origins: list[int]) -> None:
-    observer, _ = watched(9, followed)
+def test_tracked_origins_are_evenly_spaced(followed: int, origins: list[int]) -> None:
+    observer, _ = make_observer(9, followed)
     assert observer.dissemination.origins == origins
 
 
-def written_at_the_end(show: Callable[[Observer], None]) -> dict[str, list[tuple[Any, ...]]]:
-    observer, rows = watched(3, followed=1)
+def final_rows(show: Callable[[Observer], None]) -> dict[str, list[tuple[Any, ...]]]:
+    observer, rows = make_observer(3, followed=1)
     show(observer)
     samples = [[(1, 2), (3, 4)], [(5, 6), (7, 8)], [(9, 10), (11, 12)]]
     observer.write_final_tables(
@@ -187,12 +195,14 @@ def written_at_the_end(show: Callable[[Observer], None]) -> dict[str, list[tuple
     return rows
 
 
-def test_the_ending_has_counts_distributions_spreads_and_the_picture() -> None:
+def test_final_tables_have_counts_distributions_updates_and_topology() -> None:
     def show(observer: Observer) -> None:
-        observer.track_updates(look([[1, 0, 0], [1, 1, 0], [0, 0, 1]], now=SECOND))
-        observer.probe(look([[1, 0, 0], [1, 1, 0], [0, 0, 1]], now=SECOND), truth(3), traffic(3))
+        observer.track_updates(snapshot([[1, 0, 0], [1, 1, 0], [0, 0, 1]], now=SECOND))
+        observer.probe(
+            snapshot([[1, 0, 0], [1, 1, 0], [0, 0, 1]], now=SECOND), truth(3), traffic(3)
+        )
 
-    rows = written_at_the_end(show)
+    rows = final_rows(show)
     assert rows["metric_count"][:3] == [(0, "cpu", 1, 2), (0, "memory", 3, 4), (1, "cpu", 5, 6)]
     assert rows["metric_count"][-1] == (2, "memory", 11, 12)
     assert rows["edge"] == [(0, 2), (0, 1)]
@@ -221,42 +231,42 @@ def test_the_ending_has_counts_distributions_spreads_and_the_picture() -> None:
     }
 
 
-def test_an_ending_before_the_first_look_has_the_nodes_all_the_same() -> None:
-    rows = written_at_the_end(lambda observer: None)
+def test_final_tables_list_the_nodes_even_without_snapshots() -> None:
+    rows = final_rows(lambda observer: None)
     assert len(rows["node"]) == 3
     assert {row[4] for row in rows["node"]} == {None}
     assert rows["distribution"] == rows["update_spread"] == []
 
 
-def test_all_live_looks_are_not_copied() -> None:
-    shown = look([[1, 1], [1, 1]])
+def test_live_only_does_not_copy_if_all_nodes_are_live() -> None:
+    shown = snapshot([[1, 1], [1, 1]])
     assert shown.live_only() is shown
-    assert math.prod(look([[1, 1], [1, 1]], [True, False]).live_only().versions.shape) == 1
+    assert math.prod(snapshot([[1, 1], [1, 1]], [True, False]).live_only().versions.shape) == 1
 
 
-def test_an_origin_that_began_a_new_life_is_followed_no_more() -> None:
-    observer, _ = watched(3, followed=3)
-    first = look([[1, 1, 1]] * 3)
+def test_restarted_origin_is_no_longer_tracked() -> None:
+    observer, _ = make_observer(3, followed=3)
+    first = snapshot([[1, 1, 1]] * 3)
     observer.track_updates(replace(first, instances=np.array([0, 1, 2])))
     assert observer.dissemination.origins == [0, 1, 2]
     observer.track_updates(replace(first, instances=np.array([0, 3, 2])))
     assert observer.dissemination.origins == [0, 2]
 
 
-def test_what_live_nodes_believe_is_stored_as_its_range_and_median() -> None:
-    observer, rows = watched(4)
-    shown = look([[1, 1, 1, 1]] * 4, [True, True, False, True], 2 * SECOND)
+def test_alive_counts_are_stored_as_range_and_median() -> None:
+    observer, rows = make_observer(4)
+    shown = snapshot([[1, 1, 1, 1]] * 4, [True, True, False, True], 2 * SECOND)
     observer.probe(replace(shown, believed_alive=np.array([4, 3, 1, 3])), truth(4), traffic(4))
     observer.probe(replace(shown, believed_alive=None), truth(4), traffic(4))
     assert rows["belief"] == [(2.0, 3, 3.0, 4)]
 
 
-def test_verdicts_become_rows_once() -> None:
+def test_false_positives_and_detections_are_stored_once() -> None:
     verdicts = DetectionTracker([0, 1, 2], [0, 1, 2], SECOND)
-    writer: Any = Written()
+    writer: Any = RecordingWriter()
     observer = Observer(writer, METRICS, 3, 1, verdicts)
     verdicts.on_suspicion(SECOND, 0, 1)
-    observer.probe(look([[1, 1, 1]] * 3), truth(3), traffic(3))
+    observer.probe(snapshot([[1, 1, 1]] * 3), truth(3), traffic(3))
     verdicts.on_declared_dead(2 * SECOND, 2, 1)
     verdicts.on_stop(0, 3 * SECOND, announced=True, knowing=[1, 2])
     verdicts.on_declared_dead(4 * SECOND, 1, 0)

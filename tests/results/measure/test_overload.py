@@ -1,4 +1,4 @@
-"""A live run on an overloaded host is inconclusive."""
+"""Tests that a live run on an overloaded host is inconclusive."""
 
 from dataclasses import replace
 from pathlib import Path

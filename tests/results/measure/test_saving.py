@@ -1,6 +1,4 @@
-"""The ladder of a saving: which runs are its rungs, what is computed, and that its factors make the
-whole.
-"""
+"""Tests how the bandwidth saving is split into steps."""
 
 from __future__ import annotations
 
@@ -40,7 +38,7 @@ def summary(sent: float) -> dict[str, Any]:
     }
 
 
-def ladder(strategy: str, protocols: Mapping[tuple[str, bool], float]) -> dict[str, Any]:
+def saving_document(strategy: str, protocols: Mapping[tuple[str, bool], float]) -> dict[str, Any]:
     found = saving_findings(
         strategy, {protocol: summary(sent) for protocol, sent in protocols.items()}
     )
@@ -48,7 +46,7 @@ def ladder(strategy: str, protocols: Mapping[tuple[str, bool], float]) -> dict[s
     return found.document
 
 
-def test_every_idea_has_a_rung_and_the_factors_make_the_whole() -> None:
+def test_rung_factors_multiply_to_the_total_saving() -> None:
     protocols = {
         ("tree", True): 50,
         ("tree", False): 400,
@@ -56,7 +54,7 @@ def test_every_idea_has_a_rung_and_the_factors_make_the_whole() -> None:
         ("scuttlebutt", True): 100,
         ("demon", False): 1e5,
     }
-    found = ladder("tree", protocols)
+    found = saving_document("tree", protocols)
     assert [rung["ideas"] for rung in found["rungs"]] == [
         (),
         (CODEC_IDEA,),
@@ -81,8 +79,8 @@ def test_every_idea_has_a_rung_and_the_factors_make_the_whole() -> None:
     assert found["rungs"][0]["error_in_bounds"] == {"p50": 0.5, "p99": 1.5, "max": 2.0}
 
 
-def test_alone_a_run_has_what_can_be_computed() -> None:
-    found = ladder("tree", {("tree", True): 50})
+def test_single_run_has_computed_rungs() -> None:
+    found = saving_document("tree", {("tree", True): 50})
     assert [(rung["ideas"], rung["bytes_per_node_per_second"]) for rung in found["rungs"]] == [
         ((), 90_000),
         ((CODEC_IDEA,), 3_000),
@@ -100,25 +98,25 @@ def test_alone_a_run_has_what_can_be_computed() -> None:
         ("tree", False, [(NO_RESEND_IDEA,), (NO_DIGEST_IDEA,)]),
     ],
 )
-def test_digests_and_unfiltered_runs_have_shorter_ladders(
+def test_digest_and_unfiltered_runs_have_fewer_rungs(
     strategy: str, filters: bool, ideas: list[tuple[str, ...]]
 ) -> None:
-    found = ladder(strategy, {("scuttlebutt", False): 20, (strategy, filters): 9})
+    found = saving_document(strategy, {("scuttlebutt", False): 20, (strategy, filters): 9})
     assert [rung["ideas"] for rung in found["rungs"][2:]] == ideas
 
 
-def test_the_prototype_and_a_silent_run_save_nothing() -> None:
+def test_baseline_and_silent_run_have_no_saving() -> None:
     assert saving_findings("demon", {("demon", False): summary(50)}) is None
     assert saving_findings("tree", {("tree", True): summary(0)}) is None
     assert saving_findings("tree", {}) is None
 
 
-def test_it_is_told_in_words_and_cells() -> None:
+def test_saving_findings_have_a_sentence_and_a_table() -> None:
     found = saving_findings("tree", {("tree", True): summary(50), ("tree", False): summary(400)})
     assert found is not None
     assert found.sentences[0].endswith(
         "225x from the encoding and the protocol, 8x from the filter. "
-        "75% of the held values are within their error bound."
+        "75% of the nodes' values are within their error bound."
     )
     (section,) = found.sections
     assert [row[:3] for row in section.rows] == [
@@ -132,7 +130,7 @@ def test_it_is_told_in_words_and_cells() -> None:
     assert "python -m priomon_sim saving SCENARIO" not in section.note
 
 
-def test_a_protocol_that_sends_more_is_said_to() -> None:
+def test_costlier_protocol_has_a_factor_below_one() -> None:
     found = saving_findings("tree", {("tree", True): summary(4_050)})
     assert found is not None
     assert found.sections[0].rows[2][:3] == [
@@ -143,12 +141,12 @@ def test_a_protocol_that_sends_more_is_said_to() -> None:
     assert found.document["by_filter"] is None
 
 
-def test_what_the_prototype_sends_is_what_was_measured() -> None:
+def test_prototype_json_traffic_matches_the_measured_sizes() -> None:
     assert prototype_json_traffic(20, 1_000_000_000) == 3 * (2780 + 20 * 648)
     assert prototype_json_traffic(2, 2_000_000_000) == (2780 + 2 * 648) / 2
 
 
-def test_its_state_in_our_codec_is_counted_as_on_the_wire() -> None:
+def test_prototype_binary_traffic_matches_the_wire_format() -> None:
     newest = np.array([1, 2], np.int64)
     levels = np.zeros((2, 3, 2), np.int64)
     levels[0, 1] = 10, -64  # 1 B and 8 B

@@ -1,4 +1,4 @@
-"""The measures of a look, against their definitions worked out pair by pair."""
+"""Tests coverage, lag, age and error against a direct computation for each pair."""
 
 import math
 from dataclasses import dataclass, field
@@ -25,7 +25,7 @@ NOW = 100_000_000_000
 
 @dataclass
 class Cluster:
-    """What nodes hold of each other, what was published, and the truth."""
+    """The input of `measure_staleness`."""
 
     versions: NDArray[np.uint16]
     publications: Publications
@@ -34,16 +34,14 @@ class Cluster:
 
 @st.composite
 def clusters(draw: st.DrawFn) -> Cluster:
-    """Two to six nodes; an origin changes some metrics with each version, and what comes after its
-    newest version is garbage.
-    """
+    """Generate two to six nodes. Entries beyond an origin's newest version are garbage."""
     nodes = draw(st.integers(2, 6))
     random = np.random.default_rng(draw(st.integers(0, 2**32 - 1)))
     depth = 8
     newest = random.integers(0, depth, nodes)
     if draw(st.booleans()):
         newest[0] = 0
-    # Some in this very moment.
+    # Some versions are published exactly at NOW.
     times = np.minimum(np.sort(random.integers(0, 2 * NOW, (nodes, depth)), axis=1), NOW)
     last_change = np.zeros((nodes, depth, len(METRICS)), np.uint16)
     levels = np.zeros((nodes, depth, len(METRICS)), np.int64)
@@ -71,9 +69,7 @@ def clusters(draw: st.DrawFn) -> Cluster:
 
 @dataclass
 class Lists:
-    """What `Distributions` counts, as lists: pairs with knowledge, lags, ages, and by metric the
-    errors.
-    """
+    """The contents of `Distributions`, as plain lists."""
 
     known: int = 0
     lag: list[float] = field(default_factory=list)
@@ -84,7 +80,7 @@ class Lists:
 
 
 def pair_by_pair(cluster: Cluster) -> Lists:
-    """The measures by their definitions and loops."""
+    """Compute the measures directly from their definitions, one pair at a time."""
     lists, published = Lists(), cluster.publications
     for observer in range(len(cluster.versions)):
         for origin in range(len(cluster.versions)):
@@ -121,9 +117,7 @@ def counted(values: list[float]) -> Histogram:
 
 
 def assert_same(found: Histogram, values: list[float]) -> None:
-    """A rounding error may put a value on an edge into the neighbouring bin, so quantiles may
-    differ by one.
-    """
+    """Compare quantiles to within one bin, because rounding can move a value across an edge."""
     expected = counted(values)
     assert found.total == expected.total
     assert found.maximum == pytest.approx(expected.maximum, nan_ok=True, rel=1e-9, abs=1e-9)
@@ -134,21 +128,23 @@ def assert_same(found: Histogram, values: list[float]) -> None:
 
 
 @given(clusters())
-def test_measures_are_their_definitions(cluster: Cluster) -> None:
-    look = measure_staleness(cluster.versions, cluster.publications, cluster.truth, METRICS, NOW)
+def test_staleness_matches_the_pairwise_definitions(cluster: Cluster) -> None:
+    measured = measure_staleness(
+        cluster.versions, cluster.publications, cluster.truth, METRICS, NOW
+    )
     lists = pair_by_pair(cluster)
     nodes = len(cluster.versions)
-    assert look.coverage == pytest.approx(lists.known / (nodes * (nodes - 1)))
-    assert_same(look.lag, lists.lag)
-    assert_same(look.age, lists.age)
+    assert measured.coverage == pytest.approx(lists.known / (nodes * (nodes - 1)))
+    assert_same(measured.lag, lists.lag)
+    assert_same(measured.age, lists.age)
     for index in range(len(METRICS)):
-        assert_same(look.error_in_bounds[index], lists.bounds[index])
-        assert_same(look.settled_error[index], lists.settled[index])
-        assert_same(look.error_in_units[index], lists.units[index])
+        assert_same(measured.error_in_bounds[index], lists.bounds[index])
+        assert_same(measured.settled_error[index], lists.settled[index])
+        assert_same(measured.error_in_units[index], lists.units[index])
 
 
 @given(clusters(), st.integers(1, 40))
-def test_holders_are_counted_alike_in_any_chunk(cluster: Cluster, chunk: int) -> None:
+def test_count_holders_does_not_depend_on_the_chunk_size(cluster: Cluster, chunk: int) -> None:
     newest = cluster.publications.newest
     expected = np.zeros((len(newest), 8), np.int64)
     for observer, origin in np.ndindex(*cluster.versions.shape):
@@ -167,18 +163,20 @@ def test_holders_are_counted_alike_in_any_chunk(cluster: Cluster, chunk: int) ->
 
 
 @given(clusters())
-def test_adding_looks_counts_their_pairs_and_keeps_the_last_coverage(cluster: Cluster) -> None:
-    look = measure_staleness(cluster.versions, cluster.publications, cluster.truth, METRICS, NOW)
+def test_adding_distributions_sums_counts_and_keeps_the_last_coverage(cluster: Cluster) -> None:
+    measured = measure_staleness(
+        cluster.versions, cluster.publications, cluster.truth, METRICS, NOW
+    )
     total = Distributions.empty(len(METRICS))
     total.coverage = 0.123
     for _ in range(3):
-        total.add(look)
-    assert total.coverage == look.coverage
-    assert total.lag.total == 3 * look.lag.total
-    assert total.age.total == 3 * look.age.total
+        total.add(measured)
+    assert total.coverage == measured.coverage
+    assert total.lag.total == 3 * measured.lag.total
+    assert total.age.total == 3 * measured.age.total
     for added, once in zip(
         total.error_in_bounds + total.settled_error + total.error_in_units,
-        look.error_in_bounds + look.settled_error + look.error_in_units,
+        measured.error_in_bounds + measured.settled_error + measured.error_in_units,
         strict=True,
     ):
         assert added.total == 3 * once.total

@@ -1,4 +1,4 @@
-"""The summary of a run, from an observer and an ending made by hand."""
+"""Tests the summary of a run with a hand-fed observer."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from priomon_results.measure.summary import RunFacts, compare_with_baseline, sum
 from priomon_results.measure.warmup import Traffic
 
 SECOND = 1_000_000_000
-ENDING = RunFacts(
+FACTS = RunFacts(
     scenario="pair",
     seed=7,
     nodes=2,
@@ -30,33 +30,35 @@ ENDING = RunFacts(
 )
 
 
-def observer(verdicts: DetectionTracker | None = None) -> Observer:
+def observer(tracker: DetectionTracker | None = None) -> Observer:
     class Ignored:
-        """Takes rows."""
+        """A writer that discards its rows."""
 
         def add(self, table: str, rows: Any) -> None:
             """No store."""
 
     writer: Any = Ignored()
-    return Observer(writer, (CPU,), 2, 2, verdicts)
+    return Observer(writer, (CPU,), 2, 2, tracker)
 
 
 def converged() -> Observer:
-    """One that saw two nodes meet after 3 s."""
-    it = observer()
+    """Return an observer that saw two nodes converge after 3 s."""
+    result = observer()
     level = np.array([[[0], [CPU.level(40.0)]]] * 2, np.int64)
     publications = Publications(
         np.array([1, 1]), np.array([[0, SECOND]] * 2), np.array([[[0], [1]]] * 2), level
     )
     for now, versions in ((2, [[1, 0], [0, 1]]), (3, [[1, 1], [1, 1]])):
-        look = ClusterSnapshot(now * SECOND, np.array(versions), publications, np.ones(2, np.bool_))
-        it.track_updates(look)
-        it.probe(look, np.array([[40.0], [42.5]]), ENDING.traffic)
-    return it
+        snapshot = ClusterSnapshot(
+            now * SECOND, np.array(versions), publications, np.ones(2, np.bool_)
+        )
+        result.track_updates(snapshot)
+        result.probe(snapshot, np.array([[40.0], [42.5]]), FACTS.traffic)
+    return result
 
 
-def test_what_the_driver_counted_becomes_rates() -> None:
-    summary = summarise(observer(), ENDING)
+def test_summary_converts_counters_to_rates() -> None:
+    summary = summarise(observer(), FACTS)
     assert summary["virtual_seconds"] == 10
     assert summary["bytes_per_node_per_second"] == 1_000 / 2 / 10
     assert summary["messages_per_node_per_second"] == 20 / 2 / 10
@@ -65,8 +67,8 @@ def test_what_the_driver_counted_becomes_rates() -> None:
     assert summary["lost"] == {"loss": 2, "queue": 0}
 
 
-def test_what_the_observer_saw_is_in_seconds_and_rounds() -> None:
-    summary = summarise(converged(), ENDING)
+def test_summary_reports_observations_in_seconds_and_rounds() -> None:
+    summary = summarise(converged(), FACTS)
     assert summary["convergence_seconds"] == 3
     assert summary["convergence_rounds"] == 6
     assert summary["coverage_final"] == 1
@@ -77,14 +79,14 @@ def test_what_the_observer_saw_is_in_seconds_and_rounds() -> None:
     assert summary["dissemination_seconds"] == {"t50": 2, "t99": 2, "t100": 2}
 
 
-def test_every_measure_of_the_table_is_in_the_summary() -> None:
-    summary = summarise(converged(), ENDING)
-    assert [line.name for line in COMMON_ENTRIES if line.value(summary) is None] == []
+def test_summary_has_every_common_catalog_entry() -> None:
+    summary = summarise(converged(), FACTS)
+    assert [entry.name for entry in COMMON_ENTRIES if entry.value(summary) is None] == []
 
 
-def test_what_did_not_happen_is_null_also_in_json() -> None:
+def test_missing_values_are_none_and_valid_json() -> None:
     summary = summarise(
-        observer(), replace(ENDING, now=0, traffic=replace(ENDING.traffic, published=0))
+        observer(), replace(FACTS, now=0, traffic=replace(FACTS.traffic, published=0))
     )
     for name in (
         "convergence_seconds",
@@ -97,39 +99,39 @@ def test_what_did_not_happen_is_null_also_in_json() -> None:
     assert json.loads(json.dumps(summary, allow_nan=False)) == summary
 
 
-def test_both_modes_have_the_same_keys() -> None:
+def test_live_and_simulated_summaries_have_the_same_keys() -> None:
     live, simulated = (
-        summarise(converged(), ending)
-        for ending in (ENDING, replace(ENDING, events=99, trace_hash="5eed"))
+        summarise(converged(), facts)
+        for facts in (FACTS, replace(FACTS, events=99, trace_hash="5eed"))
     )
     assert list(live) == list(simulated)
     assert {name for name in live if live[name] != simulated[name]} == {"events", "trace_hash"}
     assert (live["events"], live["trace_hash"]) == (None, "")
 
 
-def test_rates_are_per_second_that_a_node_ran() -> None:
-    verdicts = DetectionTracker([0, 1], [0, 1], SECOND)
-    verdicts.on_stop(0, 4 * SECOND, announced=False, knowing=[1])
-    summary = summarise(observer(verdicts), replace(ENDING, faults=1))
+def test_rates_exclude_downtime() -> None:
+    tracker = DetectionTracker([0, 1], [0, 1], SECOND)
+    tracker.on_stop(0, 4 * SECOND, announced=False, knowing=[1])
+    summary = summarise(observer(tracker), replace(FACTS, faults=1))
     assert summary["bytes_per_node_per_second"] == 1_000 / 14
     assert (summary["faults"], summary["detection"]) == (1, None)
 
 
-def test_detection_is_summed_up_if_nodes_judge_each_other() -> None:
-    verdicts = DetectionTracker([0, 1], [0, 1], SECOND)
-    verdicts.on_stop(0, 4 * SECOND, announced=False, knowing=[1])
-    verdicts.on_declared_dead(6 * SECOND, 1, 0)
-    detection = summarise(observer(verdicts), replace(ENDING, detects=True))["detection"]
+def test_summary_includes_detection_if_it_is_enabled() -> None:
+    tracker = DetectionTracker([0, 1], [0, 1], SECOND)
+    tracker.on_stop(0, 4 * SECOND, announced=False, knowing=[1])
+    tracker.on_declared_dead(6 * SECOND, 1, 0)
+    detection = summarise(observer(tracker), replace(FACTS, detects=True))["detection"]
     assert detection["seconds"]["first"]["p50"] == 2.0
-    assert detection["periods"]["first"]["p50"] == 2.0 * SECOND / ENDING.period
+    assert detection["periods"]["first"]["p50"] == 2.0 * SECOND / FACTS.period
 
 
-def test_a_saving_is_the_baselines_bytes_over_ours_with_its_accuracy() -> None:
-    ours = summarise(converged(), ENDING)
-    traffic = replace(ENDING.traffic, bytes_sent=[3_000, 2_000])
-    theirs = summarise(converged(), replace(ENDING, scenario="old", traffic=traffic))
-    told = compare_with_baseline(ours, theirs)
-    assert told == {
+def test_baseline_comparison_has_traffic_ratio_and_accuracy() -> None:
+    ours = summarise(converged(), FACTS)
+    traffic = replace(FACTS.traffic, bytes_sent=[3_000, 2_000])
+    theirs = summarise(converged(), replace(FACTS, scenario="old", traffic=traffic))
+    comparison = compare_with_baseline(ours, theirs)
+    assert comparison == {
         "scenario": "old",
         "bytes_ratio": 5.0,
         **{
@@ -146,6 +148,6 @@ def test_a_saving_is_the_baselines_bytes_over_ours_with_its_accuracy() -> None:
 
 def test_a_run_that_sent_nothing_has_no_saving() -> None:
     silent = summarise(
-        observer(), replace(ENDING, traffic=replace(ENDING.traffic, bytes_sent=[0, 0]))
+        observer(), replace(FACTS, traffic=replace(FACTS.traffic, bytes_sent=[0, 0]))
     )
-    assert compare_with_baseline(silent, summarise(observer(), ENDING)) is None
+    assert compare_with_baseline(silent, summarise(observer(), FACTS)) is None

@@ -1,4 +1,4 @@
-"""Where the start of a run ends, told from series made by hand, and what is left out then."""
+"""Tests the detection of the warm-up with synthetic traffic series."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SECOND = 1_000_000_000
 def rounds(
     start: list[float], steady: float, count: int, noise: float = 0.0, seed: int = 1
 ) -> np.ndarray[Any, Any]:
-    """The traffic of so many rounds, of which some are a start."""
+    """Return the traffic of `count` rounds: the values in `start`, then the `steady` level."""
     random = np.random.default_rng(seed)
     return np.append(start, np.full(count - len(start), steady)) + noise * random.standard_normal(
         count
@@ -25,37 +25,37 @@ def rounds(
 
 
 def run(rates: np.ndarray[Any, Any], probe_every: float = 0.9, **settings: Any) -> Windows:
-    """A run of one node that sends so much a second, with a lag of its time at each probe."""
-    it = Windows(1, **settings)
+    """Return the windows of one node that sends `rates`. The lag at each probe equals its time."""
+    windows = Windows(1, **settings)
     sent = np.append(0, np.cumsum(rates)).astype(int).tolist()
     for second in range(1, len(sent)):
-        it.record_bytes_sent(second * SECOND, sent[second])
+        windows.record_bytes_sent(second * SECOND, sent[second])
     for number in range(1, int(len(rates) / probe_every) + 1):
         now = number * probe_every
         seen = Distributions.empty(1)
         seen.lag.add(np.array([now]), np.array([1]))
-        it.add(
+        windows.add(
             Window(round(now * SECOND), seen, Traffic([sent[int(now)]], [0], [0], 0, 0, 0, {}), 0)
         )
-    return it
+    return windows
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_the_start_ends_where_the_traffic_settles(seed: int) -> None:
+def test_warmup_ends_where_traffic_settles(seed: int) -> None:
     series = rounds([6000, 900, 400, 300, 300, 300, 300], 220, 40, noise=10, seed=seed)
     assert series[mser_truncation(series) :].mean() == pytest.approx(220, rel=0.02)
-    series[8::16] += 200  # some rounds cost more than others for good
+    series[8::16] += 200  # some rounds cost more than others, permanently
     assert series[mser_truncation(series) :].mean() == pytest.approx(220 + 200 / 16, rel=0.05)
 
 
-def test_what_never_settles_keeps_its_second_half() -> None:
+def test_unsettled_run_keeps_its_second_half() -> None:
     split = run(np.linspace(4000, 100, 40)).split()
     assert split.settled is False
     assert split.warmup is not None
     assert split.warmup.end / SECOND == pytest.approx(20, abs=1)
 
 
-def test_the_start_lasts_until_all_nodes_know_each_other() -> None:
+def test_warmup_lasts_until_convergence() -> None:
     steady = run(rounds([], 200, 60))
     assert steady.split().warmup is None
     start, after, settled = steady.split(converged=10 * SECOND)
@@ -66,7 +66,7 @@ def test_the_start_lasts_until_all_nodes_know_each_other() -> None:
     assert steady.split(converged=None).settled is False
 
 
-def test_a_start_may_be_told_or_be_none() -> None:
+def test_warmup_can_be_fixed_or_disabled() -> None:
     series = rounds([6000, 900], 220, 40)
     start, after, settled = run(series, start=5 * SECOND).split()
     assert start is not None
@@ -75,12 +75,12 @@ def test_a_start_may_be_told_or_be_none() -> None:
     assert run(series, start=0).split()[::2] == (None, None)
 
 
-def test_a_run_of_a_few_rounds_is_all_start() -> None:
+def test_very_short_run_excludes_nothing() -> None:
     start, after, settled = run(rounds([6000], 220, 7)).split()
     assert (start, settled, after.lag.total) == (None, False, 7)
 
 
-def test_faults_are_no_start() -> None:
+def test_traffic_after_a_fault_does_not_extend_the_warmup() -> None:
     series = rounds([6000, 900, 400], 220, 60)
     series[20:] += 500  # what a fault costs
     start, _, settled = run(series, disturbed=20 * SECOND).split()
@@ -89,27 +89,29 @@ def test_faults_are_no_start() -> None:
     assert settled
 
 
-def test_long_runs_are_remembered_in_long_stretches() -> None:
-    it = run(rounds([6000, 900, 400], 220, 5_000))
-    assert len(it._stretches) <= MAX_WINDOWS
-    start, after, settled = it.split()
+def test_long_run_keeps_a_bounded_number_of_windows() -> None:
+    windows = run(rounds([6000, 900, 400], 220, 5_000))
+    assert len(windows._windows) <= MAX_WINDOWS
+    start, after, settled = windows.split()
     assert start is not None
     assert start.distributions.lag.total + after.lag.total == 5_555
     assert settled
 
 
-def test_readers_are_told_of_the_start() -> None:
+def test_warmup_notes_describe_what_was_excluded() -> None:
     left_out: dict[str, Any] = {"start_up": {"seconds": 10.8}, "settled": True}
     too_short: dict[str, Any] = {"start_up": None, "settled": False}
-    former: dict[str, Any] = {}
+    old_release: dict[str, Any] = {}
     assert "the first 10.8 s" in describe_warmup(left_out)
     assert "too short" in describe_warmup(too_short)
-    assert describe_warmup(former) == describe_warmup({"start_up": None, "settled": None}) == ""
+    assert (
+        describe_warmup(old_release) == describe_warmup({"start_up": None, "settled": None}) == ""
+    )
     assert (
         warmup_mismatch_warning([left_out], [left_out])
-        == warmup_mismatch_warning([former], [too_short])
+        == warmup_mismatch_warning([old_release], [too_short])
         == ""
     )
-    assert warmup_mismatch_warning([former], [left_out]).endswith(
-        ": A counts it and B leaves it out."
+    assert warmup_mismatch_warning([old_release], [left_out]).endswith(
+        "A includes it and B excludes it."
     )

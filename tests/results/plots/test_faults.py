@@ -1,4 +1,4 @@
-"""Plots of runs with faults: curves are the stored times, marks are where the faults were."""
+"""Tests the detection plots and the marks of faults."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ NEVER = float("nan")
 
 @pytest.fixture
 def with_faults(make_run: MakeRun) -> Callable[..., RunRows]:
-    """A function that makes a run with other faults: (kind, begin, end)."""
+    """Return a function that makes a run with the given (kind, start, end) faults."""
 
     def make(*faults: Fault, **fields: Any) -> RunRows:
         run = make_run(**fields)
@@ -39,7 +39,7 @@ def with_faults(make_run: MakeRun) -> Callable[..., RunRows]:
 def marked(
     runs: Sequence[RunRows],
 ) -> tuple[dict[str, list[tuple[float, float]]], dict[str, list[float]]]:
-    """The spans and the times that are marked for runs, by kind."""
+    """Return the time spans and the instants that are marked for the runs, by fault kind."""
     panel = Panel()
     mark_faults(panel, runs)
     spans: dict[str, list[tuple[float, float]]] = {}
@@ -49,7 +49,7 @@ def marked(
     return spans, {shape.label: shape.x[:, 0].tolist() for shape in panel.shapes if shape.width}
 
 
-def test_what_lasts_is_a_shade_without_overlaps_and_a_stop_is_a_line(
+def test_lasting_faults_are_merged_spans_and_stops_are_lines(
     with_faults: Callable[..., RunRows],
 ) -> None:
     cuts = [("partition", begin, end) for begin, end in ((5, 9), (5, 9), (8, 12), (20, NEVER))]
@@ -58,7 +58,7 @@ def test_what_lasts_is_a_shade_without_overlaps_and_a_stop_is_a_line(
     assert times == {"crash": [3.0], "leave": [4.0]}
 
 
-def test_many_stops_are_dots_at_the_foot(with_faults: Callable[..., RunRows]) -> None:
+def test_many_stops_are_drawn_as_dots(with_faults: Callable[..., RunRows]) -> None:
     panel = Panel()
     mark_faults(
         panel, [with_faults(*(("crash", float(t), NEVER) for t in range(MAX_STOP_LINES + 1)))]
@@ -68,7 +68,7 @@ def test_many_stops_are_dots_at_the_foot(with_faults: Callable[..., RunRows]) ->
     assert not dots.y.any()
 
 
-def test_of_several_runs_only_faults_that_all_had_are_marked(
+def test_only_faults_shared_by_all_runs_are_marked(
     with_faults: Callable[..., RunRows],
 ) -> None:
     runs = [with_faults(("crash", 3, NEVER), ("pause", seed, 9), seed=seed) for seed in (1, 2)]
@@ -76,20 +76,20 @@ def test_of_several_runs_only_faults_that_all_had_are_marked(
     assert (spans, times) == ({}, {"crash": [3.0]})
 
 
-def test_detection_is_drawn_for_crashes_and_says_what_never_came(make_run: MakeRun) -> None:
+def test_detection_plot_shows_reached_and_unreached_stages(make_run: MakeRun) -> None:
     (panel,) = plot_detection(make_run()).panels
     curves = {shape.label: (shape.x.tolist(), shape.y.tolist()) for shape in panel.shapes}
     assert curves["first suspicion: median 1.75 s"] == (
         [0.0, 1.5, 1.5, 2.0, 2.0, 8.24],
         [0.0, 0.0, 0.5, 0.5, 1.0, 1.0],
     )
-    assert curves["99 % of the nodes: no more than half"] == (
+    assert curves["99% of the nodes: at most half of the crashes"] == (
         [0.0, 7.0, 7.0, 8.24],
         [0.0, 0.0, 0.5, 0.5],
     )
 
 
-def test_a_curve_of_99_percent_is_drawn_where_it_differs_from_all(make_run: MakeRun) -> None:
+def test_curve_for_99_percent_is_drawn_only_if_it_differs(make_run: MakeRun) -> None:
     run = make_run()
     rows = run.rows("detection")
     small = RunRows(
@@ -100,27 +100,27 @@ def test_a_curve_of_99_percent_is_drawn_where_it_differs_from_all(make_run: Make
         [shape.label.partition(":")[0] for shape in plot_detection(each).panels[0].shapes]
         for each in (run, small)
     ]
-    assert [label for label in drawn[0] if label not in drawn[1]] == ["99 % of the nodes"]
+    assert [label for label in drawn[0] if label not in drawn[1]] == ["99% of the nodes"]
 
 
-def test_crashes_that_nobody_had_to_notice_are_left_out(make_run: MakeRun) -> None:
+def test_detection_plot_omits_crashes_without_an_audience(make_run: MakeRun) -> None:
     run = make_run()
     rows = run.rows("detection")
     rows["audience"][0] = 0
-    assert "1 crashes" in plot_detection(run).caption
+    assert "1 crash event;" in plot_detection(run).caption
     rows["audience"][1] = 0
     assert not plot_detection(run).panels
 
 
-def test_the_living_are_drawn_beside_what_is_believed(make_run: MakeRun) -> None:
+def test_alive_plot_shows_running_and_considered_alive_nodes(make_run: MakeRun) -> None:
     (panel,) = plot_alive(make_run()).panels
     drawn = {shape.label: {*shape.y.ravel().tolist()} for shape in panel.shapes}
-    assert drawn["believed: median of the nodes"] == {38.0}
-    assert drawn["run and do not stand still"] == {40.0}
-    assert drawn["believed: all nodes"] == {36.0, 40.0}
+    assert drawn["considered alive: median"] == {38.0}
+    assert drawn["running and not paused"] == {40.0}
+    assert drawn["considered alive: range"] == {36.0, 40.0}
 
 
-def test_those_left_behind_most_are_named(make_run: MakeRun) -> None:
+def test_lag_map_labels_the_nodes_that_lag_most(make_run: MakeRun) -> None:
     # Node 39 of 40 lags 3.9 s all the time, node 38 lags 3.8 s.
     (panel,) = plot_lag_by_node(make_run()).panels
     assert panel.y.names
@@ -129,19 +129,26 @@ def test_those_left_behind_most_are_named(make_run: MakeRun) -> None:
     assert not plot_lag_by_node(make_run(nodes=20)).panels[0].y.names
 
 
-def test_a_run_without_faults_and_detection_has_no_such_plots(
+def test_fault_plots_apply_only_to_runs_with_faults_or_detection(
     with_faults: Callable[..., RunRows],
 ) -> None:
     calm = with_faults()
     nothing = {name: values[:0] for name, values in calm.rows("belief").items()}
     silent = RunRows(calm.run, lambda name: nothing if name == "belief" else calm.rows(name))
-    worth = {plot.name: plot.applies_to for plot in PLOTS if plot.name in ("alive", "detection")}
-    assert {name: of([silent]) for name, of in worth.items()} == {
+    conditions = {
+        plot.name: plot.applies_to for plot in PLOTS if plot.name in ("alive", "detection")
+    }
+    assert {name: applies([silent]) for name, applies in conditions.items()} == {
         "alive": False,
         "detection": False,
     }
-    assert {name: of([calm]) for name, of in worth.items()} == {"alive": True, "detection": False}
-    assert {name: of([with_faults(("crash", 1, 2))]) for name, of in worth.items()} == {
+    assert {name: applies([calm]) for name, applies in conditions.items()} == {
+        "alive": True,
+        "detection": False,
+    }
+    assert {
+        name: applies([with_faults(("crash", 1, 2))]) for name, applies in conditions.items()
+    } == {
         "alive": True,
         "detection": True,
     }

@@ -1,6 +1,4 @@
-"""Plots show the rows that they are given, say so when there are none, and are the same byte for
-byte.
-"""
+"""Tests that plots show their data, explain missing data, and render reproducibly."""
 
 from __future__ import annotations
 
@@ -33,7 +31,7 @@ from priomon_results.plots.groups import (
     quartile_curves,
 )
 from priomon_results.plots.render import render_svg, save_chart, save_chart_as
-from priomon_results.plots.run import MAX_EDGES, PLOTS, draw_all, plot_topology
+from priomon_results.plots.run import PLOTS, draw_all, plot_topology
 from priomon_results.plots.traffic import (
     plot_convergence,
     plot_published_filtered,
@@ -71,7 +69,7 @@ def test_every_plot_says_which_run_it_shows(
 
 
 @pytest.mark.parametrize("draw", ALL)
-def test_every_plot_without_rows_says_so(
+def test_every_plot_without_data_gives_a_reason(
     make_run: MakeRun, draw: Callable[[Sequence[RunRows]], Chart]
 ) -> None:
     full = make_run()
@@ -81,29 +79,34 @@ def test_every_plot_without_rows_says_so(
     )
     chart = draw([empty])
     assert not chart.panels
-    assert (
-        "stored" in chart.reason or "followed" in chart.reason or "come to its end" in chart.reason
-    )
+    assert any(word in chart.reason for word in ("stored", "tracked", "finished"))
     assert chart.reason in texts(chart)
     assert "not complete" in texts(chart)
 
 
-def test_all_plots_are_drawn_and_drawn_again_as_the_same_bytes(
-    make_run: MakeRun, tmp_path: Path
-) -> None:
+def test_draw_all_writes_reproducible_svg_files(make_run: MakeRun, tmp_path: Path) -> None:
     runs = [make_run(scenario="base", strategy="demon").run.id, make_run().run.id]
     with Store(tmp_path / "fake.sqlite", readonly=True) as store:
-        paths = draw_all(store, runs, tmp_path / "new" / "here")
+        paths = draw_all(store, runs, tmp_path / "new" / "here", png=False)
         again = draw_all(store, runs, tmp_path / "there", png=False)
+    assert [path.name for path in paths] == [f"{plot.name}.svg" for plot in PLOTS]
+    assert len({path.read_bytes() for path in paths}) == len(paths)
+    assert [path.read_bytes() for path in again] == [path.read_bytes() for path in paths]
+
+
+@pytest.mark.verify
+def test_draw_all_writes_a_png_for_every_plot(make_run: MakeRun, tmp_path: Path) -> None:
+    runs = [make_run(scenario="base", strategy="demon").run.id, make_run().run.id]
+    with Store(tmp_path / "fake.sqlite", readonly=True) as store:
+        paths = draw_all(store, runs, tmp_path / "plots")
     assert [path.name for path in paths] == [
         f"{plot.name}.{kind}" for plot in PLOTS for kind in ("svg", "png")
     ]
     assert all(path.read_bytes().startswith(b"\x89PNG") for path in paths[1::2])
     assert len({path.read_bytes() for path in paths}) == len(paths)
-    assert [path.read_bytes() for path in again] == [path.read_bytes() for path in paths[::2]]
 
 
-def test_a_picture_is_well_formed_whatever_names_are_in_it(tmp_path: Path) -> None:
+def test_svg_escapes_special_characters(tmp_path: Path) -> None:
     panel = Panel(Axis("<x>"), Axis("y & z"), "<script>")
     panel.line([0, 1], [0, math.inf], "#000000", '"quoted" $a$')
     chart = Chart("a < b", "</svg>", [panel])
@@ -117,8 +120,8 @@ def test_a_picture_is_well_formed_whatever_names_are_in_it(tmp_path: Path) -> No
 @pytest.mark.parametrize(
     ("ending", "start"), [("svg", b"<svg"), ("pdf", b"%PDF"), ("PNG", b"\x89PNG")]
 )
-def test_a_picture_for_a_paper_has_letters_of_the_usual_size(
-    tmp_path: Path, ending: str, start: bytes
+def test_print_width_keeps_the_font_size(
+    tmp_path: Path, extension: str, start: bytes
 ) -> None:
     panel = Panel()
     panel.line([0, 1], [0, 1], "#000000", "all nodes")
@@ -128,10 +131,10 @@ def test_a_picture_for_a_paper_has_letters_of_the_usual_size(
         [panel, panel],
         columns=2,
     )
-    path = tmp_path / f"it.{ending}"
+    path = tmp_path / f"it.{extension}"
     save_chart_as(chart, path, "85 mm")
     assert path.read_bytes().startswith(start)
-    if ending == "svg":
+    if extension == "svg":
         drawn = ElementTree.fromstring(path.read_text())
         width, height = map(float, drawn.attrib["viewBox"].split()[2:])
         assert drawn.attrib["width"] == "85mm"
@@ -146,26 +149,26 @@ def test_a_picture_for_a_paper_has_letters_of_the_usual_size(
     ("name", "width", "said"),
     [("it.eps", "", r"expected \.svg, \.pdf or \.png"), ("it.pdf", "85", "such as 85 mm")],
 )
-def test_pictures_that_cannot_be_made_are_refused(
-    tmp_path: Path, name: str, width: str, said: str
+def test_invalid_extension_or_width_is_rejected(
+    tmp_path: Path, name: str, width: str, message: str
 ) -> None:
-    with pytest.raises(SettingError, match=said):
+    with pytest.raises(SettingError, match=message):
         save_chart_as(Chart("", ""), tmp_path / name, width)
     assert not list(tmp_path.iterdir())
 
 
 @given(st.floats(-1e9, 1e9), st.floats(1e-6, 1e12), st.floats(2, 12))
-def test_ticks_are_few_round_and_on_the_axis(low: float, span: float, most: float) -> None:
+def test_ticks_are_few_round_and_on_the_axis(low: float, span: float, max_count: float) -> None:
     assume(low + span - low > span / 2)
-    ticks = [value for value, _ in Axis(low=low, high=low + span).ticks(most)]
-    assert len(ticks) <= most + 1
+    ticks = [value for value, _ in Axis(low=low, high=low + span).ticks(max_count)]
+    assert len(ticks) <= max_count + 1
     assert all(low <= tick <= low + span for tick in ticks)
 
 
 @given(st.integers(-6, 6), st.integers(1, 12), st.floats(3, 12))
-def test_ticks_of_a_log_axis_are_powers_of_ten(first: int, powers: int, most: float) -> None:
+def test_ticks_of_a_log_axis_are_powers_of_ten(first: int, powers: int, max_count: float) -> None:
     axis = Axis(low=10.0**first, high=10.0 ** (first + powers) * 1.01, log=True)
-    ticks = [value for value, _ in axis.ticks(most)]
+    ticks = [value for value, _ in axis.ticks(max_count)]
     assert ticks[0] == pytest.approx(10.0 ** (first + powers)) or powers < 3
     assert axis.normalize([axis.low, axis.high, 0.0]).tolist() == [
         0.0,
@@ -174,15 +177,15 @@ def test_ticks_of_a_log_axis_are_powers_of_ten(first: int, powers: int, most: fl
     ]
 
 
-def test_convergence_marks_the_time_and_leaves_out_the_flat_rest(make_run: MakeRun) -> None:
+def test_convergence_plot_marks_the_time_and_crops_the_flat_tail(make_run: MakeRun) -> None:
     (panel,) = plot_convergence({"fake": [make_run(seconds=60)]}).panels
-    times, coverage = curve(panel, "fake: complete at 14 s")
+    times, coverage = curve(panel, "fake: converged at 14 s")
     assert coverage[times == 14.0] == 1.0
     assert panel.shapes[0].x.tolist() == [[14.0, 14.0]]
     assert panel.x.high == 14.0 * 1.5
 
 
-def test_convergence_before_the_first_probe_is_seen(make_run: MakeRun) -> None:
+def test_convergence_plot_estimates_coverage_before_the_first_probe(make_run: MakeRun) -> None:
     fake = make_run(seconds=20)
     rows = {
         "sample": {"t": np.array([1.0, 2.0]), "coverage": np.ones(2)},
@@ -198,23 +201,23 @@ def test_convergence_before_the_first_probe_is_seen(make_run: MakeRun) -> None:
     (panel,) = plot_convergence(
         {"fake": [RunRows(run, lambda table, *_: rows.get(table, fake.rows("fault")))]}
     ).panels
-    times, coverage = curve(panel, "fake: complete at 0.5 s")
+    times, coverage = curve(panel, "fake: converged at 0.5 s")
     assert np.allclose(times, [0.0, 0.1, 0.2, 0.4, 0.5, 1.0, 2.0])
     assert np.allclose(coverage, [0.0, 0.5, 0.75, 1.0, 1.0, 1.0, 1.0])
 
 
-def test_convergence_never_reached_has_no_mark(make_run: MakeRun) -> None:
+def test_convergence_plot_has_no_mark_without_convergence(make_run: MakeRun) -> None:
     fake = make_run(seconds=12)
     run = replace(fake.run, summary={**fake.run.summary, "convergence_seconds": None})
     (panel,) = plot_convergence({"fake": [RunRows(run, fake.rows)]}).panels
-    assert [shape.label for shape in panel.shapes] == ["fake: not complete", "crash"]
+    assert [shape.label for shape in panel.shapes] == ["fake: not converged", "crash"]
     assert panel.x.high == 12.0
 
 
-def test_seeds_become_a_median_with_a_band(make_run: MakeRun) -> None:
+def test_several_seeds_are_drawn_as_median_and_band(make_run: MakeRun) -> None:
     runs = [make_run(seed=seed) for seed in (1, 2, 3)]
     (panel,) = plot_convergence({"fake": runs}).panels
-    times, median = curve(panel, "fake: complete at 14 s, 3 seeds")
+    times, median = curve(panel, "fake: converged at 14 s, 3 seeds")
     stacked = np.array([run.rows("sample")["coverage"] for run in runs])
     assert np.allclose(median, np.median(stacked, axis=0))
     (band,) = [shape for shape in panel.shapes if not shape.width and not shape.label]
@@ -223,7 +226,7 @@ def test_seeds_become_a_median_with_a_band(make_run: MakeRun) -> None:
     )
 
 
-def test_curves_over_seeds_end_with_the_shortest() -> None:
+def test_quartile_curves_end_with_the_shortest_curve() -> None:
     long = (np.array([0.0, 1.0, 2.0, 3.0]), np.array([0.0, 2.0, 4.0, 6.0]))
     short = (np.array([0.0, 1.5]), np.array([0.0, 0.0]))
     times, (lower, median, upper) = quartile_curves([long, short])
@@ -232,7 +235,7 @@ def test_curves_over_seeds_end_with_the_shortest() -> None:
     assert np.allclose(upper - lower, [0.0, 1.0, 1.5])
 
 
-def test_jumps_stay_upright_over_seeds() -> None:
+def test_quartile_curves_keep_jumps_vertical() -> None:
     steps = [
         (np.array([0.0, at, at, 4.0]), np.array([0.0, 0.0, 1.0, 1.0])) for at in (2.0, 2.0, 3.0)
     ]
@@ -251,7 +254,7 @@ def test_traffic_is_the_slope_of_the_bytes_per_node(make_run: MakeRun) -> None:
     assert rate.min() < band.y.max() > rate.max()
 
 
-def test_traffic_counts_the_first_second_and_the_nodes_that_live(make_run: MakeRun) -> None:
+def test_traffic_plot_includes_the_first_interval_and_only_running_nodes(make_run: MakeRun) -> None:
     sent = np.array([[100, 300, 800], [200, 300, 1000]])  # the second node crashes after a second
     rows = {
         "sample": {
@@ -275,7 +278,7 @@ def test_traffic_counts_the_first_second_and_the_nodes_that_live(make_run: MakeR
     assert band.y.tolist() == [300, 300, 150, 150, 200, 200, 800, 800]
 
 
-def test_a_run_that_ends_soon_after_a_probe_has_no_step_of_its_own_for_that(
+def test_short_final_interval_is_merged_with_the_previous_step(
     make_run: MakeRun,
 ) -> None:
     times = np.array([1.0, 2.0, 3.0, 3.25])
@@ -307,7 +310,7 @@ def test_a_run_that_ends_soon_after_a_probe_has_no_step_of_its_own_for_that(
 
 
 @pytest.mark.parametrize(("factor", "log"), [(15, False), (25, True)])
-def test_traffic_far_apart_gets_a_log_axis(make_run: MakeRun, factor: int, log: bool) -> None:
+def test_widely_different_traffic_gets_a_log_axis(make_run: MakeRun, factor: int, log: bool) -> None:
     groups = {
         "a": [make_run()],
         "b": [make_run(scenario="base", strategy="demon", bytes_per_second=1_000.0 * factor)],
@@ -333,7 +336,7 @@ def test_strategies_are_compared_by_median_and_interval(make_run: MakeRun) -> No
     assert {"ours", "base", "3 kB/s"} <= {*texts(chart).splitlines()}
 
 
-def test_runs_with_other_settings_are_kept_apart(make_run: MakeRun) -> None:
+def test_runs_with_different_settings_form_different_groups(make_run: MakeRun) -> None:
     runs = [
         make_run(),
         make_run(seed=2),
@@ -353,10 +356,10 @@ def test_published_and_filtered_add_up_to_the_samples(make_run: MakeRun) -> None
     published, filtered = (shapes(chart.panels[0], label) for label in ("published", "filtered"))
     assert [bar.x.max() for bar in filtered] == [40 * 30] * 4
     assert published[0].x.max() == filtered[0].x.min() == 0.2 * 40 * 30
-    assert "20.0 %" in texts(chart).splitlines()
+    assert "20.0%" in texts(chart).splitlines()
 
 
-def test_shares_stand_beside_their_bars_in_a_column_of_a_paper(make_run: MakeRun) -> None:
+def test_share_labels_do_not_overlap_bars_in_a_narrow_chart(make_run: MakeRun) -> None:
     chart = replace(plot_published_filtered(make_run()), width=320)
     marks = chart.marks()[1]
     ends = max(
@@ -364,12 +367,12 @@ def test_shares_stand_beside_their_bars_in_a_column_of_a_paper(make_run: MakeRun
         for mark in marks
         if isinstance(mark, tuple) and isinstance(mark[0], Shape) and not mark[0].width
     )
-    shares = [mark for mark in marks if isinstance(mark, Text) and mark.text.endswith(" %")]
+    shares = [mark for mark in marks if isinstance(mark, Text) and mark.text.endswith("%")]
     assert len(shares) == 4
     assert all(share.anchor == "start" and share.x > ends for share in shares)
 
 
-def test_what_nodes_sent_and_published_in_the_start_of_a_run_is_left_out(make_run: MakeRun) -> None:
+def test_traffic_and_sample_plots_exclude_the_warmup(make_run: MakeRun) -> None:
     fake = make_run()
     run = RunRows(
         replace(fake.run, summary={**fake.run.summary, "start_up": {"seconds": 20.0}}), fake.rows
@@ -384,7 +387,7 @@ def test_what_nodes_sent_and_published_in_the_start_of_a_run_is_left_out(make_ru
     assert [bar.x.max() for bar in shapes(panel, "filtered")] == [40 * 10] * 4
 
 
-def test_all_charts_of_a_run_name_the_same_share_of_published_samples(make_run: MakeRun) -> None:
+def test_both_sample_plots_show_the_same_published_share(make_run: MakeRun) -> None:
     fake = make_run()
     busy = fake.rows("metric_sample")  # all samples of the first 20 s were published
     rows = busy | {
@@ -404,10 +407,10 @@ def test_all_charts_of_a_run_name_the_same_share_of_published_samples(make_run: 
 def test_published_over_time_has_a_panel_per_metric(make_run: MakeRun) -> None:
     panels = plot_published_over_time(make_run()).panels
     assert [panel.title for panel in panels] == [
-        "cpu: 20.0 % published",
-        "memory: 5.0 % published",
-        "network: 35.0 % published",
-        "storage: 1.0 % published",
+        "cpu: 20.0% published",
+        "memory: 5.0% published",
+        "network: 35.0% published",
+        "storage: 1.0% published",
     ]
     share = panels[0].shapes[0].y
     assert np.allclose(share[len(share) // 2 : -2], 0.2)  # the fake run starts without samples
@@ -417,16 +420,16 @@ def test_published_over_time_has_a_panel_per_metric(make_run: MakeRun) -> None:
 def test_distribution_is_the_share_above_each_value(make_run: MakeRun, measure: str) -> None:
     run = make_run()
     rows = run.rows("distribution")
-    mine = rows["measure"] == measure
+    selected = rows["measure"] == measure
     values, shares = curve(plot_distribution({"fake": [run]}, measure).panels[0], "fake")  # type: ignore[arg-type]
-    total = rows["count"][mine].sum()
+    total = rows["count"][selected].sum()
     for value in (1.0, 4.0):
-        above = rows["count"][mine][rows["low"][mine] >= value - 1e-9].sum() / total
+        above = rows["count"][selected][rows["low"][selected] >= value - 1e-9].sum() / total
         assert np.isclose(shares[np.argmin(np.abs(values - value))], above)
     assert shares[0] == 1.0
 
 
-def test_a_bin_without_width_is_an_upright_line(make_run: MakeRun) -> None:
+def test_zero_bin_is_drawn_as_a_vertical_line(make_run: MakeRun) -> None:
     values, shares = curve(plot_distribution({"fake": [make_run()]}, "lag").panels[0], "fake")
     rows = make_run().rows("distribution")
     zero = 6_000 / rows["count"][rows["measure"] == "lag"].sum()
@@ -434,13 +437,13 @@ def test_a_bin_without_width_is_an_upright_line(make_run: MakeRun) -> None:
     assert np.allclose(shares[:2], [1.0, 1 - zero])
 
 
-def test_the_bound_is_drawn_and_named(make_run: MakeRun) -> None:
+def test_error_plot_marks_the_bound(make_run: MakeRun) -> None:
     chart = plot_errors_in_bounds(make_run())
     assert [1.0, 1.0] in [shape.x.tolist() for shape in chart.panels[0].shapes]
     assert {"the bound", "median", "99th percentile"} <= {*texts(chart).splitlines()}
 
 
-def test_one_curve_shows_all_metrics_where_no_update_is_missing(make_run: MakeRun) -> None:
+def test_settled_error_curve_combines_all_metrics(make_run: MakeRun) -> None:
     rows = {
         "measure": np.array(["error_in_bounds", "settled_error", "settled_error", "settled_error"]),
         "metric": np.array(["cpu", "cpu", "memory", "memory"]),
@@ -449,7 +452,7 @@ def test_one_curve_shows_all_metrics_where_no_update_is_missing(make_run: MakeRu
         "count": np.array([9, 1, 2, 1]),
     }
     (panel,) = plot_errors_in_bounds(RunRows(make_run().run, lambda table: rows)).panels
-    values, above = curve(panel, "all metrics, where no update is missing")
+    values, above = curve(panel, "all metrics, up-to-date nodes only")
     assert (values.tolist(), above.tolist()) == ([0.2, 0.5, 0.5, 1.0], [1.0, 0.5, 0.5, 0.0])
 
 
@@ -477,7 +480,7 @@ def test_a_wide_tail_of_errors_gets_a_log_axis(
     assert panel.x.log is log
 
 
-def test_spread_counts_updates_that_never_arrived(make_run: MakeRun) -> None:
+def test_dissemination_plot_counts_undelivered_updates(make_run: MakeRun) -> None:
     run = make_run()
     half, _, everywhere = plot_dissemination({"fake": [run]}).panels
     times, shares = curve(everywhere, "fake")
@@ -505,7 +508,7 @@ def test_topology_colours_by_time_and_marks_the_unreached(make_run: MakeRun) -> 
 @pytest.mark.parametrize(
     ("nodes", "missing", "drawn"), [(20, 0, True), (21, 0, False), (21, 1, True)]
 )
-def test_a_large_complete_graph_has_no_picture(
+def test_large_complete_graph_has_no_topology_plot(
     make_run: MakeRun, nodes: int, missing: int, drawn: bool
 ) -> None:
     fake = make_run(nodes=nodes)
@@ -520,10 +523,11 @@ def test_a_large_complete_graph_has_no_picture(
     assert plot.applies_to([run]) is drawn
 
 
-def test_of_very_many_edges_some_are_drawn(make_run: MakeRun) -> None:
-    chart = plot_topology(make_run(nodes=MAX_EDGES // 2 + 1, seconds=1))
-    assert len(chart.panels[0].shapes[0].x) == MAX_EDGES // 2 + 1
-    assert f"{MAX_EDGES + 2:,} edges" in chart.caption
+def test_topology_plot_samples_edges_above_the_limit(make_run: MakeRun, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("priomon_results.plots.run.MAX_EDGES", 78)
+    chart = plot_topology(make_run(nodes=40, seconds=1))
+    assert len(chart.panels[0].shapes[0].x) == 40
+    assert "80 edges" in chart.caption
 
 
 @pytest.mark.parametrize(
@@ -537,11 +541,11 @@ def test_of_very_many_edges_some_are_drawn(make_run: MakeRun) -> None:
         (2.5e9, "2.5 GB"),
     ],
 )
-def test_bytes_read_well(value: float, text: str) -> None:
+def test_format_bytes_picks_the_unit(value: float, text: str) -> None:
     assert format_bytes(value) == text
 
 
-def test_captions_and_units(make_run: MakeRun) -> None:
+def test_captions_describe_runs_and_units_fall_back_to_built_ins(make_run: MakeRun) -> None:
     runs = [make_run(seed=seed).run for seed in (4, 2, 3)]
     assert describe_runs(runs) == "fake · 40 nodes · 3 seeds (2 to 4) · PrioMon 0.1.0"
     assert describe_runs([replace(runs[0], mode="live", status="interrupted")]) == (

@@ -1,4 +1,4 @@
-"""The histogram: quantiles to 2 %, exact zeros and maximum, weights, and merging."""
+"""Tests the histogram's quantiles, weights, merging and exact extremes."""
 
 import math
 
@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 
 from priomon_results.stats.histogram import BIN_COUNT, BIN_RATIO, MIN_VALUE, Histogram
 
-LARGEST = MIN_VALUE * BIN_RATIO**BIN_COUNT
+MAX_VALUE = MIN_VALUE * BIN_RATIO**BIN_COUNT
 VALUES = st.lists(
-    st.one_of(st.just(0.0), st.floats(MIN_VALUE, LARGEST / BIN_RATIO)), min_size=1, max_size=60
+    st.one_of(st.just(0.0), st.floats(MIN_VALUE, MAX_VALUE / BIN_RATIO)), min_size=1, max_size=60
 )
 SHARES = st.integers(0, 1000).map(lambda thousandths: thousandths / 1000)
 
@@ -25,13 +25,13 @@ def histogram(values: list[float], weights: list[int] | None = None) -> Histogra
 
 
 @given(VALUES, SHARES)
-def test_a_quantile_is_numpys_to_2_percent(values: list[float], share: float) -> None:
+def test_quantile_is_within_2_percent_of_numpy(values: list[float], share: float) -> None:
     exact = np.quantile(values, share)
     assert histogram(values).quantile(share) == pytest.approx(exact, rel=0.02001)
 
 
 @given(VALUES, SHARES)
-def test_a_quantile_is_never_less_than_the_value_nor_above_the_maximum(
+def test_quantile_lies_between_the_exact_value_and_the_maximum(
     values: list[float], share: float
 ) -> None:
     exact = np.quantile(values, share)
@@ -39,7 +39,7 @@ def test_a_quantile_is_never_less_than_the_value_nor_above_the_maximum(
 
 
 @given(VALUES, st.data())
-def test_a_weight_counts_a_value_so_often(values: list[float], data: st.DataObject) -> None:
+def test_weight_equals_repeating_a_value(values: list[float], data: st.DataObject) -> None:
     weights = data.draw(st.lists(st.integers(0, 5), min_size=len(values), max_size=len(values)))
     repeated = histogram(np.repeat(values, weights).tolist())
     weighted = histogram(values, weights)
@@ -49,7 +49,7 @@ def test_a_weight_counts_a_value_so_often(values: list[float], data: st.DataObje
 
 
 @given(VALUES, VALUES)
-def test_merging_counts_both(first: list[float], second: list[float]) -> None:
+def test_merge_adds_both_histograms(first: list[float], second: list[float]) -> None:
     merged = histogram(first)
     merged.merge(histogram(second))
     both = histogram(first + second)
@@ -58,14 +58,14 @@ def test_merging_counts_both(first: list[float], second: list[float]) -> None:
 
 
 @given(VALUES)
-def test_bins_hold_what_lies_between_their_edges(values: list[float]) -> None:
+def test_bins_count_the_values_between_their_edges(values: list[float]) -> None:
     slack = 1e-9  # an edge is a power: a value on it may lie on either side
     for low, high, count in histogram(values).bins():
         inside = [value for value in values if low * (1 - slack) <= value <= high * (1 + slack)]
         assert 0 < count <= len(inside)
 
 
-def test_nothing_counted_has_no_quantile() -> None:
+def test_empty_histogram_has_no_quantile() -> None:
     nothing = histogram([1.0], [0])
     assert nothing.total == 0
     assert math.isnan(nothing.quantile(0.5))
@@ -73,23 +73,21 @@ def test_nothing_counted_has_no_quantile() -> None:
     assert list(nothing.bins()) == []
 
 
-def test_zero_is_a_bin_of_its_own() -> None:
+def test_zero_has_its_own_bin() -> None:
     counted = histogram([0.0, 0.0, 0.0, 5.0])
     assert counted.quantile(0.66) == 0.0
     assert counted.quantile(1.0) == 5.0
     assert next(counted.bins()) == (0.0, 0.0, 3)
 
 
-def test_what_is_beyond_the_last_bin_is_still_the_maximum() -> None:
-    counted = histogram([1.0, 10 * LARGEST])
+def test_value_beyond_the_last_bin_is_still_the_maximum() -> None:
+    counted = histogram([1.0, 10 * MAX_VALUE])
     assert counted.total == 2
-    assert counted.maximum == counted.quantile(1.0) == 10 * LARGEST
+    assert counted.maximum == counted.quantile(1.0) == 10 * MAX_VALUE
 
 
-def test_rounding_puts_no_time_of_spans_above_their_end_or_below_zero() -> None:
-    """Half a microsecond in all is rounded up or down by the last bit of a sum, which depends on
-    the order of adding.
-    """
+def test_add_spans_rounding_never_gives_negative_or_misplaced_counts() -> None:
+    """A total of half a microsecond can round either way, depending on the order of summation."""
     for seed in range(50):
         random = np.random.default_rng(seed)
         low, lasts = random.integers(0, 10**9, (2, 300))

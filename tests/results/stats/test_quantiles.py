@@ -1,4 +1,4 @@
-"""The one rule for quantiles; ruff sees to it that there is no other."""
+"""Tests the project's definition of quantiles."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ VALUES = st.lists(st.floats(0, 1e9), min_size=1, max_size=20)
 
 
 @given(VALUES, st.floats(0, 1))
-def test_what_has_happened_has_the_quantiles_of_numpy(values: list[float], share: float) -> None:
+def test_quantiles_of_finite_values_match_numpy(values: list[float], share: float) -> None:
     assert quantile(values, share) == pytest.approx(
         np.quantile(values, share), abs=1e-8 * max(values)
     )
@@ -25,7 +25,7 @@ def test_what_has_happened_has_the_quantiles_of_numpy(values: list[float], share
     st.lists(st.tuples(st.floats(0, 1e9), st.integers(0, 5)), min_size=1, max_size=20),
     st.floats(0, 1),
 )
-def test_a_value_that_counts_thrice_is_there_three_times(
+def test_weight_equals_repeating_a_value(
     counted: list[tuple[float, int]], share: float
 ) -> None:
     values, counts = zip(*counted, strict=True)
@@ -46,34 +46,32 @@ def test_a_value_that_counts_thrice_is_there_three_times(
         ([None, None], (math.inf, math.inf, math.inf)),
     ],
 )
-def test_what_never_happened_comes_after_all_that_has(
+def test_missing_values_sort_last(
     values: list[float | None], expected: tuple[float, float, float]
 ) -> None:
     assert quartiles(values) == expected
 
 
-def test_nothing_has_no_quantile() -> None:
+def test_empty_input_has_no_quantile() -> None:
     assert math.isnan(median([]))
     assert finite_or_none(median([])) is None
 
 
-def test_the_99th_percentile_of_101_values_is_the_99th_after_the_first() -> None:
-    """Though 0.99 * 100 and its like are not always whole, so that a value that never happened
-    would take part.
-    """
+def test_p99_is_exact_despite_floating_point_error() -> None:
+    """Rounding errors in 0.99 * n must not pull the following infinite value into the result."""
     for hundreds in range(1, 200):
         last = hundreds * 99
         assert quantile([*range(last + 1), *[math.inf] * hundreds], 0.99) == last
 
 
-def test_curves_have_quantiles_at_each_place() -> None:
+def test_quantiles_are_computed_along_the_first_axis() -> None:
     curves = [[1.0, 5.0], [3.0, 5.0], [3.0, 6.0]]
     assert quantiles(curves, [0.5, 1]).tolist() == [[3, 5], [3, 6]]
 
 
 @pytest.mark.parametrize("most", [10**6, 1_600_000_000, 10**13])
-def test_billions_of_values_have_quantiles(most: int) -> None:
-    assert quantiles([1.0, 2.0, 3.0], [0.0, 0.5, 0.9, 1.0], [most, most, most]).tolist() == [
+def test_quantiles_handle_billions_of_counts(weight: int) -> None:
+    assert quantiles([1.0, 2.0, 3.0], [0.0, 0.5, 0.9, 1.0], [weight, weight, weight]).tolist() == [
         1,
         2,
         3,

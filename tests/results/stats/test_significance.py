@@ -1,10 +1,10 @@
-"""Student's t distribution against published values, and Holm's correction against his example."""
+"""Tests Student's t distribution and Holm's correction against known values."""
 
 import math
 
 import pytest
 
-from priomon_results.sweep.compare import holm_correction, t_test_p_value
+from priomon_results.stats.significance import holm_correction, t_test_p_value
 
 
 @pytest.mark.parametrize(
@@ -20,22 +20,22 @@ from priomon_results.sweep.compare import holm_correction, t_test_p_value
         (1000, 1.9623),
     ],
 )
-def test_one_in_twenty_lies_beyond_the_tabled_value(freedom: int, t: float) -> None:
+def test_p_value_matches_published_critical_values(freedom: int, t: float) -> None:
     assert t_test_p_value(t, freedom) == pytest.approx(0.05, rel=1e-3)
     assert t_test_p_value(-t, freedom) == t_test_p_value(t, freedom)
 
 
-def test_with_many_degrees_of_freedom_it_is_the_normal_distribution() -> None:
+def test_t_distribution_approaches_the_normal_distribution() -> None:
     for t in (0.1, 1.0, 3.0, 4.5):
         assert t_test_p_value(t, 1_000_000) == pytest.approx(math.erfc(t / math.sqrt(2)), rel=1e-3)
 
 
-def test_small_chances_are_exact_enough_to_be_corrected() -> None:
+def test_small_p_values_are_precise() -> None:
     assert t_test_p_value(100.0, 2) == pytest.approx(1 - 100 / math.sqrt(2 + 100**2), rel=1e-9)
     assert t_test_p_value(0.0, 3) == 1
 
 
-def test_chances_are_corrected_for_their_number() -> None:
+def test_holm_correction_adjusts_for_the_number_of_tests() -> None:
     assert holm_correction([0.01, 0.04, 0.03, 0.005]) == pytest.approx([0.03, 0.06, 0.06, 0.02])
     assert holm_correction([0.6, 0.5]) == [1.0, 1.0]
     assert holm_correction([]) == []

@@ -1,4 +1,4 @@
-"""Two sweeps side by side: what is noise, and what is not."""
+"""Tests that comparing two sweeps separates real differences from noise."""
 
 from __future__ import annotations
 
@@ -29,11 +29,15 @@ def compared(first: Path, second: Path) -> SweepComparison:
 
 
 def of_traffic(comparison: SweepComparison) -> dict[str, Difference]:
-    return {one.point: one for one in comparison.differences if one.measure == "bytes per node"}
+    return {
+        difference.point: difference
+        for difference in comparison.differences
+        if difference.measure == "bytes per node"
+    }
 
 
 def noisy(shift: float, stream: int) -> Callable[..., float]:
-    """Traffic with 5 % of noise, which rises by `shift` where the fan-out is 2."""
+    """Return a traffic function with 5% noise, which rises by `shift` at a fanout of 2."""
     random = Random(stream)
     return lambda fanout, seed: 100 * (1 + (shift if fanout == 2 else 0)) * random.gauss(1, 0.05)
 
@@ -45,15 +49,16 @@ def test_equal_sweeps_do_not_differ(make_sweep: MakeSweep) -> None:
     first, second = (make_sweep(AXES, noisy(0, 1), name=name) for name in "ab")
     comparison = compared(first, second)
     assert (comparison.points, comparison.runs) == (4, 12)
-    assert not any(one.is_significant for one in comparison.differences)
+    assert not any(difference.is_significant for difference in comparison.differences)
     assert comparison.differences[0].point == ALL_POINTS
 
 
 def compared_with_noise(
     stream: int, seeds: int, **shifts: Callable[[int], float]
 ) -> set[tuple[str, str]]:
-    """What exceeds chance among five measures at six points with 1 to 6 % of normal noise; `shifts`
-    are true differences, by point.
+    """Return the significant differences among five measures at six points with 1% to 6% noise.
+
+    `shifts` gives the true difference of a measure at each point.
     """
     random = Random(stream)
 
@@ -70,18 +75,22 @@ def compared_with_noise(
         }
         for measure in "abcde"
     }
-    return {(line.measure, line.point) for line in find_differences(pairs) if line.is_significant}
+    return {
+        (result.measure, result.point)
+        for result in find_differences(pairs)
+        if result.is_significant
+    }
 
 
 @pytest.mark.parametrize("seeds", [2, 3, 10])
-def test_noise_passes_for_a_difference_in_at_most_one_comparison_of_twenty(seeds: int) -> None:
+def test_false_positive_rate_is_at_most_the_significance_level(seeds: int) -> None:
     assert (
         sum(bool(compared_with_noise(stream, seeds)) for stream in range(400))
         <= 400 * SIGNIFICANCE_LEVEL
     )
 
 
-def test_true_differences_are_found_beside_noise() -> None:
+def test_true_differences_are_found_despite_noise() -> None:
     for stream in range(50):
         found = compared_with_noise(
             stream, 3, b=lambda point: 0.15, d=lambda point: 0.5 * (point == 2)
@@ -89,17 +98,17 @@ def test_true_differences_are_found_beside_noise() -> None:
         assert {("b", ALL_POINTS), ("d", "2")} <= found
 
 
-def test_a_point_that_changed_is_found_and_others_are_not(make_sweep: MakeSweep) -> None:
+def test_only_the_changed_point_is_significant(make_sweep: MakeSweep) -> None:
     first = make_sweep(AXES, noisy(0, 1), name="a", seeds=5)
     second = make_sweep(AXES, noisy(0.3, 2), name="b", seeds=5)
-    exceeding = {
-        point: one
-        for point, one in of_traffic(compared(first, second)).items()
-        if one.is_significant
+    significant = {
+        point: difference
+        for point, difference in of_traffic(compared(first, second)).items()
+        if difference.is_significant
     }
-    assert '{"gossip.fanout": 2}' in exceeding
-    assert set(exceeding) <= {'{"gossip.fanout": 2}', ALL_POINTS}
-    assert exceeding['{"gossip.fanout": 2}'].relative == pytest.approx(0.26, abs=0.08)
+    assert '{"gossip.fanout": 2}' in significant
+    assert set(significant) <= {'{"gossip.fanout": 2}', ALL_POINTS}
+    assert significant['{"gossip.fanout": 2}'].relative == pytest.approx(0.26, abs=0.08)
 
 
 def test_with_one_seed_every_difference_is_shown(make_sweep: MakeSweep) -> None:
@@ -111,7 +120,7 @@ def test_with_one_seed_every_difference_is_shown(make_sweep: MakeSweep) -> None:
     assert not found['{"gossip.fanout": 1}'].is_significant
 
 
-def test_what_only_one_side_came_to_is_a_difference(make_sweep: MakeSweep) -> None:
+def test_value_missing_in_one_sweep_is_a_difference(make_sweep: MakeSweep) -> None:
     def never(summary: dict[str, object], fanout: int, seed: int) -> None:
         if fanout == 1:
             summary["convergence_rounds"] = None
@@ -119,17 +128,16 @@ def test_what_only_one_side_came_to_is_a_difference(make_sweep: MakeSweep) -> No
     first = make_sweep(AXES, lambda fanout, seed: 1.0, name="a")
     second = make_sweep(AXES, lambda fanout, seed: 1.0, name="b", change=never)
     found = {
-        one.point: one
-        for one in compared(first, second).differences
-        if one.measure == "convergence" and one.is_significant
+        difference.point: difference
+        for difference in compared(first, second).differences
+        if difference.measure == "convergence" and difference.is_significant
     }
     assert set(found) == {'{"gossip.fanout": 1}'}
     assert found['{"gossip.fanout": 1}'].never == 3
 
 
-def test_runs_that_come_to_a_value_by_luck_alone_do_not_differ(make_sweep: MakeSweep) -> None:
-    # Without the runs in which neither side came to one, two lucky ones on the same side would say
-    # that the sweeps differ.
+def test_occasionally_missing_values_are_not_significant(make_sweep: MakeSweep) -> None:
+    # If pairs without any value were dropped, two lucky runs in one sweep would look significant.
     def only(*lucky: int) -> Callable[[dict[str, object], int, int], None]:
         def change(summary: dict[str, object], fanout: int, seed: int) -> None:
             if fanout == 1 and seed not in lucky:
@@ -140,16 +148,16 @@ def test_runs_that_come_to_a_value_by_luck_alone_do_not_differ(make_sweep: MakeS
     first = make_sweep(AXES, lambda fanout, seed: 1.0, name="a", change=only(1, 2))
     second = make_sweep(AXES, lambda fanout, seed: 1.0, name="b", change=only())
     found = {
-        one.point: one
-        for one in compared(first, second).differences
-        if one.measure == "convergence"
+        difference.point: difference
+        for difference in compared(first, second).differences
+        if difference.measure == "convergence"
     }
     lucky = found['{"gossip.fanout": 1}']
     assert (lucky.pairs, lucky.never) == (3, 2)
     assert not lucky.is_significant
 
 
-def test_only_runs_that_both_have_are_compared(make_sweep: MakeSweep) -> None:
+def test_only_shared_runs_are_compared(make_sweep: MakeSweep) -> None:
     first = make_sweep({"gossip.fanout": [1, 2]}, lambda fanout, seed: 1.0, name="a", seeds=2)
     second = make_sweep({"gossip.fanout": [2, 3]}, lambda fanout, seed: 1.0, name="b", seeds=3)
     assert (compared(first, second).points, compared(first, second).runs) == (1, 2)
@@ -165,7 +173,7 @@ def test_sweeps_without_a_common_run_are_refused(make_sweep: MakeSweep) -> None:
         compared(first, second)
 
 
-def test_stores_of_sweeps_are_told_from_others(make_sweep: MakeSweep, tmp_path: Path) -> None:
+def test_is_sweep_store_distinguishes_sweeps_from_runs(make_sweep: MakeSweep, tmp_path: Path) -> None:
     with (
         Store(make_sweep({"a": [1]}, lambda a, seed: 1.0)) as store,
         Store(tmp_path / "runs.db") as other,

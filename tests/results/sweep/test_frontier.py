@@ -1,4 +1,4 @@
-"""The picture of a search: every trial, the frontier, the limit, and which two are ringed."""
+"""Tests the scatter plot of two measures."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def place(shape: Shape) -> tuple[float, float]:
     return float(shape.x.flat[0]), float(shape.y.flat[0])
 
 
-def test_every_trial_with_both_measures_is_drawn_once_and_hollow_where_it_misses_a_goal() -> None:
+def test_scatter_draws_each_finite_point_once_and_hollow_if_unfilled() -> None:
     shapes = drawn().shapes
     assert sorted(
         place(shape) for shape in shapes if shape.label in ("scuttlebutt", "tree", "rumor")
@@ -51,7 +51,7 @@ def test_every_trial_with_both_measures_is_drawn_once_and_hollow_where_it_misses
     }
 
 
-def test_the_chosen_one_and_the_scenarios_own_are_ringed() -> None:
+def test_scatter_draws_labelled_rings() -> None:
     places = {shape.label: place(shape) for shape in drawn().shapes}
     assert (places["chosen"], places["the scenario's own"]) == ((2, 300), (4, 200))
 
@@ -66,8 +66,8 @@ def test_a_wide_measure_gets_a_log_axis(largest: float, log: bool) -> None:
     )
 
 
-def test_without_any_trial_it_says_so() -> None:
+def test_scatter_without_finite_points_gives_a_reason() -> None:
     assert (
         plot_scatter("Tuning of edge", "", {"": MARKS[4:]}, "x", "y").reason
-        == "Nothing came to both measures."
+        == "No point has a value for both measures."
     )

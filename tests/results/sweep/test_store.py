@@ -1,4 +1,4 @@
-"""Sweeps in a store: plans, results, and the views that summarise them."""
+"""Tests how sweeps are stored, and the views that summarise them."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_a_plan_is_stored_before_anything_is_run(path: Path) -> None:
         assert planned_points(store, sweep, ["complete", "failed"]) == []
 
 
-def test_a_new_plan_keeps_results_and_forgets_what_it_does_not_ask_for(path: Path) -> None:
+def test_new_plan_keeps_results_and_hides_dropped_points(path: Path) -> None:
     with Store(path) as store:
         sweep = begin_sweep(store, HEADER, plan(5, 7))
         record_outcomes(
@@ -78,7 +78,7 @@ def test_a_new_plan_keeps_results_and_forgets_what_it_does_not_ask_for(path: Pat
         assert [p.error for p in planned_points(store, sweep, ["failed"])] == ["why"]
 
 
-def test_other_scenarios_settings_or_code_are_other_sweeps(path: Path) -> None:
+def test_sweep_key_is_scenario_settings_and_version(path: Path) -> None:
     def with_(**changes: Any) -> Sweep:
         return replace(HEADER, **changes)
 
@@ -97,20 +97,20 @@ def test_other_scenarios_settings_or_code_are_other_sweeps(path: Path) -> None:
         assert find_sweep(store).id == 1
         assert find_sweep(store).scenario == "renamed"
         assert find_sweep(store, 3).code_version == "w"
-        with pytest.raises(SweepError, match=r"it holds no sweep 9 \(sweeps in it: 2, 3, 4, 1\)"):
+        with pytest.raises(SweepError, match=r"has no sweep 9 \(its sweeps are: 2, 3, 4, 1\)"):
             find_sweep(store, 9)
 
 
-def test_a_store_without_a_sweep_says_so(path: Path) -> None:
+def test_find_sweep_reports_a_store_without_sweeps(path: Path) -> None:
     with (
         Store(path) as store,
-        pytest.raises(SweepError, match=r"it holds no sweep \(sweeps in it: none\)"),
+        pytest.raises(SweepError, match=r"has no sweep \(its sweeps are: none\)"),
     ):
         find_sweep(store)
 
 
 @given(st.lists(st.one_of(st.none(), st.floats(0, 1e6)), min_size=1, max_size=7))
-def test_the_view_has_the_quartiles_over_the_seeds(values: list[float | None]) -> None:
+def test_point_table_view_has_the_quartiles_over_the_seeds(values: list[float | None]) -> None:
     with tempfile.TemporaryDirectory() as folder, Store(Path(folder) / "sweep.db") as store:
         begin_sweep(store, HEADER, plan(5, seeds=len(values)))
         with store.transaction() as connection:
@@ -127,7 +127,7 @@ def test_the_view_has_the_quartiles_over_the_seeds(values: list[float | None]) -
         )
 
 
-def test_a_saving_is_that_of_the_same_seed_on_the_baseline(
+def test_saving_is_relative_to_the_baseline_with_the_same_seed(
     path: Path, make_sweep: MakeSweep
 ) -> None:
     plan = [
@@ -171,7 +171,7 @@ def test_a_run_that_failed_has_no_measures(make_sweep: MakeSweep) -> None:
         assert {point.error for point in planned_points(store, 1, ["failed"])} == {"broken"}
 
 
-def test_a_store_of_the_schema_before_sweeps_is_lifted(
+def test_store_from_before_sweeps_is_migrated(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:

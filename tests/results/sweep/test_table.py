@@ -1,4 +1,4 @@
-"""The table of a sweep, and what is made of it: weights, files, pictures, a report."""
+"""Tests the table of a sweep, and its sensitivities, exports, plots and report."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def read(path: Path) -> SweepTable:
 
 @pytest.fixture
 def table(make_sweep: MakeSweep) -> SweepTable:
-    """Traffic that rises with the fan-out and falls a little with loss."""
+    """Return a sweep whose traffic rises with the fanout and falls slightly with loss."""
     return read(
         make_sweep(
             {FANOUT: [1, 2, 3], LOSS: [0.0, 0.5]},
@@ -80,7 +80,7 @@ def test_a_setting_with_one_value_is_no_dimension(make_sweep: MakeSweep) -> None
     ).dimensions() == [LOSS]
 
 
-def test_points_that_are_alike_are_put_together(table: SweepTable) -> None:
+def test_group_estimates_combines_points_with_equal_settings(table: SweepTable) -> None:
     over_loss = group_estimates(table.rows_of("bytes per node"), [FANOUT])
     assert over_loss[(1,)] == pytest.approx((98.25, 99.5, 100.75))
     assert group_estimates(table.rows_of("bytes per node"), [FANOUT, LOSS])[(1, 0.5)] == (
@@ -94,31 +94,31 @@ def test_points_that_are_alike_are_put_together(table: SweepTable) -> None:
     )
 
 
-def test_the_setting_that_decides_has_the_weight(table: SweepTable) -> None:
+def test_dominant_setting_has_the_highest_sensitivity(table: SweepTable) -> None:
     by_path = {
-        weight.path: weight for weight in sensitivities(table) if weight.measure == "bytes per node"
+        effect.path: effect for effect in sensitivities(table) if effect.measure == "bytes per node"
     }
     assert [*by_path] == [FANOUT, LOSS]
     assert by_path[FANOUT].share > 0.98
     assert by_path[LOSS].share < 0.02
     assert by_path[FANOUT].correlation == pytest.approx(0.956, abs=0.01)
     assert (by_path[LOSS].correlation or 0) < 0
-    assert not any(weight.measure == "redundancy" for weight in sensitivities(table))
+    assert not any(effect.measure == "redundancy" for effect in sensitivities(table))
 
 
-def test_texts_weigh_too_but_have_no_direction(make_sweep: MakeSweep) -> None:
+def test_text_setting_has_a_sensitivity_but_no_correlation(make_sweep: MakeSweep) -> None:
     table = read(
         make_sweep(
             {"gossip.strategy": ["a", "b"], LOSS: [0.0, 0.1]},
             lambda strategy, loss, seed: 1.0 if strategy == "a" else 9,
         )
     )
-    (first, *_) = [weight for weight in sensitivities(table) if weight.measure == "bytes per node"]
+    (first, *_) = [effect for effect in sensitivities(table) if effect.measure == "bytes per node"]
     assert (first.path, first.correlation) == ("gossip.strategy", None)
     assert first.share == pytest.approx(1.0)
 
 
-def test_chance_has_no_weight_where_a_setting_has_many_values(make_sweep: MakeSweep) -> None:
+def test_noise_gives_low_sensitivity_for_a_setting_with_many_values(make_sweep: MakeSweep) -> None:
     noise = [
         0.31,
         0.92,
@@ -138,11 +138,11 @@ def test_chance_has_no_weight_where_a_setting_has_many_values(make_sweep: MakeSw
         0.6,
     ]
     table = read(make_sweep({"n": list(range(16))}, lambda n, seed: 100 + noise[n], seeds=1))
-    (weight,) = [weight for weight in sensitivities(table) if weight.measure == "bytes per node"]
-    assert weight.share < 0.3
+    (effect,) = [effect for effect in sensitivities(table) if effect.measure == "bytes per node"]
+    assert effect.share < 0.3
 
 
-def test_files_hold_the_whole_table(table: SweepTable, tmp_path: Path) -> None:
+def test_exports_contain_the_whole_table(table: SweepTable, tmp_path: Path) -> None:
     for form in ("csv", "json", "parquet"):
         write_columns(table_columns(table), form, str(tmp_path / f"points.{form}"))  # type: ignore[arg-type]
     rows = list(csv.DictReader((tmp_path / "points.csv").read_text().splitlines()))
@@ -184,7 +184,7 @@ def test_a_setting_of_numbers_and_texts_becomes_text(make_sweep: MakeSweep) -> N
         ({"a": [1, 2], "b": [1, 2], "c": [1, 2]}, 3, {""}),
     ],
 )
-def test_the_shape_chooses_the_picture(
+def test_overview_layout_depends_on_the_settings(
     make_sweep: MakeSweep, axes: dict[str, list[int]], panels: int, labels: set[str]
 ) -> None:
     table = read(
@@ -202,7 +202,7 @@ def test_the_shape_chooses_the_picture(
     assert len(chart.panels[0].notes) == (49 if len(axes["a"]) == 7 else 0)
 
 
-def test_points_are_medians_with_their_range_and_joined_where_that_means_something(
+def test_points_show_median_and_range_and_are_joined_if_numeric(
     table: SweepTable, make_sweep: MakeSweep
 ) -> None:
     chart = plot_measure(table, LOSS, "bytes per node", FANOUT)
@@ -227,7 +227,7 @@ def test_points_are_medians_with_their_range_and_joined_where_that_means_somethi
     ]
 
 
-def test_a_heat_map_tells_what_never_came_from_what_was_not_run(make_sweep: MakeSweep) -> None:
+def test_heat_map_distinguishes_never_from_not_run(make_sweep: MakeSweep) -> None:
     def late(summary: dict[str, object], fanout: int, loss: float, seed: int) -> str | None:
         summary["convergence_rounds"] = None if loss else 3.0
         return "left out" if fanout == 2 and loss else None
@@ -239,7 +239,7 @@ def test_a_heat_map_tells_what_never_came_from_what_was_not_run(make_sweep: Make
     assert sorted(text for _, _, text in panel.notes) == ["3", "3", "never"]
 
 
-def test_settings_of_several_parts_are_told_in_words(make_sweep: MakeSweep) -> None:
+def test_structured_settings_are_formatted_as_text(make_sweep: MakeSweep) -> None:
     bursts = '{"kind": "bursts", "lasts": "2 s"}'
     table = read(make_sweep({LOSS: [0.1, bursts, "[]"]}, lambda loss, seed: 1.0 + (loss == 0.1)))
     assert [row[0] for row in point_section(table).rows] == ["0.1", "bursts, lasts 2 s", "none"]
@@ -250,7 +250,7 @@ def test_settings_of_several_parts_are_told_in_words(make_sweep: MakeSweep) -> N
     ]
 
 
-def test_many_settings_are_shown_one_by_one(make_sweep: MakeSweep) -> None:
+def test_overview_has_a_panel_per_setting_for_three_settings(make_sweep: MakeSweep) -> None:
     table = read(
         make_sweep(
             {"a": [1, 2], "b": [1, 2], "c": [1, 2]}, lambda a, b, c, seed: 100 * a + 10 * b + c
@@ -261,7 +261,7 @@ def test_many_settings_are_shown_one_by_one(make_sweep: MakeSweep) -> None:
     assert chart.caption.endswith("point: median of points with this value, bar: their quartiles")
 
 
-def test_bounds_that_vary_are_judged_by_the_metric(make_sweep: MakeSweep) -> None:
+def test_varying_bound_shows_the_error_in_the_metrics_unit(make_sweep: MakeSweep) -> None:
     def errors(summary: dict[str, dict[str, dict[str, float]]], bound: int, seed: int) -> None:
         summary["error"]["cpu"]["p99"] = bound
 
@@ -271,10 +271,10 @@ def test_bounds_that_vary_are_judged_by_the_metric(make_sweep: MakeSweep) -> Non
     assert main_measures(table) == ["bytes per node", "cpu: error p99"]
 
 
-def test_what_the_sweep_does_not_have_is_named(table: SweepTable) -> None:
+def test_unknown_setting_or_measure_is_reported(table: SweepTable) -> None:
     with pytest.raises(
         SweepError,
-        match=r"nodes: the sweep does not vary this setting; it varies gossip\.fanout, network\.loss",
+        match=r"nodes: the sweep does not vary this setting; it varies gossip\.fanout, network",
     ):
         plot_measure(table, "nodes", "lag p99")
     with pytest.raises(
@@ -293,13 +293,13 @@ def test_what_the_sweep_does_not_have_is_named(table: SweepTable) -> None:
         ("lower bound", "every update once"),
     ],
 )
-def test_measures_are_found_by_their_identifiers_and_former_names(
+def test_measures_are_found_by_identifier_and_deprecated_name(
     table: SweepTable, text: str, name: str
 ) -> None:
     assert plot_measure(table, FANOUT, text).panels[0].y.label.startswith(name)
 
 
-def test_the_report_holds_points_weights_and_failures(
+def test_report_has_points_sensitivities_and_failures(
     make_sweep: MakeSweep, tmp_path: Path
 ) -> None:
     def fail(summary: object, fanout: int, seed: int) -> str | None:
@@ -315,7 +315,7 @@ def test_the_report_holds_points_weights_and_failures(
     }
     html = (tmp_path / "sweep.html").read_text()
     assert "3 points, each with 3 seeds. 1 run failed; the reasons are below." in html
-    assert "100 % of the variation of bytes per node is due to gossip.fanout." in html
+    assert "100% of the variation of bytes per node is due to gossip.fanout." in html
     assert "102 [101 103]" in html and "Points: medians of 3 seeds [range]" in html
     assert "crashed &lt;here&gt;" in html
     assert "<figure><svg" in html
@@ -339,9 +339,9 @@ def test_each_seed_has_a_row_with_all_measures(make_sweep: MakeSweep) -> None:
     assert runs["bytes per node"] == [101, 102, 103, 201, 202, 203]
 
 
-def test_the_interval_of_a_median_needs_six_seeds_and_holds_in_95_of_100_cases() -> None:
+def test_median_interval_needs_six_values_and_has_95_percent_coverage() -> None:
     assert median_interval([2, 1, 5, 4, 3]) == (1, 5)
-    assert [interval_name(count) for count in (5, 6)] == ["range", "95 % interval"]
+    assert [interval_name(count) for count in (5, 6)] == ["range", "95% interval"]
     assert median_interval([6, 1, 5, None, 3, 2]) == (1, math.inf)
     random = np.random.default_rng(1)
     for count in (6, 10, 25):

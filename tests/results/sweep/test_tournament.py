@@ -1,6 +1,4 @@
-"""Tournaments: who wins a setting, who wins overall, what the filter saves, and how that is told
-and drawn.
-"""
+"""Tests how a tournament ranks, reports and plots its strategies."""
 
 from __future__ import annotations
 
@@ -24,7 +22,7 @@ from priomon_results.sweep.tournament import Tournament, rank_strategies
 MakeSweep = Callable[..., Path]
 STRATEGY, NODES, LOSS = "gossip.strategy", "nodes", "network.loss"
 KNOWN = {measure.name: measure for measure in measures_in([*COMMON_ENTRIES, *DETECTION_ENTRIES])}
-LAGGARD = Goal(KNOWN["lag p99"], "<=", 3.0)
+LAG_GOAL = Goal(KNOWN["lag p99"], "<=", 3.0)
 BYTES = {
     ("digests", 10): 100.0,
     ("digests", 40): 400.0,
@@ -47,66 +45,69 @@ def change(summary: dict[str, Any], strategy: str, nodes: int, seed: int, **othe
     summary["every_update_once_bytes_per_node_per_second"] = nodes * 5.0
 
 
-def hold(
-    make_sweep: MakeSweep, goals: tuple[Goal, ...] = (LAGGARD,), **axes: list[Value]
+def run_tournament(
+    make_sweep: MakeSweep, goals: tuple[Goal, ...] = (LAG_GOAL,), **axes: list[Value]
 ) -> Tournament:
     every: Mapping[str, Any] = {STRATEGY: ["digests", "tree", "old"], NODES: [10, 40], **axes}
     with Store(make_sweep(every, traffic, change=change), readonly=True) as store:
         return rank_strategies(read_table(store), goals)
 
 
-def test_the_fewest_bytes_among_those_that_hold_the_goal_win_a_setting(
+def test_least_traffic_among_strategies_that_meet_the_goal_wins(
     make_sweep: MakeSweep,
 ) -> None:
-    it = hold(make_sweep)
-    assert it.settings == [(10,), (40,)]
-    winners = [it.winner(setting) for setting in it.settings]
+    tournament = run_tournament(make_sweep)
+    assert tournament.settings == [(10,), (40,)]
+    winners = [tournament.winner(setting) for setting in tournament.settings]
     assert [winner and winner.strategy for winner in winners] == ["digests", "tree"]
 
 
-def test_without_a_goal_nobody_wins(make_sweep: MakeSweep) -> None:
-    it = hold(make_sweep, ())
-    assert all(not entry.missed for entry in it.entries)
-    told = it.findings()
-    assert told.document["default"] is None
-    assert told.sentences == [
+def test_there_is_no_winner_without_a_goal(make_sweep: MakeSweep) -> None:
+    tournament = run_tournament(make_sweep, ())
+    assert all(not entry.missed for entry in tournament.entries)
+    result = tournament.findings()
+    assert result.document["default"] is None
+    assert result.sentences == [
         (
-            "No strategy wins without a goal, for who sends less may be later. Set sweep.goal, "
-            "such as lag_p99 <= 3 s."
+            "There is no winner without a goal, because less traffic can mean more lag. "
+            "Set sweep.goal, such as lag_p99 <= 3 s."
         )
     ]
-    assert "wins" not in str(told.sections)
-    by_name = {one.strategy: one for one in it.standings()}
+    assert "wins" not in str(result.sections)
+    by_name = {standing.strategy: standing for standing in tournament.standings()}
     assert by_name["digests"].excess == pytest.approx(sqrt(400 / 300))
     assert by_name["tree"].excess == pytest.approx(sqrt(200 / 100))
 
 
-def test_a_default_holds_the_goal_everywhere(make_sweep: MakeSweep) -> None:
-    it = hold(make_sweep)
-    first, second, third = it.standings()
+def test_overall_winner_meets_the_goal_everywhere(make_sweep: MakeSweep) -> None:
+    tournament = run_tournament(make_sweep)
+    first, second, third = tournament.standings()
     assert (first.strategy, first.held, first.won) == ("tree", 2, 1)
     assert first.excess == pytest.approx(sqrt(2))
     assert second.strategy == "old" and second.won == 0
     assert (third.strategy, third.held, third.won, third.excess) == ("digests", 1, 1, 1.0)
-    assert it.findings().document["default"] == "tree"
+    assert tournament.findings().document["default"] == "tree"
 
 
-def test_nobody_is_the_default_where_nobody_holds_the_goal(make_sweep: MakeSweep) -> None:
-    it = hold(make_sweep, (Goal(KNOWN["lag p99"], "<=", 0.1),))
-    assert it.findings().document["default"] is None
-    assert it.winner((10,)) is None
-    assert {entry.missed for entry in it.entries} == {("lag p99",)}
-    assert all(one.excess == float("inf") for one in it.standings())
-    assert (
-        "No strategy holds it in all 2 settings; digests does in 0, and in 2 nobody does."
-        in it.findings().sentences
+def test_there_is_no_winner_if_no_strategy_meets_the_goal(make_sweep: MakeSweep) -> None:
+    tournament = run_tournament(make_sweep, (Goal(KNOWN["lag p99"], "<=", 0.1),))
+    assert tournament.findings().document["default"] is None
+    assert tournament.winner((10,)) is None
+    assert {entry.missed for entry in tournament.entries} == {("lag p99",)}
+    assert all(standing.excess == float("inf") for standing in tournament.standings())
+    assert tournament.findings().sentences[1] == (
+        "No strategy meets the goal in all 2 configurations. digests meets it in 0, "
+        "and no strategy meets it in 2."
     )
 
 
-def test_what_was_never_reached_or_is_not_there_does_not_hold(make_sweep: MakeSweep) -> None:
+def test_missing_value_misses_the_goal(make_sweep: MakeSweep) -> None:
     for name in ("dissemination to 100 %", "99 % hold it dead"):
         assert (
-            hold(make_sweep, (Goal(KNOWN[name], "<=", 1e9),)).findings().document["default"] is None
+            run_tournament(make_sweep, (Goal(KNOWN[name], "<=", 1e9),))
+            .findings()
+            .document["default"]
+            is None
         )
 
 
@@ -122,44 +123,44 @@ def test_settings_have_their_units_in_the_table(make_sweep: MakeSweep) -> None:
         )
 
 
-def test_points_without_a_filter_take_no_part_and_tell_what_it_saves(make_sweep: MakeSweep) -> None:
-    it = hold(make_sweep, filter=["bounded", "none"])
-    assert it.paths == [NODES]
-    assert len(it.entries) == 6
-    assert [entry.filter_saving for entry in it.entries] == [pytest.approx(5)] * 6
-    assert it.findings().sections[1].rows[0][2:4] == ["wins", "5"]
-    assert hold(make_sweep).entries[0].filter_saving is None
+def test_unfiltered_points_do_not_compete_but_give_the_filter_saving(make_sweep: MakeSweep) -> None:
+    tournament = run_tournament(make_sweep, filter=["bounded", "none"])
+    assert tournament.paths == [NODES]
+    assert len(tournament.entries) == 6
+    assert [entry.filter_saving for entry in tournament.entries] == [pytest.approx(5)] * 6
+    assert tournament.findings().sections[1].rows[0][2:4] == ["wins", "5"]
+    assert run_tournament(make_sweep).entries[0].filter_saving is None
 
 
 def test_a_tournament_needs_two_strategies(make_sweep: MakeSweep) -> None:
     with (
-        pytest.raises(SweepError, match="two strategies or more"),
+        pytest.raises(SweepError, match="at least two strategies"),
         Store(make_sweep({STRATEGY: ["tree"], NODES: [10, 40]}, traffic), readonly=True) as store,
     ):
         rank_strategies(read_table(store), ())
 
 
-def test_the_verdict_is_told_in_words(make_sweep: MakeSweep) -> None:
-    told = hold(make_sweep).findings().sentences
-    assert told[0] == "Goal: lag_p99 <= 3 s."
-    assert told[1] == (
-        "tree wins: it holds the goal in all 2 settings with 1.41 times the fewest bytes "
-        "(geometric mean)."
+def test_findings_name_the_goal_and_the_winner(make_sweep: MakeSweep) -> None:
+    result = run_tournament(make_sweep).findings().sentences
+    assert result[0] == "Goal: lag_p99 <= 3 s."
+    assert result[1] == (
+        "tree wins: it meets the goal in all 2 configurations with 1.41 times the least "
+        "possible traffic (geometric mean)."
     )
 
 
-def test_the_report_has_the_verdict_every_entry_and_the_pictures(
+def test_report_has_the_verdict_all_entries_and_the_plots(
     make_sweep: MakeSweep, tmp_path: Path
 ) -> None:
-    it = hold(make_sweep)
+    tournament = run_tournament(make_sweep)
     with Store(tmp_path / "sweep.db", readonly=True) as store:
         write_sweep_report(
             store,
-            it.table,
+            tournament.table,
             tmp_path / "tournament.html",
             "python -m it",
-            it.findings(),
-            tournament_charts(it),
+            tournament.findings(),
+            tournament_charts(tournament),
         )
     names = {
         f"{name}.{kind}" for name in ("sweep", "frontier", "growth") for kind in ("svg", "png")
@@ -167,7 +168,7 @@ def test_the_report_has_the_verdict_every_entry_and_the_pictures(
     assert {path.name for path in (tmp_path / "plots").iterdir()} == names
     html = unescape((tmp_path / "tournament.html").read_text("utf-8"))
     for part in (
-        *it.findings().sentences,
+        *tournament.findings().sentences,
         "2 of 2",
         "misses lag p99",
         "python -m it",
@@ -180,7 +181,7 @@ def test_the_report_has_the_verdict_every_entry_and_the_pictures(
 def test_the_frontier_has_a_panel_per_setting_with_every_update_once_and_the_goal(
     make_sweep: MakeSweep,
 ) -> None:
-    panels = plot_frontier(hold(make_sweep, **{LOSS: [0.0, 0.2]})).panels
+    panels = plot_frontier(run_tournament(make_sweep, **{LOSS: [0.0, 0.2]})).panels
     assert [panel.title for panel in panels] == [
         "0% loss, 10 nodes",
         "0% loss, 40 nodes",
@@ -199,7 +200,7 @@ def test_the_frontier_has_a_panel_per_setting_with_every_update_once_and_the_goa
 
 
 def test_growth_has_a_line_per_strategy_and_every_update_once(make_sweep: MakeSweep) -> None:
-    (panel,) = plot_growth(hold(make_sweep)).panels
+    (panel,) = plot_growth(run_tournament(make_sweep)).panels
     drawn = {shape.label: np.unique(shape.y).tolist() for shape in panel.shapes if shape.label}
     assert drawn == {
         "strategy digests": [100, 400],
@@ -218,5 +219,5 @@ def test_growth_has_a_line_per_strategy_and_every_update_once(make_sweep: MakeSw
         ("workload.kind", "trace", "", "workload trace"),
     ],
 )
-def test_settings_are_told_for_people(path: str, value: Value, unit: str, words: str) -> None:
+def test_format_setting_gives_readable_labels(path: str, value: Value, unit: str, words: str) -> None:
     assert format_setting(path, value, unit) == words
