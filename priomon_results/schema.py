@@ -9,7 +9,8 @@ of real time in a live run. `NULL` (NaN in the arrays that the store returns) me
 nothing to measure.
 """
 
-# ruff: noqa: E501 (SQLite stores the text of released migrations, so they are never reformatted)
+# SQLite stores the text of released migrations, so they are never reformatted.
+# ruff: noqa: E501, RUF100
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence

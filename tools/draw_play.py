@@ -32,7 +32,7 @@ CLIP = {"x": 0, "y": 0, "width": 915, "height": 600, "scale": 0.7}
 # The first chapter of each kind is shown, for this many seconds.
 SCENES = {"update": 6.5, "cut": 6.5, "healing": 7.0}
 SEEK_SCRIPT = (
-    "player.play(false); player.go(player.story.chapters.find(({ kind }) => kind === "
+    "player.play(false); player.seek(player.story.chapters.find(({ kind }) => kind === "
     "arguments[0]).from + arguments[1])"
 )
 
@@ -45,7 +45,7 @@ def screenshot(visitor: Visitor, **options: Any) -> Image.Image:
 def frames(visitor: Visitor) -> Iterator[Image.Image]:
     """Yield the frames of the scenes, advancing the page's clock manually."""
     visitor.driver.execute_script(
-        "window.requestAnimationFrame = () => 0; window.clock = player.last;"
+        "window.requestAnimationFrame = () => 0; window.clock = player.lastFrameMs;"
     )
     for kind, seconds in SCENES.items():
         visitor.driver.execute_script(f"{SEEK_SCRIPT}; player.play(true)", kind, 0.1)
@@ -69,7 +69,7 @@ def main() -> None:
         visitor.driver.execute_script(SEEK_SCRIPT, "cut", 2.2)
         until(
             lambda: visitor.driver.execute_script(
-                "return player.stage.goal !== '' && player.stage.rests"
+                "return player.stage.layoutKey !== '' && player.stage.isAtRest"
             )
         )
         screenshot(visitor).quantize(COLOURS, Image.Quantize.MAXCOVERAGE).save(

@@ -245,7 +245,8 @@ def _rungs(strategy: str, measured: Mapping[Variant, Summary]) -> list[dict[str,
         if variant == own:
             name = f"{strategy} (this run)"
         else:
-            name = f"{DIGEST_STRATEGY}, {'filtered' if variant[1] else 'every sample'}"
+            samples = "filtered" if variant[1] else "every sample"
+            name = f"{DIGEST_STRATEGY}, {samples}"
         rungs.append(_rung(name, measured[variant], *ideas))
         ideas = []
     for previous, rung in pairwise(rungs):

@@ -168,7 +168,7 @@ def compare_sweeps(first: Store, second: Store) -> SweepComparison:
 
 def find_differences(pairs: Mapping[str, Mapping[str, Sequence[Pair]]]) -> list[Difference]:
     """Test the `pairs`, given by measure and point. The results over all points come first."""
-    differences = []
+    differences: list[Difference] = []
     for measure, points in pairs.items():
         differences += _measure_differences(measure, points)
     # A measure that is equal in every pair can never be significant. Counting its tests would only
@@ -230,7 +230,8 @@ def _test_difference(
     if pooled_variance is not None and freedom:
         variance = (_sum_of_squares(relative) + pooled_weight * pooled_variance) / freedom
         if variance > 0:
-            chance = t_test_p_value(mean / math.sqrt(variance / len(relative)), freedom)
+            standard_error = math.sqrt(variance / len(relative))
+            chance = t_test_p_value(mean / standard_error, freedom)
         else:
             # All pairs differ by the same amount, so any difference is certain.
             chance = float(mean == 0)

@@ -56,7 +56,7 @@ def row(rows: list[ComparisonRow], name: str) -> ComparisonRow:
 
 
 @pytest.mark.parametrize(
-    ("tolerance", "a", "b", "holds"),
+    ("tolerance", "a", "b", "accepted"),
     [
         (Tolerance(0.05), 100, 105, True),
         (Tolerance(0.05), 100, 95, True),
@@ -71,7 +71,9 @@ def row(rows: list[ComparisonRow], name: str) -> ComparisonRow:
         (Tolerance(0.15), math.inf, 4, False),
     ],
 )
-def test_tolerance_accepts_only_close_values(tolerance: Tolerance, a: float, b: float, accepted: bool) -> None:
+def test_tolerance_accepts_only_close_values(
+    tolerance: Tolerance, a: float, b: float, accepted: bool
+) -> None:
     assert tolerance.accepts(a, b) is accepted
 
 
@@ -350,7 +352,9 @@ def test_every_overlay_shows_both_groups_with_their_bands(
 
 
 @pytest.mark.parametrize("draw", [pytest.param(draw, id=name) for name, draw in OVERLAYS.items()])
-def test_overlay_without_data_gives_a_reason(groups: Groups, draw: Callable[[Groups], Chart]) -> None:
+def test_overlay_without_data_gives_a_reason(
+    groups: Groups, draw: Callable[[Groups], Chart]
+) -> None:
     full = groups["after"][0]
     empty = RunRows(
         full.run, lambda table: {name: values[:0] for name, values in full.rows(table).items()}
@@ -361,7 +365,9 @@ def test_overlay_without_data_gives_a_reason(groups: Groups, draw: Callable[[Gro
 
 
 @pytest.mark.verify
-def test_draw_comparison_writes_svg_and_png_for_every_overlay(groups: Groups, tmp_path: Path) -> None:
+def test_draw_comparison_writes_svg_and_png_for_every_overlay(
+    groups: Groups, tmp_path: Path
+) -> None:
     paths = draw_comparison(groups, tmp_path / "a" / "b")
     assert [path.name for path in paths] == [
         f"{name}.{kind}" for name in OVERLAYS for kind in ("svg", "png")

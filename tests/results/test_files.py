@@ -47,7 +47,9 @@ def test_json_export_has_null_for_missing_values(store: Store, tmp_path: Path) -
     assert [tuple(row.values()) for row in json.loads(path.read_text(encoding="utf-8"))] == ROWS
 
 
-def test_export_to_dash_writes_to_stdout(store: Store, capfdbinary: pytest.CaptureFixture[bytes]) -> None:
+def test_export_to_dash_writes_to_stdout(
+    store: Store, capfdbinary: pytest.CaptureFixture[bytes]
+) -> None:
     assert export_table(store, 1, "edge", "csv", "-") == 0
     assert capfdbinary.readouterr().out == b"a,b\n"
 

@@ -99,9 +99,7 @@ def test_player_can_follow_one_node(page: Visitor) -> None:
 
 
 @pytest.mark.parametrize("colours", ["light", "dark"])
-def test_player_starts_paused_and_legible_with_reduced_motion(
-    page: Visitor, colours: str
-) -> None:
+def test_player_starts_paused_and_legible_with_reduced_motion(page: Visitor, colours: str) -> None:
     open_page(page, "reduce", colours)
     assert page.driver.execute_script("return [player.isPlaying, player.time > 0]") == [
         False,

@@ -89,7 +89,9 @@ def test_report_is_self_contained_and_complete(make_run: MakeRun, tmp_path: Path
         assert part in page.text, part
 
 
-def test_baseline_comparison_shows_lag_and_error_of_both_runs(make_run: MakeRun, tmp_path: Path) -> None:
+def test_baseline_comparison_shows_lag_and_error_of_both_runs(
+    make_run: MakeRun, tmp_path: Path
+) -> None:
     page = write(tmp_path, [make_run().run.id])
     (section,) = re.findall(r"Comparison with the baseline(.*)More plots", page.text, re.DOTALL)
     for part in (

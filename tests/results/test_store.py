@@ -123,9 +123,7 @@ def test_every_table_stores_and_returns_rows(make_run: Callable[..., RunRows]) -
         assert len(next(iter(columns.values()))) > 0, table
 
 
-def test_writer_commits_by_time_and_by_row_count(
-    path: Path, make_header: MakeHeader
-) -> None:
+def test_writer_commits_by_time_and_by_row_count(path: Path, make_header: MakeHeader) -> None:
     clock = FakeClock()
     with (
         Store(path) as store,

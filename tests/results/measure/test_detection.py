@@ -46,7 +46,9 @@ def test_detection_times_are_measured_from_the_crash() -> None:
 
 
 @given(st.integers(1, 300), st.data())
-def test_detection_shares_are_relative_to_the_whole_audience(audience: int, data: st.DataObject) -> None:
+def test_detection_shares_are_relative_to_the_whole_audience(
+    audience: int, data: st.DataObject
+) -> None:
     noticed = data.draw(st.integers(0, audience))
     tracker = make_tracker(audience + 1)
     tracker.on_stop(audience, 0, announced=False, knowing=range(audience))
@@ -150,7 +152,9 @@ def test_accusing_a_paused_node_is_justified_and_a_recently_paused_one_is_starve
 
 
 @pytest.mark.parametrize("reverse", [False, True])
-def test_partition_justifies_accusations_across_it_and_marks_others_as_parted(reverse: bool) -> None:
+def test_partition_justifies_accusations_across_it_and_marks_others_as_parted(
+    reverse: bool,
+) -> None:
     tracker = make_tracker(5)
     sides = (frozenset([0]), frozenset([1, 2]))
     tracker.on_partition(1, *(reversed(sides) if reverse else sides))

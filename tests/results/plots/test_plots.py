@@ -118,11 +118,9 @@ def test_svg_escapes_special_characters(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("ending", "start"), [("svg", b"<svg"), ("pdf", b"%PDF"), ("PNG", b"\x89PNG")]
+    ("extension", "start"), [("svg", b"<svg"), ("pdf", b"%PDF"), ("PNG", b"\x89PNG")]
 )
-def test_print_width_keeps_the_font_size(
-    tmp_path: Path, extension: str, start: bytes
-) -> None:
+def test_print_width_keeps_the_font_size(tmp_path: Path, extension: str, start: bytes) -> None:
     panel = Panel()
     panel.line([0, 1], [0, 1], "#000000", "all nodes")
     chart = Chart(
@@ -146,7 +144,7 @@ def test_print_width_keeps_the_font_size(
 
 
 @pytest.mark.parametrize(
-    ("name", "width", "said"),
+    ("name", "width", "message"),
     [("it.eps", "", r"expected \.svg, \.pdf or \.png"), ("it.pdf", "85", "such as 85 mm")],
 )
 def test_invalid_extension_or_width_is_rejected(
@@ -310,7 +308,9 @@ def test_short_final_interval_is_merged_with_the_previous_step(
 
 
 @pytest.mark.parametrize(("factor", "log"), [(15, False), (25, True)])
-def test_widely_different_traffic_gets_a_log_axis(make_run: MakeRun, factor: int, log: bool) -> None:
+def test_widely_different_traffic_gets_a_log_axis(
+    make_run: MakeRun, factor: int, log: bool
+) -> None:
     groups = {
         "a": [make_run()],
         "b": [make_run(scenario="base", strategy="demon", bytes_per_second=1_000.0 * factor)],
@@ -523,7 +523,9 @@ def test_large_complete_graph_has_no_topology_plot(
     assert plot.applies_to([run]) is drawn
 
 
-def test_topology_plot_samples_edges_above_the_limit(make_run: MakeRun, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_topology_plot_samples_edges_above_the_limit(
+    make_run: MakeRun, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("priomon_results.plots.run.MAX_EDGES", 78)
     chart = plot_topology(make_run(nodes=40, seconds=1))
     assert len(chart.panels[0].shapes[0].x) == 40

@@ -25,9 +25,7 @@ def test_quantiles_of_finite_values_match_numpy(values: list[float], share: floa
     st.lists(st.tuples(st.floats(0, 1e9), st.integers(0, 5)), min_size=1, max_size=20),
     st.floats(0, 1),
 )
-def test_weight_equals_repeating_a_value(
-    counted: list[tuple[float, int]], share: float
-) -> None:
+def test_weight_equals_repeating_a_value(counted: list[tuple[float, int]], share: float) -> None:
     values, counts = zip(*counted, strict=True)
     assert quantile(values, share, counts) == pytest.approx(
         quantile(np.repeat(values, counts), share), nan_ok=True
@@ -69,7 +67,7 @@ def test_quantiles_are_computed_along_the_first_axis() -> None:
     assert quantiles(curves, [0.5, 1]).tolist() == [[3, 5], [3, 6]]
 
 
-@pytest.mark.parametrize("most", [10**6, 1_600_000_000, 10**13])
+@pytest.mark.parametrize("weight", [10**6, 1_600_000_000, 10**13])
 def test_quantiles_handle_billions_of_counts(weight: int) -> None:
     assert quantiles([1.0, 2.0, 3.0], [0.0, 0.5, 0.9, 1.0], [weight, weight, weight]).tolist() == [
         1,

@@ -173,7 +173,9 @@ def test_sweeps_without_a_common_run_are_refused(make_sweep: MakeSweep) -> None:
         compared(first, second)
 
 
-def test_is_sweep_store_distinguishes_sweeps_from_runs(make_sweep: MakeSweep, tmp_path: Path) -> None:
+def test_is_sweep_store_distinguishes_sweeps_from_runs(
+    make_sweep: MakeSweep, tmp_path: Path
+) -> None:
     with (
         Store(make_sweep({"a": [1]}, lambda a, seed: 1.0)) as store,
         Store(tmp_path / "runs.db") as other,

@@ -171,9 +171,7 @@ def test_a_run_that_failed_has_no_measures(make_sweep: MakeSweep) -> None:
         assert {point.error for point in planned_points(store, 1, ["failed"])} == {"broken"}
 
 
-def test_store_from_before_sweeps_is_migrated(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_store_from_before_sweeps_is_migrated(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patch:
         patch.setattr("priomon_results.store.MIGRATIONS", MIGRATIONS[:1])
         Store(path).close()

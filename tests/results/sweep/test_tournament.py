@@ -219,5 +219,7 @@ def test_growth_has_a_line_per_strategy_and_every_update_once(make_sweep: MakeSw
         ("workload.kind", "trace", "", "workload trace"),
     ],
 )
-def test_format_setting_gives_readable_labels(path: str, value: Value, unit: str, words: str) -> None:
+def test_format_setting_gives_readable_labels(
+    path: str, value: Value, unit: str, words: str
+) -> None:
     assert format_setting(path, value, unit) == words
