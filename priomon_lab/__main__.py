@@ -1,4 +1,4 @@
-"""`python -m priomon_lab`."""
+"""Provides the entry point of `python -m priomon_lab`."""
 
 from priomon_lab.cli.main import main
 

@@ -1,7 +1,7 @@
-"""Records this machine into a CSV file that scenarios can replay.
+"""Records this machine's metrics in a CSV file that scenarios can replay.
 
-The schedule is absolute: row k is due at start + k * interval, so a recording does not drift. A row
-that cannot be taken in time is skipped and counted.
+Row k is due at start + k * interval, so a recording does not drift. A row that cannot be taken
+in time is skipped and counted.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ from priomon_core.metrics import CPU, MEMORY, NETWORK, STORAGE
 from priomon_node.measure.samples import Machine
 
 FLUSH_INTERVAL_NS = 5 * SECOND  # a crash loses at most this much
-STOP_LATENCY_SECONDS = 0.2  # seconds between a request to stop and its effect
+STOP_LATENCY_SECONDS = 0.2  # the longest time that a stop request can take
 STDOUT = "-"
 
 ADVICE = {
     EEXIST: "choose another name, or replace it with --force",
-    EISDIR: "name a file in it",
-    ENOENT: "create its folder first",
+    EISDIR: "specify a file, not a directory",
+    ENOENT: "create the directory first",
 }
 # column of the file -> metric and format
 COLUMNS = {
@@ -41,50 +41,49 @@ COLUMNS = {
 
 
 class RecordingError(PriomonError):
-    """A recording could not be started or went no further; rows written before it are kept."""
+    """A recording failed. The rows that were already written are kept."""
 
 
 class Clock:
-    """The machine's monotonic clock.
+    """The monotonic clock.
 
-    Inside its context Ctrl-C and SIGTERM end the recording instead of the process.
+    Used as a context manager, it makes Ctrl-C and SIGTERM stop the recording instead of the
+    process.
     """
 
     def __init__(self) -> None:
         self._stopped = False
 
     def __enter__(self) -> Clock:
-        self._before = {
+        self._previous_handlers = {
             number: signal.signal(number, lambda *_: self.stop())
             for number in (signal.SIGINT, signal.SIGTERM)
         }
         return self
 
     def __exit__(self, *error: object) -> None:
-        for number, handler in self._before.items():
+        for number, handler in self._previous_handlers.items():
             signal.signal(number, handler)
 
     def stop(self) -> None:
-        """End all waiting. This only sets a flag, so a signal handler may call it."""
+        """Stop waiting. This only sets a flag, so it is safe in a signal handler."""
         self._stopped = True
 
     def now(self) -> int:
-        """Nanoseconds."""
+        """Return the time in nanoseconds."""
         return time.monotonic_ns()
 
     def wait_until(self, deadline: int) -> bool:
-        """Wait; False when the recording was asked to stop."""
-        # Slices, because Python resumes a sleep after a signal handler; raising from the handler
-        # instead could tear a row.
-        while not self._stopped and (left := deadline - self.now()) > 0:
-            time.sleep(min(left / SECOND, STOP_LATENCY_SECONDS))
+        """Wait until `deadline`. Return False if the recording was stopped."""
+        # Sleep in short steps, because Python resumes a sleep after a signal handler. Raising from
+        # the handler instead could leave a partial row.
+        while not self._stopped and (remaining := deadline - self.now()) > 0:
+            time.sleep(min(remaining / SECOND, STOP_LATENCY_SECONDS))
         return not self._stopped
 
 
 class Recording(NamedTuple):
-    """What a recording has written so far: rows, rows skipped because their time had passed, and
-    the time it spans.
-    """
+    """The number of written and skipped rows, and the time that they span."""
 
     rows: int
     skipped: int
@@ -99,38 +98,36 @@ def record(
     machine: Machine | None = None,
     progress: Callable[[Recording], None] = lambda _: None,
 ) -> Recording:
-    """Write a header and one row per `interval` (ns) to `sink` until `duration` (ns) is over or the
-    clock says stop.
+    """Write a header and one row per `interval` to `sink`, for `duration` or until stopped.
 
-    The `machine` is by default the one on which this runs. Raises `OSError` when the sink takes no
-    more or the machine cannot be read.
+    Times are in nanoseconds. `machine` defaults to the local one. Raises `OSError` if writing or
+    sampling fails.
     """
     start, machine = clock.now(), machine or Machine("machine")
     sample_machine(machine, start)
     print("time_s", *COLUMNS, sep=",", file=sink)
     sink.flush()
-    flushed, due, done = start, 1, Recording(0, 0, 0.0)
+    flushed_at, due, recording = start, 1, Recording(0, 0, 0.0)
     while due * interval <= duration and clock.wait_until(start + due * interval):
         now = clock.now()
         values = sample_machine(machine, now)
         cells = (format(values.get(metric, math.nan), style) for metric, style in COLUMNS.values())
         print(f"{(now - start) / SECOND:.3f}", *cells, sep=",", file=sink)
-        if now - flushed >= FLUSH_INTERVAL_NS:
+        if now - flushed_at >= FLUSH_INTERVAL_NS:
             sink.flush()
-            flushed = now
-        following = (clock.now() - start) // interval + 1
-        missed = min(following, duration // interval + 1) - due - 1
-        done = Recording(done.rows + 1, done.skipped + missed, (now - start) / SECOND)
-        due = following
-        progress(done)
-    return done
+            flushed_at = now
+        next_due = (clock.now() - start) // interval + 1
+        missed = min(next_due, duration // interval + 1) - due - 1
+        recording = Recording(
+            recording.rows + 1, recording.skipped + missed, (now - start) / SECOND
+        )
+        due = next_due
+        progress(recording)
+    return recording
 
 
 def sample_machine(machine: Machine, now: int) -> Mapping[str, float]:
-    """What the machine does since the last call, by metric.
-
-    Raises `OSError` if it does not tell.
-    """
+    """Sample the machine's metrics since the last call. Raises `OSError` if one is missing."""
     names = [metric for metric, _ in COLUMNS.values()]
     machine.read(now, names)
     for name in names:
@@ -141,17 +138,16 @@ def sample_machine(machine: Machine, now: int) -> Mapping[str, float]:
 
 @contextmanager
 def open_sink(name: str, overwrite: bool) -> Iterator[TextIO]:
-    """Open a recording's file: gzip when the name ends in .gz, standard output for "-".
+    """Open the output file. A name ending in .gz is compressed, and "-" is standard output.
 
-    Raises `RecordingError`, in one sentence with the file's name, for every `OSError` on opening,
-    inside the block and on closing.
+    Any `OSError` while opening, writing or closing is raised as a `RecordingError`.
     """
     try:
         with (
             open(1, "wb", closefd=False)
             if name == STDOUT
             else Path(name).open("wb" if overwrite else "xb") as raw,
-            # No name and no time inside: equal rows give equal files.
+            # Omit the name and time from the gzip header, so that the output is reproducible.
             gzip.GzipFile("", "wb", fileobj=raw, mtime=0) if name.endswith(".gz") else raw as plain,
             io.TextIOWrapper(plain, encoding="ascii", newline="\n") as sink,
         ):

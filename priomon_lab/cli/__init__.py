@@ -1,1 +1,1 @@
-"""The command line of the lab: `main` is its entry, each other file a verb."""
+"""Implements the lab's command line. `main` is the entry point; other modules are commands."""

@@ -1,4 +1,4 @@
-"""The verb `agent`: runs an agent that can take part in experiments."""
+"""Implements the `agent` command, which runs an agent that can take part in experiments."""
 
 from __future__ import annotations
 
@@ -17,34 +17,34 @@ from priomon_node.settings.agent import AgentSettings, load
         click.Option(
             ["--once"],
             is_flag=True,
-            help="End after the first experiment, or after two minutes without one.",
+            help="Exit after the first experiment, or after two minutes without one.",
         ),
     ],
     epilog="""\b
 Examples:
   python -m priomon_lab agent --http-command-token-file http.token
-  python -m priomon_lab agent --http 0.0.0.0:7947 --http-command-token-file http.token --key-file cluster.key --bind 0.0.0.0:7946""",
+  python -m priomon_lab agent --http 0.0.0.0:7947 --http-command-token-file http.token \\
+      --key-file cluster.key --bind 0.0.0.0:7946""",
 )
-def agent(file: Path | None, once: bool, **given: object) -> None:
+def agent(file: Path | None, once: bool, **options: object) -> None:
     """Run an agent like `priomon run`, and let an orchestrator use it in experiments.
 
-    Anyone with a command token can feed this node samples, and delay or drop its datagrams. Do not
-    use it as a monitor.
+    Anyone who has a command token can inject samples into this node and delay or drop its
+    datagrams. Do not use it for monitoring.
     """
 
-    def read() -> AgentSettings:
-        return load(given, os.environ, file)[0]
+    def load_settings() -> AgentSettings:
+        return load(options, os.environ, file)[0]
 
-    settings = load_or_exit(read)
+    settings = load_or_exit(load_settings)
     if not (settings.http and settings.http_command_token_file):
         raise click.UsageError(
-            "an orchestrator commands over HTTP with a token; "
-            "name its file with --http-command-token-file"
+            "the orchestrator needs HTTP and a command token; set --http-command-token-file"
         )
     if settings.http_tls_certificate:
         raise click.UsageError(
-            "an orchestrator speaks plain HTTP; leave out --http-tls-certificate"
+            "the orchestrator only supports plain HTTP; remove --http-tls-certificate"
         )
     from priomon_lab.experiment.api import ExperimentApi
 
-    serve(read, lambda program: [ExperimentApi(program, once).route])
+    serve(load_settings, lambda program: [ExperimentApi(program, once).route])

@@ -1,6 +1,4 @@
-"""The verb `cluster`: runs a scenario with real agents on this machine, simulates it, and compares
-the two.
-"""
+"""Implements the `cluster` command, which compares local agents with their simulation."""
 
 from __future__ import annotations
 
@@ -33,7 +31,7 @@ Examples:
     "overrides",
     multiple=True,
     metavar="PATH=VALUE",
-    help="Change a setting, such as nodes=20. May be repeated.",
+    help="Override a setting, such as nodes=20. May be repeated.",
 )
 @click.option(
     "--seeds", metavar="FIRST..LAST", help="Run once for each seed of a range, such as 1..5."
@@ -42,12 +40,12 @@ Examples:
     "-o",
     "--output",
     type=click.Path(path_type=Path),
-    help="Folder of the results. [default: results/NAME]",
+    help="Output directory. [default: results/NAME]",
 )
 @click.option(
     "--json", "as_json", is_flag=True, help="Print one JSON document on stdout instead of tables."
 )
-@click.option("--quiet", is_flag=True, help="No progress and no table; errors still show.")
+@click.option("--quiet", is_flag=True, help="Print only errors.")
 @click.pass_context
 def cluster(
     context: click.Context,
@@ -58,41 +56,42 @@ def cluster(
     as_json: bool,
     quiet: bool,
 ) -> None:
-    """Run SCENARIO with real agents, simulate it, and compare.
+    """Run SCENARIO on real agents, simulate it, and compare the results.
 
     Each node is an agent process on the loopback interface. It samples the scenario's workload, or
-    this machine if there is none. The latency and loss of the scenario's network apply to its
-    datagrams. Needs the extra `sim`.
+    this machine if the scenario has no workload. The scenario's latency and loss are applied to its
+    datagrams. Requires the `sim` extra.
 
-    Afterwards the checkers of `python -m priomon_sim check` examine what the agents recorded.
+    After the run, the agents' traces are checked against the same invariants as in `python -m
+    priomon_sim check`.
 
-    Exit codes: 0 all is well, 1 a measure is outside its tolerance, a checker objects or the run
-    failed, 2 usage or a bad scenario, 3 a measure is outside but the host was overloaded, 130
-    interrupted.
+    Exit codes: 0 success; 1 a measure is outside its tolerance, an invariant is violated or the run
+    failed; 2 usage error or invalid scenario; 3 a measure is outside its tolerance but the host was
+    overloaded; 130 interrupted.
     """
     try:
         from priomon_sim.cli.main import EXIT_CODES, load_scenarios
     except ImportError as error:
         raise click.ClickException(
-            f"{error}; install the simulator as well, in a clone of PrioMon: pip install '.[sim]'"
+            f"{error}; install the simulator from a clone of PrioMon: pip install '.[sim]'"
         ) from None
     try:
-        chosen = load_scenarios(scenario, overrides, seeds)
+        scenarios = load_scenarios(scenario, overrides, seeds)
 
         from priomon_lab.orchestrator.validation import expand_seeds
 
-        exit_code = _run(chosen if seeds else expand_seeds(chosen[0]), output, as_json, quiet)
+        exit_code = _run(scenarios if seeds else expand_seeds(scenarios[0]), output, as_json, quiet)
     except PriomonError as error:
         click.echo(f"error: {error}" if "\n" not in str(error) else str(error), err=True)
         context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
     except KeyboardInterrupt:
-        click.echo("interrupted; no agent is left", err=True)
+        click.echo("interrupted; all agents were stopped", err=True)
         context.exit(EXIT_INTERRUPTED)
     context.exit(exit_code)
 
 
 def _run(scenarios: Sequence[Scenario], output: Path | None, as_json: bool, quiet: bool) -> int:
-    """Run, compare and print the result. Return the exit code."""
+    """Run the scenarios, print the comparison and return the exit code."""
     from priomon_lab.orchestrator.fleet import check_size, start_agents
     from priomon_lab.orchestrator.live import check_live_scenario
     from priomon_lab.orchestrator.validation import validate
@@ -100,36 +99,36 @@ def _run(scenarios: Sequence[Scenario], output: Path | None, as_json: bool, quie
     from priomon_sim.cli.tables import print_findings
     from priomon_sim.runner.progress import run_progress
 
-    check_size(scenarios[0])  # before there is a folder; others differ in the seed only
+    check_size(scenarios[0])  # the other scenarios differ only in their seed
     check_live_scenario(scenarios[0])
     folder = output or Path("results") / scenarios[0].name
     make_folder(folder)
     command = ["python", "-m", "priomon_lab", *sys.argv[1:]]
-    pairs, found = validate(
+    pairs, comparison = validate(
         scenarios,
         start_agents,
         folder,
-        lambda one, mode: run_progress(one, quiet, mode),
+        lambda current, mode: run_progress(current, quiet, mode),
         Event(),
         command,
     )
-    examinations = [live["examination"] for live, _ in pairs]
+    check_results = [live["examination"] for live, _ in pairs]
     report = folder / "report.html"
     if as_json:
         runs = [{"live": live, "simulated": simulated} for live, simulated in pairs]
         click.echo(
             json.dumps(
-                {"runs": runs, "comparison": found.findings().document, "report": str(report)},
+                {"runs": runs, "comparison": comparison.findings().document, "report": str(report)},
                 allow_nan=False,
             )
         )
     elif not quiet:
-        print_findings(found.findings())
-        for scenario, examination in zip(scenarios, examinations, strict=True):
-            click.echo(f"checkers, seed {scenario.seed}: {examination['verdict']}")
+        print_findings(comparison.findings())
+        for scenario, result in zip(scenarios, check_results, strict=True):
+            click.echo(f"checkers, seed {scenario.seed}: {result['verdict']}")
         click.echo(f"report: {report}")
-    if any(examination["finding"] is not None for examination in examinations):
+    if any(result["finding"] is not None for result in check_results):
         return EXIT_FAILED
-    if found.inside:
+    if comparison.inside:
         return 0
-    return EXIT_INCONCLUSIVE if found.inconclusive else EXIT_FAILED
+    return EXIT_INCONCLUSIVE if comparison.inconclusive else EXIT_FAILED

@@ -1,6 +1,6 @@
-"""The command line of the lab.
+"""Defines the lab's command group.
 
-Heavy imports happen inside the commands, so that `--help` answers at once.
+Commands import heavy modules lazily, so that `--help` is fast.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from priomon_sim.cli.install import SimulatorGroup
 
 @click.group(cls=SimulatorGroup, context_settings={"help_option_names": ["-h", "--help"]})
 def main() -> None:
-    """Run experiments with real agents, and record machines."""
+    """Run experiments with real agents, and record a machine's metrics."""
 
 
-for _verb in (agent, cluster, orchestrate, record):
-    main.add_command(_verb)
+for _command in (agent, cluster, orchestrate, record):
+    main.add_command(_command)

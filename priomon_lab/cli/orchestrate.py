@@ -1,4 +1,4 @@
-"""The verb `orchestrate`: serves pages that start and show runs with real agents."""
+"""Implements the `orchestrate` command, which serves a web UI for runs on real agents."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ DEFAULT_PORT = 4000
     epilog="""\b
 Examples:
   python -m priomon_lab orchestrate
-  python -m priomon_lab orchestrate scenarios/live10.yaml --agents edge1 --agents edge2:7950 --token-file http.token"""
+  python -m priomon_lab orchestrate scenarios/live10.yaml --agents edge1 --agents edge2:7950 \\
+      --token-file http.token"""
 )
 @click.argument(
     "scenario", type=click.Path(path_type=Path, exists=True, dir_okay=False), required=False
@@ -35,93 +36,90 @@ Examples:
     multiple=True,
     metavar="HOST:PORT",
     help=(
-        "HTTP address of agents; a name: all its addresses. May be repeated. [default: "
-        "processes here]"
+        "HTTP address of an agent. A host name stands for all of its addresses. May be repeated. "
+        "[default: start local processes]"
     ),
 )
 @click.option(
     "--token-file",
     type=click.Path(path_type=Path),
-    help="File with the token of the agents' HTTP; visitors need it too.",
+    help="File with the agents' command token. Users log in with the same token.",
 )
 @click.option(
     "--http",
-    "place",
+    "listen_address",
     default=f"127.0.0.1:{DEFAULT_PORT}",
     show_default=True,
     metavar="HOST:PORT",
-    help="Where the pages are served.",
+    help="Address of the web UI.",
 )
 @click.option(
     "--tls-certificate",
     type=click.Path(path_type=Path),
-    help="Serve them over TLS with this certificate, in PEM.",
+    help="Serve the UI over TLS with this certificate (PEM).",
 )
 @click.option(
     "--tls-key",
     type=click.Path(path_type=Path),
-    help="Private key of that certificate, in PEM and without a password.",
+    help="Private key of the certificate (PEM, unencrypted).",
 )
 @click.option(
     "--open",
-    "unguarded",
+    "no_auth",
     is_flag=True,
-    help="Do not require a token: for a container whose port only its host can reach.",
+    help="Do not require a token. Meant for a container that only its host can reach.",
 )
 @click.option(
     "--scenarios",
     type=click.Path(path_type=Path, exists=True, file_okay=False),
     default="scenarios",
     show_default=True,
-    help="Folder of the scenarios to choose from.",
+    help="Directory of scenarios to choose from.",
 )
 @click.option(
     "--results",
     type=click.Path(path_type=Path),
     default="results",
     show_default=True,
-    help="Folder of the results.",
+    help="Directory for results.",
 )
 def orchestrate(
     scenario: Path | None,
     agents: tuple[str, ...],
     token_file: Path | None,
-    place: str,
+    listen_address: str,
     tls_certificate: Path | None,
     tls_key: Path | None,
-    unguarded: bool,
+    no_auth: bool,
     scenarios: Path,
     results: Path,
 ) -> None:
-    """Serve pages that start runs with real agents, show them live, and compare them with their
-    simulation.
+    """Serve a web UI to start, watch and evaluate runs on real agents.
 
-    SCENARIO starts at once; without it, a visitor chooses one. --agents names running agents
-    (`python -m priomon_lab agent`); otherwise each run starts its own on this machine. Needs the
-    extra `sim`.
+    If SCENARIO is given, it starts immediately. Otherwise you choose one in the UI. Each run is
+    also simulated, and the results are compared.
 
-    Ends on SIGTERM or Ctrl-C, and stores an unfinished run as interrupted. Exit codes: 0 ended, 1
-    could not start, 2 usage.
+    Use --agents to name agents that are already running (`python -m priomon_lab agent`). Without
+    it, each run starts its own agents on this machine. Requires the `sim` extra.
+
+    SIGTERM or Ctrl-C stops the server and stores an unfinished run as interrupted.
+
+    Exit codes: 0 stopped; 1 failed to start; 2 usage error.
     """
     try:
-        http = parse_address(place, DEFAULT_PORT, lowest_port=0)
-        places = [parse_address(one, HTTP_PORT) for one in agents]
+        http = parse_address(listen_address, DEFAULT_PORT, lowest_port=0)
+        agent_addresses = [parse_address(agent, HTTP_PORT) for agent in agents]
     except SettingError as error:
         raise click.UsageError(str(error)) from None
-    if places and token_file is None:
+    if agent_addresses and token_file is None:
+        raise click.UsageError("--agents requires the agents' command token; set --token-file")
+    if no_auth is False and token_file is None and not is_loopback(http.host):
         raise click.UsageError(
-            "--agents: agents let nobody experiment without their token; "
-            "name its file with --token-file"
-        )
-    if unguarded is False and token_file is None and not is_loopback(http.host):
-        raise click.UsageError(
-            f"--http {place} can be reached from other machines, but there is no token; "
-            "name one with --token-file"
+            f"--http {listen_address} is reachable from other machines and needs a token; "
+            "set --token-file"
         )
     if (tls_certificate is None) != (tls_key is None):
-        raise click.UsageError(
-            "a certificate and its key belong together; name both, --tls-certificate and --tls-key"
-        )
+        raise click.UsageError("--tls-certificate and --tls-key must be used together")
     try:
         from priomon_lab.orchestrator.agents import LogLine, Member, find_agents
         from priomon_lab.orchestrator.fleet import start_agents
@@ -129,16 +127,16 @@ def orchestrate(
         from priomon_lab.orchestrator.server import create_app, publish_progress
     except ImportError as error:
         raise click.ClickException(
-            f"{error}; install the simulator as well, in a clone of PrioMon: pip install '.[sim]'"
+            f"{error}; install the simulator from a clone of PrioMon: pip install '.[sim]'"
         ) from None
     from priomon_node.network.tokens import Tokens, read_token
     from priomon_node.web.server import Certificate, serve
     from priomon_node.web.streams import EventSource
 
     @contextmanager
-    def provide(scenario: Scenario, say: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
-        if places and token_file:
-            yield find_agents(places, read_token(token_file), scenario.nodes, say, stop)
+    def provide_agents(scenario: Scenario, log: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
+        if agent_addresses and token_file:
+            yield find_agents(agent_addresses, read_token(token_file), scenario.nodes, log, stop)
         else:
             with start_agents(scenario) as members:
                 yield members
@@ -147,19 +145,19 @@ def orchestrate(
         check_writable(results)
         certificate = Certificate(tls_certificate, tls_key) if tls_certificate and tls_key else None
         tokens = Tokens(commanding=token_file)
-        runs = RunManager(results, provide, lambda line: click.echo(line, err=True))
+        runs = RunManager(results, provide_agents, lambda line: click.echo(line, err=True))
         if scenario is not None:
             runs.start(scenario)
         stop, events = asyncio.Event(), EventSource()
-        for number in (signal.SIGINT, signal.SIGTERM):
-            asyncio.get_running_loop().add_signal_handler(number, stop.set)
-        app = create_app(runs, scenarios, results, events, Tokens() if unguarded else tokens)
-        telling = asyncio.create_task(publish_progress(runs, events))
+        for signal_number in (signal.SIGINT, signal.SIGTERM):
+            asyncio.get_running_loop().add_signal_handler(signal_number, stop.set)
+        app = create_app(runs, scenarios, results, events, Tokens() if no_auth else tokens)
+        publisher = asyncio.create_task(publish_progress(runs, events))
 
         def announce(bound: object) -> None:
             scheme = "http" if certificate is None else "https"
             address = str(bound)
-            # A browser cannot open the address that stands for all addresses.
+            # A browser cannot open a wildcard address.
             if http.host in ("0.0.0.0", "::"):
                 address = f"localhost:{address.rpartition(':')[2]}"
             runs.url = f"{scheme}://{address}"
@@ -168,7 +166,7 @@ def orchestrate(
         try:
             await serve(app, *http, stop, announce, certificate)
         finally:
-            telling.cancel()
+            publisher.cancel()
             await asyncio.to_thread(runs.close)
 
     try:

@@ -1,4 +1,4 @@
-"""The verb `record`: this machine's metrics in a file that scenarios can replay."""
+"""Implements the `record` command, which saves this machine's metrics for scenarios to replay."""
 
 from __future__ import annotations
 
@@ -30,21 +30,21 @@ Examples:
     type=click.FloatRange(min=0.01),
     default=1.0,
     show_default=True,
-    help="Seconds between two rows.",
+    help="Seconds between rows.",
 )
 @click.option(
     "--seconds",
     type=click.FloatRange(min=0.01),
     default=600.0,
     show_default=True,
-    help="How long to record.",
+    help="Duration of the recording.",
 )
 @click.option("--force", is_flag=True, help="Replace FILE if it exists.")
 @click.option(
     "--json",
     "as_json",
     is_flag=True,
-    help="At the end print {rows, seconds, skipped, file} on stdout.",
+    help="Print {rows, seconds, skipped, file} on stdout at the end.",
 )
 def record(file: str, every: float, seconds: float, force: bool, as_json: bool) -> None:
     """Record this machine's cpu, memory, network and storage into FILE.
@@ -54,13 +54,11 @@ def record(file: str, every: float, seconds: float, force: bool, as_json: bool) 
     """
     for length in (every, seconds):
         if not math.isfinite(length):
-            raise click.UsageError(f"{length} is not a length of time")
+            raise click.UsageError(f"{length} is not a valid duration")
     if seconds < every:
-        raise click.UsageError(
-            f"--seconds {seconds:g} leaves no room for a row --every {every:g} s"
-        )
+        raise click.UsageError(f"--seconds {seconds:g} is shorter than --every {every:g}")
     if as_json and file == "-":
-        raise click.UsageError("--json and the rows cannot both go to standard output; name a file")
+        raise click.UsageError("--json needs standard output; write the rows to a file")
 
     from priomon_lab import recorder
 
@@ -70,20 +68,24 @@ def record(file: str, every: float, seconds: float, force: bool, as_json: bool) 
             recorder.Clock() as clock,
             _progress(seconds, every) as progress,
         ):
-            done = recorder.record(
+            recording = recorder.record(
                 sink, round(every * SECOND), round(seconds * SECOND), clock, progress=progress
             )
     except PriomonError as error:
         raise click.ClickException(str(error)) from error
-    late = f", {done.skipped} skipped because their time had passed" if done.skipped else ""
-    click.echo(f"{done.rows} rows over {done.seconds:.1f} s in {file}{late}", err=True)
+    skipped_note = (
+        f", {recording.skipped} skipped because they were late" if recording.skipped else ""
+    )
+    click.echo(
+        f"{recording.rows} rows over {recording.seconds:.1f} s in {file}{skipped_note}", err=True
+    )
     if as_json:
-        click.echo(json.dumps(done._asdict() | {"file": file}))
+        click.echo(json.dumps(recording._asdict() | {"file": file}))
 
 
 @contextmanager
 def _progress(seconds: float, every: float) -> Iterator[Callable[[Recording], None]]:
-    """A bar on a terminal, one line otherwise; both on stderr, because stdout may carry the rows."""
+    """Show a progress bar on stderr, because stdout may carry the rows."""
     label = f"recording a row every {every:g} s for {seconds:g} s"
     with click.progressbar(length=int(seconds / every), label=label, file=sys.stderr) as bar:
-        yield lambda done: bar.update(done.rows + done.skipped - bar.pos)
+        yield lambda recording: bar.update(recording.rows + recording.skipped - bar.pos)

@@ -1,4 +1,5 @@
-"""Experiments inside an agent.
+"""Implements the agent's side of an experiment.
 
-Nothing here loads the simulator or the results, because hundreds of agents run at once.
+Hundreds of agents may run on one machine, so this package avoids importing the simulator's
+engine and priomon_results.
 """

@@ -1,12 +1,12 @@
-"""Adds a path to an agent's HTTP API through which an orchestrator uses the agent in an experiment.
+"""Adds the experiment endpoint to an agent's HTTP API.
 
-    PUT    /v1/experiment      begin an experiment; within one run a new assignment replaces the former one
-    POST   /v1/experiment      read the trace from entry ?since=N on; earlier entries are dropped
-    DELETE /v1/experiment      end it
+    PUT    /v1/experiment   start an experiment, or replace the assignment of the same run
+    POST   /v1/experiment   read the trace from entry ?since=N, and discard earlier entries
+    DELETE /v1/experiment   end the experiment
 
-An experiment ends by itself if the orchestrator is silent for longer than the assignment's
-patience, so that no node stays cut off because another program died. In any case it ends at most
-twice that patience after its duration.
+An experiment ends automatically if the orchestrator sends no request within the assignment's
+timeout (`patience`), so a crashed orchestrator cannot leave a node partitioned. At the latest, it
+ends two timeouts after its duration.
 """
 
 from __future__ import annotations
@@ -29,26 +29,26 @@ from priomon_node.web.server import read_body
 if TYPE_CHECKING:
     from priomon_node.run import Program
 
-IDLE_TIMEOUT_SECONDS = 120.0  # seconds that an agent of a single experiment waits for it
-MAX_BODY_BYTES = 16 << 20  # bytes; an hour of samples and more
+IDLE_TIMEOUT_SECONDS = 120.0  # how long an agent with --once waits for its experiment
+MAX_BODY_BYTES = 16 << 20  # enough for more than an hour of samples
 
 
 class ExperimentApi:
-    """Experiments of the agent that `program` runs. With `once`, the program ends after the first
-    one, or if none comes.
+    """Runs experiments on the agent of `program`.
 
-    Such an agent belongs to the orchestrator that started it, which may make it import classes.
+    With `once`, the program exits after the first experiment, or if none starts in time. Such an
+    agent was started by its orchestrator, so it also accepts assignments that import classes.
     """
 
     def __init__(self, program: Program, once: bool = False) -> None:
         self._program = program
-        self._usual = program.agent
+        self._regular_agent = program.agent
         self._once = once
         self._participant: Participant | None = None
-        self._taken = 0  # entries of the trace that the orchestrator has
-        self._silence: asyncio.TimerHandle | None = None
-        self._latest = 0.0  # when the experiment ends in any case (loop time)
-        self._unasked = (
+        self._acknowledged = 0  # trace entries that the orchestrator has received
+        self._timeout_timer: asyncio.TimerHandle | None = None
+        self._deadline = 0.0  # the latest end of the experiment, in loop time
+        self._idle_timer = (
             asyncio.get_running_loop().call_later(IDLE_TIMEOUT_SECONDS, program.stop.set)
             if once
             else None
@@ -56,103 +56,102 @@ class ExperimentApi:
 
     @property
     def route(self) -> Route:
-        """The route for the agent's HTTP API. Reading is a POST, because that needs a command
-        token.
-        """
-        return Route("/v1/experiment", self._answer, methods=["PUT", "POST", "DELETE"])
+        """The HTTP route. Reading uses POST so that it requires a command token."""
+        return Route("/v1/experiment", self._handle, methods=["PUT", "POST", "DELETE"])
 
-    async def _answer(self, request: Request) -> Response:
+    async def _handle(self, request: Request) -> Response:
         match request.method:
             case "PUT":
-                return JSONResponse(self.start_experiment(await _document(request)), 201)
+                return JSONResponse(self.start_experiment(await _read_json(request)), 201)
             case "POST":
-                return JSONResponse(self.read_trace(_entry(request.query_params.get("since", "0"))))
+                return JSONResponse(
+                    self.read_trace(_parse_entry_index(request.query_params.get("since", "0")))
+                )
             case _:
                 return JSONResponse(self.end_experiment())
 
     def start_experiment(self, document: object) -> dict[str, Any]:
-        """Begin an experiment.
+        """Start an experiment.
 
-        Raises `SettingError` for a wrong assignment, and a 409 during another experiment.
+        Raises `SettingError` for an invalid assignment, and HTTP 409 during another experiment.
         """
         program = self._program
-        assignment, present = read_assignment(document, may_import=self._once), self._participant
-        if present is not None and present.assignment.run != assignment.run:
+        assignment, previous = read_assignment(document, may_import=self._once), self._participant
+        if previous is not None and previous.assignment.run != assignment.run:
             raise HTTPException(
                 409,
                 (
-                    f"the experiment {present.assignment.run!r} is going on here; "
+                    f"the experiment {previous.assignment.run!r} is already running; "
                     "end it with DELETE, or wait"
                 ),
             )
         if assignment.sealed != (program.seal is not None):
-            have, wanted, remedy = (
+            actual, requested, setting = (
                 ("a key", "plain", "true") if program.seal else ("no key", "sealed", "false")
             )
             raise SettingError(
-                f"this agent has {have}, and the assignment wants {wanted} datagrams; "
-                f"set gossip.sealed: {remedy}"
+                f"this agent has {actual}, but the assignment requires {requested} datagrams; "
+                f"set gossip.sealed: {setting}"
             )
-        measure = self._measuring(assignment)
-        if present is not None:
-            self._release(present)
+        measure = self._make_sampler(assignment)
+        if previous is not None:
+            self._release(previous)
         self._participant = Participant(assignment, program, measure)
-        self._taken = 0
-        program.log.info("experiment begins", run=assignment.run, name=assignment.name)
-        if self._unasked is not None:
-            self._unasked.cancel()
-        self._latest = (
+        self._acknowledged = 0
+        program.log.info("experiment started", run=assignment.run, name=assignment.name)
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+        self._deadline = (
             asyncio.get_running_loop().time()
             + (assignment.duration + 2 * assignment.patience) / SECOND
         )
-        self._listen()
+        self._restart_timeout()
         return {"run": assignment.run, "name": assignment.name}
 
     def read_trace(self, since: int) -> dict[str, Any]:
-        """The trace from entry number `since` on; earlier ones are dropped, because the
-        orchestrator has them.
+        """Return the trace from entry `since`, and discard earlier entries.
 
-        Raises `SettingError` if the trace has fewer entries, and a 409 without an experiment.
+        Raises `SettingError` if the trace is shorter, and HTTP 409 if no experiment is running.
         """
-        participant = self._running()
-        if since > (written := self._taken + len(participant.trace)):
+        participant = self._require_participant()
+        if since > (total := self._acknowledged + len(participant.trace)):
             raise SettingError(
                 f"since: found {since}, but the trace of {participant.assignment.run!r} has "
-                f"{written} entries"
+                f"{total} entries"
             )
-        self._listen()
-        del participant.trace[: max(0, since - self._taken)]
-        self._taken = max(self._taken, since)
+        self._restart_timeout()
+        del participant.trace[: max(0, since - self._acknowledged)]
+        self._acknowledged = max(self._acknowledged, since)
         return {
             "run": participant.assignment.run,
-            "first": self._taken,
+            "first": self._acknowledged,
             "entries": list(participant.trace),
         }
 
     def end_experiment(self) -> dict[str, Any]:
-        """End the experiment; the usual agent takes over again. Raises a 409 if there is none."""
-        participant = self._running()
+        """End the experiment. Raises HTTP 409 if none is running."""
+        participant = self._require_participant()
         self._participant = None
-        if self._silence is not None:
-            self._silence.cancel()
+        if self._timeout_timer is not None:
+            self._timeout_timer.cancel()
         self._release(participant)
-        self._program.log.info("experiment ends", run=participant.assignment.run)
+        self._program.log.info("experiment ended", run=participant.assignment.run)
         if self._once:
             self._program.stop.set()
         return {"run": participant.assignment.run}
 
     def _release(self, participant: Participant) -> None:
-        """Let the usual agent take over again."""
+        """Stop the participant and restore the regular agent."""
         participant.close()
-        replace_agent(self._program, self._usual, self._program.transport)
+        replace_agent(self._program, self._regular_agent, self._program.transport)
 
-    def _measuring(self, assignment: Assignment) -> Sampler:
-        """A function that samples the machine in the order of the assignment's metrics."""
-        names = [metric.name for metric in self._usual.metrics]
+    def _make_sampler(self, assignment: Assignment) -> Sampler:
+        """Return a function that samples the assignment's metrics, in their order."""
+        names = [metric.name for metric in self._regular_agent.metrics]
         missing = [metric.name for metric in assignment.metrics if metric.name not in names]
         if missing and assignment.samples is None:
             raise SettingError(
-                "the scenario names no workload, and this agent does not measure "
+                "the scenario has no workload, and this agent does not collect "
                 f"{', '.join(missing)}; it has {names}"
             )
         columns = [
@@ -165,37 +164,40 @@ class ExperimentApi:
 
         return measure
 
-    def _running(self) -> Participant:
+    def _require_participant(self) -> Participant:
         if self._participant is None:
-            raise HTTPException(409, "no experiment is going on here; begin one with PUT")
+            raise HTTPException(409, "no experiment is running; start one with PUT")
         return self._participant
 
-    def _listen(self) -> None:
-        """Restart the time limit for the orchestrator's next request."""
-        if self._silence is not None:
-            self._silence.cancel()
+    def _restart_timeout(self) -> None:
+        """Restart the timeout for the orchestrator's next request."""
+        if self._timeout_timer is not None:
+            self._timeout_timer.cancel()
         loop = asyncio.get_running_loop()
-        self._silence = loop.call_at(
-            min(loop.time() + self._running().assignment.patience / SECOND, self._latest),
-            self._give_up,
+        self._timeout_timer = loop.call_at(
+            min(
+                loop.time() + self._require_participant().assignment.patience / SECOND,
+                self._deadline,
+            ),
+            self._on_timeout,
         )
 
-    def _give_up(self) -> None:
+    def _on_timeout(self) -> None:
         self._program.log.warning(
-            "the orchestrator does not end its experiment", run=self._running().assignment.run
+            "experiment timed out", run=self._require_participant().assignment.run
         )
         self.end_experiment()
 
 
-def _entry(text: str) -> int:
-    """The number of an entry in a request."""
+def _parse_entry_index(text: str) -> int:
+    """Parse the index of a trace entry."""
     if not (text.isdecimal() and len(text) < 20):
-        raise HTTPException(400, f"since: expected the number of an entry, found {text!r}")
+        raise HTTPException(400, f"since: expected an entry index, found {text!r}")
     return int(text)
 
 
-async def _document(request: Request) -> object:
-    """The JSON body of a request."""
+async def _read_json(request: Request) -> object:
+    """Read and parse the JSON body of a request."""
     try:
         return json.loads(await read_body(request, MAX_BODY_BYTES))
     except (ValueError, RecursionError):

@@ -1,7 +1,7 @@
-"""The part that an orchestrator assigns to an agent in an experiment.
+"""Defines the assignment that an orchestrator sends to each agent in an experiment.
 
-It has everything that defines a simulated node: seed, peers in order, samples, links and faults. So
-the agent draws the same random numbers as its simulated twin.
+An assignment contains everything that defines a simulated node: the seed, the ordered peers,
+samples, links and faults. The agent therefore draws the same random numbers as the simulated node.
 """
 
 from __future__ import annotations
@@ -21,26 +21,32 @@ from priomon_sim.network.links import UNREACHABLE, LinkModel, Links
 
 MAX_DURATION_NS = 3600 * SECOND
 MAX_TIMEOUT_NS = 300 * SECOND
-# Between two samples, looks or rounds: without a limit an agent would do nothing else.
+# The minimum interval of samples, probes and rounds. Shorter ones would saturate the agent.
 MIN_INTERVAL_NS = SECOND // 1000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Assignment:
-    """One node's part in a run. Times are nanoseconds since the run's start; `start` is Unix time
-    in ns.
+    """One node's part in a run.
 
-    Nodes are numbers: `nodes` are their addresses, and `node` is this one, called `name`. Datagrams
-    of another `run` are ignored. The node stops after `duration`, and the experiment ends after
-    `patience` without a request from the orchestrator.
+    Times are nanoseconds since the start of the run. Nodes are identified by their index in
+    `nodes`. The field names are part of the HTTP API.
 
-    The node samples the rows of `samples`, one per `sample_every`, and starts again after the last;
-    None: it measures its machine. It records what it knows every `follow_every`, and also what it
-    did every `probe_every`.
-
-    Outgoing links follow the model `link`, or one by target in `links`. `lines` are those of this
-    node as in `Links`, if they are not like the others. `hops` is the number of links to every
-    node, None if it is always one. `actions` are the faults that concern this node.
+    Attributes:
+        run: The run's ID. Datagrams from other runs are ignored.
+        start: The start of the run, as Unix time in nanoseconds.
+        duration: When the node stops.
+        patience: The experiment ends after this long without a request from the orchestrator.
+        node: The index of this node.
+        nodes: The addresses of all nodes.
+        samples: Rows to replay in a loop, one per `sample_every`. None to sample the machine.
+        follow_every: The interval at which the node records the versions it knows.
+        probe_every: The interval at which it records a full snapshot.
+        link: The default model for outgoing links.
+        links: Models that override `link`, by target.
+        lines: This node's access links, as in `Links`, if they differ from the default.
+        hops: The hop count to each node. None if all nodes are one hop away.
+        actions: The fault actions that affect this node.
     """
 
     run: str
@@ -72,23 +78,24 @@ class Assignment:
         return self.nodes[self.node]
 
     def new_links(self) -> Links:
-        """The links that start at this node. Raises `SettingError`."""
+        """Create this node's outgoing links. Raises `SettingError`."""
         hops = self.hops
-        own = {(self.node, target): model for target, model in self.links.items()}
+        overrides = {(self.node, target): model for target, model in self.links.items()}
         return Links(
             len(self.nodes),
             self.seed,
             self.link,
-            own,
+            overrides,
             None if hops is None else lambda _, target: hops[target],
             lines=self.lines,
         )
 
 
 def read_assignment(document: object, may_import: bool = False) -> Assignment:
-    """The inverse of `to_json`. Raises `SettingError`, which names the missing or wrong field.
+    """Parse and validate an assignment. Raises `SettingError` with the field's name.
 
-    Only with `may_import` can it name classes as MODULE:CLASS, because importing a module runs it.
+    Names of the form MODULE:CLASS are rejected unless `may_import` is set, because importing a
+    module runs its code.
     """
     assignment: Assignment = from_json("assignment", document, Assignment)
     for name in (
@@ -98,56 +105,68 @@ def read_assignment(document: object, may_import: bool = False) -> Assignment:
     ):
         if ":" in name and not may_import:
             raise SettingError(
-                f"this agent imports no {name} for an experiment; "
-                "install a package there that offers it by name, "
+                f"this agent does not import {name} for an experiment; "
+                "install a package on it that registers the class by name, "
                 "or let `python -m priomon_lab cluster` start the agents"
             )
-    _check(assignment)
+    _validate(assignment)
     return assignment
 
 
-def _check(one: Assignment) -> None:
-    """Check that the fields of an assignment fit each other."""
-    for host, port in one.nodes:
+def _validate(assignment: Assignment) -> None:
+    """Check that the fields of an assignment are in range and consistent."""
+    for host, port in assignment.nodes:
         try:
-            ip_address(host)  # datagrams are sent without looking up a name
+            ip_address(host)  # host names are not resolved when sending
         except ValueError:
             reject_value("nodes", host, "an IP address")
         if not 0 < port < 65536:
             reject_value("nodes", port, "a port from 1 to 65535")
-    count = len(one.nodes)
-    if len(set(one.nodes)) < count or not 0 <= one.node < count:
-        reject_value("node", one.node, f"one of {count} nodes with different addresses")
-    if not {*one.peers} <= {*range(count)} - {one.node}:
-        reject_value("peers", one.peers, "numbers of other nodes")
-    if one.hops is not None and (
-        len(one.hops) != count or not all(0 <= hops <= UNREACHABLE for hops in one.hops)
+    count = len(assignment.nodes)
+    if len(set(assignment.nodes)) < count or not 0 <= assignment.node < count:
+        reject_value("node", assignment.node, f"one of {count} nodes with different addresses")
+    if not {*assignment.peers} <= {*range(count)} - {assignment.node}:
+        reject_value("peers", assignment.peers, "indexes of other nodes")
+    if assignment.hops is not None and (
+        len(assignment.hops) != count
+        or not all(0 <= hops <= UNREACHABLE for hops in assignment.hops)
     ):
-        reject_value("hops", one.hops, f"0 to {UNREACHABLE} to each of {count} nodes")
-    for name, most in (("duration", MAX_DURATION_NS), ("patience", MAX_TIMEOUT_NS)):
-        if not 0 < (found := getattr(one, name)) <= most:
-            reject_value(name, found, f"more than 0 and at most {most // SECOND} s, in ns")
-    steps = {name: getattr(one, name) for name in ("sample_every", "follow_every", "probe_every")}
-    for name, found in (steps | {"gossip.period": one.gossip.period}).items():
-        if found < MIN_INTERVAL_NS:
-            reject_value(name, found, f"at least {MIN_INTERVAL_NS} ns")
-    if needs_streams(one.gossip.strategy):
-        reject_value("gossip.strategy", one.gossip.strategy, "one that sends datagrams")
-    names = [metric.name for metric in one.metrics]
+        reject_value("hops", assignment.hops, f"0 to {UNREACHABLE} to each of {count} nodes")
+    for name, limit in (("duration", MAX_DURATION_NS), ("patience", MAX_TIMEOUT_NS)):
+        if not 0 < (value := getattr(assignment, name)) <= limit:
+            reject_value(name, value, f"more than 0 and at most {limit // SECOND} s, in ns")
+    intervals = {
+        name: getattr(assignment, name) for name in ("sample_every", "follow_every", "probe_every")
+    }
+    for name, value in (intervals | {"gossip.period": assignment.gossip.period}).items():
+        if value < MIN_INTERVAL_NS:
+            reject_value(name, value, f"at least {MIN_INTERVAL_NS} ns")
+    if needs_streams(assignment.gossip.strategy):
+        reject_value(
+            "gossip.strategy", assignment.gossip.strategy, "a strategy that uses datagrams"
+        )
+    names = [metric.name for metric in assignment.metrics]
     if not 0 < len(set(names)) == len(names) <= MAX_METRICS:
         reject_value("metrics", names, f"1 to {MAX_METRICS} with different names")
-    if one.samples is not None and {len(row) for row in one.samples} != {len(names)}:
+    if assignment.samples is not None and {len(row) for row in assignment.samples} != {len(names)}:
         reject_value(
-            "samples", one.samples, f"at least one, each of {len(names)} values, one per metric"
+            "samples",
+            assignment.samples,
+            f"at least one, each of {len(names)} values, one per metric",
         )
-    links = one.new_links()
-    for _, action in (0, StartNode(one.node, 1)), *one.actions:
+    links = assignment.new_links()
+    for _, action in (0, StartNode(assignment.node, 1)), *assignment.actions:
         if isinstance(action, StartNode):
-            # Which refuses what cannot be one.
-            Identity(one.name, action.generation, one.address, format_description(one.metrics))
+            # The constructor validates the name, the generation and the metrics.
+            Identity(
+                assignment.name,
+                action.generation,
+                assignment.address,
+                format_description(assignment.metrics),
+            )
         if isinstance(action, SkewClock) and not 0.1 < action.rate < 10:
             reject_value("actions", action, "a rate between 0.1 and 10")
         try:
             change_links(links, action)
         except KeyError:
-            reject_value("actions", action, "the end of something that has begun")
+            reject_value("actions", action, "each fault to start before it ends")

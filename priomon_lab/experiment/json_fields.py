@@ -1,8 +1,7 @@
-"""Converts dataclasses to JSON and back. The types of their fields are the format; a wrong value is
-refused with its name.
+"""Converts dataclasses to and from JSON, using their type hints as the schema.
 
-Tuples and sets become arrays, mappings arrays of pairs, and NaN null. The key `type` names the
-class of an object, for fields that can hold one of several.
+Tuples and sets become arrays, mappings become arrays of pairs, and NaN becomes null. The key
+`type` holds an object's class name, so that unions can be decoded.
 """
 
 from __future__ import annotations
@@ -22,13 +21,13 @@ from priomon_core.identity import Address
 
 @cache
 def field_types(kind: type) -> dict[str, Any]:
-    """The types of a dataclass's fields, by name."""
+    """Return the types of a dataclass's fields, by name."""
     hints = get_type_hints(kind)
     return {field.name: hints[field.name] for field in fields(kind) if field.init}
 
 
 def to_json(value: Any) -> Any:
-    """The value in the types of JSON."""
+    """Convert a value to JSON types."""
     if isinstance(value, float):
         return None if math.isnan(value) else value
     if is_dataclass(value):
@@ -37,40 +36,42 @@ def to_json(value: Any) -> Any:
             name: to_json(getattr(value, name)) for name in field_types(kind)
         }
     if isinstance(value, Mapping):
-        return [[to_json(key), to_json(each)] for key, each in value.items()]
-    return [to_json(each) for each in value] if isinstance(value, tuple | frozenset) else value
+        return [[to_json(key), to_json(item)] for key, item in value.items()]
+    return [to_json(item) for item in value] if isinstance(value, tuple | frozenset) else value
 
 
-def from_json(name: str, found: Any, hint: Any) -> Any:
-    """The value of type `hint` that `to_json` turned into `found`.
+def from_json(name: str, value: Any, hint: Any) -> Any:
+    """Convert a JSON value back to the type `hint`.
 
-    Raises `SettingError`, in which `name` is the value's.
+    Raises `SettingError` with `name` in its message if the value does not match.
     """
-    kind, parts = get_origin(hint) or hint, get_args(hint)
+    kind, type_args = get_origin(hint) or hint, get_args(hint)
     if kind is UnionType:
-        if NoneType in parts:
-            return None if found is None else from_json(name, found, parts[0])
-        kinds = {_type_name(part): part for part in parts}
-        if not isinstance(found, dict) or str(found.get("type")) not in kinds:
-            reject_value(name, found, f"an object whose type is one of {', '.join(kinds)}")
-        return from_json(name, found, kinds[found["type"]])
+        if NoneType in type_args:
+            return None if value is None else from_json(name, value, type_args[0])
+        kinds = {_type_name(part): part for part in type_args}
+        if not isinstance(value, dict) or str(value.get("type")) not in kinds:
+            reject_value(name, value, f"an object whose type is one of {', '.join(kinds)}")
+        return from_json(name, value, kinds[value["type"]])
     if is_dataclass(kind):
-        return kind(**_fields(name, found, field_types(kind)))  # type: ignore[arg-type, operator]
+        return kind(**_parse_fields(name, value, field_types(kind)))  # type: ignore[arg-type, operator]
     if kind in (tuple, frozenset, Mapping, Address):
-        return _several(name, found, hint, kind, parts)
-    if kind is float and (found is None or type(found) is float):
-        return math.nan if found is None else found
+        return _parse_array(name, value, hint, kind, type_args)
+    if kind is float and (value is None or type(value) is float):
+        return math.nan if value is None else value
     if not (
-        found in parts if kind is Literal else _is_plain(found, int if kind is float else kind)
+        value in type_args
+        if kind is Literal
+        else _is_valid_scalar(value, int if kind is float else kind)
     ):
-        reject_value(name, found, formatannotation(hint))
-    return found if kind is Literal else kind(found)
+        reject_value(name, value, formatannotation(hint))
+    return value if kind is Literal else kind(value)
 
 
-def reject_value(name: str, found: object, expected: str) -> NoReturn:
-    """Raise a `SettingError` for a wrong value."""
+def reject_value(name: str, value: object, expected: str) -> NoReturn:
+    """Raise a `SettingError` for an invalid value."""
     raise SettingError(
-        f"{name}: found {shortened(found)}, expected {expected}; "
+        f"{name}: found {shortened(value)}, expected {expected}; "
         "is it from another version of PrioMon?"
     )
 
@@ -83,32 +84,32 @@ def _type_name(kind: type) -> str:
     return getattr(kind, "json_type", kind.__name__)
 
 
-def _fields(name: str, found: Any, types: Mapping[str, Any]) -> dict[str, Any]:
-    if not isinstance(found, dict):
-        reject_value(name, found, "an object")
-    if missing := [field for field in types if field not in found]:
-        reject_value(name, sorted(found), f"the field {missing[0]} as well")
-    if unknown := found.keys() - types.keys() - {"type"}:
-        reject_value(name, sorted(unknown), f"no other fields than {', '.join(types)}")
+def _parse_fields(name: str, value: Any, types: Mapping[str, Any]) -> dict[str, Any]:
+    if not isinstance(value, dict):
+        reject_value(name, value, "an object")
+    if missing := [field for field in types if field not in value]:
+        reject_value(name, sorted(value), f"the field {missing[0]}")
+    if unknown := value.keys() - types.keys() - {"type"}:
+        reject_value(name, sorted(unknown), f"only the fields {', '.join(types)}")
     return {
-        field: from_json(f"{name}.{field}", found[field], hint) for field, hint in types.items()
+        field: from_json(f"{name}.{field}", value[field], hint) for field, hint in types.items()
     }
 
 
-def _several(name: str, found: Any, hint: Any, kind: Any, parts: tuple[Any, ...]) -> Any:
-    """The value of an array."""
+def _parse_array(name: str, value: Any, hint: Any, kind: Any, type_args: tuple[Any, ...]) -> Any:
+    """Convert a JSON array to a tuple, frozenset, mapping or address."""
     if kind is Address:
-        parts = (str, int)
+        type_args = (str, int)
     elif kind is Mapping:
-        parts = (tuple[parts], ...)  # type: ignore[valid-type]
+        type_args = (tuple[type_args], ...)  # type: ignore[valid-type]
     elif kind is frozenset:
-        parts = (*parts, ...)
-    if not isinstance(found, list) or (parts[-1] is not ... and len(found) != len(parts)):
-        reject_value(name, found, formatannotation(hint))
-    hints = [parts[0]] * len(found) if parts[-1] is ... else parts
+        type_args = (*type_args, ...)
+    if not isinstance(value, list) or (type_args[-1] is not ... and len(value) != len(type_args)):
+        reject_value(name, value, formatannotation(hint))
+    hints = [type_args[0]] * len(value) if type_args[-1] is ... else type_args
     values = [
-        from_json(f"{name}[{i}]", each, part)
-        for i, (each, part) in enumerate(zip(found, hints, strict=True))
+        from_json(f"{name}[{i}]", item, part)
+        for i, (item, part) in enumerate(zip(value, hints, strict=True))
     ]
     return (
         Address(*values)
@@ -117,8 +118,10 @@ def _several(name: str, found: Any, hint: Any, kind: Any, parts: tuple[Any, ...]
     )
 
 
-def _is_plain(found: object, kind: type) -> bool:
-    """Whether a JSON value is a string, a boolean, or a 64-bit integer, perhaps of an enumeration."""
+def _is_valid_scalar(value: object, kind: type) -> bool:
+    """Return whether a value is a valid string, boolean, 64-bit integer or enum member."""
     if kind in (str, bool):
-        return type(found) is kind
-    return type(found) is int and -(2**63) <= found < 2**63 and (kind is int or found in {*kind})  # type: ignore[misc]
+        return type(value) is kind
+    if type(value) is not int or not -(2**63) <= value < 2**63:
+        return False
+    return kind is int or value in {*kind}  # type: ignore[misc]

@@ -1,24 +1,30 @@
-"""Carries out an assignment: runs one node with its faults and links, and records a trace of all
-its lives.
+"""Runs one node of an experiment with its faults and links, and records a trace.
 
-All agents look at what they know at the same instants, so measurements do not depend on when the
-orchestrator reads them. A trace is a list of entries, and each begins with its kind:
+All agents probe their own state at the same scheduled times, so measurements do not depend on
+when the orchestrator polls them. This requires synchronised clocks.
 
-    ["born", generation, ns]                            a life begins; the following entries belong to it
-    ["published", version, ns, [[metric, level], ...]]  what the node published
-    ["noticed", ns, kind, {...}]                        an event of the core about another node
-    ["look", ns, {"held": [key, version, ...], ...}]    the version that it has of every origin, at each `follow_every` and `probe_every`;
-                                                        at the latter also all that it did and measured; null while it is down
-    ["late", ns, delay]                                 the look at this time was late by `delay` ns, and no fault explains it
-    ["sampled", [value, ...]]                           what it measured of its machine, if it was given no samples
-    ["over", ns, {...}]                                 the last look of a life that ended before the run
-    ["ending", ns, {...}]                               the last look of the run, or null
+A trace is a list of entries. The first element of an entry is its type:
 
-Times are nanoseconds since the run's start. A look that would be late by an interval or more,
-because the agent was stalled, is left out.
+    ["born", generation, ns]
+        A generation starts. The following entries belong to it.
+    ["published", version, ns, [[metric, level], ...]]
+        The node published an update.
+    ["noticed", ns, kind, {...}]
+        The core reported a membership event.
+    ["look", ns, {"held": [key, version, ...], ...}]
+        A probe. It has the known versions at each `follow_every`, a full snapshot at each
+        `probe_every`, and null while the node is down.
+    ["late", ns, delay]
+        The probe at this time ran `delay` ns late, and no fault explains it.
+    ["sampled", [value, ...]]
+        A sample of the machine, if the assignment has no samples.
+    ["over", ns, {...}]
+        The final snapshot of a generation that ended before the run did.
+    ["ending", ns, {...}]
+        The final snapshot of the run, or null.
 
-Asking all agents at once instead would give answers of different moments. The agents' clocks must
-agree.
+Times are nanoseconds since the start of the run. A probe that is late by a whole interval or more
+is skipped.
 """
 
 from __future__ import annotations
@@ -53,41 +59,39 @@ if TYPE_CHECKING:
     from priomon_node.run import Program
 
 Sampler = Callable[[int], Sequence[float]]
-# A look that is delayed by more counts as late; the links of the live scenarios take about as long.
+# A probe that is delayed by more than this is late. It is about the latency of the live scenarios.
 LATE_NS = 20_000_000
 
 
-def replace_agent(program: Program, agent: Agent, through: asyncio.DatagramTransport) -> None:
-    """Replace the program's agent, which stops.
-
-    The new one sends through the transport `through`.
-    """
+def replace_agent(program: Program, agent: Agent, transport: asyncio.DatagramTransport) -> None:
+    """Stop the program's agent and replace it with one that sends via `transport`."""
     program.agent.connection_lost(None)
     program.agent = agent
     program.transport.set_protocol(agent)
-    agent.connection_made(through)
+    agent.connection_made(transport)
 
 
 def block_process(seconds: float) -> None:
-    """Block the whole process for that time, or until a signal tells it to end."""
-    ends = {signal.SIGTERM, signal.SIGINT}
-    before = signal.pthread_sigmask(signal.SIG_BLOCK, ends)
+    """Block the whole process for `seconds`, or until SIGTERM or SIGINT arrives."""
+    stop_signals = {signal.SIGTERM, signal.SIGINT}
+    previous_mask = signal.pthread_sigmask(signal.SIG_BLOCK, stop_signals)
     try:
-        received = signal.sigtimedwait(ends, seconds)
+        received = signal.sigtimedwait(stop_signals, seconds)
     finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, before)
+        signal.pthread_sigmask(signal.SIG_SETMASK, previous_mask)
     if received is not None:
-        signal.raise_signal(received.si_signo)  # for its usual handler
+        signal.raise_signal(received.si_signo)  # run the regular handler
 
 
 class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
-    """Carries out one assignment in `program`. `measure` samples the machine; `monotonic` and
-    `unix` are clocks in ns.
+    """Runs one assignment in `program`.
 
-    `sleep` (seconds) blocks the whole process. To the node, a participant is the network: a
-    transport that delays, duplicates or loses datagrams by the assignment's link models and then
-    sends them. Those that come in wait for the node's own line. Datagrams on their way survive the
-    end of the node's life.
+    The participant acts as the node's network. It delays, duplicates or drops outgoing datagrams
+    as the link models dictate, and queues incoming ones on the node's access link. Datagrams in
+    flight are still delivered after the node stops.
+
+    `measure` samples the machine. `monotonic` and `unix` are clocks in nanoseconds. `sleep` takes
+    seconds and blocks the whole process.
     """
 
     def __init__(
@@ -103,36 +107,36 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
         self.assignment = assignment
         self.trace: Trace = []
         self.current: TracedAgent | None = None
-        """The agent of the present or last life."""
-        self._living = False
-        self._rate = 1.0  # of the node's clock
+        """The agent of the current or most recent generation."""
+        self._is_running = False
+        self._clock_rate = 1.0
         self._program = program
         self._measure = measure
-        self._machine_time = monotonic
+        self._monotonic = monotonic
         self._sleep = sleep
         self._start = monotonic() + assignment.start - unix()
-        self._arrived = self.now()
+        self._assigned_at = self.now()
         self._links = assignment.new_links()
-        self._numbers = {address: number for number, address in enumerate(assignment.nodes)}
+        self._node_indexes = {address: number for number, address in enumerate(assignment.nodes)}
         self._closed = False
-        self._thawed = 0  # when the last pause of the scenario ended
-        self._looked = max(0, self._arrived)  # the instant of the last look
-        self._due: deque[TimedAction] = deque(
+        self._resumed_at = 0  # the end of the last pause fault
+        self._last_probe_at = max(0, self._assigned_at)
+        self._pending_actions: deque[TimedAction] = deque(
             [(0, StartNode(assignment.node, 1)), *assignment.actions]
         )
-        self._looking: asyncio.TimerHandle | None = None
-        self._next: asyncio.TimerHandle | None = None
+        self._probe_timer: asyncio.TimerHandle | None = None
+        self._action_timer: asyncio.TimerHandle | None = None
         program.agent.connection_lost(None)
-        self._follow_schedule()
-        self._plan_look()
+        self._run_actions()
+        self._schedule_probe()
 
     def now(self) -> int:
-        """The run's time (ns), below 0 before its start."""
-        return self._machine_time() - self._start
+        """Return the nanoseconds since the start of the run (negative before it)."""
+        return self._monotonic() - self._start
 
     def close(self) -> None:
-        """Stop at once and drop datagrams on their way; the trace stays."""
-        for timer in (self._looking, self._next):
+        """Stop immediately and drop datagrams in flight. The trace is kept."""
+        for timer in (self._probe_timer, self._action_timer):
             if timer is not None:
                 timer.cancel()
         self._closed = True
@@ -143,136 +147,141 @@ class Participant(asyncio.DatagramTransport, asyncio.DatagramProtocol):
 
         Raises `OSError` for an address outside the run.
         """
-        now, target = self.now(), self._numbers.get(Address(*addr))
+        now, target = self.now(), self._node_indexes.get(Address(*addr))
         if target is None:
-            raise OSError(EHOSTUNREACH, "it is no node of this run")
+            raise OSError(EHOSTUNREACH, "the address is not part of this run")
         loop = asyncio.get_running_loop()
         for arrival in self._links.arrivals(
             self.assignment.node, target, len(data) + UDP_IPV4_HEADERS, now
         ):
-            loop.call_later((arrival - now) / SECOND, self._deliver, data, addr)
+            loop.call_later((arrival - now) / SECOND, self._transmit, data, addr)
 
-    def _deliver(self, data: Any, addr: Any) -> None:
+    def _transmit(self, data: Any, addr: Any) -> None:
         if not self._closed:
-            # The kernel refused it: to the node, that is a loss like any other.
+            # To the node, a failed send is ordinary packet loss.
             with suppress(OSError):
                 self._program.transport.sendto(data, addr)
 
     def datagram_received(self, data: bytes, addr: tuple[Any, ...]) -> None:
-        """Let a datagram pass the node's line, if that has a bandwidth."""
+        """Pass a datagram to the agent, after any delay on the node's access link."""
         node, now = self.assignment.node, self.now()
         if not self._links.limited:
-            self._hand_in(data, addr)
+            self._pass_to_agent(data, addr)
             return
         for at, _ in self._links.cross(
-            self._numbers.get(Address(*addr[:2]), node),
+            self._node_indexes.get(Address(*addr[:2]), node),
             node,
             0,
             ~node,
             len(data) + UDP_IPV4_HEADERS,
             now,
         ):
-            asyncio.get_running_loop().call_later((at - now) / SECOND, self._hand_in, data, addr)
+            asyncio.get_running_loop().call_later(
+                (at - now) / SECOND, self._pass_to_agent, data, addr
+            )
 
-    def _hand_in(self, data: bytes, addr: tuple[Any, ...]) -> None:
+    def _pass_to_agent(self, data: bytes, addr: tuple[Any, ...]) -> None:
         if not self._closed and self.current is not None:
             self.current.agent.datagram_received(data, addr)
 
     def error_received(self, exc: Exception) -> None:
-        """Tell the agent that a datagram came back."""
+        """Pass a socket error to the agent."""
         if self.current is not None:
             self.current.agent.error_received(exc)
 
-    def _follow_schedule(self) -> None:
-        """Do the next action if it is due, and wait for the one after.
+    def _run_actions(self) -> None:
+        """Apply the next action if it is due, and schedule the following one.
 
-        The event loop runs between any two actions.
+        Only one action is applied per call, so the event loop runs between actions.
         """
-        if self._due and self._due[0][0] <= self.now():
-            self._act(*self._due.popleft())
-        if self._due:
-            wait = self._due[0][0] - self.now()
-            self._next = asyncio.get_running_loop().call_later(
-                max(0, wait) / SECOND, self._follow_schedule
+        if self._pending_actions and self._pending_actions[0][0] <= self.now():
+            self._apply(*self._pending_actions.popleft())
+        if self._pending_actions:
+            wait = self._pending_actions[0][0] - self.now()
+            self._action_timer = asyncio.get_running_loop().call_later(
+                max(0, wait) / SECOND, self._run_actions
             )
 
-    def _act(self, when: int, action: Action) -> None:
+    def _apply(self, when: int, action: Action) -> None:
         match action:
             case StartNode(_, generation):
-                # An assignment that comes late has missed the rounds before.
-                self._begin(generation, max(when, self._arrived))
-            case StopNode(_, announced) if self._living:
-                self._end(announced)
-            case PauseNode() if self._living:
-                ends = (
-                    then for then, later in self._due if isinstance(later, ResumeNode | StopNode)
+                # If the assignment arrived late, skip the rounds that were missed.
+                self._start_node(generation, max(when, self._assigned_at))
+            case StopNode(_, announced) if self._is_running:
+                self._stop_node(announced)
+            case PauseNode() if self._is_running:
+                end_times = (
+                    at
+                    for at, later in self._pending_actions
+                    if isinstance(later, ResumeNode | StopNode)
                 )
-                left = next(ends, self.assignment.duration) - self.now()
-                self._sleep(min(max(0, left), self.assignment.patience) / SECOND)
-                self._thawed = self.now()
+                remaining = next(end_times, self.assignment.duration) - self.now()
+                self._sleep(min(max(0, remaining), self.assignment.patience) / SECOND)
+                self._resumed_at = self.now()
             case SkewClock(_, rate):
-                self._rate = rate
-                if self._living and self.current is not None:
+                self._clock_rate = rate
+                if self._is_running and self.current is not None:
                     self.current.set_clock_rate(rate)
             case _:
                 change_links(self._links, action)
 
-    def _begin(self, generation: int, now: int) -> None:
+    def _start_node(self, generation: int, now: int) -> None:
         self.trace.append(["born", generation, now])
-        self._living = True
+        self._is_running = True
         self.current = TracedAgent(
             self.assignment,
             generation,
             now,
             self._links,
             self.trace,
-            lambda: self._measure(self._machine_time()),
+            lambda: self._measure(self._monotonic()),
             self._program,
             self.now,
         )
         replace_agent(self._program, self.current.agent, self)
         self._program.transport.set_protocol(self)
-        if self._rate != 1.0:
-            self.current.set_clock_rate(self._rate)
+        if self._clock_rate != 1.0:
+            self.current.set_clock_rate(self._clock_rate)
 
-    def _end(self, announced: bool) -> None:
+    def _stop_node(self, announced: bool) -> None:
         assert self.current is not None
         if announced:
             self.current.agent.leave()
         else:
             self._program.agent.connection_lost(None)
-        self._living = False
+        self._is_running = False
         self.trace.append(["over", self.now(), self.current.snapshot()])
 
-    def _plan_look(self) -> None:
-        """Wait for the next look, or for the end."""
-        now, plan = self.now(), self.assignment
-        instants = (
-            self._looked // every * every + every for every in (plan.follow_every, plan.probe_every)
+    def _schedule_probe(self) -> None:
+        """Schedule the next probe, or the end of the run."""
+        now, assignment = self.now(), self.assignment
+        next_times = (
+            self._last_probe_at // interval * interval + interval
+            for interval in (assignment.follow_every, assignment.probe_every)
         )
-        due = min(*instants, plan.duration + 1)
-        self._looking = asyncio.get_running_loop().call_later(
-            max(0, due - now) / SECOND, self._look, due
+        due = min(*next_times, assignment.duration + 1)
+        self._probe_timer = asyncio.get_running_loop().call_later(
+            max(0, due - now) / SECOND, self._probe, due
         )
 
-    def _look(self, due: int) -> None:
-        plan = self.assignment
-        agent = self.current if self._living else None
-        if due > plan.duration:
+    def _probe(self, due: int) -> None:
+        assignment = self.assignment
+        agent = self.current if self._is_running else None
+        if due > assignment.duration:
             self.close()
             self.trace.append(["ending", due, None if agent is None else agent.snapshot()])
             return
         delay = self.now() - due
-        if delay > LATE_NS and due > self._thawed:
+        if delay > LATE_NS and due > self._resumed_at:
             self.trace.append(["late", due, delay])
-        if self.now() - due < min(plan.follow_every, plan.probe_every):
-            told = (
-                None
-                if agent is None
-                else agent.snapshot()
-                if due % plan.probe_every == 0
-                else {"held": agent.known_versions()}
-            )
-            self.trace.append(["look", due, told])
-        self._looked = due
-        self._plan_look()
+        if self.now() - due < min(assignment.follow_every, assignment.probe_every):
+            state: dict[str, Any] | None
+            if agent is None:
+                state = None
+            elif due % assignment.probe_every == 0:
+                state = agent.snapshot()
+            else:
+                state = {"held": agent.known_versions()}
+            self.trace.append(["look", due, state])
+        self._last_probe_at = due
+        self._schedule_probe()

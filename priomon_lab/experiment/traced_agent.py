@@ -1,4 +1,4 @@
-"""The agent of one life in an experiment: it takes the given samples and records what it does."""
+"""Provides an agent that replays given samples and records its activity in a trace."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Trace = list[list[Any]]
 
 
 class FixedPeers(Peers):
-    """The peers of an assignment, which do not change when nodes become known."""
+    """The peers of an assignment. Discovering other nodes does not change them."""
 
     def __init__(self, assignment: Assignment) -> None:
         super().__init__([assignment.address], ())
@@ -37,18 +37,18 @@ class FixedPeers(Peers):
 
 
 class TracedAgent(Tracer):
-    """The agent of one generation, which begins at `began` (ns of the run). It appends to `trace`,
-    see participant.py.
+    """The agent of one generation of a node in an experiment.
 
-    `measure` samples the machine if the assignment has no samples. The node's clock shows
-    `run_time()`, the run's time, until it is skewed.
+    It starts at `started_at` (run time in nanoseconds) and appends to `trace`, whose format is
+    described in participant.py. `measure` samples the machine if the assignment has no samples. The
+    node's clock follows `run_time()` unless it is skewed.
     """
 
     def __init__(
         self,
         assignment: Assignment,
         generation: int,
-        began: int,
+        started_at: int,
         links: Links,
         trace: Trace,
         measure: Callable[[], Sequence[float]],
@@ -58,18 +58,18 @@ class TracedAgent(Tracer):
         self._assignment = assignment
         self._trace = trace
         self._measure = measure
-        self._written = 0  # the last version that the trace tells of
-        self._taken = began // assignment.sample_every
-        self._truth: Sequence[float] = [math.nan] * len(assignment.metrics)
+        self._traced_version = 0
+        self._sample_index = started_at // assignment.sample_every
+        self._sample: Sequence[float] = [math.nan] * len(assignment.metrics)
         self._links = links
         self._run_time = run_time
         self._lost_before = dict(links.lost)
         self._unsent_before = links.unsent_bytes(assignment.node, run_time())
-        # Messages sent: by claimed and true size.
-        self._sendings: Counter[tuple[int, int]] = Counter()
-        # The clock: when it was last set, and what it showed then.
-        self._since = self._own_since = began
-        # As in the simulator's driver.
+        # Counts of sent messages, by predicted and actual size.
+        self._sent_sizes: Counter[tuple[int, int]] = Counter()
+        # The run time and the local time at which the clock rate last changed.
+        self._rate_changed_at = self._local_time_at_change = started_at
+        # Seed the random streams in the same way as the simulator's driver.
         stream = f"{assignment.seed} {assignment.name}" + (
             f" {generation}" if generation > 1 else ""
         )
@@ -91,47 +91,49 @@ class TracedAgent(Tracer):
             program.log.report,
             Random(f"{stream} gossip"),
             Random(f"{stream} watch"),
-            self._own_time,
-            began,
+            self._local_time,
+            started_at,
             self,
         )
-        # An experiment has no notes, and its simulation asks for none.
+        # Like the simulation, an experiment has no notes to request and no malicious nodes.
         self.agent.node.notes.young = 0
-        self.agent.replica.trusts = True  # nor liars
+        self.agent.replica.trusts = True
 
-    def _own_time(self) -> int:
-        return self._own_since + int((self._run_time() - self._since) * self.agent.clock_rate)
+    def _local_time(self) -> int:
+        return self._local_time_at_change + int(
+            (self._run_time() - self._rate_changed_at) * self.agent.clock_rate
+        )
 
     def set_clock_rate(self, rate: float) -> None:
         """Change the speed of the node's clock to `rate`."""
-        self._own_since, self._since = self._own_time(), self._run_time()
+        self._local_time_at_change, self._rate_changed_at = self._local_time(), self._run_time()
         self.agent.clock_rate = rate
         self.agent.schedule()
 
     def _next_sample(self, now: int) -> Sequence[float]:
         rows = self._assignment.samples
         if rows is None:
-            self._truth = self._measure()
-            self._trace.append(["sampled", self._plain_truth()])
+            self._sample = self._measure()
+            self._trace.append(["sampled", self._sample_as_json()])
         else:
-            self._truth = rows[self._taken % len(rows)]
-        self._taken += 1
-        return self._truth
+            self._sample = rows[self._sample_index % len(rows)]
+        self._sample_index += 1
+        return self._sample
 
     def on_step(self) -> None:
         """See `Tracer.on_step`."""
-        replica, before = self.agent.replica, self._written
+        replica, previous = self.agent.replica, self._traced_version
         version = replica.versions[replica.own]
-        if version > before:
+        if version > previous:
             self._trace.append(
                 [
                     "published",
                     version,
                     self._run_time(),
-                    replica.values.changes(replica.own, before, version),
+                    replica.values.changes(replica.own, previous, version),
                 ]
             )
-            self._written = version
+            self._traced_version = version
 
     def on_event(self, event: Event) -> None:
         """See `Tracer.on_event`."""
@@ -139,10 +141,10 @@ class TracedAgent(Tracer):
 
     def on_send(self, message: Any, size: int) -> None:
         """See `Tracer.on_send`."""
-        self._sendings[message.size, size] += 1
+        self._sent_sizes[message.size, size] += 1
 
     def known_versions(self) -> list[int]:
-        """The key and version of every known origin, one after another."""
+        """Return the known origins as a flat list: key, version, key, version, ..."""
         replica = self.agent.replica
         return [
             number
@@ -152,18 +154,18 @@ class TracedAgent(Tracer):
         ]
 
     def snapshot(self) -> dict[str, Any]:
-        """What it did and measured so far, and what it knows."""
+        """Return the agent's counters, latest sample and view of the cluster."""
         agent = self.agent
         publisher, counters = agent.publisher, agent.counters
         headers = UDP_IPV4_HEADERS
         return {
             "held": self.known_versions(),
-            **self._beliefs(),
-            "truth": self._plain_truth(),
+            **self._membership_snapshot(),
+            "truth": self._sample_as_json(),
             "bytes_sent": counters["bytes_sent"] + headers * counters["datagrams_sent"],
             "datagrams_sent": counters["datagrams_sent"],
             "bytes_received": counters["bytes_received"] + headers * counters["datagrams_received"],
-            "sendings": [[*sizes, count] for sizes, count in self._sendings.items()],
+            "sendings": [[*sizes, count] for sizes, count in self._sent_sizes.items()],
             "delivered": agent.replica.delivered,
             "published": list(publisher.published),
             "filtered": list(publisher.filtered),
@@ -177,21 +179,21 @@ class TracedAgent(Tracer):
             },
         }
 
-    def _beliefs(self) -> dict[str, Any]:
-        """How many nodes it considers alive, the state of each (key, state, key, state...), and how
-        many records detection keeps.
-        """
+    def _membership_snapshot(self) -> dict[str, Any]:
+        """Return the live count, the members' states as a flat list, and table sizes."""
         watch = self.agent.watch
         if watch is None:
             return {"believed": None, "beliefs": [], "kept": None}
-        of = watch.membership
+        membership = watch.membership
         return {
-            "believed": of.live_count,
+            "believed": membership.live_count,
             "beliefs": [
-                number for key, belief in of.peer_states.items() for number in (key, belief.state)
+                number
+                for key, member in membership.peer_states.items()
+                for number in (key, member.state)
             ],
-            "kept": [of.claims.count, len(of.departed), len(of.refused)],
+            "kept": [membership.claims.count, len(membership.departed), len(membership.refused)],
         }
 
-    def _plain_truth(self) -> list[float | None]:
-        return [value if math.isfinite(value) else None for value in self._truth]
+    def _sample_as_json(self) -> list[float | None]:
+        return [value if math.isfinite(value) else None for value in self._sample]

@@ -1,1 +1,1 @@
-"""Runs scenarios with real agents, simulates the same, and shows both on its pages."""
+"""Runs scenarios on real agents, simulates them, and shows both in a web UI."""

@@ -1,4 +1,4 @@
-"""Finds running agents for a run, on other machines or as containers behind one name."""
+"""Discovers running agents, on other machines or in containers that share a host name."""
 
 from __future__ import annotations
 
@@ -15,23 +15,21 @@ from priomon_node.client import Client, ReleaseError, UnreachableError
 from priomon_node.settings.values import parse_address
 from priomon_sim.runner.experiment import InterruptedRunError
 
-# Seconds that agents have to come up; containers of an image that was just built take twenty.
+# Containers from a freshly built image take about 20 s to start.
 DISCOVERY_TIMEOUT_SECONDS = 60.0
-RETRY_INTERVAL_SECONDS = 1.0  # seconds between two times that all who are missing are asked
-REQUEST_TIMEOUT_SECONDS = 2.0  # seconds that an agent has to answer whether it is there
-MAX_PARALLEL_REQUESTS = 32  # agents that are asked at one time
+RETRY_INTERVAL_SECONDS = 1.0
+REQUEST_TIMEOUT_SECONDS = 2.0
+MAX_PARALLEL_REQUESTS = 32
 
 LogLine = Callable[[str], None]
 
 
 class AgentError(PriomonError):
-    """Agents are too few, or of another version; the message says which."""
+    """There are too few agents, or one runs an incompatible version."""
 
 
 class Member(NamedTuple):
-    """An agent that takes part: its own name, its gossip address, and a client for its HTTP
-    interface.
-    """
+    """An agent in a run: its name, its gossip address and a client for its HTTP API."""
 
     name: str
     gossip: Address
@@ -39,88 +37,81 @@ class Member(NamedTuple):
 
 
 def find_agents(
-    places: Sequence[Address],
+    hosts: Sequence[Address],
     token: str,
-    wanted: int,
-    say: LogLine,
+    count: int,
+    log: LogLine,
     stop: Event,
-    patience: float = DISCOVERY_TIMEOUT_SECONDS,
+    timeout: float = DISCOVERY_TIMEOUT_SECONDS,
 ) -> list[Member]:
-    """The first `wanted` agents by name of those that answer at `places`.
+    """Wait for `count` agents to respond at `hosts`, and return the first ones by name.
 
-    A host name stands for all its addresses and is looked up again until enough agents answer.
-    `say` writes to the run's log. Raises `AgentError` after `patience` seconds, with those that do
-    not answer; `ClientError` at once if one refuses; `InterruptedRunError` on `stop`.
+    A host name stands for all of its addresses. It is resolved again on every attempt.
+
+    Raises:
+        AgentError: Too few agents responded within `timeout` seconds.
+        ClientError: An agent rejected the request.
+        InterruptedRunError: `stop` was set.
     """
-    here: dict[Address, Member] = {}
-    deadline = time.monotonic() + patience
+    responding: dict[Address, Member] = {}
+    deadline = time.monotonic() + timeout
     with ThreadPoolExecutor(MAX_PARALLEL_REQUESTS) as threads:
         while True:
-            addresses, missing = _look_up(places)
-            absent = [address for address in addresses if address not in here]
-            for address, answer in zip(
-                absent, threads.map(lambda one: _ask(one, token), absent), strict=True
-            ):
-                if isinstance(answer, Member):
-                    here[address] = answer
+            addresses, errors = _resolve(hosts)
+            pending = [address for address in addresses if address not in responding]
+            results = threads.map(lambda address: _query_agent(address, token), pending)
+            for address, result in zip(pending, results, strict=True):
+                if isinstance(result, Member):
+                    responding[address] = result
                 else:
-                    missing.append(answer)
-            # Several addresses may lead to one agent.
-            agents = sorted({agent.gossip: agent for agent in here.values()}.values())
-            if (
-                len(agents) >= wanted
-                or time.monotonic() > deadline
-                or stop.wait(RETRY_INTERVAL_SECONDS)
-            ):
+                    errors.append(result)
+            # Several addresses may belong to the same agent.
+            agents = sorted({agent.gossip: agent for agent in responding.values()}.values())
+            if len(agents) >= count or time.monotonic() > deadline:
+                break
+            if stop.wait(RETRY_INTERVAL_SECONDS):
                 break
     if stop.is_set():
         raise InterruptedRunError(
-            f"stopped while waiting for agents, {len(agents)} of {wanted} were there; "
-            "nothing was run"
+            f"stopped while waiting for agents ({len(agents)} of {count} found); nothing was run"
         )
-    if len(agents) < wanted:
-        rest = (
-            f"; {', '.join(missing)}"
-            if missing
-            else f", all that the given names lead to; start more, or set nodes={len(agents)}"
+    if len(agents) < count:
+        details = ", ".join(errors) or f"start more agents, or set nodes={len(agents)}"
+        raise AgentError(
+            f"{len(agents)} of {count} agents responded within {timeout:g} s; {details}"
         )
-        raise AgentError(f"{len(agents)} of {wanted} agents answered within {patience:g} s{rest}")
-    say(
-        f"{wanted} of {len(agents)} agents take part, {agents[0].name} to {agents[wanted - 1].name}"
-    )
-    return agents[:wanted]
+    log(f"using {count} of {len(agents)} agents, {agents[0].name} to {agents[count - 1].name}")
+    return agents[:count]
 
 
-def _look_up(places: Sequence[Address]) -> tuple[list[Address], list[str]]:
-    """All addresses that the places stand for, and a sentence for each place that has none."""
-    found: dict[Address, None] = {}
-    missing = []
-    for place in places:
+def _resolve(hosts: Sequence[Address]) -> tuple[list[Address], list[str]]:
+    """Return all addresses of the `hosts`, and an error message for each unknown host."""
+    resolved: dict[Address, None] = {}
+    errors = []
+    for host in hosts:
         try:
-            entries = socket.getaddrinfo(place.host, place.port, type=socket.SOCK_STREAM)
+            entries = socket.getaddrinfo(host.host, host.port, type=socket.SOCK_STREAM)
         except (OSError, UnicodeError) as error:
-            missing.append(
-                f"the name of {place} is not known ({getattr(error, 'strerror', None) or error})"
-            )
+            errors.append(f"cannot resolve {host} ({getattr(error, 'strerror', None) or error})")
         else:
-            found |= {Address(str(address[0]), place.port): None for *_, address in entries}
-    return list(found), missing
+            resolved |= {Address(str(address[0]), host.port): None for *_, address in entries}
+    return list(resolved), errors
 
 
-def _ask(address: Address, token: str) -> Member | str:
-    """The agent at an address, or why there is none yet.
+def _query_agent(address: Address, token: str) -> Member | str:
+    """Return the agent at `address`, or an error message if it is unreachable.
 
-    Raises `PriomonError` if it is there and refuses.
+    Raises `PriomonError` if the agent rejects the request or is incompatible.
     """
     client = Client(f"http://{address}", token)
     try:
         status = client.request("GET", "/v1/status", "name", patience=REQUEST_TIMEOUT_SECONDS)
-        client.close()  # it may not take part
+        client.close()  # the agent may not be selected
         return Member(str(status["name"]), parse_address(status["address"]), client)
     except UnreachableError as error:
         return str(error)
     except (ReleaseError, TypeError, SettingError) as error:
         raise AgentError(
-            f"the agent at {address} does not speak as this PrioMon does (its status: {error}); "
+            f"the agent at {address} is incompatible (invalid status: {error}); "
             "run the same version everywhere"
         ) from error

@@ -1,6 +1,4 @@
-"""Finds stores, reports and pictures of earlier runs in the folder of results, and serves nothing
-outside it.
-"""
+"""Finds the stores, reports and plots of earlier runs in the results directory."""
 
 from __future__ import annotations
 
@@ -20,7 +18,7 @@ from priomon_results.compare import (
 from priomon_results.schema import Run
 from priomon_results.store import Store
 
-# What is served, and no more.
+# Only files of these types are served.
 MEDIA_TYPES = {
     ".html": "text/html",
     ".svg": "image/svg+xml",
@@ -30,13 +28,14 @@ MEDIA_TYPES = {
 
 
 class NotFoundError(PriomonError):
-    """There is no such result or scenario."""
+    """The requested result or scenario does not exist."""
 
 
 @dataclass(frozen=True, slots=True)
 class Results:
-    """What is in one folder: its runs, the newest first, and which files there are; `problem` if
-    its store cannot be read.
+    """The runs (newest first) and files in one directory.
+
+    `problem` is an error message if a store cannot be read.
     """
 
     name: str
@@ -45,34 +44,36 @@ class Results:
     problem: str | None = None
 
     def comparison(self) -> Comparison | str:
-        """Live beside simulated runs, or why they cannot be compared."""
-        where = f"the store of {self.name}"
+        """Compare the live and simulated runs, or return why that is not possible."""
+        source = f"the store of {self.name}"
         try:
-            a, b = select_groups(list(reversed(self.runs)), where)
+            a, b = select_groups(list(reversed(self.runs)), source)
             check_comparable(a, b)
         except CompareError as error:
             return str(error)
         rows = compare_summaries([run.summary for run in a], [run.summary for run in b])
-        return Comparison(label_groups(a, b, (where, where)), (Path(), Path()), (a, b), rows, ())
+        return Comparison(label_groups(a, b, (source, source)), (Path(), Path()), (a, b), rows, ())
 
 
 class Archive:
-    """The results in the folders of `root`."""
+    """The results in the subdirectories of `root`. Nothing outside `root` is exposed."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
 
     def all(self) -> list[Results]:
-        """The results in all folders that hold a store, by name."""
+        """Return the results of all directories that contain a store, sorted by name."""
         names = sorted({path.parent.name for path in self._root.glob("*/*.db")})
         return [self.results(name) for name in names if self._is_inside(self._root / name)]
 
     def results(self, name: str) -> Results:
-        """The results in the folder `name`. Raises `NotFoundError`."""
+        """Return the results in the directory `name`. Raises `NotFoundError`."""
         folder = self._root / name
-        there = self._is_inside(folder) and folder.parent == self._root
+        exists = self._is_inside(folder) and folder.parent == self._root
         stores = (
-            [path for path in sorted(folder.glob("*.db")) if self._is_inside(path)] if there else []
+            [path for path in sorted(folder.glob("*.db")) if self._is_inside(path)]
+            if exists
+            else []
         )
         if not stores:
             raise NotFoundError(f"there are no results called {name!r}; see /runs")
@@ -92,19 +93,19 @@ class Archive:
         return Results(name, runs, frozenset(files), "; ".join(problems) or None)
 
     def file(self, name: str, path: str) -> tuple[Path, str]:
-        """A file of the folder `name` and its media type.
+        """Return the path and media type of a file in the directory `name`.
 
-        Raises `NotFoundError` for what is not there or leads out of the results.
+        Raises `NotFoundError` if the file does not exist or is outside the results directory.
         """
-        wanted = self._root / name / path
-        media_type = MEDIA_TYPES.get(wanted.suffix)
-        if media_type is None or not self._is_inside(wanted) or not wanted.is_file():
-            raise NotFoundError(f"there is no report or picture {name}/{path}; see /runs")
-        return wanted, media_type
+        requested = self._root / name / path
+        media_type = MEDIA_TYPES.get(requested.suffix)
+        if media_type is None or not self._is_inside(requested) or not requested.is_file():
+            raise NotFoundError(f"there is no report or plot {name}/{path}; see /runs")
+        return requested, media_type
 
     def _is_inside(self, path: Path) -> bool:
-        """Whether a path, with all its links followed, stays in the folder of results."""
+        """Return whether a path is in the results directory after resolving symlinks."""
         try:
             return path.resolve(strict=True).is_relative_to(self._root.resolve())
-        except (OSError, ValueError):  # not there, or a name that no file can have
+        except (OSError, ValueError):  # missing file or invalid name
             return False

@@ -1,7 +1,7 @@
-"""Runs agents as processes on this machine for one run, and ends them whatever happens.
+"""Starts local agent processes for one run, and stops them afterwards.
 
-If this program is killed, they end by themselves, because they take part in one experiment only.
-Files with their key and token exist only while they start.
+The agents run with `--once`, so they exit on their own if this process is killed. The files with
+their key and token are deleted as soon as they have started.
 """
 
 from __future__ import annotations
@@ -28,28 +28,28 @@ from priomon_node.settings.agent import PREFIX
 from priomon_node.settings.values import parse_address
 from priomon_sim.scenario.document import Scenario
 
-# Seconds that agents have to come up; thirty on two busy cores take ten.
+# 30 agents take about 10 s to start on two busy cores.
 START_TIMEOUT_SECONDS = 60.0
-STOP_TIMEOUT_SECONDS = 5.0  # seconds that agents have to end by themselves
-MAX_LOG_LINES = 20  # of a log that are kept
+STOP_TIMEOUT_SECONDS = 5.0
+MAX_LOG_LINES = 20
 ANY_PORT = ("--bind", "127.0.0.1:0", "--http", "127.0.0.1:0")
-MAX_AGENTS = 200  # that one machine is asked to carry; 40 MB each
+MAX_AGENTS = 200  # per machine; each needs about 40 MB
 
 
 class StartError(PriomonError):
-    """An agent did not come up."""
+    """An agent failed to start."""
 
 
 class AgentProcess:
-    """An agent at free ports.
+    """An agent process that listens on free ports.
 
-    A thread reads its log, so it never blocks on a full pipe. Raises `StartError`.
+    A thread reads its log, so that it never blocks on a full pipe. Raises `StartError`.
     """
 
     def __init__(self, name: str, arguments: Sequence[str]) -> None:
         self.name = name
         self.log: list[str] = []
-        # Where it gossips and serves HTTP, by the message that says so.
+        # The gossip and HTTP addresses, keyed by the log message that reported them.
         self._addresses: dict[str, Address] = {}
         try:
             self.popen = subprocess.Popen(
@@ -69,46 +69,45 @@ class AgentProcess:
                 env={
                     name: value for name, value in os.environ.items() if not name.startswith(PREFIX)
                 },
-                # Ctrl-C is for the program that started it, which ends it in order.
+                # Ctrl-C must reach only the parent, which then stops the agents cleanly.
                 start_new_session=True,
             )
         except OSError as error:
-            raise StartError(
-                f"{name} cannot be started ({error.strerror}); set nodes to fewer"
-            ) from error
-        self._reader = Thread(target=self._read, daemon=True)
+            raise StartError(f"cannot start {name} ({error.strerror}); use fewer nodes") from error
+        self._reader = Thread(target=self._read_log, daemon=True)
         self._reader.start()
 
-    def _read(self) -> None:
+    def _read_log(self) -> None:
         assert self.popen.stderr is not None
         with self.popen.stderr as lines:
             for line in lines:
                 self.log = [*self.log[1 - MAX_LOG_LINES :], line.decode(errors="replace").rstrip()]
-                # A traceback is not JSON, and other lines name no address.
+                # Skip tracebacks, which are not JSON, and entries without an address.
                 with suppress(ValueError, TypeError, KeyError):
                     entry: Any = json.loads(line)
                     self._addresses[entry["message"]] = parse_address(entry["address"])
 
     def wait_until_ready(self, deadline: float) -> tuple[Address, Address]:
-        """Wait until the agent is up; returns where it gossips and serves HTTP. Raises
-        `StartError`.
+        """Wait for the agent to start, and return its gossip and HTTP addresses.
+
+        Raises `StartError` if it exits or the `deadline` passes.
         """
         while not {"started", "serving HTTP"} <= self._addresses.keys():
-            problem = "was not up in time" if time.monotonic() > deadline else None
+            problem = "did not start in time" if time.monotonic() > deadline else None
             if self.popen.poll() is not None:
-                self.wait_or_kill(STOP_TIMEOUT_SECONDS)  # its last words may still be in the pipe
-                problem = f"ended with code {self.popen.returncode} before it was up"
+                self.wait_or_kill(STOP_TIMEOUT_SECONDS)  # read the rest of its log
+                problem = f"exited with code {self.popen.returncode} during startup"
             if problem is not None:
                 raise StartError(
-                    f"{self.name} {problem}: {self.log[-1] if self.log else 'it said nothing'}"
+                    f"{self.name} {problem}: {self.log[-1] if self.log else 'no output'}"
                 )
             time.sleep(0.02)
         return self._addresses["started"], self._addresses["serving HTTP"]
 
-    def wait_or_kill(self, patience: float) -> None:
-        """Wait `patience` seconds for its end, then kill it."""
+    def wait_or_kill(self, timeout: float) -> None:
+        """Wait up to `timeout` seconds for the process to exit, then kill it."""
         try:
-            self.popen.wait(patience)
+            self.popen.wait(timeout)
         except subprocess.TimeoutExpired:
             self.popen.kill()
             self.popen.wait()
@@ -116,9 +115,9 @@ class AgentProcess:
 
 
 class Fleet:
-    """A context with `size` agents.
+    """A context manager that runs `size` agents.
 
-    Entering it waits until all answer, and raises `StartError` if one does not.
+    Entering it waits until all agents are ready, and raises `StartError` if one fails.
     """
 
     def __init__(self, size: int, sealed: bool) -> None:
@@ -152,7 +151,7 @@ class Fleet:
             self.members.append(Member(process.name, gossip, Client(f"http://{http}", secret)))
 
     def __exit__(self, *error: object) -> None:
-        """End all processes: ask them, wait, then kill."""
+        """Terminate all processes, and kill those that do not exit in time."""
         for member in self.members:
             member.client.close()
         for process in self.processes:
@@ -163,19 +162,16 @@ class Fleet:
 
 
 def check_size(scenario: Scenario) -> None:
-    """Raises `SettingError` for more nodes than one machine can run as agents."""
+    """Raise `SettingError` if the scenario has too many nodes for one machine."""
     if scenario.nodes > MAX_AGENTS:
         raise SettingError(
-            f"nodes: found {scenario.nodes}, but one machine carries at most {MAX_AGENTS} agents"
+            f"nodes: found {scenario.nodes}, but one machine can run at most {MAX_AGENTS} agents"
         )
 
 
 @contextmanager
 def start_agents(scenario: Scenario) -> Iterator[Sequence[Member]]:
-    """An agent on this machine for each node of a scenario.
-
-    Raises `SettingError` and `StartError`.
-    """
+    """Start one local agent per node. Raises `SettingError` or `StartError`."""
     check_size(scenario)
     with Fleet(scenario.nodes, scenario.gossip.sealed) as fleet:
         yield fleet.members

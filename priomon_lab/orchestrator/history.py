@@ -1,15 +1,14 @@
-"""Builds the history of a live run for the checkers, from what its agents recorded at each probe.
+"""Reconstructs the history of a live run from the agents' probes, to check invariants.
 
-The checkers examine it after the run, when every publication is known. Agents cannot record all
-that a simulator knows, and what is unknown counts as right:
+The check runs at the end, when all publications are known. Agents know less than the simulator
+does, so uncertain cases are resolved in their favour:
 
-- Nodes look some ms apart. If an observer has a version that the origin published after its own
-  look but before the next probe, it counts as the version of the origin's look.
-- A killed process takes its last publications with it. If a trace has no end, whatever others have
-  of that life counts as published.
-- A node that misses probes without a fault is absent: it started late, or its process is gone.
-  Until its next look the cluster does not count as calm, and what others believe of it is not
-  judged.
+- Probes on different nodes are a few milliseconds apart. An observer may have a version that the
+  origin published between its own probe and the next one. It counts as the origin's probed version.
+- A killed process loses the end of its trace. Any version of it that other nodes have counts as
+  published.
+- A node that misses probes without a fault is absent: it started late, or its process died. Until
+  its next probe the cluster is not considered fault-free, and other nodes' views of it are ignored.
 """
 
 from __future__ import annotations
@@ -36,42 +35,43 @@ from priomon_sim.invariants.history import (
 )
 from priomon_sim.invariants.rules import NobodyBuriedAlive
 
-# Missed probes until a node counts as absent; a busy machine misses single ones.
+# A busy machine misses single probes, so it takes several for a node to count as absent.
 MISSED_PROBES_UNTIL_ABSENT = 3
 LIVE_CHECKERS = tuple(kind for kind in CHECKERS if kind is not NobodyBuriedAlive)
-"""Real machines stand still and lose datagrams though no fault says so, and then others may hold
-them dead for a moment.
+"""Real machines stall and lose datagrams without an injected fault, so brief false positives are
+allowed.
 """
 Rows = NDArray[np.int64]
 
 
 @dataclass(frozen=True, slots=True)
 class _Probe:
-    """What was told of a probe at `now` (ns). `looked` bool [lives]; the other fields are as in
-    `Snapshot`, and of the last look of each.
+    """The data of one probe at `now` (ns).
 
-    `sent` are the messages since the probe before: (life, claimed size, true size), and how many.
+    `probed` is a bool array that marks the generations that took part. `sent` counts the
+    messages since the previous probe by (slot, predicted size, actual size). The other fields are
+    as in `Snapshot`, and come from each generation's latest snapshot.
     """
 
     now: int
-    looked: NDArray[np.bool_]
+    probed: NDArray[np.bool_]
     versions: NDArray[np.uint16]
-    held: NDArray[np.int8]
+    states: NDArray[np.int8]
     bytes_sent: Sequence[int]
-    kept: Sequence[TableSizes | None]
+    table_sizes: Sequence[TableSizes | None]
     sent: Counter[tuple[int, int, int]]
 
 
 class History:
-    """The history of `cluster`, with a probe every `every` ns.
+    """The history of `cluster`, with one probe per `interval` (ns).
 
-    It takes 3 B for each probe and pair of lives.
+    It uses 3 bytes per probe and pair of generations.
     """
 
-    def __init__(self, cluster: ClusterInfo, actions: Sequence[TimedAction], every: int) -> None:
+    def __init__(self, cluster: ClusterInfo, actions: Sequence[TimedAction], interval: int) -> None:
         self._cluster = cluster
         self._actions = actions
-        self._every = every
+        self._interval = interval
         self._slots = {
             identity.key: slot for slot, identity in enumerate(cluster.generations.origins)
         }
@@ -79,114 +79,129 @@ class History:
         self._sent: Counter[tuple[int, int, int]] = Counter()  # since the start
 
     def record(
-        self, now: int, looked: Collection[int], snapshots: Sequence[dict[str, Any]]
+        self, now: int, probed: Collection[int], snapshots: Sequence[dict[str, Any]]
     ) -> None:
-        """Add a probe: the lives that looked, and the last snapshot of each life (see
-        `TracedAgent.snapshot`).
+        """Add a probe.
+
+        `probed` has the slots that took part. `snapshots` has the latest `TracedAgent.snapshot`
+        of every generation.
         """
-        lives = len(snapshots)
-        versions, held = (
-            np.zeros((lives, lives), np.uint16),
-            np.full((lives, lives), UNKNOWN, np.int8),
+        slot_count = len(snapshots)
+        versions, states = (
+            np.zeros((slot_count, slot_count), np.uint16),
+            np.full((slot_count, slot_count), UNKNOWN, np.int8),
         )
-        kept: list[TableSizes | None] = [None] * lives
+        table_sizes: list[TableSizes | None] = [None] * slot_count
         sent: Counter[tuple[int, int, int]] = Counter()
-        for slot, said in enumerate(snapshots):
-            for key, version in zip(said["held"][::2], said["held"][1::2], strict=True):
+        for slot, snapshot in enumerate(snapshots):
+            for key, version in zip(snapshot["held"][::2], snapshot["held"][1::2], strict=True):
                 if key in self._slots:
                     versions[slot, self._slots[key]] = version
-            beliefs = zip(
-                map(self._slots.get, said["beliefs"][::2]), said["beliefs"][1::2], strict=True
+            peer_states = zip(
+                map(self._slots.get, snapshot["beliefs"][::2]),
+                snapshot["beliefs"][1::2],
+                strict=True,
             )
-            held[slot], strays = member_states(versions[slot] > 0, beliefs)
-            if said["kept"] is not None:
-                kept[slot] = TableSizes(strays, *said["kept"])
-            sent.update({(slot, claim, true): count for claim, true, count in said["sendings"]})
-        seen: NDArray[np.bool_] = np.zeros(lives, np.bool_)
-        seen[list(looked)] = True
+            states[slot], unknown_members = member_states(versions[slot] > 0, peer_states)
+            if snapshot["kept"] is not None:
+                table_sizes[slot] = TableSizes(unknown_members, *snapshot["kept"])
+            sent.update(
+                {
+                    (slot, predicted, actual): count
+                    for predicted, actual, count in snapshot["sendings"]
+                }
+            )
+        probed_mask: NDArray[np.bool_] = np.zeros(slot_count, np.bool_)
+        probed_mask[list(probed)] = True
         bytes_sent = [
             sum(snapshots[slot]["bytes_sent"] for slot in slots)
             for slots in self._cluster.generations.slots
         ]
-        self._probes.append(_Probe(now, seen, versions, held, bytes_sent, kept, sent - self._sent))
+        self._probes.append(
+            _Probe(now, probed_mask, versions, states, bytes_sent, table_sizes, sent - self._sent)
+        )
         self._sent = sent
 
-    def check_invariants(self, ledger: PublicationLog, ended: Collection[int]) -> CheckResult:
-        """Show the history to all checkers.
+    def check_invariants(self, publications: PublicationLog, ended: Collection[int]) -> CheckResult:
+        """Check the history against all invariants that apply to live runs.
 
-        `ledger` has the publications; `ended` are the lives whose trace has an end.
+        `ended` has the slots of the generations whose trace is complete.
         """
-        examiner, weather = (
+        monitor, faults = (
             InvariantMonitor(self._cluster, LIVE_CHECKERS),
             FaultState(self._actions, self._cluster.generations),
         )
-        looks = np.array([probe.looked for probe in self._probes]).reshape(
-            len(self._probes), len(ledger.newest)
+        attendance = np.array([probe.probed for probe in self._probes]).reshape(
+            len(self._probes), len(publications.newest)
         )
-        # The probe after its last look.
-        silent_from = (looks * np.arange(1, len(looks) + 1)[:, None]).max(axis=0, initial=0)
-        silent_from[list(ended)] = len(looks)
+        # For each generation, the index of the probe after its last one.
+        silent_from = (attendance * np.arange(1, len(attendance) + 1)[:, None]).max(
+            axis=0, initial=0
+        )
+        silent_from[list(ended)] = len(attendance)
         for number, probe in enumerate(self._probes):
-            weather.advance_to(probe.now)
-            weather.mark_missing(self._absent(looks[: number + 1]), probe.now)
-            for (slot, claim, true), count in probe.sent.items():
+            faults.advance_to(probe.now)
+            faults.mark_missing(self._absent_nodes(attendance[: number + 1]), probe.now)
+            for (slot, predicted, actual), count in probe.sent.items():
                 for _ in range(count):
-                    examiner.check_message(
-                        SentMessage(probe.now, self._cluster.generations.node[slot], claim, true)
+                    monitor.check_message(
+                        SentMessage(
+                            probe.now, self._cluster.generations.node[slot], predicted, actual
+                        )
                     )
-            newest, versions = self._corrected(probe, ledger, silent_from <= number)
-            examiner.check_snapshot(
+            newest, versions = self._align_versions(probe, publications, silent_from <= number)
+            monitor.check_snapshot(
                 Snapshot(
                     now=probe.now,
-                    running=weather.running.copy(),
-                    started=weather.started,
+                    running=faults.running.copy(),
+                    started=faults.started,
                     newest=newest,
                     versions=versions,
-                    states=probe.held,
-                    healthy_since=weather.healthy_since,
-                    fault_free_since=weather.fault_free_since,
+                    states=probe.states,
+                    healthy_since=faults.healthy_since,
+                    fault_free_since=faults.fault_free_since,
                     bytes_sent=probe.bytes_sent,
-                    table_sizes=probe.kept,
+                    table_sizes=probe.table_sizes,
                 )
             )
-        return examiner.result()
+        return monitor.result()
 
-    def _absent(self, looks: NDArray[np.bool_]) -> list[int]:
-        """The nodes that have missed the last probes."""
-        lately = {*np.flatnonzero(looks[-MISSED_PROBES_UNTIL_ABSENT:].any(axis=0)).tolist()}
+    def _absent_nodes(self, attendance: NDArray[np.bool_]) -> list[int]:
+        """Return the nodes that missed the most recent probes."""
+        recent = {*np.flatnonzero(attendance[-MISSED_PROBES_UNTIL_ABSENT:].any(axis=0)).tolist()}
         return [
             node
             for node, slots in enumerate(self._cluster.generations.slots)
-            if lately.isdisjoint(slots)
+            if recent.isdisjoint(slots)
         ]
 
-    def _corrected(
-        self, probe: _Probe, ledger: PublicationLog, silent: NDArray[np.bool_]
+    def _align_versions(
+        self, probe: _Probe, publications: PublicationLog, silent: NDArray[np.bool_]
     ) -> tuple[Rows, Rows]:
-        """How often each life had published at its own look, and what others hold, as if all looks
-        were at one time.
-        """
+        """Return the published and known versions as if all probes were simultaneous."""
         versions = probe.versions.astype(np.int64)
-        itself = versions.diagonal()
-        by_now, soon = (
-            count_published(ledger, probe.now),
-            count_published(ledger, probe.now + self._every),
+        own_versions = versions.diagonal()
+        by_now, by_next_probe = (
+            count_published(publications, probe.now),
+            count_published(publications, probe.now + self._interval),
         )
-        by_now, soon = (
+        by_now, by_next_probe = (
             np.where(silent, np.maximum(times, versions.max(axis=0)), times)
-            for times in (by_now, soon)
+            for times in (by_now, by_next_probe)
         )
-        newest = np.where(probe.looked, np.maximum(by_now, np.minimum(itself, soon)), by_now)
-        versions = np.where(versions <= soon, np.minimum(versions, newest), versions)
-        others = np.flatnonzero(~probe.looked)
-        versions[others, others] = newest[others]  # whatever a node published, it has
+        newest = np.where(
+            probe.probed, np.maximum(by_now, np.minimum(own_versions, by_next_probe)), by_now
+        )
+        versions = np.where(versions <= by_next_probe, np.minimum(versions, newest), versions)
+        skipped = np.flatnonzero(~probe.probed)
+        versions[skipped, skipped] = newest[skipped]  # a node always has its own updates
         return newest, versions
 
 
-def count_published(ledger: PublicationLog, now: int) -> Rows:
-    """How often each life had published by `now` (ns): int64 [lives]."""
-    numbers = np.arange(1, ledger.depth)
-    told: Rows = ((numbers <= np.array(ledger.newest)[:, None]) & (ledger.times[:, 1:] <= now)).sum(
-        axis=1
-    )
-    return told
+def count_published(publications: PublicationLog, now: int) -> Rows:
+    """Return the number of updates that each generation had published by `now` (ns)."""
+    versions = np.arange(1, publications.depth)
+    counts: Rows = (
+        (versions <= np.array(publications.newest)[:, None]) & (publications.times[:, 1:] <= now)
+    ).sum(axis=1)
+    return counts

@@ -1,6 +1,4 @@
-"""Runs a scenario with real agents: gives each an assignment, starts all at once, and collects
-their traces.
-"""
+"""Runs a scenario on real agents: sends their assignments and collects their traces."""
 
 from __future__ import annotations
 
@@ -37,49 +35,46 @@ from priomon_sim.runner.probes import line_bandwidths, make_ending
 from priomon_sim.runner.replay import replay_header
 from priomon_sim.scenario.document import Scenario
 
-POLL_INTERVAL_SECONDS = 1.0  # seconds between two times that an agent's trace is read
-AGENT_TIMEOUT_SECONDS = 3.0  # seconds without an answer after which an agent is not waited for
-# Seconds of our own silence after which agents leave the experiment, should this program die.
+POLL_INTERVAL_SECONDS = 1.0
+AGENT_TIMEOUT_SECONDS = 3.0  # after this long without a response, the run stops waiting for a node
+# Agents leave the experiment after this long without a request, in case this process has died.
 ORCHESTRATOR_TIMEOUT_SECONDS = 30.0
-LEAD_SECONDS = 1.0  # seconds from the first assignment to the start, and per node:
+# The time from the first assignment to the start of the run. It grows on a busy machine.
+LEAD_SECONDS = 1.0
 LEAD_PER_NODE_SECONDS = 0.02
-MAX_LEAD_SECONDS = 60.0  # on a busy machine, which takes long to distribute the assignments
-END_TIMEOUT_SECONDS = 10.0  # seconds that agents have to tell of their end
+MAX_LEAD_SECONDS = 60.0
+END_TIMEOUT_SECONDS = 10.0  # how long to wait for the agents' final snapshots
 
 
 class LiveError(PriomonError):
-    """These agents cannot run the scenario, or are gone."""
+    """The agents cannot run the scenario, or have stopped responding."""
 
 
 def check_live_scenario(scenario: Scenario) -> None:
-    """Raises `SettingError` for a scenario that only a simulator can run."""
+    """Raise `SettingError` if the scenario can only be simulated."""
     if needs_streams(scenario.gossip.settings().strategy):
         raise SettingError(
-            f"gossip.strategy: found {scenario.gossip.strategy}, which agents do not speak; "
+            f"gossip.strategy: found {scenario.gossip.strategy}, which agents do not support; "
             "expected another, such as tree"
         )
     if scenario.start != "cold":
         raise SettingError(
-            f"start: found {scenario.start}, but real agents begin knowing nothing; expected cold"
+            f"start: found {scenario.start}, but real agents start with no state; expected cold"
         )
     if scenario.together:
         raise SettingError(
-            "together: found true, but each real agent begins its rounds when it likes; "
-            "expected false"
+            "together: found true, but real agents do not synchronise their rounds; expected false"
         )
     if scenario.older is not None:
         raise SettingError(
-            f"older: found {scenario.older}, but real agents run the release that is installed; "
+            f"older: found {scenario.older}, but real agents run the installed release; "
             "expected none"
         )
     if scenario.network.routers:
-        raise SettingError(
-            "network.routers: found some, but real agents run without routers between them; "
-            "expected none"
-        )
+        raise SettingError("network.routers: real agents cannot emulate routers; expected none")
     if scenario.network.bandwidth is not None and scenario.topology.role == "underlay":
         raise SettingError(
-            "network.bandwidth: found one of cables, which real agents cannot share; "
+            "network.bandwidth: real agents cannot emulate shared underlay links; "
             "expected none, or role: overlay"
         )
     if scenario.duration > MAX_DURATION_NS:
@@ -94,20 +89,23 @@ class _LatestProbe(Observer):
 
     last: tuple[ClusterSnapshot, Traffic] | None = None
 
-    def probe(self, look: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic) -> None:
-        super().probe(look, truth, traffic)
-        self.last = look, traffic
+    def probe(
+        self, snapshot: ClusterSnapshot, truth: NDArray[np.float64], traffic: Traffic
+    ) -> None:
+        super().probe(snapshot, truth, traffic)
+        self.last = snapshot, traffic
 
 
 class LiveRun:
-    """One run of `scenario`, whose node i is members[i]. `progress` is called with the run's time
-    (ns) now and then.
+    """One run of `scenario` in which node i is `members[i]`.
+
+    `progress` is called periodically with the run time in nanoseconds.
     """
 
     def __init__(
         self,
         scenario: Scenario,
-        blueprint: ClusterPlan,
+        plan: ClusterPlan,
         members: Sequence[Member],
         writer: RunWriter,
         progress: Callable[[int], None],
@@ -115,73 +113,75 @@ class LiveRun:
         if len(members) != scenario.nodes:
             raise LiveError(
                 f"{scenario.name} needs {scenario.nodes} agents, found {len(members)}; set nodes, "
-                "or start as many"
+                "or start more agents"
             )
         self._scenario = scenario
-        self._blueprint = blueprint
+        self._plan = plan
         self._members = members
         self._progress = progress
         self._writer = writer
-        if blueprint.per_cable:
+        if plan.per_cable:
             raise SettingError(
                 "topology: real agents cannot apply edge attributes to an underlay; use role: "
                 "overlay, or simulate it"
             )
-        self._lives = lives = Generations.of(blueprint.timeline.generations, labels=blueprint.names)
-        measure, detection = scenario.measure, scenario.detection.settings()
-        lately = max_suspicion_time(detection, scenario.nodes, blueprint.gossip.period)
-        self._chronicle = EventDispatcher(blueprint.timeline.actions, lives, lately)
-        actions = blueprint.timeline.actions
-        stretches = Windows(
-            len(blueprint.metrics), measure.after, actions[0][0] if actions else None
+        self._generations = generations = Generations.of(
+            plan.timeline.generations, labels=plan.names
         )
+        measure, detection = scenario.measure, scenario.detection.settings()
+        suspicion_time = max_suspicion_time(detection, scenario.nodes, plan.gossip.period)
+        self._dispatcher = EventDispatcher(plan.timeline.actions, generations, suspicion_time)
+        actions = plan.timeline.actions
+        windows = Windows(len(plan.metrics), measure.after, actions[0][0] if actions else None)
         self.observer = _LatestProbe(
             writer,
-            blueprint.metrics,
+            plan.metrics,
             scenario.nodes,
             measure.spread_origins,
-            self._chronicle.verdicts,
-            stretches,
+            self._dispatcher.verdicts,
+            windows,
         )
-        self._recorder = self._chronicle.recorder = Recorder(
-            blueprint.metrics, lives.node, select_tracked_slots(lives.slots)
+        self._recorder = self._dispatcher.recorder = Recorder(
+            plan.metrics, generations.node, select_tracked_slots(generations.slots)
         )
         history = History(
-            cluster_info(blueprint, lives, detection), blueprint.timeline.actions, measure.every
+            cluster_info(plan, generations, detection),
+            plan.timeline.actions,
+            measure.every,
         )
         self.traces = TraceMerger(
-            lives,
-            blueprint.metrics,
+            generations,
+            plan.metrics,
             measure.spread_every,
             measure.every,
-            blueprint.sample_every,
-            self._chronicle,
+            plan.sample_every,
+            self._dispatcher,
             history,
             self._recorder,
         )
-        faults = fault_rows(blueprint.timeline.actions, lives.names)
+        faults = fault_rows(plan.timeline.actions, generations.names)
         end = scenario.duration / SECOND
-        self._standstills = [
+        self._pauses = [
             (begin, until or end)
             for _, begin, until, kind, _ in faults
             if kind in ("pause", "starve")
         ]
-        self._patience = ORCHESTRATOR_TIMEOUT_SECONDS + max(
-            (until - begin for begin, until in self._standstills), default=0.0
+        self._timeout = ORCHESTRATOR_TIMEOUT_SECONDS + max(
+            (until - begin for begin, until in self._pauses), default=0.0
         )
-        if self._patience > (most := MAX_TIMEOUT_NS / SECOND):
+        if self._timeout > (limit := MAX_TIMEOUT_NS / SECOND):
             raise LiveError(
-                f"a node stands still for {self._patience - ORCHESTRATOR_TIMEOUT_SECONDS:g} s; "
-                f"real agents do for at most {most - ORCHESTRATOR_TIMEOUT_SECONDS:g} s"
+                f"a node is paused for {self._timeout - ORCHESTRATOR_TIMEOUT_SECONDS:g} s; "
+                f"the limit for real agents is {limit - ORCHESTRATOR_TIMEOUT_SECONDS:g} s"
             )
         self._id = f"{scenario.name[:32]} {scenario.seed} {time.time_ns()}"
         self._start = 0  # Unix time in ns
-        self._read = [0] * scenario.nodes  # entries read of each agent's trace
-        self._heard = [0.0] * scenario.nodes  # when each answered last, by the monotonic clock
+        self._entries_read = [0] * scenario.nodes  # per agent
+        self._last_response = [0.0] * scenario.nodes  # per agent, in monotonic seconds
 
     @property
     def now(self) -> int:
-        """The instant (ns) up to which the run was observed."""
+        """The time (ns) up to which the run has been observed."""
         return (
             self._scenario.duration
             if len(self.traces.endings) == len(self._members)
@@ -189,120 +189,114 @@ class LiveRun:
         )
 
     def run(self, stop: Event) -> None:
-        """Run to the end, until `stop` is set, or until Ctrl-C, and release all agents.
-
-        Raises `PriomonError`.
-        """
+        """Run until the end, `stop` or Ctrl-C, then release the agents. Raises `PriomonError`."""
         with ThreadPoolExecutor(len(self._members)) as threads:
             try:
                 start = self._assign(threads)
-                self._follow(threads, start, stop)
+                self._collect_traces(threads, start, stop)
             finally:
-                list(threads.map(self._end, self._members))
+                list(threads.map(self._release, self._members))
 
     def latest_probe(self) -> tuple[float, float, list[Json]] | None:
-        """What the last probe saw: its time (s), the coverage, and each node as the live page shows
-        it; None before the first.
-        """
+        """Return the time (s), coverage and node details of the latest probe, if any."""
         if self.observer.last is None:
             return None
-        (look, traffic), now = self.observer.last, time.monotonic()
+        (snapshot, traffic), now = self.observer.last, time.monotonic()
         columns = {
-            "name": self._lives.names,
+            "name": self._generations.names,
             "agent": [member.client.url.removeprefix("http://") for member in self._members],
-            "live": look.live.tolist(),
-            # Nodes of which it holds a value, itself among them.
-            "known": np.count_nonzero(look.versions, axis=1).tolist(),
+            "live": snapshot.live.tolist(),
+            # The number of nodes that it has a value from, including itself.
+            "known": np.count_nonzero(snapshot.versions, axis=1).tolist(),
             "bytes_sent": traffic.bytes_sent,
-            "unheard_seconds": [now - heard for heard in self._heard],
+            "unheard_seconds": [now - responded_at for responded_at in self._last_response],
         }
         nodes = [
             dict(zip(columns, values, strict=True))
             for values in zip(*columns.values(), strict=True)
         ]
-        return look.now / SECOND, self.observer.coverage, nodes
+        return snapshot.now / SECOND, self.observer.coverage, nodes
 
     def topology_layout(self) -> Json:
-        """The names of the nodes, where each is drawn (-1 to 1 both ways), and which pairs are
-        neighbours.
-        """
-        graph = self._blueprint.graph
+        """Return the nodes' names, their positions (-1 to 1) and the edges."""
+        graph = self._plan.graph
         places = topology.layout(graph, self._scenario.seed)
-        return {"names": self._lives.names, "places": places, "edges": list(graph.edges())}
+        return {"names": self._generations.names, "places": places, "edges": list(graph.edges())}
 
     def summary(self) -> Summary:
-        """What the run came to so far."""
-        counted = {
+        """Return the summary of the run so far."""
+        details = {
             "lost": self.traces.lost(),
-            "faults": len(self._chronicle.fault_rows()),
+            "faults": len(self._dispatcher.fault_rows()),
             "examination": self.traces.check_invariants().to_dict(),
         }
-        counted |= {
+        details |= {
             "timers": self.traces.timers(),
-            "bandwidths": line_bandwidths(self._scenario, self._blueprint),
+            "bandwidths": line_bandwidths(self._scenario, self._plan),
         }
         return summarise(
             self.observer,
-            make_ending(self._scenario, now=self.now, traffic=self.traces.traffic(), **counted),
+            make_ending(self._scenario, now=self.now, traffic=self.traces.traffic(), **details),
         )
 
     def write_final_tables(self) -> None:
-        """Let the observer store what is known only at the end."""
-        picture = self.topology_layout()
+        """Store the tables and the recording that are only complete at the end."""
+        layout = self.topology_layout()
         self.observer.write_final_tables(
-            **picture, samples=self.traces.samples(), faults=self._chronicle.fault_rows()
+            **layout, samples=self.traces.samples(), faults=self._dispatcher.fault_rows()
         )
-        about = replay_header(
+        header = replay_header(
             self._scenario,
             "live",
-            self._lives.names,
-            self._blueprint.timeline.actions,
+            self._generations.names,
+            self._plan.timeline.actions,
             self.now,
             code_version(),
         )
-        about["cost"] = (
+        header["cost"] = (
             sum(self.traces.traffic().bytes_sent) / len(self._members) / max(1, self.now) * SECOND
         )
         self._writer.keep(
             self._recorder.finish(
-                about, self.traces.published(), picture["places"], picture["edges"]
+                header, self.traces.published(), layout["places"], layout["edges"]
             )
         )
 
     def _assign(self, threads: ThreadPoolExecutor) -> float:
-        """Give all agents their assignments; returns their start (monotonic s).
+        """Send the assignments and return the start time, in monotonic seconds.
 
-        If that has passed by then, start later.
+        If the start time has passed before all agents have an assignment, retry with a later
+        one.
         """
         lead = LEAD_SECONDS + LEAD_PER_NODE_SECONDS * len(self._members)
         while True:
-            begun, self._start = time.monotonic(), time.time_ns() + round(lead * SECOND)
+            began_at, self._start = time.monotonic(), time.time_ns() + round(lead * SECOND)
             documents = [to_json(self._assignment(node)) for node in range(len(self._members))]
             clients = [member.client for member in self._members]
-            questions = [
-                threads.submit(c.request, "PUT", "/v1/experiment", "run", d)
-                for c, d in zip(clients, documents, strict=True)
+            requests = [
+                threads.submit(client.request, "PUT", "/v1/experiment", "run", document)
+                for client, document in zip(clients, documents, strict=True)
             ]
-            for question in questions:
-                question.result()
-            took = time.monotonic() - begun
-            if took <= lead:
-                self._heard = [time.monotonic()] * len(self._members)
-                return begun + lead
-            if (lead := 4 * took) > MAX_LEAD_SECONDS:
+            for request in requests:
+                request.result()
+            elapsed = time.monotonic() - began_at
+            if elapsed <= lead:
+                self._last_response = [time.monotonic()] * len(self._members)
+                return began_at + lead
+            if (lead := 4 * elapsed) > MAX_LEAD_SECONDS:
                 raise LiveError(
-                    f"distributing the assignments took {took:.0f} s; is the machine overloaded?"
+                    f"distributing the assignments took {elapsed:.0f} s; is the machine overloaded?"
                 )
 
     def _assignment(self, node: int) -> Assignment:
-        scenario, plan, members = self._scenario, self._blueprint, self._members
+        scenario, plan, members = self._scenario, self._plan, self._members
         return Assignment(
             run=self._id,
             start=self._start,
             duration=scenario.duration,
-            patience=round(self._patience * SECOND),
+            patience=round(self._timeout * SECOND),
             seed=scenario.seed,
-            name=self._lives.identity_names[node],
+            name=self._generations.identity_names[node],
             node=node,
             nodes=tuple(member.gossip for member in members),
             peers=tuple(plan.peers[node]),
@@ -329,66 +323,75 @@ class LiveRun:
             ),
         )
 
-    def _follow(self, threads: ThreadPoolExecutor, start: float, stop: Event) -> None:
-        """Read traces once a second and show what is complete, until all have ended or are silent."""
-        asked: dict[Future[Json], int] = {}
-        last = start + self._scenario.duration / SECOND + END_TIMEOUT_SECONDS
+    def _collect_traces(self, threads: ThreadPoolExecutor, start: float, stop: Event) -> None:
+        """Poll and merge the traces until every agent has finished or timed out."""
+        pending: dict[Future[Json], int] = {}
+        deadline = start + self._scenario.duration / SECOND + END_TIMEOUT_SECONDS
         while not stop.is_set() and not all(
-            self._is_over(node, last) for node in range(len(self._members))
+            self._is_finished(node, deadline) for node in range(len(self._members))
         ):
-            again = time.monotonic() + POLL_INTERVAL_SECONDS
+            next_poll = time.monotonic() + POLL_INTERVAL_SECONDS
             for node in (
-                set(range(len(self._members))) - set(asked.values()) - self.traces.endings.keys()
+                set(range(len(self._members))) - set(pending.values()) - self.traces.endings.keys()
             ):
-                path = f"/v1/experiment?since={self._read[node]}"
-                asked[
+                path = f"/v1/experiment?since={self._entries_read[node]}"
+                pending[
                     threads.submit(self._members[node].client.request, "POST", path, "entries")
                 ] = node
-            answered, _ = wait(asked, max(0.0, again - time.monotonic()))
-            for answer in answered:
-                self._take(asked.pop(answer), answer)
-            silent = self._silent()
+            done, _ = wait(pending, max(0.0, next_poll - time.monotonic()))
+            for response in done:
+                self._handle_response(pending.pop(response), response)
+            unresponsive = self._unresponsive_nodes()
             if (
-                len(silent) == len(self._members)
+                len(unresponsive) == len(self._members)
                 and not self.traces.endings
-                and not self._is_disturbed(time.monotonic() - start)
+                and not self._is_paused(time.monotonic() - start)
             ):
                 raise LiveError(
-                    f"{self._scenario.name}: no agent has answered for {AGENT_TIMEOUT_SECONDS:g} "
-                    "s; did somebody end them all?"
+                    f"{self._scenario.name}: no agent has responded for "
+                    f"{AGENT_TIMEOUT_SECONDS:g} s; check that they are still running"
                 )
-            self.traces.feed_observer(self.observer, silent)
+            self.traces.feed_observer(self.observer, unresponsive)
             self._progress(self.now)
-            stop.wait(max(0.0, again - time.monotonic()))
+            stop.wait(max(0.0, next_poll - time.monotonic()))
         if not stop.is_set():
-            # Nobody is waited for any more.
+            # Merge the remaining probes without waiting for any node.
             self.traces.feed_observer(self.observer, range(len(self._members)))
 
-    def _take(self, node: int, answer: Future[Json]) -> None:
-        with suppress(ClientError):  # silent, or restarted and no part of this run any more
-            trace = answer.result()
-            self._heard[node] = time.monotonic()
-            self.traces.add_entries(node, trace["entries"][self._read[node] - trace["first"] :])
-            self._read[node] = max(self._read[node], trace["first"] + len(trace["entries"]))
+    def _handle_response(self, node: int, response: Future[Json]) -> None:
+        with suppress(ClientError):  # unreachable, or restarted and no longer in this run
+            trace = response.result()
+            self._last_response[node] = time.monotonic()
+            self.traces.add_entries(
+                node, trace["entries"][self._entries_read[node] - trace["first"] :]
+            )
+            self._entries_read[node] = max(
+                self._entries_read[node], trace["first"] + len(trace["entries"])
+            )
 
-    def _silent(self) -> list[int]:
+    def _unresponsive_nodes(self) -> list[int]:
         now = time.monotonic()
         return [
-            node for node, heard in enumerate(self._heard) if now - heard > AGENT_TIMEOUT_SECONDS
+            node
+            for node, responded_at in enumerate(self._last_response)
+            if now - responded_at > AGENT_TIMEOUT_SECONDS
         ]
 
-    def _is_disturbed(self, now: float) -> bool:
-        """Whether a fault explains why nodes do not answer, `now` seconds after the start."""
-        return any(begin <= now <= end + AGENT_TIMEOUT_SECONDS for begin, end in self._standstills)
+    def _is_paused(self, now: float) -> bool:
+        """Return whether a fault explains missing responses, `now` seconds into the run."""
+        return any(begin <= now <= end + AGENT_TIMEOUT_SECONDS for begin, end in self._pauses)
 
-    def _is_over(self, node: int, last: float) -> bool:
+    def _is_finished(self, node: int, deadline: float) -> bool:
         return (
             node in self.traces.endings
-            or (time.monotonic() > last - END_TIMEOUT_SECONDS and node in self._silent())
-            or time.monotonic() > last
+            or (
+                time.monotonic() > deadline - END_TIMEOUT_SECONDS
+                and node in self._unresponsive_nodes()
+            )
+            or time.monotonic() > deadline
         )
 
     @staticmethod
-    def _end(member: Member) -> None:
+    def _release(member: Member) -> None:
         with closing(member.client), suppress(ClientError):
             member.client.request("DELETE", "/v1/experiment", "run")

@@ -1,4 +1,4 @@
-"""Answers for people: HTML from the templates in `page/`, where a program gets JSON."""
+"""Renders HTML pages and error responses from the templates in `page/`."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ from priomon_results.formatting import PLACEHOLDER, format_number, format_second
 from priomon_sim.runner.experiment import code_version
 
 ERROR_TITLES = {
-    400: "That cannot be done",
-    401: "A token is needed",
-    403: "Refused",
-    404: "Nothing here",
-    405: "Not this way",
-    409: "Not now",
+    400: "Invalid request",
+    401: "Token required",
+    403: "Forbidden",
+    404: "Not found",
+    405: "Method not allowed",
+    409: "Conflict",
 }
 
 
 def format_figure(value: float | None) -> str:
-    """A number to three digits; infinity stands for what never happened."""
+    """Format a number to three significant digits, and infinity as "never"."""
     return "never" if value == math.inf else format_number(value)
 
 
 def format_share(value: float | None, sign: str = "") -> str:
-    """A share, such as 99.7%; with `sign` "+" a difference."""
+    """Format a fraction as a percentage. Pass `sign="+"` for a difference."""
     return PLACEHOLDER if value is None else f"{value * 100:{sign}.4g}%"
 
 
@@ -45,17 +45,17 @@ TEMPLATES.filters |= {"seconds": format_seconds, "figure": format_figure, "perce
 
 
 def render_page(name: str, status: int = 200, **content: Any) -> Response:
-    """The page that a template makes of `content`."""
+    """Render the template `name` with `content`."""
     return HTMLResponse(TEMPLATES.get_template(f"{name}.html").render(here=name, **content), status)
 
 
 def render_error(request: Request, status: int, reason: str) -> Response:
-    """An error as a page, or as {"error": reason}."""
+    """Return an error page to a browser, and {"error": reason} to other clients."""
     challenge = {"www-authenticate": "Bearer"} if status == 401 else None
     if not accepts_html(request):
         return JSONResponse({"error": reason}, status, challenge)
     if status == 401:
         return render_page("login", 401, problem=None)
     return render_page(
-        "message", status, title=ERROR_TITLES.get(status, "That did not work"), reason=reason
+        "message", status, title=ERROR_TITLES.get(status, "Request failed"), reason=reason
     )

@@ -1,8 +1,7 @@
-"""What a page shows of a run: the phase it is in, how far it has come, what was seen of its nodes,
-and a log.
+"""Describes the progress of a run for the web UI: its phase, time, nodes and log.
 
-A `Progress` is written by the thread that runs and read by the one that serves. It is replaced
-whole at each step and never changed, so neither waits for the other.
+The run's thread replaces the immutable `Progress` at each step, so the server can read it
+without a lock.
 """
 
 from __future__ import annotations
@@ -16,20 +15,21 @@ Json = dict[str, Any]
 Phase = Literal[
     "idle", "gathering", "live", "simulated", "reporting", "complete", "interrupted", "failed"
 ]
-# run's time (s), coverage, bytes/s sent by a node: mean, most.
+# Run time (s), coverage, and the mean and maximum bytes per second sent by a node.
 Point = tuple[float, float, float, float]
 
 RUNNING_PHASES: frozenset[Phase] = frozenset({"gathering", "live", "simulated", "reporting"})
-MAX_POINTS = 1_200  # of a curve
+MAX_POINTS = 1_200  # per chart
 MAX_LOG_LINES = 200
 
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """One run, or none yet (`number` 0), in the fields of its JSON document.
+    """The state of a run. `number` is 0 before the first run.
 
-    `t_seconds` is the run's time that the phase has come to, `since` when that began (monotonic s).
-    `LiveRun` gives `nodes` and `picture`.
+    The field names are the keys of the JSON document. `t_seconds` is the run time that the
+    current phase has reached, and `since` is when the phase began, in monotonic seconds. `nodes`
+    and `picture` (the topology layout) come from `LiveRun`.
     """
 
     number: int = 0
@@ -52,41 +52,43 @@ class Progress:
 
     @property
     def running(self) -> bool:
-        """Whether the run still goes on."""
+        """Whether the run is still in progress."""
         return self.phase in RUNNING_PHASES
 
     def with_phase(self, phase: Phase, line: str) -> Progress:
-        """The next phase begins, and the log says `line`."""
+        """Return a copy that is in `phase` and has `line` added to its log."""
         return replace(self, phase=phase, since=time.monotonic(), t_seconds=0.0).with_log_line(line)
 
     def with_log_line(self, line: str) -> Progress:
-        """The log gets another line."""
+        """Return a copy with `line` added to the log."""
         return replace(
             self, log=(*self.log[1 - MAX_LOG_LINES :], {"unix_seconds": time.time(), "line": line})
         )
 
     def with_probe(self, now: float, coverage: float, nodes: Sequence[Json]) -> Progress:
-        """What a probe at `now` (s) saw of the live nodes; their rates are those since the probe
-        before.
-        """
-        elapsed, before = (
+        """Return a copy with the probe at `now` (s), and rates since the previous probe."""
+        elapsed, previous_nodes = (
             now - self.t_seconds,
             self.nodes or [{"bytes_sent": 0, "bytes_per_second": 0.0}] * len(nodes),
         )
         rates = [
-            (node["bytes_sent"] - then["bytes_sent"]) / elapsed
+            (node["bytes_sent"] - previous["bytes_sent"]) / elapsed
             if elapsed
-            else then["bytes_per_second"]
-            for node, then in zip(nodes, before, strict=True)
+            else previous["bytes_per_second"]
+            for node, previous in zip(nodes, previous_nodes, strict=True)
         ]
-        rated = [node | {"bytes_per_second": rate} for node, rate in zip(nodes, rates, strict=True)]
+        nodes_with_rates = [
+            node | {"bytes_per_second": rate} for node, rate in zip(nodes, rates, strict=True)
+        ]
         points = self.points
         if not points or now - points[-1][0] >= max(self.duration_seconds / MAX_POINTS, 1e-9):
             points = (*points, (now, coverage, sum(rates) / len(rates), max(rates)))
-        return replace(self, t_seconds=now, coverage=coverage, nodes=rated, points=points)
+        return replace(
+            self, t_seconds=now, coverage=coverage, nodes=nodes_with_rates, points=points
+        )
 
     def seconds_left(self, now: float) -> float | None:
-        """Seconds until the phase ends, as far as can be told at `now` (monotonic s)."""
+        """Estimate the seconds left in the phase at `now` (monotonic seconds)."""
         if self.phase == "live":
             return max(0.0, self.duration_seconds - self.t_seconds)
         if self.phase == "simulated" and self.t_seconds > 0:
@@ -94,21 +96,19 @@ class Progress:
         return None
 
     def document(self) -> Json:
-        """Everything, as JSON."""
-        told = {
+        """Return the full state as JSON."""
+        values = {
             field.name: getattr(self, field.name) for field in fields(self) if field.name != "since"
         }
         point = self.points[-1] if self.points else None
-        return told | {
+        return values | {
             "running": self.running,
             "left_seconds": self.seconds_left(time.monotonic()),
             "point": point,
         }
 
     def update_document(self) -> Json:
-        """What changes while a run goes on, as JSON: all but the picture and the points before the
-        last.
-        """
+        """Return the state as JSON, without the layout and the earlier points."""
         return {
             name: value
             for name, value in self.document().items()

@@ -1,6 +1,6 @@
-"""Runs one scenario at a time in a thread: live, then simulated, then compared.
+"""Manages the orchestrator's runs, one at a time, in a background thread.
 
-Pages read its progress.
+Each scenario runs on real agents, is simulated, and is then compared.
 """
 
 from __future__ import annotations
@@ -23,44 +23,47 @@ from priomon_results.files import OutputError
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import Scenario, load
 
-# Provides those of one run; an event stops the wait.
+# Provides the agents for one run. Setting the event cancels the wait for them.
 AgentProvider = Callable[[Scenario, LogLine, Event], AbstractContextManager[Sequence[Member]]]
 
 
 class ConflictError(PriomonError):
-    """This cannot be done now: a run is going on, or none is."""
+    """A run cannot start because one is in progress, or cannot stop because none is."""
 
 
 class RunManager:
-    """The runs of an orchestrator. Results go to folders in `results`, and log lines to `echo`."""
+    """Starts and stops runs. Results are written below `results`, and log lines to `echo`."""
 
     def __init__(
         self, results: Path, agents: AgentProvider, echo: LogLine = lambda line: None
     ) -> None:
         self.progress = Progress()
         self.url = ""
-        """The address of the pages, once they are served."""
+        """The URL of the web UI, once the server has started."""
         self._results = results
         self._agents = agents
         self._echo = echo
-        self._starting = Lock()
+        self._start_lock = Lock()
         self._stop = Event()
         self._thread: Thread | None = None
         self._live: LiveRun | None = None
-        self._unheard: set[int] = set()
+        self._unresponsive: set[int] = set()
 
     def start(self, path: Path, overrides: Sequence[tuple[str, str]] = ()) -> Progress:
-        """Start a run of a scenario file and return at once. `overrides` are as in `--set`, but may
-        not name files.
+        """Start a run in the background.
 
-        Raises `ConflictError` during a run, `OutputError` if results cannot be written, and
-        `ScenarioError` or `SettingError` for a scenario that is wrong or that agents cannot run.
+        `overrides` work like `--set`, but may not refer to files.
+
+        Raises:
+            ConflictError: A run is in progress.
+            OutputError: The results directory is not writable.
+            ScenarioError, SettingError: The scenario is invalid, or real agents cannot run it.
         """
-        with self._starting:
+        with self._start_lock:
             if self._thread is not None and self._thread.is_alive():
                 raise ConflictError(
-                    f"{self.progress.scenario} is running already; stop it first, "
-                    "or wait until it has ended"
+                    f"{self.progress.scenario} is already running; stop it, "
+                    "or wait for it to finish"
                 )
             scenario = load(path, overrides, trusted=False)
             check_live_scenario(scenario)
@@ -76,7 +79,7 @@ class RunManager:
                 duration_seconds=scenario.duration / 1e9,
                 folder=scenario.name,
             )
-            self._enter("gathering", f"waiting for {scenario.nodes} agents")
+            self._enter_phase("gathering", f"waiting for {scenario.nodes} agents")
             settings = [word for setting in overrides for word in ("--set", "=".join(setting))]
             command = ["python", "-m", "priomon_lab", "cluster", str(path), *settings]
             self._thread = Thread(target=self._run, args=(scenarios, folder, command), name="run")
@@ -84,113 +87,115 @@ class RunManager:
             return self.progress
 
     def stop(self) -> None:
-        """End the run soon and keep what it observed. Raises `ConflictError` if there is none."""
+        """Ask the run to stop and keep its results. Raises `ConflictError` if idle."""
         if self._thread is None or not self._thread.is_alive():
             raise ConflictError("nothing is running")
         self._stop.set()
 
     def close(self) -> None:
-        """Stop the run, if there is one, and wait for its end."""
+        """Stop the current run, if any, and wait for it to finish."""
         self._stop.set()
         if self._thread is not None:
             self._thread.join()
 
     def _run(self, scenarios: Sequence[Scenario], folder: Path, command: Sequence[str]) -> None:
         try:
-            pairs, found = validate(
-                scenarios, self._provide, folder, self._watch, self._stop, command, self._begin
+            pairs, comparison = validate(
+                scenarios,
+                self._provide_agents,
+                folder,
+                self._report_progress,
+                self._stop,
+                command,
+                self._on_live_start,
             )
         except InterruptedRunError as error:
-            self._enter("interrupted", str(error))
+            self._enter_phase("interrupted", str(error))
         except Exception as error:
-            ours = isinstance(error, PriomonError)
-            problem = (
-                str(error)
-                if ours
-                else f"a fault of the orchestrator: {type(error).__name__}: {error}"
-            )
+            expected = isinstance(error, PriomonError)
+            problem = str(error) if expected else f"internal error: {type(error).__name__}: {error}"
             self.progress = replace(self.progress, problem=problem)
-            self._enter("failed", problem)
-            if not ours:
-                raise  # for its traceback
+            self._enter_phase("failed", problem)
+            if not expected:
+                raise  # print the traceback
         else:
-            objection = None
+            violation = None
             for live, _ in pairs:
-                examination = live["examination"]
-                self._say(f"checkers: {examination['verdict']}")
-                if examination["finding"] is not None:
-                    objection = examination["verdict"]
+                check_result = live["examination"]
+                self._log(f"checkers: {check_result['verdict']}")
+                if check_result["finding"] is not None:
+                    violation = check_result["verdict"]
             self.progress = replace(
                 self.progress,
-                inside=found.inside,
-                inconclusive=found.inconclusive,
-                problem=objection,
+                inside=comparison.inside,
+                inconclusive=comparison.inconclusive,
+                problem=violation,
             )
-            self._enter("complete", f"live and simulated are compared; {found.verdict}")
+            self._enter_phase("complete", f"comparison finished; {comparison.verdict}")
             if self.url:
                 self._echo(f"see the comparison at {self.url}/runs/{quote(folder.name)}")
         finally:
             self._live = None
 
-    def _provide(self, scenario: Scenario) -> AbstractContextManager[Sequence[Member]]:
-        return self._agents(scenario, self._say, self._stop)
+    def _provide_agents(self, scenario: Scenario) -> AbstractContextManager[Sequence[Member]]:
+        return self._agents(scenario, self._log, self._stop)
 
     @contextmanager
-    def _watch(self, scenario: Scenario, mode: str) -> Iterator[Callable[[int], None]]:
+    def _report_progress(self, scenario: Scenario, mode: str) -> Iterator[Callable[[int], None]]:
         if mode == "live":
             if scenario.seed != self.progress.seed:
                 self.progress = replace(
                     self.progress, seed=scenario.seed, coverage=None, nodes=(), points=()
                 )
-                self._say(f"the run is repeated with seed {scenario.seed}")
-            self._enter("live", "the agents begin")
-            yield self._look_on
-            self._say("the agents have ended")
+                self._log(f"repeating the run with seed {scenario.seed}")
+            self._enter_phase("live", "live run started")
+            yield self._on_live_progress
+            self._log("live run finished")
         else:
-            self._enter("simulated", "the same is simulated")
-            yield self._simulated
-            took = time.monotonic() - self.progress.since
-            self._enter(
-                "reporting", f"simulated in {took:.1f} s; pictures and the report are drawn"
+            self._enter_phase("simulated", "simulation started")
+            yield self._on_simulation_progress
+            elapsed = time.monotonic() - self.progress.since
+            self._enter_phase(
+                "reporting", f"simulated in {elapsed:.1f} s; writing the plots and the report"
             )
 
-    def _begin(self, run: LiveRun) -> None:
-        self._live, self._unheard = run, set()
+    def _on_live_start(self, run: LiveRun) -> None:
+        self._live, self._unresponsive = run, set()
         self.progress = replace(self.progress, picture=run.topology_layout())
 
-    def _look_on(self, now: int) -> None:
+    def _on_live_progress(self, now: int) -> None:
         latest = None if self._live is None else self._live.latest_probe()
         if latest is None:
             return
-        before, (seconds, coverage, nodes) = self.progress.coverage, latest
+        previous_coverage, (seconds, coverage, nodes) = self.progress.coverage, latest
         self.progress = self.progress.with_probe(seconds, coverage, nodes)
-        if coverage == 1.0 and before != 1.0:
-            self._say(f"every node knows every other, at {seconds:g} s")
-        unheard = {
+        if coverage == 1.0 and previous_coverage != 1.0:
+            self._log(f"all nodes know each other at {seconds:g} s")
+        unresponsive = {
             number
             for number, node in enumerate(nodes)
             if node["unheard_seconds"] > AGENT_TIMEOUT_SECONDS
         }
-        for node in (nodes[number] for number in sorted(unheard ^ self._unheard)):
+        for node in (nodes[number] for number in sorted(unresponsive ^ self._unresponsive)):
             silence = node["unheard_seconds"]
             state = (
-                f"has not answered for {silence:.0f} s"
+                f"has not responded for {silence:.0f} s"
                 if silence > AGENT_TIMEOUT_SECONDS
-                else "answers again"
+                else "is responding again"
             )
-            self._say(f"{node['name']} at {node['agent']} {state}")
-        self._unheard = unheard
+            self._log(f"{node['name']} at {node['agent']} {state}")
+        self._unresponsive = unresponsive
 
-    def _simulated(self, now: int) -> None:
+    def _on_simulation_progress(self, now: int) -> None:
         if self._stop.is_set():
-            raise KeyboardInterrupt  # what ends a simulation early, and keeps what it has computed
+            raise KeyboardInterrupt  # stops the simulation and keeps its partial results
         self.progress = replace(self.progress, t_seconds=now / 1e9)
 
-    def _enter(self, phase: Phase, line: str) -> None:
+    def _enter_phase(self, phase: Phase, line: str) -> None:
         self.progress = self.progress.with_phase(phase, line)
         self._echo(line)
 
-    def _say(self, line: str) -> None:
+    def _log(self, line: str) -> None:
         self.progress = self.progress.with_log_line(line)
         self._echo(line)
 
@@ -203,7 +208,6 @@ def check_writable(folder: Path) -> None:
             pass
     except OSError as error:
         raise OutputError(
-            f"{folder}: results cannot be written here ({error.strerror}); "
-            "give the orchestrator's user the right to, or choose another"
-            " folder with --results"
+            f"{folder}: cannot write results ({error.strerror}); "
+            "grant write permission, or choose another directory with --results"
         ) from error

@@ -1,4 +1,4 @@
-"""Lists the scenarios in a folder: what each is about, and why agents cannot run some."""
+"""Lists the scenarios in a directory, and checks whether real agents can run them."""
 
 from __future__ import annotations
 
@@ -14,34 +14,36 @@ from priomon_sim.scenario.document import load
 
 
 def list_scenarios(folder: Path) -> list[dict[str, Any]]:
-    """All scenarios in `folder`, {name, description, nodes, seconds, seed, seeds, problem}:
-    runnable ones first, by size.
+    """Describe the scenarios in `folder`, runnable ones first and then by size.
 
-    `problem` is None if real agents can run it, else why they cannot.
+    Each has the keys name, description, nodes, seconds, seed, seeds and problem. `problem`
+    explains why real agents cannot run the scenario, or is None.
     """
     return sorted(
-        map(_choice, folder.glob("*.yaml")),
-        key=lambda choice: (choice["problem"] is not None, choice["nodes"], choice["name"]),
+        map(_describe, folder.glob("*.yaml")),
+        key=lambda entry: (entry["problem"] is not None, entry["nodes"], entry["name"]),
     )
 
 
 def find_scenario(folder: Path, name: str) -> Path:
-    """The file of the scenario called `name`, which is sought among the files there are.
+    """Return the file of the scenario `name`. Raises `NotFoundError`.
 
-    Raises `NotFoundError`.
+    The name is matched against the directory listing, so it cannot refer to another path.
     """
     files = {path.stem: path for path in folder.glob("*.yaml")}
     if name in files:
         return files[name]
-    near = get_close_matches(name, files, 1)
+    similar = get_close_matches(name, files, 1)
     hint = (
-        f"did you mean {near[0]!r}?" if near else f"there are {', '.join(sorted(files)) or 'none'}"
+        f"did you mean {similar[0]!r}?"
+        if similar
+        else f"available: {', '.join(sorted(files)) or 'none'}"
     )
     raise NotFoundError(f"there is no scenario {name!r} in {folder}; {hint}")
 
 
-def _choice(path: Path) -> dict[str, Any]:
-    found = {
+def _describe(path: Path) -> dict[str, Any]:
+    entry = {
         "name": path.stem,
         "description": "",
         "nodes": 0,
@@ -52,14 +54,14 @@ def _choice(path: Path) -> dict[str, Any]:
     }
     try:
         scenario = load(path)
-        found |= {
+        entry |= {
             "description": scenario.description,
             "nodes": scenario.nodes,
             "seconds": scenario.duration / 1e9,
             "seed": scenario.seed,
         }
-        found["seeds"] = len(expand_seeds(scenario))
+        entry["seeds"] = len(expand_seeds(scenario))
         check_live_scenario(scenario)
     except PriomonError as error:
-        found["problem"] = str(error)
-    return found
+        entry["problem"] = str(error)
+    return entry

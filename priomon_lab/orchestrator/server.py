@@ -1,17 +1,21 @@
-"""The orchestrator's pages and API: start a run, watch it, and read the results.
+"""Serves the orchestrator's web UI and HTTP API.
 
-    GET  /                     the live page of the current run
-    GET  /start                the form; POST /start begins a run: scenario, seed, set (PATH=VALUE, one a line), as a form or as JSON
-    POST /stop                 end the run
-    GET  /login                the form for the token; POST /login takes it
-    GET  /runs                 results of earlier runs; /runs/{name} those of one folder, /runs/{name}/{path} its report and pictures
-    GET  /api/state            the run as JSON: phase, progress, nodes, curves, log
-    GET  /api/events           server-sent events `state` with what changed, at most one a second
-    GET  /healthz              the process answers (no token needed)
+    GET  /                    the live view of the current run
+    GET  /start               the form to start a run
+    POST /start               start a run; the fields are scenario, seed and set (form or JSON)
+    POST /stop                stop the run
+    GET  /login               the login form
+    POST /login               log in with the token
+    GET  /runs                all results
+    GET  /runs/{name}         the results in one directory
+    GET  /runs/{name}/{path}  a report or plot
+    GET  /api/state           the state of the run as JSON
+    GET  /api/events          server-sent `state` events, at most one per second
+    GET  /healthz             the health check, which needs no token
 
-Browsers get pages, programs JSON; an error is {"error": reason}: 409 while a run goes on, 404 for
-an unknown scenario, 400 for a wrong one, with every mistake and its line. See access.py for who may
-ask.
+Browsers get HTML and other clients get JSON. An error is {"error": reason}, with status 400 for an
+invalid scenario, 404 for an unknown one, and 409 during a run. `priomon_node.web.access` implements
+authentication.
 """
 
 from __future__ import annotations
@@ -40,11 +44,11 @@ from priomon_node.web.streams import EventSource, event_stream
 from priomon_results.files import OutputError
 from priomon_sim.scenario.errors import ScenarioError
 
-PUBLISH_INTERVAL_SECONDS = 1.0  # seconds between two looks at the run for those who listen
-MAX_FORM_BYTES = 64 << 10  # bytes
+PUBLISH_INTERVAL_SECONDS = 1.0
+MAX_FORM_BYTES = 64 << 10
 MAIN_OVERLAYS = ("coverage", "delivery", "traffic")  # shown first
 STATIC = Path(__file__).parent / "page" / "static"
-# A report is one file.
+# Content security policies. Reports and the player are self-contained files.
 RESULT_POLICY = (
     "default-src 'none'; style-src 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'"
 )
@@ -61,19 +65,19 @@ ERROR_STATUS: dict[type[Exception], int] = {
 }
 
 
-def parse_start_request(given: Any) -> tuple[str, list[tuple[str, str]]]:
-    """The name of a scenario to run, and changed settings as (path, value). Raises `SettingError`.
+def parse_start_request(body: Any) -> tuple[str, list[tuple[str, str]]]:
+    """Return the scenario name and the (path, value) overrides of a start request.
 
-    `given` is {scenario, seed, set}, of a form or of JSON; `set` is a list of PATH=VALUE, or text
-    with one a line.
+    `body` has the keys scenario, seed and set. `set` is a list of PATH=VALUE strings, or text
+    with one per line. Raises `SettingError`.
     """
-    if not isinstance(given, dict) or not isinstance(given.get("scenario"), str):
+    if not isinstance(body, dict) or not isinstance(body.get("scenario"), str):
         raise SettingError(
-            "scenario: name the scenario to run, such as live10; GET /start lists them"
+            "scenario: expected a scenario name, such as live10; GET /start lists them"
         )
-    if unknown := given.keys() - {"scenario", "seed", "set"}:
-        raise SettingError(f"{min(unknown)}: there is no such field; expected scenario, seed, set")
-    lines = given.get("set", "")
+    if unknown := body.keys() - {"scenario", "seed", "set"}:
+        raise SettingError(f"{min(unknown)}: unknown field; expected scenario, seed, set")
+    lines = body.get("set", "")
     if isinstance(lines, str):
         lines = lines.splitlines()
     if not isinstance(lines, list):
@@ -86,12 +90,12 @@ def parse_start_request(given: Any) -> tuple[str, list[tuple[str, str]]]:
                 f"set: expected PATH=VALUE, such as network.loss=20%, found {line!r}"
             )
         settings.append((path.strip(), text.strip()))
-    seed = str(given.get("seed", "")).strip()
-    return given["scenario"], [*settings, ("seed", seed)] if seed else settings
+    seed = str(body.get("seed", "")).strip()
+    return body["scenario"], [*settings, ("seed", seed)] if seed else settings
 
 
 class Site:
-    """The handlers, one per path."""
+    """The request handlers."""
 
     def __init__(
         self, runs: RunManager, scenarios: Path, results: Path, events: EventSource, tokens: Tokens
@@ -115,22 +119,22 @@ class Site:
         return event_stream(self._events)
 
     def start_form(self, request: Request) -> Response:
-        found = list_scenarios(self._scenarios)
+        choices = list_scenarios(self._scenarios)
         if not accepts_html(request):
-            return JSONResponse({"scenarios": found})
+            return JSONResponse({"scenarios": choices})
         return render_page(
-            "start", choices=found, folder=self._scenarios, progress=self._runs.progress
+            "start", choices=choices, folder=self._scenarios, progress=self._runs.progress
         )
 
     async def start(self, request: Request) -> Response:
-        scenario, overrides = parse_start_request(await _fields(request))
-        begun = await run_in_threadpool(
+        scenario, overrides = parse_start_request(await _read_fields(request))
+        progress = await run_in_threadpool(
             lambda: self._runs.start(find_scenario(self._scenarios, scenario), overrides)
         )
         return (
             RedirectResponse("/", 303)
             if accepts_html(request)
-            else JSONResponse(begun.document(), 202)
+            else JSONResponse(progress.document(), 202)
         )
 
     async def stop(self, request: Request) -> Response:
@@ -142,26 +146,30 @@ class Site:
         )
 
     def runs(self, request: Request) -> Response:
-        found = self._archive.all()
+        all_results = self._archive.all()
         if not accepts_html(request):
             return JSONResponse(
                 {
                     "results": [
-                        {"name": one.name, "runs": len(one.runs), "problem": one.problem}
-                        for one in found
+                        {
+                            "name": results.name,
+                            "runs": len(results.runs),
+                            "problem": results.problem,
+                        }
+                        for results in all_results
                     ]
                 }
             )
-        return render_page("runs", all=found)
+        return render_page("runs", all=all_results)
 
     def results(self, request: Request) -> Response:
-        found = self._archive.results(request.path_params["name"])
+        results = self._archive.results(request.path_params["name"])
         pictures = [
-            file for file in found.files if file.startswith("compare/") and file.endswith(".svg")
+            file for file in results.files if file.startswith("compare/") and file.endswith(".svg")
         ]
         pictures.sort(key=lambda file: (Path(file).stem not in MAIN_OVERLAYS, file))
         return render_page(
-            "results", results=found, comparison=found.comparison(), pictures=pictures
+            "results", results=results, comparison=results.comparison(), pictures=pictures
         )
 
     def result(self, request: Request) -> Response:
@@ -177,21 +185,21 @@ class Site:
         return render_page("login", problem=None)
 
     async def login(self, request: Request) -> Response:
-        given = (await _fields(request)).get("token", "").strip()
-        if self._tokens.permission_of(given) is None:
-            return render_page("login", 401, problem="This is not the token.")
-        answer = RedirectResponse("/", 303)
-        set_login_cookie(request, answer, given)
-        return answer
+        token = (await _read_fields(request)).get("token", "").strip()
+        if self._tokens.permission_of(token) is None:
+            return render_page("login", 401, problem="Incorrect token.")
+        response = RedirectResponse("/", 303)
+        set_login_cookie(request, response, token)
+        return response
 
 
-async def _fields(request: Request) -> dict[str, Any]:
-    """The fields of a form, or a JSON object. Raises `SettingError`."""
+async def _read_fields(request: Request) -> dict[str, Any]:
+    """Parse the request body as a form or a JSON object. Raises `SettingError`."""
     body = await read_body(request, MAX_FORM_BYTES)
     try:
         if request.headers.get("content-type", "").startswith("application/json"):
-            given = json.loads(body)
-            return given if isinstance(given, dict) else {}
+            document = json.loads(body)
+            return document if isinstance(document, dict) else {}
         pairs = parse_qsl(body.decode(), keep_blank_values=True)
         fields = dict(pairs)
         if "set" in fields:  # it may be repeated, like --set
@@ -204,21 +212,22 @@ async def _fields(request: Request) -> dict[str, Any]:
 async def publish_progress(
     runs: RunManager, events: EventSource, every: float = PUBLISH_INTERVAL_SECONDS
 ) -> None:
-    """Publish changes of the run, at most once a second, so that the thread that runs never waits
-    for a reader.
+    """Check the run's state at an interval of `every` seconds, and publish any change.
+
+    Polling ensures that the run's thread never waits for a client.
     """
-    told = runs.progress
+    published = runs.progress
     while True:
         await asyncio.sleep(every)
-        if runs.progress is not told:
-            told = runs.progress
-            events.publish("state", **told.update_document())
+        if runs.progress is not published:
+            published = runs.progress
+            events.publish("state", **published.update_document())
 
 
 def create_app(
     runs: RunManager, scenarios: Path, results: Path, events: EventSource, tokens: Tokens
 ) -> App:
-    """The application. Without `tokens`, only programs on this machine may use it."""
+    """Create the web application. Without `tokens`, it only accepts local clients."""
     site = Site(runs, scenarios, results, events, tokens)
     routes = [
         Route("/", site.live),

@@ -1,6 +1,4 @@
-"""Runs scenarios with real agents and then simulates the same, into one store, and compares the
-two.
-"""
+"""Validates the simulator: runs scenarios on real agents, simulates them, and compares both."""
 
 from __future__ import annotations
 
@@ -29,16 +27,14 @@ from priomon_sim.runner.experiment import (
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario
 
-# Provides those of one run.
+# Provides the agents for one run.
 AgentProvider = Callable[[Scenario], AbstractContextManager[Sequence[Member]]]
-# (scenario, "live" or "simulated").
+# Takes the scenario and the mode, "live" or "simulated".
 ProgressReporter = Callable[[Scenario, str], AbstractContextManager[Progress]]
 
 
 def expand_seeds(scenario: Scenario) -> list[Scenario]:
-    """Return the scenario once per seed if its `sweep` asks only for several seeds, and otherwise
-    once.
-    """
+    """Return one scenario per seed if the sweep varies only the seed, else the scenario."""
     if scenario.sweep is None or scenario.sweep.paths():
         return [scenario]
     return [
@@ -51,31 +47,33 @@ def validate(
     scenarios: Sequence[Scenario],
     agents: AgentProvider,
     folder: Path,
-    watch: ProgressReporter,
+    report_progress: ProgressReporter,
     stop: Event,
     command: Sequence[str],
-    begun: Callable[[LiveRun], None] = lambda run: None,
+    on_start: Callable[[LiveRun], None] = lambda run: None,
 ) -> tuple[list[tuple[Summary, Summary]], Comparison]:
-    """Run each scenario live and simulated; returns both summaries of each, and the comparison of
-    all.
+    """Run each scenario live and simulated. Return the pairs of summaries and the comparison.
 
-    `begun` gets every live run before it starts. Rows go to one store in `folder`, where a report
-    of the last live run and pictures of the comparison are drawn at the end. Raises `PriomonError`,
-    and `InterruptedRunError` on Ctrl-C or when `stop` is set.
+    All runs go into one store in `folder`. The report of the last live run and the comparison
+    plots are written there at the end. `on_start` is called with each live run before it starts.
+
+    Raises `PriomonError`, or `InterruptedRunError` on Ctrl-C or when `stop` is set.
     """
     for scenario in scenarios:
         check_live_scenario(scenario)
-        plan_cluster(scenario)  # a trace that is missing is better told before agents are started
+        plan_cluster(scenario)  # report a missing workload file before starting agents
     write_scenario(scenarios[0], folder / "scenario.yaml")
     database = folder / f"{scenarios[0].name}.db"
     pairs = []
     with Store(database) as store:
         for scenario in scenarios:
-            with agents(scenario) as members, watch(scenario, "live") as progress:
-                number, live, series = execute_live(scenario, members, store, progress, stop, begun)
-            with watch(scenario, "simulated") as progress:
-                simulated = _after_the_same_start(scenario, live)
-                twin_number, twin = execute(
+            with agents(scenario) as members, report_progress(scenario, "live") as progress:
+                live_id, live, series = execute_live(
+                    scenario, members, store, progress, stop, on_start
+                )
+            with report_progress(scenario, "simulated") as progress:
+                simulated = _with_same_warmup(scenario, live)
+                simulated_id, simulated_summary = execute(
                     simulated,
                     store,
                     progress,
@@ -83,15 +81,13 @@ def validate(
                     witness=ReplayRecorder(),
                     known_as=scenario,
                 )
-            pairs.append((live, twin))
-        write_outputs(store, [twin_number, number], folder, command)
+            pairs.append((live, simulated_summary))
+        write_outputs(store, [simulated_id, live_id], folder, command)
     return pairs, compare_stores(database, None, (), folder / "compare")
 
 
-def _after_the_same_start(scenario: Scenario, live: Summary) -> Scenario:
-    """A scenario whose figures leave out as much of the start as those of the live run do, or they
-    could not be compared.
-    """
+def _with_same_warmup(scenario: Scenario, live: Summary) -> Scenario:
+    """Return the scenario with the live run's warm-up, so that both are comparable."""
     start = live["start_up"]
     after = 0 if start is None else round(start["seconds"] * SECOND)
     return scenario.model_copy(
@@ -105,18 +101,18 @@ def execute_live(
     store: Store,
     progress: Progress,
     stop: Event,
-    begun: Callable[[LiveRun], None] = lambda run: None,
+    on_start: Callable[[LiveRun], None] = lambda run: None,
 ) -> tuple[int, Summary, Series | None]:
-    """Run a scenario by real agents to its end; arguments and errors are as in `validate`.
+    """Run a scenario on real agents. The arguments and errors are as in `validate`.
 
-    Returns the id of the stored run, its summary, and what nodes measured if the scenario names no
+    Returns the ID of the stored run, its summary, and the nodes' samples if there is no
     workload.
     """
-    began = time.monotonic()
+    started_at = time.monotonic()
     plan = plan_cluster(scenario)
     with store.begin(run_header(scenario, "live", plan.notes)) as writer:
         run = LiveRun(scenario, plan, members, writer, progress)
-        begun(run)
+        on_start(run)
         try:
             run.run(stop)
             status: Status = "interrupted" if stop.is_set() else "complete"
@@ -124,7 +120,7 @@ def execute_live(
             status = "interrupted"
         run.write_final_tables()
         summary = run.summary()
-        seconds = summary["wall_seconds"] = time.monotonic() - began
+        seconds = summary["wall_seconds"] = time.monotonic() - started_at
         writer.finish(
             status,
             wall_seconds=seconds,
@@ -136,7 +132,7 @@ def execute_live(
             raise InterruptedRunError(
                 f"{scenario.name}: interrupted at {run.now / 1e9:g} s of "
                 f"{scenario.duration / 1e9:g} s; "
-                f"what was observed is kept in {store.path} as run {writer.run}, "
+                f"partial results are in {store.path} as run {writer.run}, "
                 "marked as interrupted"
             )
     return writer.run, summary, run.traces.measured_series() if plan.series is None else None

@@ -42,7 +42,7 @@ class Pages(subprocess.Popen[str]):
             said.append(line)
             if found := re.search(pattern, line):
                 return found
-            if line.startswith("a fault of"):
+            if line.startswith("internal error"):
                 break
         raise AssertionError(f"it never said {pattern}, but: {''.join(said)}")
 

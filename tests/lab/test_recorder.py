@@ -174,7 +174,7 @@ def test_an_existing_file_is_kept_unless_told_otherwise(tmp_path: Path) -> None:
 def test_a_missing_folder_is_named(tmp_path: Path) -> None:
     with (
         pytest.raises(
-            RecordingError, match=r"absent/out.csv: No such file or directory; create its folder"
+            RecordingError, match=r"absent/out.csv: No such file or directory; create the directory"
         ),
         open_sink(str(tmp_path / "absent/out.csv"), False),
     ):

@@ -11,11 +11,11 @@ TOKEN = ["--http-command-token-file", "http.token"]
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        ([], "name its file with --http-command-token-file"),
-        ([*TOKEN, "--http", "off"], "an orchestrator commands over HTTP"),
+        ([], "set --http-command-token-file"),
+        ([*TOKEN, "--http", "off"], "the orchestrator needs HTTP"),
         (
             [*TOKEN, "--http-tls-certificate", "c.pem", "--http-tls-key", "k.pem"],
-            "an orchestrator speaks plain HTTP",
+            "the orchestrator only supports plain HTTP",
         ),
         ([*TOKEN, "--period", "0"], "expected 0.02 to 3600 s"),
     ],

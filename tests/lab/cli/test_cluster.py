@@ -38,7 +38,7 @@ measure: {{every: 200 ms, spread_every: 50 ms}}
 """
 # As `priomon`, with agents that soon miss an orchestrator.
 IMPATIENT = (
-    "from priomon_lab.orchestrator import live; live.PATIENCE = 2.0; "
+    "from priomon_lab.orchestrator import live; live.ORCHESTRATOR_TIMEOUT_SECONDS = 2.0; "
     "from priomon_lab.cli.main import main; main()"
 )
 
@@ -155,15 +155,15 @@ def test_what_a_checker_objects_to_is_told_and_is_a_failure(
         (
             "gossip.strategy=demon",
             (
-                "error: gossip.strategy: found demon, which agents do not speak; "
+                "error: gossip.strategy: found demon, which agents do not support; "
                 "expected another, such as tree\n"
             ),
         ),
         (
             "start=known",
-            "error: start: found known, but real agents begin knowing nothing; expected cold\n",
+            "error: start: found known, but real agents start with no state; expected cold\n",
         ),
-        ("nodes=201", "error: nodes: found 201, but one machine carries at most 200 agents\n"),
+        ("nodes=201", "error: nodes: found 201, but one machine can run at most 200 agents\n"),
         ("nodse=3", "error: --set nodse: unknown key 'nodse'; did you mean 'nodes'?\n"),
     ],
 )

@@ -50,7 +50,7 @@ def test_a_signal_ends_it_and_keeps_the_run_as_interrupted(
     ):
         listener.request("GET", "/api/events")  # a page that stays open must not hold up the end
         assert listener.getresponse().status == 200
-        process.until("every node knows every other")
+        process.until("all nodes know each other")
         process.send_signal(number)
         assert process.wait(PATIENCE) == 0
     with Store(folder / "results/two/two.db", readonly=True) as store:
@@ -79,11 +79,11 @@ def test_without_a_scenario_pages_are_served_to_who_knows_the_token(
 @pytest.mark.parametrize(
     ("arguments", "code", "told"),
     [
-        (["--agents", "node"], 2, "name its file with --token-file"),
+        (["--agents", "node"], 2, "set --token-file"),
         (
             ["--http", "0.0.0.0:4000"],
             2,
-            "can be reached from other machines, but there is no token",
+            "is reachable from other machines and needs a token",
         ),
         (["--http", "localhost:http"], 2, "expected host:port"),
         (["--agents", "a:b:c", "--token-file", "x"], 2, "expected host:port"),
@@ -91,7 +91,7 @@ def test_without_a_scenario_pages_are_served_to_who_knows_the_token(
         (
             ["--results", "scenarios/two.yaml"],
             1,
-            "scenarios/two.yaml: results cannot be written here",
+            "scenarios/two.yaml: cannot write results",
         ),
         (["nowhere.yaml"], 2, "'nowhere.yaml' does not exist"),
         (["broken.yaml"], 1, "broken.yaml:1:1: nods: unknown key"),

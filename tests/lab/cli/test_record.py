@@ -50,11 +50,11 @@ def test_a_dash_writes_rows_and_nothing_else_to_stdout() -> None:
     [
         ([], "Missing argument 'FILE'"),
         (["--every", "0", "--seconds", "0.01", "x.csv"], "0 is not in the range"),
-        (["--every", "nan", "--seconds", "0.01", "x.csv"], "nan is not a length of time"),
-        (["--seconds", "inf", "x.csv"], "inf is not a length of time"),
+        (["--every", "nan", "--seconds", "0.01", "x.csv"], "nan is not a valid duration"),
+        (["--seconds", "inf", "x.csv"], "inf is not a valid duration"),
         (["--seconds", "soon", "x.csv"], "'soon' is not a valid float"),
-        (["--every", "5", "--seconds", "4", "x.csv"], "leaves no room"),
-        (["--every", "0.01", "--seconds", "0.01", "--json", "-"], "name a file"),
+        (["--every", "5", "--seconds", "4", "x.csv"], "is shorter than"),
+        (["--every", "0.01", "--seconds", "0.01", "--json", "-"], "write the rows to a file"),
     ],
 )
 def test_bad_arguments_are_usage_errors(
@@ -70,7 +70,7 @@ def test_bad_arguments_are_usage_errors(
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("absent/out.csv", "create its folder first"),
+        ("absent/out.csv", "create the directory first"),
         (".", "choose another name"),
         ("old.csv", "--force"),
     ],

@@ -221,7 +221,7 @@ def test_an_experiment_begins_is_read_and_ends(node: New) -> None:
     ]
     assert entries[-1][0] == "ending"
     assert agent.ask("DELETE") == (200, {"run": "test 1"})
-    assert agent.log == ["experiment begins", "experiment ends"]
+    assert agent.log == ["experiment started", "experiment ended"]
     agent.wait(1)
     assert "node stalled" not in agent.usual_log
 
@@ -231,13 +231,13 @@ def test_there_is_one_experiment_at_a_time(node: New) -> None:
     for method in ("POST", "DELETE"):
         assert agent.ask(method) == (
             409,
-            {"error": "no experiment is going on here; begin one with PUT"},
+            {"error": "no experiment is running; start one with PUT"},
         )
     assert agent.ask("PUT", body=document())[0] == 201
     first = agent.program.agent
     assert agent.ask("PUT", body=document(run="test 2")) == (
         409,
-        {"error": "the experiment 'test 1' is going on here; end it with DELETE, or wait"},
+        {"error": "the experiment 'test 1' is already running; end it with DELETE, or wait"},
     )
     assert agent.program.agent is first
     agent.ask("DELETE")
@@ -306,20 +306,20 @@ def test_a_wrong_place_in_the_trace_is_refused(node: New, since: str) -> None:
         (b"{", 400, "expected a JSON document"),
         (b"[" * 100_000, 400, "expected a JSON document"),
         (b" " * (17 << 20), 413, "expected at most 16384 KiB"),
-        (b"{}", 400, "assignment: found [], expected the field run as well"),
+        (b"{}", 400, "assignment: found [], expected the field run"),
         (document(duration=0), 400, "duration: found 0, expected more than 0 and at most 3600 s"),
         (
             document(sealed=True),
             400,
             (
-                "this agent has no key, and the assignment wants sealed datagrams; "
+                "this agent has no key, but the assignment requires sealed datagrams; "
                 "set gossip.sealed: false"
             ),
         ),
         (
             document(metrics=(CPU, STORAGE), samples=None),
             400,
-            "this agent does not measure storage; it has ['cpu', 'memory']",
+            "this agent does not collect storage; it has ['cpu', 'memory']",
         ),
     ],
     ids=["no JSON", "deep", "large", "empty", "no time", "sealed", "not measured"],
@@ -339,9 +339,8 @@ def test_an_agent_with_a_key_refuses_a_plain_experiment(node: New) -> None:
     agent = node(Seal(Keyring((Key.generate(),)), "test"))
     status, answer = agent.ask("PUT", body=document())
     assert status == 400
-    assert (
-        answer["error"]
-        == "this agent has a key, and the assignment wants plain datagrams; set gossip.sealed: true"
+    assert answer["error"] == (
+        "this agent has a key, but the assignment requires plain datagrams; set gossip.sealed: true"
     )
     assert agent.ask("PUT", body=document(sealed=True))[0] == 201
     agent.wait(1.5)
@@ -365,14 +364,14 @@ def test_an_orchestrator_that_is_silent_loses_its_agent(node: New) -> None:
     agent.wait(2.9)
     assert agent.at_work
     agent.wait(0.2)
-    assert agent.log[-2:] == ["the orchestrator does not end its experiment", "experiment ends"]
+    assert agent.log[-2:] == ["experiment timed out", "experiment ended"]
     assert not agent.at_work
     assert agent.ask("POST")[0] == 409
     agent.ask("PUT", body=document(duration=100, patience=3))
     agent.ask("DELETE")
     agent.wait(10)
     # Who has ended it is not waited for.
-    assert agent.log[-2:] == ["experiment begins", "experiment ends"]
+    assert agent.log[-2:] == ["experiment started", "experiment ended"]
 
 
 def test_an_orchestrator_that_never_ends_it_loses_its_agent_too(node: New) -> None:

@@ -304,7 +304,7 @@ def test_the_document_that_is_spoilt_below_is_whole() -> None:
 def test_a_missing_or_wrong_field_is_named(field: str) -> None:
     short = document()
     del short[field]
-    refused(short, "assignment: ", f"expected the field {field} ")
+    refused(short, "assignment: ", f"expected the field {field};")
     refused(document(**{field: WRONG[field]}), field)
 
 
@@ -314,7 +314,7 @@ def test_a_missing_or_wrong_field_of_a_metric_is_named(field: str) -> None:
     refused(
         document(metrics=[{name: value for name, value in metric.items() if name != field}]),
         "metrics[0]: found [",
-        f" {field} ",
+        f"the field {field};",
     )
     refused(document(metrics=[metric | {field: []}]), f"metrics[0].{field}: found []")
 
@@ -325,7 +325,7 @@ def test_a_missing_or_wrong_field_of_the_gossip_is_named(field: str) -> None:
     refused(
         document(gossip={name: value for name, value in gossip.items() if name != field}),
         "gossip: ",
-        f" {field} ",
+        f"the field {field};",
     )
     wrong, expected = (
         (1, "found 1, expected str") if field == "strategy" else ("1", "found '1', expected int")
@@ -344,7 +344,7 @@ def action(**fields: Any) -> Json:
         ([], "assignment: found [], expected an object"),
         (
             document(colour="red"),
-            "assignment: found ['colour'], expected no other fields than run, start,",
+            "assignment: found ['colour'], expected only the fields run, start,",
         ),
         (document(nodes=[["node1", 7947]]), "nodes: found 'node1', expected an IP address"),
         (document(nodes=[["10.0.0.1", 0]]), "nodes: found 0, expected a port from 1 to 65535"),
@@ -353,7 +353,7 @@ def action(**fields: Any) -> Json:
             document(nodes=[["10.0.0.1", 7947]] * 3),
             "node: found 1, expected one of 3 nodes with different addresses",
         ),
-        (document(peers=[1]), "peers: found (1,), expected numbers of other nodes"),
+        (document(peers=[1]), "peers: found (1,), expected indexes of other nodes"),
         (document(metrics=[]), "metrics: found [], expected 1 to 56 with different names"),
         (
             document(metrics=document()["metrics"] * 2),
@@ -372,11 +372,11 @@ def action(**fields: Any) -> Json:
         (action(type="Starts", node=1, generation=0), "expected a generation from 1"),
         (
             action(type="Mends", cut=1),
-            "actions: found Mends(cut=1), expected the end of something that has begun",
+            "actions: found HealLinks(cut=1), expected each fault to start before it ends",
         ),
         (
             action(type="Restores", change=1),
-            "actions: found Restores(change=1), expected the end of something that has begun",
+            "actions: found RestoreLinks(change=1), expected each fault to start before it ends",
         ),
         (
             action(type=[]),
@@ -404,7 +404,7 @@ def action(**fields: Any) -> Json:
         ),
         (
             action(type="Freezes", kind="pause"),
-            "actions[0][1]: found ['kind', 'type'], expected the field node as well",
+            "actions[0][1]: found ['kind', 'type'], expected the field node",
         ),
         (
             action(type="Cuts", cut=1, sources=["a"], targets=[]),
@@ -435,7 +435,7 @@ def action(**fields: Any) -> Json:
         ),
         (
             document(link=document()["link"] | {"loss": {"good": 10**400}}),
-            "link.loss: found ['good'], expected the field usual as well",
+            "link.loss: found ['good'], expected the field usual",
         ),
         (
             document(link=document()["link"] | {"bandwidth": 1.5}),
@@ -468,7 +468,7 @@ def test_only_the_agents_of_an_orchestrator_s_own_import_what_it_names(
     part: str, setting: str
 ) -> None:
     theirs = document(**{part: document()[part] | {setting: "their_module:Theirs"}})
-    refused(theirs, "this agent imports no their_module:Theirs for an experiment")
+    refused(theirs, "this agent does not import their_module:Theirs for an experiment")
     if setting == "strategy":
         with pytest.raises(SettingError, match="No module named 'their_module'"):
             read_assignment(theirs, may_import=True)

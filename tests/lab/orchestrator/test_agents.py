@@ -72,7 +72,7 @@ def test_all_who_are_needed_take_part_by_name(agent: Serve) -> None:
     assert [member.client.url for member in members] == [
         f"http://{places[number]}" for number in (1, 2, 0)
     ]
-    assert said == ["3 of 3 agents take part, a to c"]
+    assert said == ["using 3 of 3 agents, a to c"]
 
 
 def test_of_more_the_first_by_name_take_part(agent: Serve) -> None:
@@ -80,14 +80,14 @@ def test_of_more_the_first_by_name_take_part(agent: Serve) -> None:
     places = [agent(name, port) for name, port in (("c", 3), ("a", 1), ("b", 2))]
     members = find_agents(places, TOKEN, 2, said.append, Event(), 0)
     assert [member.gossip.port for member in members] == [1, 2]
-    assert said == ["2 of 3 agents take part, a to b"]
+    assert said == ["using 2 of 3 agents, a to b"]
 
 
 def test_an_agent_that_is_reached_two_ways_is_one(agent: Serve) -> None:
     places = [agent("a", 1), agent("a", 1)]
     with pytest.raises(
         AgentError,
-        match=r"^1 of 2 agents answered within 0 s, all that the given names lead to; .*set nodes=1",
+        match=r"^1 of 2 agents responded within 0 s; .*set nodes=1",
     ):
         find_agents(places, TOKEN, 2, print, Event(), 0)
 
@@ -105,9 +105,9 @@ def test_who_does_not_come_is_named(agent: Serve, monkeypatch: pytest.MonkeyPatc
     with pytest.raises(AgentError) as failure:
         find_agents([agent("a", 1), gone, Address("nowhere", 7947)], TOKEN, 3, print, Event(), 0)
     told = str(failure.value)
-    assert told.startswith("1 of 3 agents answered within 0 s; ")
+    assert told.startswith("1 of 3 agents responded within 0 s; ")
     assert f"no agent answers at http://{gone} (Connection refused)" in told
-    assert "the name of nowhere:7947 is not known (Name or service not known)" in told
+    assert "cannot resolve nowhere:7947 (Name or service not known)" in told
 
 
 def test_a_name_stands_for_all_its_addresses_and_is_looked_up_again(
@@ -115,7 +115,7 @@ def test_a_name_stands_for_all_its_addresses_and_is_looked_up_again(
 ) -> None:
     places = [agent("a", 1), agent("b", 2)]
     looks: list[list[Address]] = [[], places[:1], places]
-    monkeypatch.setattr(module, "_look_up", lambda names: (looks.pop(0), []))
+    monkeypatch.setattr(module, "_resolve", lambda names: (looks.pop(0), []))
     monkeypatch.setattr(module, "RETRY_INTERVAL_SECONDS", 0.001)
     members = find_agents([Address("node", 7947)], TOKEN, 2, print, Event())
     assert [member.gossip.port for member in members] == [1, 2]
@@ -138,7 +138,7 @@ def test_an_agent_of_another_version_is_told_at_once(status: dict[str, Any]) -> 
         serving(status) as place,
         pytest.raises(
             AgentError,
-            match=f"{place.port} does not speak as this PrioMon does.*same version everywhere",
+            match=f"{place.port} is incompatible.*same version everywhere",
         ),
     ):
         find_agents([place], TOKEN, 1, print, Event())
@@ -149,6 +149,6 @@ def test_waiting_can_be_stopped() -> None:
     stop.set()
     with pytest.raises(
         InterruptedRunError,
-        match="stopped while waiting for agents, 0 of 2 were there; nothing was run",
+        match=r"stopped while waiting for agents \(0 of 2 found\); nothing was run",
     ):
         find_agents([nobody()], TOKEN, 2, print, stop)

@@ -136,7 +136,7 @@ def test_nothing_outside_of_the_results_is_served(results: Path, name: str, path
     (results / "three" / "linked.html").symlink_to(outside / "secret.html")
     (results / "three" / "folder").symlink_to(outside / "elsewhere")
     (results / "doorway").symlink_to(outside / "elsewhere")
-    with pytest.raises(NotFoundError, match="there is no report or picture"):
+    with pytest.raises(NotFoundError, match="there is no report or plot"):
         Archive(results).file(name, path)
 
 

@@ -64,7 +64,7 @@ def finished(pages: Any) -> None:
     )
     order.add_header("Content-Type", "application/json")
     with urlopen(order):
-        pages.until("live and simulated are compared")
+        pages.until("comparison finished")
 
 
 def test_a_run_from_its_start_to_its_report(
@@ -77,7 +77,7 @@ def test_a_run_from_its_start_to_its_report(
         visitor.keep("empty")
         visitor.press("Start a run")
         assert "Four nodes, for a look." in visitor.read("fieldset")
-        assert "real agents begin knowing nothing" in visitor.read(".problems")
+        assert "real agents start with no state" in visitor.read(".problems")
         visitor.keep("start")
         first = visitor.driver.current_window_handle
         visitor.driver.switch_to.new_window("tab")
@@ -89,24 +89,24 @@ def test_a_run_from_its_start_to_its_report(
 
         visitor.driver.switch_to.window(second)  # where the form is still as it was
         visitor.press("Start")
-        visitor.until("h1", "Not now")
+        visitor.until("h1", "Conflict")
         assert (
             visitor.read("[role=alert]")
-            == "four is running already; stop it first, or wait until it has ended"
+            == "four is already running; stop it, or wait for it to finish"
         )
         visitor.keep("start-again")
         (complaint,) = visitor.complaints()
         assert "status of 409" in complaint
 
         visitor.driver.switch_to.window(first)
-        visitor.until("#coverage", "100 %")
+        visitor.until("#coverage", "100%")
         visitor.keep("live")
         visitor.until("#phase", "Complete")
         assert visitor.read("#answering") == "4 of 4"
         rows = visitor.driver.find_elements(By.CSS_SELECTOR, "#nodes tbody tr")
         assert [row.text.split()[0] for row in rows] == ["node0", "node1", "node2", "node3"]
         assert all("4 of 4" in row.text for row in rows)
-        assert "every node knows every other" in visitor.read("#log")
+        assert "all nodes know each other" in visitor.read("#log")
         visitor.keep("complete")
 
         visitor.press("Report")
@@ -132,7 +132,7 @@ def test_a_run_is_started_and_stopped_with_the_keyboard_alone(guest: Visitor) ->
     guest.tab_to("Start")  # of the form
     guest.keep("keyboard")
     guest.strike(Keys.ENTER)
-    guest.until("#phase", "The agents run the scenario")
+    guest.until("#phase", "Running the scenario on real agents")
     guest.tab_to("Stop")
     guest.strike(Keys.ENTER)
     guest.until("#phase", "Stopped")
@@ -144,7 +144,7 @@ def test_a_live_run_can_be_watched_and_its_page_reaches_nothing_else(guest: Visi
     guest.open("/runs/four/report.html")
     guest.driver.find_element(By.PARTIAL_LINK_TEXT, "Watch this run").click()
     guest.until("#about", "4 machines, no server.")
-    guest.until("#made", "Real agents, four, seed 7")
+    guest.until("#source", "Real agents, four, seed 7")
     assert guest.driver.execute_script("return origin") == "null"
     assert guest.complaints() == []
 
@@ -181,13 +181,15 @@ def test_who_dies_in_mid_run_is_shown(
         visitor.open("/start")
         visitor.driver.find_element(By.ID, "set").send_keys("duration=10 min")
         visitor.press("Start")
-        visitor.until("#coverage", "100 %")
+        visitor.until("#coverage", "100%")
         agents = psutil.Process(process.pid).children()
         agents[0].kill()
         visitor.until("#answering", "3 of 4")
         assert " (silent)" in visitor.read("#nodes tr.silent")
-        visitor.until("#coverage", "100 %")  # of those that are left
-        assert re.search(r"node\d at 127.0.0.1:\d+ has not answered for \d s", visitor.read("#log"))
+        visitor.until("#coverage", "100%")  # of those that are left
+        assert re.search(
+            r"node\d at 127.0.0.1:\d+ has not responded for \d s", visitor.read("#log")
+        )
         visitor.keep("silent")
         assert visitor.complaints() == []
         process.kill()

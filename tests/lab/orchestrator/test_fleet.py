@@ -58,12 +58,12 @@ def test_agents_are_up_together_and_gone_afterwards(
     [
         (
             "echo 'no port is free' >&2; exit 3",
-            "agent0 ended with code 3 before it was up: no port is free",
+            "agent0 exited with code 3 during startup: no port is free",
         ),
-        ("exit 1", "agent0 ended with code 1 before it was up: it said nothing"),
+        ("exit 1", "agent0 exited with code 1 during startup: no output"),
         (
             "echo 12 >&2; echo '{\"message\": 5}' >&2; exec sleep 100",
-            'agent0 was not up in time: {"message": 5}',
+            'agent0 did not start in time: {"message": 5}',
         ),
     ],
 )
@@ -94,9 +94,7 @@ def test_an_agent_that_does_not_come_up_is_told_with_its_last_words(
 def test_a_program_that_cannot_be_started_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "executable", "/nowhere/python")
     with (
-        pytest.raises(
-            StartError, match=r"agent0 cannot be started .No such file.*; set nodes to fewer"
-        ),
+        pytest.raises(StartError, match=r"cannot start agent0 .No such file.*; use fewer nodes"),
         Fleet(2, False),
     ):
         pass

@@ -242,7 +242,7 @@ def test_agents_of_a_busy_machine_start_later_but_together(
     class Busy:
         """An agent that takes a second for every answer."""
 
-        def ask(self, method: str, path: str, field: str, document: Any = None) -> dict[str, Any]:
+        def request(self, method: str, path: str, field: str, document: Any = None) -> Any:
             nonlocal clock
             clock += 1.0
             if document:
@@ -284,9 +284,7 @@ def test_a_run_without_agents_fails_and_says_so(
             for process in fleet.processes:
                 process.popen.kill()
 
-        with pytest.raises(
-            LiveError, match=r"brief: no agent has answered for 0.5 s; did somebody end them all\?"
-        ):
+        with pytest.raises(LiveError, match=r"brief: no agent has responded for 0.5 s"):
             run_live(one, fleet, store, kill_all)
         assert [run.status for run in store.runs()] == ["failed"]
 
@@ -302,7 +300,7 @@ def test_a_run_that_is_stopped_keeps_what_it_saw_and_lets_its_agents_go(tmp_path
     with Store(tmp_path / "test.db") as store, Fleet(one.nodes, sealed=False) as fleet:
         with pytest.raises(
             InterruptedRunError,
-            match=r"brief: interrupted at .* of 60 s; what was observed is kept in .*/test.db as run 1",
+            match=r"brief: interrupted at .* of 60 s; partial results are in .*/test.db as run 1",
         ):
             run_live(one, fleet, store, soon, stop)
         (run,) = store.runs()
@@ -318,24 +316,21 @@ def test_a_run_that_is_stopped_keeps_what_it_saw_and_lets_its_agents_go(tmp_path
         (
             {"gossip.strategy": "demon"},
             (
-                "gossip.strategy: found demon, which agents do not speak; expected another, "
+                "gossip.strategy: found demon, which agents do not support; expected another, "
                 "such as tree"
             ),
         ),
         (
             {"start": "known"},
-            "start: found known, but real agents begin knowing nothing; expected cold",
+            "start: found known, but real agents start with no state; expected cold",
         ),
         (
             {"older": "1"},
-            "older: found 1, but real agents run the release that is installed; expected none",
+            "older: found 1, but real agents run the installed release; expected none",
         ),
         (
             {"network.routers": "[1]"},
-            (
-                "network.routers: found some, but real agents run without routers between them; "
-                "expected none"
-            ),
+            ("network.routers: real agents cannot emulate routers; expected none"),
         ),
         (
             {"duration": "3601 s"},
@@ -357,7 +352,7 @@ def test_a_run_needs_as_many_agents_as_nodes_and_all_must_answer(tmp_path: Path)
     other = Member("other", Address("127.0.0.1", 2), Client("http://127.0.0.1:2"))
     writer: Any = None
     with pytest.raises(
-        LiveError, match="brief needs 2 agents, found 1; set nodes, or start as many"
+        LiveError, match="brief needs 2 agents, found 1; set nodes, or start more agents"
     ):
         LiveRun(one, plan_cluster(one), [gone], writer, undisturbed)
     with pytest.raises(

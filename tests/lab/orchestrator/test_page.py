@@ -13,7 +13,9 @@ VENDOR = STATIC / "vendor"
 
 def test_the_script_speaks_of_elements_that_are_there() -> None:
     ids = set(re.findall(r'\bid="([\w-]+)"', (PAGE / "live.html").read_text("utf-8")))
-    asked = set(re.findall(r'(?:\$|say)\("([\w-]+)"', (STATIC / "page.js").read_text("utf-8")))
+    asked = set(
+        re.findall(r'(?:byId|setText)\("([\w-]+)"', (STATIC / "page.js").read_text("utf-8"))
+    )
     assert {"coverage", "topology", "log"} <= asked
     assert asked <= ids
 

@@ -87,8 +87,8 @@ def test_a_run_is_live_then_simulated_then_compared(scenario: Path, tmp_path: Pa
         "node2",
     ]
     lines = [entry["line"] for entry in progress.log]
-    assert lines[:2] == ["waiting for 3 agents", "the agents begin"]
-    assert any(line.startswith("every node knows every other, at ") for line in lines)
+    assert lines[:2] == ["waiting for 3 agents", "live run started"]
+    assert any(line.startswith("all nodes know each other at ") for line in lines)
     assert any(line.startswith("checkers: ok: ") for line in lines)
     folder = tmp_path / "results" / "three"
     with Store(folder / "three.db", readonly=True) as store:
@@ -149,7 +149,7 @@ def test_a_run_that_is_stopped_is_kept_as_interrupted(scenario: Path, tmp_path: 
     with running(local, tmp_path) as runs:
 
         def echo(line: str) -> None:
-            if line.startswith("every node knows"):
+            if line.startswith("all nodes know"):
                 seen.set()
 
         runs._echo = echo
@@ -167,7 +167,7 @@ def test_a_run_that_is_stopped_is_kept_as_interrupted(scenario: Path, tmp_path: 
 def test_a_second_start_is_told_that_one_runs(scenario: Path, tmp_path: Path) -> None:
     with running(never, tmp_path) as runs:
         first = runs.start(scenario)
-        with pytest.raises(ConflictError, match="three is running already; stop it first"):
+        with pytest.raises(ConflictError, match="three is already running; stop it"):
             runs.start(scenario)
         assert runs.progress.number == first.number
         runs.stop()
@@ -189,7 +189,7 @@ def test_stop_without_a_run(scenario: Path, tmp_path: Path) -> None:
 def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> None:
     @contextmanager
     def too_few(scenario: Scenario, say: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
-        raise AgentError("2 of 3 agents answered within 60 s; missing: node:7947 (refused)")
+        raise AgentError("2 of 3 agents responded within 60 s; missing: node:7947 (refused)")
         yield []
 
     with running(too_few, tmp_path) as runs:
@@ -199,7 +199,7 @@ def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> Non
     assert (
         progress.problem
         == progress.log[-1]["line"]
-        == "2 of 3 agents answered within 60 s; missing: node:7947 (refused)"
+        == "2 of 3 agents responded within 60 s; missing: node:7947 (refused)"
     )
     assert not progress.running
 
@@ -212,9 +212,9 @@ def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> Non
         (
             [("gossip.strategy", "demon")],
             SettingError,
-            "which agents do not speak; expected another, such as tree",
+            "which agents do not support; expected another, such as tree",
         ),
-        ([("start", "known")], SettingError, "real agents begin knowing nothing"),
+        ([("start", "known")], SettingError, "real agents start with no state"),
     ],
 )
 def test_a_scenario_that_cannot_be_run_starts_nothing(
@@ -234,9 +234,7 @@ def test_a_scenario_that_cannot_be_run_starts_nothing(
 def test_results_that_cannot_be_kept_start_nothing(scenario: Path, tmp_path: Path) -> None:
     (tmp_path / "results").write_text("a file where the folder should be")
     with running(never, tmp_path) as runs:
-        with pytest.raises(
-            OutputError, match=r"results/three: results cannot be written here \(.*--results"
-        ):
+        with pytest.raises(OutputError, match=r"results/three: cannot write results \(.*--results"):
             runs.start(scenario)
         assert runs.progress.number == 0
 
@@ -260,5 +258,5 @@ def test_a_fault_of_the_program_is_told_as_one(scenario: Path, tmp_path: Path) -
         progress = ended(runs).progress
     assert (progress.phase, progress.problem) == (
         "failed",
-        "a fault of the orchestrator: ZeroDivisionError: by zero",
+        "internal error: ZeroDivisionError: by zero",
     )

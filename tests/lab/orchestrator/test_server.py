@@ -115,7 +115,7 @@ def test_pages_for_people(site: Site) -> None:
     for path, told in [
         ("/", "Nothing has run yet"),
         ("/start", "Three &lt;nodes&gt;."),
-        ("/runs", "No run has left results yet"),
+        ("/runs", "There are no results yet"),
     ]:
         status, headers, text = site.ask(path, **BROWSER)
         assert (status, headers["content-type"]) == (200, "text/html; charset=utf-8")
@@ -126,7 +126,7 @@ def test_the_form_offers_what_agents_can_run_and_says_why_not(site: Site) -> Non
     text = site.ask("/start", **BROWSER)[2]
     assert 'value="three"' in text
     assert 'value="old"' not in text and 'value="broken"' not in text
-    assert "which agents do not speak; expected another, such as tree" in text
+    assert "which agents do not support; expected another, such as tree" in text
     assert "broken.yaml:2:1: duratoin: " in text
     listed = {choice["name"]: choice for choice in json.loads(site.ask("/start")[2])["scenarios"]}
     assert (listed["three"]["nodes"], listed["three"]["problem"]) == (3, None)
@@ -177,22 +177,22 @@ def test_start_pressed_twice(site: Site) -> None:
     status, _, text = site.start(scenario="three")
     assert (status, json.loads(text)["error"]) == (
         409,
-        "three is running already; stop it first, or wait until it has ended",
+        "three is already running; stop it, or wait for it to finish",
     )
     status, _, page = site.ask("/start", "POST", b"scenario=three", **BROWSER)
-    assert status == 409 and "Not now" in page and "three is running already" in page
+    assert status == 409 and "Conflict" in page and "three is already running" in page
     assert site.runs.progress.number == 1
 
 
 @pytest.mark.parametrize(
     ("fields", "status", "told"),
     [
-        ({}, 400, "scenario: name the scenario to run"),
+        ({}, 400, "scenario: expected a scenario name"),
         ({"scenario": "thre"}, 404, "there is no scenario 'thre' in "),
         ({"scenario": "thre"}, 404, "did you mean 'three'?"),
         ({"scenario": "../secret"}, 404, "there is no scenario '../secret'"),
         ({"scenario": "broken"}, 400, "broken.yaml:2:1: duratoin: "),
-        ({"scenario": "old"}, 400, "which agents do not speak; expected another, such as tree"),
+        ({"scenario": "old"}, 400, "which agents do not support; expected another, such as tree"),
         (
             {"scenario": "three", "set": "nodes"},
             400,
@@ -203,7 +203,7 @@ def test_start_pressed_twice(site: Site) -> None:
         (
             {"scenario": "three", "sed": "1"},
             400,
-            "sed: there is no such field; expected scenario, seed, set",
+            "sed: unknown field; expected scenario, seed, set",
         ),
     ],
 )
@@ -234,7 +234,7 @@ def test_results_that_cannot_be_kept(site: Site) -> None:
     site.results.write_text("a file where the folder should be")
     status, _, text = site.start(scenario="three")
     assert status == 503
-    assert "results cannot be written here" in json.loads(text)["error"]
+    assert "cannot write results" in json.loads(text)["error"]
 
 
 def test_what_is_not_there(site: Site) -> None:
@@ -245,7 +245,7 @@ def test_what_is_not_there(site: Site) -> None:
     assert site.error("/start", "DELETE")[1].startswith("DELETE /start: use ")
     assert site.error("/runs/four") == (404, "there are no results called 'four'; see /runs")
     status, _, page = site.ask("/runs/four", **BROWSER)
-    assert status == 404 and "Nothing here" in page
+    assert status == 404 and "Not found" in page
 
 
 @pytest.mark.parametrize(
@@ -408,7 +408,7 @@ def test_without_the_token_nothing_is_told(guarded: Site, path: str) -> None:
     # The cookie is not the token itself.
     assert guarded.ask(path, cookie=f"{COOKIE_PREFIX}={TOKEN}")[0] == 401
     status, _, page = guarded.ask(path, **BROWSER)
-    assert status == 401 and "A token is needed" in page
+    assert status == 401 and "Token required" in page
 
 
 def test_without_the_token_nothing_starts(guarded: Site) -> None:
@@ -425,7 +425,7 @@ def test_a_program_sends_the_token(guarded: Site) -> None:
 
 def test_a_person_types_the_token_once(guarded: Site) -> None:
     status, headers, page = guarded.ask("/login", "POST", b"token=wrong", **BROWSER)
-    assert status == 401 and "This is not the token." in page and "set-cookie" not in headers
+    assert status == 401 and "Incorrect token." in page and "set-cookie" not in headers
     status, headers, _ = guarded.ask(
         "/login", "POST", f"token={TOKEN}".encode(), origin="http://localhost:4000", **BROWSER
     )
@@ -476,7 +476,7 @@ def test_fifty_readers_hear_of_a_change_once(site: Site) -> None:
         telling = asyncio.ensure_future(publish_progress(site.runs, site.events, 0.01))
         await asyncio.sleep(0)  # it has looked at the run before it changes
         node = {"name": "node0", "bytes_sent": 500}
-        site.runs.progress = site.runs.progress.with_phase("live", "the agents begin")
+        site.runs.progress = site.runs.progress.with_phase("live", "live run started")
         site.runs.progress = type(site.runs.progress)(number=1, phase="live").with_probe(
             1.0, 1.0, [node]
         )

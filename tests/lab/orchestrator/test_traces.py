@@ -31,7 +31,7 @@ class Shown:
         self.follows: list[dict[str, Any]] = []
         self.probes: list[dict[str, Any]] = []
 
-    def follow(self, look: ClusterSnapshot) -> None:
+    def track_updates(self, look: ClusterSnapshot) -> None:
         self.follows.append(plain(look))
 
     def probe(self, look: ClusterSnapshot, truth: Any, traffic: Traffic) -> None:
@@ -61,7 +61,7 @@ class Story:
     def __init__(self) -> None:
         self.noticed: list[tuple[int, int, int, str]] = []
 
-    def tell(
+    def dispatch_until(
         self, now: int, noticed: Iterable[MembershipEvent], knowing: Callable[[int], Iterable[int]]
     ) -> None:
         self.noticed += [(now, at, life, event.name) for at, life, event in noticed]
@@ -79,7 +79,7 @@ class Record:
     def record(self, now: int, looked: Sequence[int], snapshots: Sequence[dict[str, Any]]) -> None:
         self.probes.append((now, list(looked), [said["bytes_sent"] for said in snapshots]))
 
-    def examine(self, ledger: Any, ended: set[int]) -> None:
+    def check_invariants(self, ledger: Any, ended: set[int]) -> None:
         self.ended = ended
 
 

@@ -258,7 +258,9 @@ def test_overview_has_a_panel_per_setting_for_three_settings(make_sweep: MakeSwe
     )
     chart = plot_overview(table)
     assert chart.panels[1].shapes[0].y.tolist() == [161.5, 171.5]
-    assert chart.caption.endswith("point: median of points with this value, bar: their quartiles")
+    assert chart.caption.endswith(
+        "point: median of the points with this value, bar: their quartiles"
+    )
 
 
 def test_varying_bound_shows_the_error_in_the_metrics_unit(make_sweep: MakeSweep) -> None:
