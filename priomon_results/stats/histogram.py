@@ -1,4 +1,4 @@
-"""A histogram with logarithmic bins, which gives quantiles with a bounded relative error."""
+"""Provides a histogram with log bins, which gives quantiles with a bounded relative error."""
 
 from __future__ import annotations
 

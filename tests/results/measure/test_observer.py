@@ -235,7 +235,8 @@ def test_final_tables_list_the_nodes_even_without_snapshots() -> None:
     rows = final_rows(lambda observer: None)
     assert len(rows["node"]) == 3
     assert {row[4] for row in rows["node"]} == {None}
-    assert rows["distribution"] == rows["update_spread"] == []
+    assert rows["distribution"] == []
+    assert "update_spread" not in rows
 
 
 def test_live_only_does_not_copy_if_all_nodes_are_live() -> None:
