@@ -1,12 +1,22 @@
-"""The protocol of PrioMon as a pure state machine: no clock, no socket, no file, no numpy.
+"""The PrioMon protocol as a pure state machine, without clocks, sockets, files or numpy.
 
-Start reading at `node.GossipNode`; docs/algorithm.md tells the theory and the invariants. This file
-chooses between the compiled and the plain modules, and installs the import hooks that keep the
-import paths of earlier releases working (see `compat`).
+Start reading at `node.GossipNode`. docs/algorithm.md explains the theory and lists the invariants.
+Each group of modules below imports only from itself and the groups under it:
 
-Modules with a .pxd file beside them can be compiled (see setup.py). The same source also runs as it
-is, only slower. That is what happens where nothing was compiled, where the variable PRIOMON_PURE is
-set, and in a checkout whose source has changed since.
+    cluster/                             members, outages and notifications, built on a node
+    conflicts, explain                   identity conflicts; why a node is in its state
+    node, wire                           one node's inputs and outputs; messages as bytes
+    detection, swim, liveness            failure detection
+    reads, relays, shared/               quorum reads, NAT relays, replicated key-value stores
+    tree, links, repair, strategy        dissemination of metric updates
+    congestion, data_budget              limits on the sending rate
+    replica, messages, update_log, table what a node knows, and what it sends
+    identity, filter, metrics, config    who a node is, and what it publishes
+
+Modules that have a .pxd file can be compiled with Cython (see setup.py). The same source runs as
+plain Python, only slower, if nothing was compiled, if PRIOMON_PURE is set, or if a source file in a
+checkout is newer than its compiled form. This file makes that choice. It also installs the import
+hooks that keep the import paths of earlier releases working (see `compat`).
 """
 
 from __future__ import annotations
@@ -21,38 +31,40 @@ from priomon_core import compat
 __version__ = "0.3.0"
 
 ROOT = Path(__file__).parent.parent
+_PXD_FILES = "priomon_*/**/*.pxd"
 
 
-def _is_current() -> bool:
-    """Whether every module has its compiled form, in a checkout one that is newer than the source."""
+def _is_build_current() -> bool:
+    """Return whether every module is compiled and, in a checkout, newer than its source."""
     is_checkout = (ROOT / "setup.py").exists()
-    for types in ROOT.glob("priomon_*/**/*.pxd"):
-        source, built = types.with_suffix(".py"), types.with_suffix(EXTENSION_SUFFIXES[0])
-        if types.stem == "arrays":
+    for pxd in ROOT.glob(_PXD_FILES):
+        if pxd.stem == "arrays":  # only inline functions, so it has no extension module
             continue
-        if not built.exists():
+        source = pxd.with_suffix(".py")
+        extension = pxd.with_suffix(EXTENSION_SUFFIXES[0])
+        if not extension.exists():
             return False
-        if is_checkout and built.stat().st_mtime < max(
-            source.stat().st_mtime, types.stat().st_mtime
-        ):
+        if not is_checkout:
+            continue
+        if extension.stat().st_mtime < max(source.stat().st_mtime, pxd.stat().st_mtime):
             print(
-                (
-                    f"priomon: {source} has changed since it was compiled, "
-                    "so all runs as plain Python; make compile"
-                ),
+                f"priomon: {source} has changed since it was compiled, so everything runs as "
+                "plain Python; run `make compile`",
                 file=sys.stderr,
             )
             return False
     return True
 
 
-IS_COMPILED = not os.environ.get("PRIOMON_PURE") and _is_current()
+def _ignore_extensions() -> None:
+    """Make the import system look only for source files in the folders with compiled modules."""
+    for folder in {str(pxd.parent) for pxd in ROOT.glob(_PXD_FILES)}:
+        sys.path_importer_cache[folder] = FileFinder(folder, (SourceFileLoader, SOURCE_SUFFIXES))
 
-if not IS_COMPILED:  # look for source files only
-    for folder in {types.parent for types in ROOT.glob("priomon_*/**/*.pxd")}:
-        sys.path_importer_cache[str(folder)] = FileFinder(
-            str(folder), (SourceFileLoader, SOURCE_SUFFIXES)
-        )
+
+IS_COMPILED = not os.environ.get("PRIOMON_PURE") and _is_build_current()
+if not IS_COMPILED:
+    _ignore_extensions()
 
 compat.install()
 compat.add_fallback(sys.modules[__name__])

@@ -1,6 +1,8 @@
-# The memory of rows in C; see arrays.py.
+# Inline C helpers for compiled modules. arrays.py documents them, and has the Python versions.
 
-from cpython.buffer cimport PyBUF_ANY_CONTIGUOUS, PyBUF_WRITABLE, PyBuffer_Release, PyObject_GetBuffer
+from cpython.buffer cimport (
+    PyBUF_ANY_CONTIGUOUS, PyBUF_WRITABLE, PyBuffer_Release, PyObject_GetBuffer,
+)
 from libc.math cimport exp, llrint, log
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcpy
@@ -25,12 +27,12 @@ cdef extern from *:
 cdef inline int lowest_set_bit(wide bits) noexcept:
     return __builtin_ctzll(bits)
 
-cdef inline int count_nonzero(int* held, Py_ssize_t begin, Py_ssize_t end) noexcept:
-    cdef int known = 0
+cdef inline int count_nonzero(int* cells, Py_ssize_t begin, Py_ssize_t end) noexcept:
+    cdef int count = 0
     cdef Py_ssize_t i
     for i in range(begin, end):
-        known += held[i] > 0
-    return known
+        count += cells[i] > 0
+    return count
 
 cdef inline Py_ssize_t first_above(int* cells, Py_ssize_t count, wide number) noexcept:
     cdef Py_ssize_t low = 0, high = count, middle
@@ -46,7 +48,7 @@ cdef inline void* memory_of(object memory) except NULL:
     cdef Py_buffer view
     PyObject_GetBuffer(memory, &view, PyBUF_ANY_CONTIGUOUS | PyBUF_WRITABLE)
     cdef void* start = view.buf
-    PyBuffer_Release(&view)  # the row keeps the array, and arrays that rows share are never resized
+    PyBuffer_Release(&view)  # the row keeps the array alive, and it is never resized
     return start
 
 cdef inline void* zeros(Py_ssize_t length, Py_ssize_t size) except NULL:
@@ -76,10 +78,14 @@ cdef inline wide* view_longs(object memory) except NULL:
 cdef inline int* view_from(int* cells, Py_ssize_t start) noexcept:
     return cells + start
 
-cdef inline void copy_ints(int* cells, Py_ssize_t start, Py_ssize_t count, int* to, Py_ssize_t at) noexcept:
+cdef inline void copy_ints(
+    int* cells, Py_ssize_t start, Py_ssize_t count, int* to, Py_ssize_t at
+) noexcept:
     memcpy(to + at, cells + start, count * sizeof(int))
 
-cdef inline void copy_longs(wide* cells, Py_ssize_t start, Py_ssize_t count, wide* to, Py_ssize_t at) noexcept:
+cdef inline void copy_longs(
+    wide* cells, Py_ssize_t start, Py_ssize_t count, wide* to, Py_ssize_t at
+) noexcept:
     memcpy(to + at, cells + start, count * sizeof(wide))
 
 cdef inline void free_cells(void* cells) noexcept:

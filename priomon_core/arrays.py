@@ -1,5 +1,7 @@
-"""What the loops over rows need of C, where nothing is compiled. cells.pxd has the same functions
-in C.
+"""Pure-Python versions of the C helpers in arrays.pxd.
+
+Compiled modules use the inline C functions, whose arrays are raw pointers. Uncompiled modules
+import these functions instead, whose arrays are `array.array` or `memoryview` objects.
 """
 
 from __future__ import annotations
@@ -9,71 +11,69 @@ from array import array
 from bisect import bisect_right
 from typing import Any
 
+logarithm = math.log
+exponential = math.exp
+truncate = int
+
+
+def round_nearest(number: float) -> int:
+    """Round to the nearest integer, and ties to the even one."""
+    return round(number)
+
+
+def lowest_set_bit(bits: int) -> int:
+    """Return the index of the lowest bit that is set."""
+    return (bits & -bits).bit_length() - 1
+
 
 def alloc_ints(length: int) -> Any:
-    """`length` zeros of 32 bits."""
+    """Return an array of 32-bit zeros."""
     return array("i", bytes(4 * length))
 
 
-alloc_uninitialized = alloc_ints  # in C, numbers that have to be written before they are read
+alloc_uninitialized = alloc_ints  # the C version does not clear the memory
 
 
 def alloc_longs(length: int) -> Any:
-    """`length` zeros of 64 bits."""
+    """Return an array of 64-bit zeros."""
     return array("q", bytes(8 * length))
 
 
+def free_cells(cells: Any) -> None:
+    """Do nothing: only the C version has to free memory."""
+
+
 def view_ints(memory: Any) -> Any:
-    """The memory of an array of C integers, of whatever shape."""
+    """Return a flat view of a buffer of 32-bit integers."""
     return memoryview(memory).cast("B").cast("i")
 
 
 def view_longs(memory: Any) -> Any:
-    """The memory of an array of 64-bit integers."""
+    """Return a flat view of a buffer of 64-bit integers."""
     view = memoryview(memory)
     return view.cast("B").cast("Q" if view.format == "Q" else "q")
 
 
 def view_from(cells: Any, start: int) -> Any:
-    """The same memory from cell `start` on."""
+    """Return a view of an array from index `start` on, like `cells + start` in C."""
     return memoryview(cells)[start:]
 
 
 def copy_ints(cells: Any, start: int, count: int, to: Any, at: int) -> None:
-    """Copy `count` cells, from `start` on, to the cells of `to` from `at` on."""
+    """Copy `count` 32-bit integers from `cells[start:]` to `to[at:]`."""
     memoryview(to)[at : at + count] = memoryview(cells)[start : start + count]
 
 
 def copy_longs(cells: Any, start: int, count: int, to: Any, at: int) -> None:
-    """See `copy_ints`."""
+    """Copy `count` 64-bit integers from `cells[start:]` to `to[at:]`."""
     copy_ints(cells, start, count, to, at)
 
 
-def free_cells(cells: Any) -> None:
-    """Python frees its memory itself."""
-
-
-def count_nonzero(held: Any, begin: int, end: int) -> int:
-    """How many of some cells are not 0."""
-    return sum(map(bool, held[begin:end]))
+def count_nonzero(cells: Any, begin: int, end: int) -> int:
+    """Count the cells in `cells[begin:end]` that are not 0. No cell may be negative."""
+    return sum(map(bool, cells[begin:end]))
 
 
 def first_above(cells: Any, count: int, number: int) -> int:
-    """The place of the first of `count` rising cells that exceeds a number; `count` if none does."""
+    """Return the index of the first of `count` sorted cells that exceeds `number`, or `count`."""
     return bisect_right(cells, number, 0, count)
-
-
-def lowest_set_bit(bits: int) -> int:
-    """The place of the lowest bit that is set."""
-    return (bits & -bits).bit_length() - 1
-
-
-logarithm, exponential = math.log, math.exp
-
-
-truncate = int  # towards 0
-
-
-def round_nearest(number: float) -> int:
-    """The nearest whole number, the even one of two."""
-    return round(number)

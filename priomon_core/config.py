@@ -1,9 +1,9 @@
-"""Every setting of the protocol, with its unit, default and reason. The reference in
-docs/settings.md is generated from here.
+"""The protocol's settings, each with its default, unit and rationale.
 
-Some settings name a class: a strategy, a detector or a filter. They hold the name of a built-in
-one, a name that an installed package offers (an entry point), or MODULE:CLASS for any class that
-Python can import.
+The settings reference in docs/ is generated from this file.
+
+Some settings name a plugin class: a strategy, a detector or a filter. Their value is the name of a
+built-in class, the name of an installed package's entry point, or MODULE:CLASS.
 """
 
 from __future__ import annotations
@@ -16,53 +16,53 @@ from typing import Any
 
 from priomon_core.errors import SettingError
 
+SECOND = 1_000_000_000  # all times in the core are integer nanoseconds
+NEVER = 1 << 62  # a deadline that is never reached
+NO_LIMIT = 1 << 40  # a size that nothing reaches
+UDP_IPV4_HEADERS = 28  # bytes per datagram
+SEAL_OVERHEAD = 33  # bytes that encryption adds: format, key id, sender, counter and tag
+
 CLASS_PATH = re.compile(r"\w+(\.\w+)*:\w+")
 
 
 @dataclass(frozen=True)
 class PluginKind:
-    """What a setting may name: `built_in` classes as MODULE:CLASS by name, and those that packages
-    offer in the entry point `group`.
-    """
+    """A kind of plugin: its entry point `group`, and the `built_in` classes as MODULE:CLASS."""
 
     group: str
     built_in: Mapping[str, str]
 
     def installed(self) -> dict[str, str]:
-        """The classes of installed packages, as MODULE:CLASS by name."""
-        from importlib.metadata import (
-            entry_points,  # late: it imports 66 more modules, and few settings need it
-        )
+        """Return the plugins of installed packages as MODULE:CLASS, by name."""
+        # Imported here because it loads 66 more modules, and few settings need it.
+        from importlib.metadata import entry_points
 
         return {point.name: point.value for point in entry_points(group=self.group)}
 
     def resolve(self, name: str, setting: str = "") -> str:
-        """Where the class called `name` is, as MODULE:CLASS; nothing is imported.
+        """Return the MODULE:CLASS path of a plugin without importing it.
 
-        Raises `SettingError` for an unknown name. Its message begins with `setting`.
+        Raises `SettingError` for an unknown name, with `setting` as the prefix of the message.
         """
         if CLASS_PATH.fullmatch(name):
             return name
-        place = self.built_in.get(name)
-        if place is None:
-            offered = self.installed()
-            if name not in offered:
-                raise SettingError(
-                    f"{setting}expected {', '.join([*self.built_in, *offered])} or MODULE:CLASS, "
-                    f"found {name!r}"
-                )
-            place = offered[name]
-        return place
+        if name in self.built_in:
+            return self.built_in[name]
+        installed = self.installed()
+        if name not in installed:
+            choices = ", ".join([*self.built_in, *installed])
+            raise SettingError(f"{setting}expected {choices} or MODULE:CLASS, found {name!r}")
+        return installed[name]
 
     def load(self, name: str) -> Any:
-        """The class called `name`. Raises `SettingError` if there is none."""
+        """Import and return the class of a plugin. Raises `SettingError` if that fails."""
         module, _, attribute = self.resolve(name).partition(":")
         try:
             return getattr(import_module(module), attribute)
         except (ImportError, AttributeError) as error:
             raise SettingError(
-                f"{name} cannot be loaded: {error}; {module} must be on Python's path and define "
-                f"{attribute}"
+                f"{name} cannot be loaded: {error}; "
+                f"{module} must be on Python's path and define {attribute}"
             ) from error
 
 
@@ -93,241 +93,195 @@ FILTERS = PluginKind(
 )
 
 
-SECOND = 1_000_000_000  # time inside is integer nanoseconds
-UDP_IPV4_HEADERS = 28  # bytes that every datagram costs beside its payload
-# Bytes that encryption adds to a payload: format, key id, sender, counter and tag.
-SEAL_OVERHEAD = 33
-NO_LIMIT = 1 << 40
-NEVER = 1 << 62  # a time that does not come
-
-
 class AutomaticBurst(int):
-    """The default of `GossipSettings.burst`.
-
-    It counts as its number, except that the pushes of a large cluster may exceed it.
-    """
+    """The default of `GossipSettings.burst`: a number that pushes in a large cluster may exceed."""
 
 
 def setting(default: Any, unit: str, reason: str) -> Any:
-    """A dataclass field that carries its own documentation."""
+    """Return a dataclass field that carries its own documentation."""
     return field(default=default, metadata={"unit": unit, "reason": reason})
 
 
 @dataclass(frozen=True, slots=True)
 class GossipSettings:
-    """How a node gossips. Raises `SettingError` when a value is out of range."""
+    """Settings for the dissemination of updates. Raises `SettingError` for an invalid value."""
 
     strategy: str = setting(
         "tree",
         "",
-        "How updates travel. tree: over a tree, to each node once; rumor: to random peers, "
-        "until most know them; "
-        "scuttlebutt: by comparing versions with random peers; MODULE:CLASS: your own.",
+        "How updates spread. tree: along a broadcast tree, to each node once; rumor: to random "
+        "peers, until most have them; scuttlebutt: by comparing versions with random peers; "
+        "MODULE:CLASS: your own strategy.",
     )
     period: int = setting(
         SECOND,
         "ns",
-        "Time between two rounds of a node: halving it halves the lag and doubles the bytes.",
+        "Time between two gossip rounds. Halving it halves the lag and doubles the traffic.",
     )
     fanout: int = setting(
         1,
         "peers",
-        (
-            "Peers contacted per round; two peers cost twice the bytes of one and save a third of "
-            "the rounds."
-        ),
+        "Peers contacted per round. Two peers cost twice the bytes of one and save a third of "
+        "the rounds.",
     )
     datagram_limit: int = setting(
         1200,
         "B",
-        (
-            "Largest UDP payload: passes IPv6's minimum MTU of 1,280 B without fragments; "
-            "a lost fragment would lose all of them."
-        ),
+        "Largest UDP payload. The default fits IPv6's minimum MTU of 1,280 B, which avoids IP "
+        "fragments: losing one fragment would lose the whole datagram.",
     )
     burst: int = setting(
         AutomaticBurst(8),
         "datagrams",
-        "Most datagrams that one message may take: a newcomer catches up in a few rounds, "
-        "and no queue is flooded. Unless it is set, "
-        "pushes may take as many as an update of every node needs.",
+        "Maximum number of datagrams per message. The default lets a new node catch up in a few "
+        "rounds without flooding a queue. Unless you set it, a push may use as many datagrams as "
+        "one update from every node needs.",
     )
     settling: int = setting(
         2,
         "rounds",
-        (
-            "A digest names its origins until the set of known origins has been stable this long; "
-            "then their order names them."
-        ),
+        "How long the set of known nodes must be stable before digests leave out the nodes' keys "
+        "and identify them by position.",
     )
     ageing: int = setting(
         5 * SECOND,
         "ns",
-        (
-            "An update that waits this long moves up one priority class, "
-            "so that a full packet never starves the low ones."
-        ),
+        "An update that has waited this long moves up one priority class, so that full datagrams "
+        "never starve low priorities.",
     )
     flushes: int = setting(
         2,
         "per round",
-        (
-            "rumor: how often waiting updates leave. A hop waits half of such an interval; "
-            "each flush costs headers."
-        ),
+        "rumor only: how often queued updates are sent. Each hop waits half an interval on "
+        "average, and each flush costs headers.",
     )
     repair: int = setting(
         15,
         "rounds",
-        (
-            "rumor and tree: once in so many rounds nodes compare everything, "
-            "to find what pushes missed. rumor does so more often in a lull."
-        ),
+        "rumor and tree: interval between full comparisons, which find updates that pushes "
+        "missed. rumor compares more often while the cluster is quiet.",
     )
     hot: int = setting(
         2,
         "pushes",
-        (
-            "rumor: a node stops pushing an update after so many useless pushes in a row. "
-            "More leave less to repair and cost more."
-        ),
+        "rumor only: a node stops pushing an update after this many redundant pushes in a row. "
+        "A higher value leaves less to repair and costs more traffic.",
     )
     degree: int = setting(
         8,
         "links",
-        (
-            "tree: most links of a node, and no more than log2 of the nodes. "
-            "With fewer the load is more even, with more the lag is shorter."
-        ),
+        "tree only: maximum number of links per node, further limited to log2 of the cluster "
+        "size. Fewer links spread the load more evenly; more links shorten the lag.",
     )
 
     def __post_init__(self) -> None:
         STRATEGIES.resolve(self.strategy, "strategy: ")
-        _check(
+        _check_minimums(
             self,
-            {
-                "period": 1,
-                "fanout": 1,
-                "datagram_limit": 256,
-                "burst": 1,
-                "settling": 0,
-                "ageing": 1,
-            }
-            | {"flushes": 1, "repair": 1, "hot": 1, "degree": 2},
+            period=1,
+            fanout=1,
+            datagram_limit=256,
+            burst=1,
+            settling=0,
+            ageing=1,
+            flushes=1,
+            repair=1,
+            hot=1,
+            degree=2,
         )
 
 
 @dataclass(frozen=True, slots=True)
 class DetectionSettings:
-    """How a node finds out who is alive. Raises `SettingError` when a value is out of range."""
+    """Settings for failure detection. Raises `SettingError` for an invalid value."""
 
     detector: str = setting(
         "swim",
         "",
-        "swim probes in every exchange, and asks other nodes before it suspects; "
-        "phi suspects unusual silence; count, the "
-        "prototype's rule, counts failed exchanges in a row; MODULE:CLASS: your own; none: "
-        "no detection, on any node.",
+        "The failure detector. swim: probes with every exchange, and asks other nodes before it "
+        "suspects one; phi: suspects a node after an unusually long silence; count: counts failed "
+        "exchanges in a row, like the prototype; MODULE:CLASS: your own detector; none: no "
+        "detection, which must then be set on all nodes.",
     )
     probe_timeout: int = setting(
         SECOND // 2,
         "ns",
-        "How long an answer may take before others are asked to probe too: "
-        "above nearly every round trip of the network. Half-way the node "
-        "pings again.",
+        "How long to wait for an ack before asking other nodes to probe too. It should exceed "
+        "nearly every round trip. The node pings again after half of this time.",
     )
     indirect_probes: int = setting(
         3,
         "nodes",
-        (
-            "Nodes asked at a time to probe one that did not answer: with three, "
-            "20 % loss makes one probe in 550,000 fail."
-        ),
+        "Number of nodes asked at a time to probe a node that did not answer. With three, one "
+        "probe in 550,000 fails at 20% packet loss.",
     )
     suspicion: int = setting(
         3,
         "periods",
-        (
-            "Shortest time until a suspect is considered dead, "
-            "times log10 of the number of nodes: its objection must reach everybody."
-        ),
+        "Minimum time until a suspect is declared dead, multiplied by log10 of the cluster size. "
+        "It must be long enough for a refutation to reach all nodes.",
     )
     longest_suspicion: int = setting(
         6,
         "times",
-        (
-            "How much longer a suspicion lasts if no other node confirms it: "
-            "one node's opinion must not kill."
-        ),
+        "Factor by which a suspicion lasts longer if no other node confirms it, because a single "
+        "accuser may be at fault itself.",
     )
     retransmissions: int = setting(
         4,
         "times",
-        (
-            "How often a node passes a claim on, times log10 of the number of nodes: "
-            "four reach all but a few in a million."
-        ),
+        "How often each node forwards a change of another node's state, multiplied by log10 of "
+        "the cluster size. With four, it reaches all but a few nodes in a million.",
     )
     phi_threshold: float = setting(
         8.0,
         "",
-        "phi only: a node is suspected when the chance of such a long silence falls below 10^-phi.",
+        "phi only: a node is suspected when the probability of its silence falls below 10^-phi.",
     )
     heartbeat: int = setting(
         5 * SECOND,
         "ns",
-        (
-            "phi only: longest time between two publications of a node, "
-            "so that its silence says something."
-        ),
+        "phi only: maximum time between two publications of a node, so that a longer silence "
+        "indicates a failure.",
     )
     failures: int = setting(
-        3,
-        "exchanges",
-        "count only: failed exchanges in a row after which a peer is considered dead.",
+        3, "exchanges", "count only: failed exchanges in a row after which a peer is declared dead."
     )
     reconnect: int = setting(
         2 * SECOND,
         "ns",
-        (
-            "How often the nodes together try each dead node: "
-            "a partition heals within a few of these, at 45 B each."
-        ),
+        "Interval at which the cluster as a whole pings each dead node, at 45 B per ping. A "
+        "partition heals within a few intervals.",
     )
     tombstone: int = setting(
         24 * 3600 * SECOND,
         "ns",
-        (
-            "How long a departed node is remembered, and then refused for as long again: "
-            "longer than old news of it can travel."
-        ),
+        "How long a node that died or left is remembered. Its old updates are then refused for "
+        "the same time again. It should exceed the time that an old update can stay in transit.",
     )
 
     def __post_init__(self) -> None:
         DETECTORS.resolve(self.detector, "detector: ")
-        _check(
+        _check_minimums(
             self,
-            {
-                "probe_timeout": 1,
-                "indirect_probes": 0,
-                "suspicion": 1,
-                "longest_suspicion": 1,
-                "retransmissions": 1,
-                "heartbeat": 1,
-                "failures": 1,
-                "reconnect": 1,
-                "tombstone": 1,
-            },
+            probe_timeout=1,
+            indirect_probes=0,
+            suspicion=1,
+            longest_suspicion=1,
+            retransmissions=1,
+            heartbeat=1,
+            failures=1,
+            reconnect=1,
+            tombstone=1,
         )
         if not 0.5 <= self.phi_threshold <= 300:
             raise SettingError(f"phi_threshold: expected 0.5 to 300, found {self.phi_threshold}")
 
 
-def _check(settings: Any, smallest: dict[str, int]) -> None:
-    """Raise `SettingError` for the first setting below its smallest value."""
-    for name, least in smallest.items():
-        if not getattr(settings, name) >= least:
-            unit = next(f.metadata["unit"] for f in fields(settings) if f.name == name)
-            raise SettingError(
-                f"{name}: expected at least {least} {unit}, found {getattr(settings, name)}"
-            )
+def _check_minimums(settings: Any, **minimums: int) -> None:
+    """Raise `SettingError` for the first setting that is below its minimum."""
+    for name, minimum in minimums.items():
+        value = getattr(settings, name)
+        if not value >= minimum:  # also rejects NaN
+            unit = next(each.metadata["unit"] for each in fields(settings) if each.name == name)
+            raise SettingError(f"{name}: expected at least {minimum} {unit}, found {value}")

@@ -1,27 +1,29 @@
-"""When a running node has to take a new identity, and which.
+"""Resolves identity conflicts by giving a running node a new identity.
 
-A cluster believes the highest generation of a name, and the highest version within a generation. So
-a node is no longer heard if others hold a higher one than its own. This can happen in several ways,
-and the remedy is always an identity that outbids theirs.
+A cluster accepts only the highest generation of a name, and the highest version of a generation. If
+other nodes have a higher one than the node itself, they ignore its updates. The node then *renews*
+its identity, so that the new one wins:
 
-| Others hold | Because of | The node goes on as |
-| --- | --- | --- |
-| a later version of it | a restored snapshot, another node with the same key, a lie | its next generation |
-| another address or description | a lie, a damaged datagram, another node with the same key | its next generation |
-| a younger generation at its address, or a departed one | a clock that was ahead at an earlier start, a lie | the one after that |
-| a younger generation that answers elsewhere | another machine with its name | NAME@HOST:PORT, until that machine has left or died |
-| its last version or incarnation | a lie, or a billion publications | its next generation |
-| a former address of it | a machine that has moved | its next generation, with the address that its driver names (`set_address`) |
+    Others have                   Possible cause                  The node continues as
+    ----------------------------  ------------------------------  -----------------------------
+    a later version of it         restored snapshot, key clash    its next generation
+    another address, description  corrupt datagram, key clash     its next generation
+    a newer generation that has   clock that was ahead at an      the generation after that one
+      departed or is at its         earlier start
+      address
+    a newer generation that       another machine with its name   NAME@HOST:PORT, until that
+      answers elsewhere                                             machine leaves or dies
+    its last version or           a billion publications          its next generation
+      incarnation
+    its previous address          the machine has moved           its next generation
 
-A node that refuses another because its generation is outdated tells it which one took its place
-(`send_corrections`), even if that one departed long ago.
+A node that refuses an outdated generation sends it the generation that replaced it, even if that
+one departed long ago.
 
-Others may hold a lie about the new identity already. So the node passes over some versions, which
-nobody can foretell, and soon does that once more.
-
-A liar can make a node do this again and again. So it renews itself `RENEWAL_BURST` times at once,
-and then once a `RENEWAL_INTERVAL_NS`. No lie locks it out for good: if its name has no generation
-left, the node adds a number to the name.
+Forged messages can cause most of these conflicts, and may even anticipate the new identity. So a
+renewed node skips an unpredictable number of versions, and does so again a little later. Renewals
+are rate limited. A forgery cannot lock a node out for good: if its name has no generation left, the
+node appends a number to the name.
 """
 
 from __future__ import annotations
@@ -37,224 +39,222 @@ from priomon_core.replica import AgentReplica
 from priomon_core.strategy import Peer
 from priomon_core.table import MAX_VERSION
 
-RENEWAL_BURST = 3
-NAMESAKE_TIMEOUT_NS = 20 * SECOND  # for another machine of the same name to answer
-CORRECTION_INTERVAL_NS = 3 * SECOND  # between two nodes that are told who they are taken for
-MILLISECOND = 1_000_000  # ns
-MAX_SKIPPED_VERSIONS = 100  # versions that a node passes over at most
-REPUBLISH_DELAY_NS = 10 * SECOND  # after a renewal, until all is published once more
-# Also how long another machine must have left before its name is taken: it may only have restarted.
+MILLISECOND = SECOND // 1000
+RENEWAL_BURST = 3  # renewals in a row, before the rate limit applies
+# Also the wait before taking the name of a machine that has left, and may only be restarting.
 RENEWAL_INTERVAL_NS = 45 * SECOND
+NAMESAKE_TIMEOUT_NS = 20 * SECOND  # for another machine with the same name to answer a ping
+CORRECTION_INTERVAL_NS = 3 * SECOND
+MAX_SKIPPED_VERSIONS = 100
+REPUBLISH_DELAY_NS = 10 * SECOND  # after a renewal
 
 
 class ConflictResolver:
-    """Gives `node` a new identity when others no longer accept its present one.
+    """Renews the identity of `node`, whose replica is `replica`, when others no longer accept it.
 
-    `replica` is that of the node, `name` the name it wants.
+    A renewal moves the replica's slots, so the node's outbox must be empty when `renew` or
+    `set_description` is called. All times are in ns.
+
+    Attributes:
+        name: The name that the node wants to have.
+        is_rate_limited: Whether a renewal is needed but has to wait.
     """
 
     __slots__ = (
-        "_asked",
-        "_doubted",
-        "_first",
+        "_corrected_at",
+        "_namesake_key",
+        "_namesake_since",
         "_node",
-        "_paid",
-        "_repeats",
+        "_refilled_at",
         "_replica",
+        "_republish_at",
+        "_template",
         "is_rate_limited",
         "name",
     )
 
     def __init__(self, node: GossipNode, replica: AgentReplica) -> None:
+        self.name = replica.identity.name
+        self.is_rate_limited = False
         self._node = node
         self._replica = replica
-        self._first = replica.identity
-        self._asked = -CORRECTION_INTERVAL_NS  # when a node was told last who it is taken for
-        # The key of a namesake that has not answered yet, and since when it is asked.
-        self._doubted = 0, 0
-        self._paid = 0  # the time at which the pauses for all renewals so far will be over
-        self._repeats: int | None = None  # when all is published once more
-        # Whether the node was renewed so often that the next time must wait.
-        self.is_rate_limited = False
-        self.name = replica.identity.name
+        self._template = replica.identity  # with the current address and description
+        self._corrected_at = -CORRECTION_INTERVAL_NS
+        self._namesake_key = 0  # the namesake that is being pinged
+        self._namesake_since = 0
+        self._refilled_at = 0  # when the rate limit will allow a full burst again
+        self._republish_at: int | None = None
 
     @property
     def namesake(self) -> Identity | None:
-        """The other node that uses the name which this one wants, None if there is none."""
-        return (
-            None
-            if self._replica.identity.name == self.name
-            else self._replica.latest.current(self.name)
-        )
+        """The other node that has the name which this node wants, if there is one."""
+        if self._replica.identity.name == self.name:
+            return None
+        return self._replica.latest.current(self.name)
 
     @property
     def address(self) -> Address:
-        """Where the node is reached, even if others do not know it yet."""
-        return self._first.address
+        """The node's current address, even if its identity still has the previous one."""
+        return self._template.address
 
     def set_address(self, address: Address) -> None:
-        """Note the address at which the node is reached from now on."""
-        self._first = replace(self._first, address=address)
+        """Record the node's new address. The next call of `renew` announces it."""
+        self._template = replace(self._template, address=address)
 
     def set_description(self, about: str, now: int) -> None:
-        """Say something else of the node from now on, as its next generation.
+        """Change the node's description, which starts a new generation."""
+        self._template = replace(self._template, about=about)
+        self._take_new_identity(self._replica.identity.name != self.name, now)
 
-        Nothing may wait in the node's outbox.
-        """
-        self._first = replace(self._first, about=about)
-        self._become(self._replica.identity.name != self.name, now)
+    # Conflicts of other nodes
 
     def send_corrections(self, sender: int, source: Peer, now: int) -> None:
-        """Tell the node that was just heard who it is taken for, if that is contested, and others
-        which younger generation replaced them.
-
-        The latter only if that one has departed or was forgotten. One that is alive is introduced
-        to them like any other node.
-        """
-        replica, watch = self._replica, self._node.detection
-        slot = replica.known(sender) if replica.contested.get(sender) else None
-        if slot is not None and now >= self._asked + CORRECTION_INTERVAL_NS:
-            self._asked = now
-            replica.contested[sender] -= 1
-            self._node.outbox.append(
-                (source, Correction(replica.key, sender, replica.values.identity(slot), ()))
-            )
-        for refused, younger in replica.outdated:
-            if watch is not None and (
-                refused.key == sender or now >= self._asked + CORRECTION_INTERVAL_NS
-            ):
-                belief = watch.membership.peer_state(younger.key)
-                if belief is None and replica.known(younger.key) is None:
-                    claim = Claim(younger.key, State.LEFT, 0)
-                elif belief is not None and belief.state >= State.DEAD:
-                    claim = belief.to_claim(younger.key)
-                else:
-                    continue
-                peer = source
-                # Another node has introduced it, and it may never speak to this one.
-                if refused.key != sender:
-                    peer, self._asked = refused.address, now
-                self._node.outbox.append(
-                    (peer, Correction(replica.key, refused.key, younger, (claim,)))
-                )
+        """Report the conflicts that a message revealed to the nodes concerned."""
+        replica = self._replica
+        if replica.contested.get(sender) and self._may_correct(now):
+            slot = replica.known(sender)
+            if slot is not None:  # if this identity is false, the sender will renew its own
+                self._corrected_at = now
+                replica.contested[sender] -= 1
+                correction = Correction(replica.key, sender, replica.values.identity(slot), ())
+                self._node.outbox.append((source, correction))
+        for refused, newer in replica.outdated:
+            is_sender = refused.key == sender
+            if not is_sender and not self._may_correct(now):
+                continue
+            claim = self._departure_of(newer.key)
+            if claim is None:
+                continue  # a live generation reaches the outdated node through normal gossip
+            peer = source
+            if not is_sender:  # a third node introduced it, and it may never contact this one
+                peer = refused.address
+                self._corrected_at = now
+            self._node.outbox.append((peer, Correction(replica.key, refused.key, newer, (claim,))))
         replica.outdated.clear()
 
-    def renew(self, now: int) -> str | None:
-        """Take another identity if others do not accept the present one; returns why.
+    def _may_correct(self, now: int) -> bool:
+        return now >= self._corrected_at + CORRECTION_INTERVAL_NS
 
-        Nothing may wait in the node's outbox.
-        """
-        if self._repeats is not None and now >= self._repeats:
-            self._repeats = None
-            self._publish_all(now)
-        shared = self._shared(now)
-        reason = None if shared is None else self._reason(shared)
-        self.is_rate_limited = (
-            reason is not None and self._paid > now + (RENEWAL_BURST - 1) * RENEWAL_INTERVAL_NS
-        )
-        if reason is None or self.is_rate_limited:
+    def _departure_of(self, key: int) -> Claim | None:
+        """Return the claim that an origin has departed, or None if it has not."""
+        if self._node.detection is None:
             return None
-        self._paid = max(self._paid, now) + RENEWAL_INTERVAL_NS
-        self._become(bool(shared), now)
+        peer = self._node.detection.membership.peer_state(key)
+        if peer is None and self._replica.known(key) is None:  # forgotten
+            return Claim(key, State.LEFT, 0)
+        if peer is not None and peer.state >= State.DEAD:
+            return peer.to_claim(key)
+        return None
+
+    # Conflicts of this node
+
+    def renew(self, now: int) -> str | None:
+        """Take a new identity if one is needed, and return the reason. Otherwise return None."""
+        if self._republish_at is not None and now >= self._republish_at:
+            self._republish_at = None
+            self._republish(now)
+        self.is_rate_limited = False
+        is_name_taken = self._is_name_taken(now)
+        if is_name_taken is None:
+            return None
+        reason = self._find_conflict(is_name_taken)
+        if reason is None:
+            return None
+        if self._refilled_at > now + (RENEWAL_BURST - 1) * RENEWAL_INTERVAL_NS:
+            self.is_rate_limited = True
+            return None
+        self._refilled_at = max(self._refilled_at, now) + RENEWAL_INTERVAL_NS
+        self._take_new_identity(is_name_taken, now)
         return reason
 
-    def _become(self, shared: bool, now: int) -> None:
-        self._replica.become(self._next(shared))
-        self._publish_all(now)
-        self._repeats = now + REPUBLISH_DELAY_NS
-        if self._node.detection is not None:
-            self._node.detection.on_new_identity(now)
-
-    def _publish_all(self, now: int) -> None:
-        """Publish all metrics with the next sample, as a version that no lie is likely to have."""
-        self._node.publisher.reset()
-        self._replica.passed_over = (
-            self._replica.versions[self._replica.own] + now // MILLISECOND % MAX_SKIPPED_VERSIONS
-        )
-
-    def _reason(self, shared: bool) -> str | None:
-        """Why the node cannot stay who it is, None if it can; `shared` says whether another machine
-        has its name.
-        """
-        replica, own, watch = self._replica, self._replica.identity, self._node.detection
-        if own.address != self._first.address:
-            return "it is reached at another address"
-        if shared and own.name == self.name:
+    def _find_conflict(self, is_name_taken: bool) -> str | None:
+        """Return why the node needs a new identity, or None if it does not."""
+        replica = self._replica
+        own = replica.identity
+        detection = self._node.detection
+        if own.address != self._template.address:
+            return "its address has changed"
+        if is_name_taken and own.name == self.name:
             return "another node has its name"
-        if not shared and own.name != self.name:
+        if not is_name_taken and own.name != self.name:
             return "the other node with its name is gone"
         if any(known.key != own.key for known in replica.latest.generations_of(own)):
-            return "others knew a younger generation of it"
+            return "other nodes knew a newer generation of it"
         if replica.disputed:
-            return "others held what it never said"
-        if replica.versions[replica.own] >= MAX_VERSION or (
-            watch and watch.membership.incarnation >= MAX_INCARNATION
-        ):
+            return "other nodes had data that it never published"
+        incarnation = 0 if detection is None else detection.membership.incarnation
+        if replica.versions[replica.own] >= MAX_VERSION or incarnation >= MAX_INCARNATION:
             return "it had no version or incarnation left"
         return None
 
-    def _shared(self, now: int) -> bool | None:
-        """Whether another machine has the name that this node wants; None while that is being found
-        out.
-        """
-        own, other, watch = (
-            self._replica.identity,
-            self._replica.latest.current(self.name),
-            self._node.detection,
-        )
+    def _is_name_taken(self, now: int) -> bool | None:
+        """Return whether another machine has the wanted name, or None while that is unclear."""
+        own = self._replica.identity
+        other = self._replica.latest.current(self.name)
         if other is None or other.address == own.address or self._replica.known(other.key) is None:
             return False
-        if watch is None:
+        detection = self._node.detection
+        if detection is None:
             return True
-        belief = watch.membership.peer_state(other.key)
-        if own.name != self.name:
-            if belief is not None and belief.state == State.DEAD:
-                return _was_cut_off(watch, belief.since)
-            return (
-                belief is None
-                or belief.state != State.LEFT
-                or now - belief.since < RENEWAL_INTERVAL_NS
-            )
-        if belief is not None and belief.state >= State.DEAD:
-            return False
-        if other.key in watch.direct or other.key in watch.indirect:
+        peer = detection.membership.peer_state(other.key)
+        if own.name == self.name:
+            if peer is not None and peer.state >= State.DEAD:
+                return False
+            return self._namesake_answers(detection, other.key, now)
+
+        # This node has given up the name, and takes it back only if the other one is really gone.
+        if peer is None or peer.state < State.DEAD:
             return True
-        if self._doubted[0] != other.key:
-            self._doubted = other.key, now
-        if now - self._doubted[1] > NAMESAKE_TIMEOUT_NS:  # nobody is there, whatever others say
+        if peer.state == State.DEAD:
+            return _was_cut_off(detection, peer.since)
+        return now - peer.since < RENEWAL_INTERVAL_NS
+
+    def _namesake_answers(self, detection: FailureDetection, key: int, now: int) -> bool | None:
+        """Ping a node with this node's name. Return None until it answers or times out."""
+        if key in detection.direct or key in detection.indirect:
+            return True
+        if self._namesake_key != key:
+            self._namesake_key = key
+            self._namesake_since = now
+        if now - self._namesake_since > NAMESAKE_TIMEOUT_NS:
             return False
-        watch.ping(other.key)
-        for helper in watch.helpers(other.key, 1):
-            watch.ask(helper, other.key)
+        detection.ping(key)
+        for helper in detection.helpers(key, 1):
+            detection.ask(helper, key)
         return None
 
-    def _next(self, shared: bool) -> Identity:
-        """The next identity of the node.
+    def _take_new_identity(self, is_name_taken: bool, now: int) -> None:
+        self._replica.become(self._next_identity(is_name_taken))
+        self._republish(now)
+        self._republish_at = now + REPUBLISH_DELAY_NS
+        if self._node.detection is not None:
+            self._node.detection.on_new_identity(now)
 
-        If its name has no generation left, which takes a lie, a number makes another name of it.
-        """
+    def _next_identity(self, is_name_taken: bool) -> Identity:
+        """Return an identity with a higher generation than all known ones of its name."""
         number = 1
         while True:
-            first = replace(self._first, name=self.name)
-            wanted = replace(first, name=first.full_name) if shared else first
-            last = max(
-                (known.generation for known in self._replica.latest.generations_of(wanted)),
-                default=first.generation,
-            )
-            if last < MAX_GENERATION:
-                return replace(wanted, generation=last + 1)
-            number += 1
-            self.name = (
-                truncate_utf8(self._first.name, MAX_NAME_BYTES - 1 - len(str(number)))
-                + f"#{number}"
-            )
+            identity = replace(self._template, name=self.name)
+            if is_name_taken:
+                identity = replace(identity, name=identity.full_name)
+            known = self._replica.latest.generations_of(identity)
+            highest = max((each.generation for each in known), default=identity.generation)
+            if highest < MAX_GENERATION:
+                return replace(identity, generation=highest + 1)
+            number += 1  # a forgery has used up this name
+            suffix = f"#{number}"
+            self.name = truncate_utf8(self._template.name, MAX_NAME_BYTES - len(suffix)) + suffix
+
+    def _republish(self, now: int) -> None:
+        """Publish all metrics with the next sample, under a version that is hard to predict."""
+        self._node.publisher.reset()
+        skipped = now // MILLISECOND % MAX_SKIPPED_VERSIONS
+        self._replica.passed_over = self._replica.versions[self._replica.own] + skipped
 
 
-def _was_cut_off(watch: FailureDetection, verdict_at: int) -> bool:
-    """Return whether this node has heard none of the others since shortly before a verdict, which
-    then proves nothing.
-    """
-    has_witnesses = watch.membership.live_count + len(watch.membership.departed) > 2
-    return has_witnesses and all(
-        heard < verdict_at - 2 * watch.membership.period for heard in watch.direct.values()
-    )
+def _was_cut_off(detection: FailureDetection, died_at: int) -> bool:
+    """Return whether this node has heard nothing since shortly before it declared a node dead."""
+    membership = detection.membership
+    if membership.known_count <= 2:  # there is no third node that it could have heard
+        return False
+    return all(heard < died_at - 2 * membership.period for heard in detection.direct.values())

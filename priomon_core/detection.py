@@ -1,19 +1,20 @@
-"""Keeps watch over the other nodes: connects a node's messages with its membership and its
-detector.
+"""Connects a node's messages with its failure detector (swim.py) and membership (liveness.py).
 
-Detection uses the gossip that is sent anyway. Partners of rounds take turns. The message that
-begins a round's exchange asks for an answer, and a partner with nothing to say sends the smallest
-message there is. Claims fill the free space of datagrams. So in calm times detection costs only
-these acks.
+Detection piggybacks on the gossip that is sent anyway. The node picks its gossip partners in
+rotation, and the message that starts an exchange is a probe. A partner with nothing to say replies
+with an ack. Claims fill the free space in datagrams. In a healthy cluster, these acks are the only
+cost of detection.
 
-Some rules protect live nodes, heal partitions and make old news harmless. A node that is accused is
-told so in every message to it, so that it can refute. Before a suspicion becomes a verdict, the
-accused is asked and the claim repeated, because claims reach nearly all nodes, but not all. The
-nodes together try each departed node about once per `reconnect`, with one small ping.
+Three rules protect live nodes and heal partitions:
 
-Departed nodes are not introduced to others, and do not count when nodes compare what they know
-(`Replica.present`). So a death costs nothing once all have heard of it, nodes that join later agree
-with the others, and two nodes that disagree about a third one notice it.
+- Every message to an accused node carries the accusation, so that the node can refute it.
+- Shortly before a suspicion times out, the suspect is pinged and the claim is sent again, because
+  claims reach nearly all nodes, but not all.
+- Together, the nodes ping each departed node about once per `reconnect` interval.
+
+Departed nodes are not introduced to others and are left out of comparisons (`Replica.present`). So
+a death costs nothing once all nodes know of it, nodes that join later agree with the rest, and two
+nodes that disagree about a third one notice it.
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ from random import Random
 from priomon_core.config import DETECTORS, NEVER, SECOND, DetectionSettings, GossipSettings
 from priomon_core.data_budget import CONTACT_BURST, TokenBucket
 from priomon_core.errors import SettingError
-from priomon_core.liveness import Event, Joined, Membership, Stalled
+from priomon_core.events import Event, Joined, Stalled
+from priomon_core.liveness import Membership
 from priomon_core.messages import (
     Ask,
     Call,
@@ -43,81 +45,80 @@ from priomon_core.strategy import Outbox, Peer, Receiver, Strategy
 from priomon_core.swim import Awareness, Detector, Swim
 from priomon_core.table import REQUEST_FLAG, Row
 
+MAX_CONTACTS = 256  # nodes for which the time of the last message is kept
+MIN_SILENCE_NS = 600 * SECOND  # without an update, before a node is probed outside the rotation
+MAX_SILENCE_NS = 24 * 3600 * SECOND  # the same for a node with a very small data budget
+MAX_RECONNECTS = 8  # pings to departed nodes per round
+RECONNECTS_AFTER_ISOLATION = 32  # the same, including suspects, after this node was cut off
+CATCH_UP_PERIODS = 10  # between two requests for the last updates of departed nodes
+CONFIRMING_NODES = 5  # probe a node themselves when they learn that it is suspected
+GOODBYE_FANOUT = 32  # large, because most peers may be shutting down at the same time
+MAX_SUSPICION_FACTOR = 6.0  # on slow links, a suspicion lasts up to this many times as long
+SLOW_CONTACT_SHARE = 0.15  # of its turns as a gossip partner that a slow node gets
+SLOW_CLAIMS_BYTES = 44  # per message on a slow link, for claims that are only forwarded
+_MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
+
+# detection.pxd declares the following names as C integers.
+_CONTACT_BUFFER = 16  # senders; `_buffer` in detection.pxd has two cells for each
+_PING = Ask.PING
+_ACK = Ask.ACK
+_PING_REQUEST = Ask.PING_REQUEST
+_INDIRECT_ACK = Ask.INDIRECT_ACK
+_ALIVE = State.ALIVE
+
 
 class PeerRotation:
-    """Walks through a list of peers: everybody once before anybody twice (SWIM, section 4.3), which
-    limits the time until each is probed.
+    """Visits every peer once before any peer twice (SWIM, section 4.3).
 
-    The order of a pass is a random one, from a random beginning in steps of a random length that
-    shares no factor with the number of peers. Unlike a shuffled copy this takes no memory; the
-    copies of a thousand simulated nodes would have a million entries. A list of another length
-    begins a new pass.
+    This bounds the time until each peer is probed. A pass starts at a random index and advances by
+    a random stride that is coprime to the number of peers. Unlike a shuffled copy, this takes no
+    memory: the copies of 1,000 simulated nodes would have a million entries.
     """
 
     def __init__(self, random: Random) -> None:
         self._random = random
-        self._length = self._left = self._at = self._step = 0
+        self._length = 0
+        self._remaining = 0  # in this pass
+        self._index = 0
+        self._stride = 0
 
     def next(
-        self, peers: Sequence[Peer], count: int, passed_over: Callable[[Peer], bool] | None = None
+        self, peers: Sequence[Peer], count: int, skip: Callable[[Peer], bool] | None = None
     ) -> list[Peer]:
-        """The next distinct peers, at most `count`.
-
-        Those for which `passed_over` is true are skipped.
-        """
-        chosen: list[Peer] = []
+        """Return up to `count` distinct peers, except those for which `skip` returns True."""
         if self._length != len(peers):
-            self._length, self._left = len(peers), 0
-        # What is left of this pass, and everybody once more.
-        for _ in range(self._left + len(peers)):
+            self._length = len(peers)
+            self._remaining = 0
+        chosen: list[Peer] = []
+        for _ in range(self._remaining + len(peers)):  # the rest of this pass, and one more pass
             if len(chosen) == count:
                 break
-            if not self._left:
-                self._begin()
-            peer = peers[self._at]
-            self._at = (self._at + self._step) % self._length
-            self._left -= 1
-            if (passed_over is None or not passed_over(peer)) and peer not in chosen:
+            if not self._remaining:
+                self._start_pass()
+            peer = peers[self._index]
+            self._index = (self._index + self._stride) % self._length
+            self._remaining -= 1
+            if (skip is None or not skip(peer)) and peer not in chosen:
                 chosen.append(peer)
         return chosen
 
-    def _begin(self) -> None:
-        length = self._left = self._length
-        self._at = int(self._random.random() * length)
-        self._step = 1 + int(self._random.random() * length)
-        while gcd(self._step, length) != 1:
-            self._step = 1 + int(self._random.random() * length)
-
-
-MAX_CONTACTS = 256  # nodes whose last contact is remembered, for `why`
-# Nodes that are noted there at once, because a dict that is not in the processor's cache is slow;
-# see also watch.pxd.
-_LATEST = 16
-# Without news, after which a node is probed though it is not its turn.
-MIN_SILENCE_NS, MAX_SILENCE_NS = 600 * SECOND, 24 * 3600 * SECOND
-MAX_RECONNECTS = 8  # dead nodes that a node tries in one round
-# Nodes that it tries in one of the first rounds after it was cut off itself, the suspects included.
-RECONNECTS_AFTER_ISOLATION = 32
-CATCH_UP_PERIODS = 10  # rounds between two questions for news of departed nodes
-CONFIRMING_NODES = 5  # nodes that find out themselves about one that another suspects
-# Peers that a leaving node says goodbye to: so many, because most of them may be leaving at the
-# same time.
-GOODBYE_FANOUT = 32
-MAX_SUSPICION_FACTOR = 6.0  # a suspicion lasts up to so many times as long on slow lines
-SLOW_CONTACT_SHARE = 0.15  # of its turns as a partner that one of a few slow nodes gets
-# Bytes of a message for claims that are only passed on, where a line is slow.
-SLOW_CLAIMS_BYTES = 44
-# C integers, once compiled.
-_PING, _ACK, _PING_REQUEST, _INDIRECT_ACK = Ask.PING, Ask.ACK, Ask.PING_REQUEST, Ask.INDIRECT_ACK
-_ALIVE = State.ALIVE
+    def _start_pass(self) -> None:
+        length = self._length
+        self._remaining = length
+        self._index = int(self._random.random() * length)
+        self._stride = 1 + int(self._random.random() * length)
+        while gcd(self._stride, length) != 1:
+            self._stride = 1 + int(self._random.random() * length)
 
 
 class FailureDetection(Receiver):
-    """Finds out who is alive, and shares the outbox of the node's `strategy`.
+    """The failure detection of one node. It sends through the outbox of the node's `strategy`.
 
-    `direct` holds when a message last came from each node (ns), `indirect` which helper last
-    reported it alive, and when. Both keep only the latest contacts. Raises `SettingError` for the
-    detector `none`, which needs no watch.
+    All times are in ns. Raises `SettingError` for the detector `none`.
+
+    Attributes:
+        direct: When a message last arrived from each of the most recent senders, by key.
+        indirect: (helper, time) of the last indirect ack from each of the most recent targets.
     """
 
     def __init__(
@@ -129,548 +130,516 @@ class FailureDetection(Receiver):
         settings: DetectionSettings,
         random: Random,
     ) -> None:
+        if settings.detector == "none":
+            raise SettingError("detector: none needs no failure detection")
+        self.replica = replica
+        self.outbox = strategy.outbox
         self.membership = Membership(replica, settings, gossip.period)
         self.awareness = Awareness()
-        self._direct: dict[int, int] = {}
-        # Who spoke lately, and when, which is not in `_direct` yet.
-        self._latest = [0 for _ in range(2 * _LATEST)]
-        self._waiting = 0
-        self.indirect: dict[int, tuple[int, int]] = {}
         self.relays = Relays(replica, directory)
-        self.replica = replica
+        self.indirect: dict[int, tuple[int, int]] = {}
+        self._direct: dict[int, int] = {}
+        # Pairs of key and time that are not in `_direct` yet. Updating that dict for every message
+        # is slow in a large simulation, because it is rarely in the processor's cache.
+        self._buffer = [0 for _ in range(2 * _CONTACT_BUFFER)]
+        self._buffered = 0
+
         self._strategy = strategy
         self._congestion = strategy.congestion
-        self.outbox = strategy.outbox
         self._directory = directory
-        self._limit = gossip.datagram_limit
-        self._reconnect = settings.reconnect
-        self._retry_share = gossip.period / settings.reconnect
         self._random = random
+        self._datagram_limit = gossip.datagram_limit
+        self._reconnect_interval = settings.reconnect
+        self._reconnects_per_period = gossip.period / settings.reconnect
         self._peers: Sequence[Peer] = ()
-        self._catch_up_at = 0
-        self._contested: dict[int, None] = {}  # departed nodes that somebody holds alive
-        # What the next message to a peer has to say first.
-        self._owed: tuple[Peer, tuple[Claim, ...]] | None = None
         self._rotation = PeerRotation(random)
-        self._contacts = TokenBucket(CONTACT_BURST)
+        self._contact_bucket = TokenBucket(CONTACT_BURST)
+        self._catch_up_at = 0
+        self._contested: dict[int, None] = {}  # departed nodes that a peer considers alive
+        self._reply_claims: tuple[Peer, tuple[Claim, ...]] | None = None  # see `attach_claims`
         self._ack = Call(replica.key, _ACK)
-        if settings.detector == "none":
-            raise SettingError("detector: none needs no watch")
+
         self.detector: Detector = DETECTORS.load(settings.detector)(self, settings, gossip.period)
-        self._heard = self.detector.heard
-        # Whose calls cost less, once compiled.
-        self._swim = self.detector if isinstance(self.detector, Swim) else None
-        if self._swim is not None:
+        self._detector_heard = self.detector.heard
+        self._swim: Swim | None = None  # a typed reference, which compiled code calls directly
+        if isinstance(self.detector, Swim):
+            self._swim = self.detector
             self._swim.congestion = self._congestion
-
-    def next_deadline(self) -> int:
-        """When `wake` has something to do at the latest (ns)."""
-        deadline = self.detector.deadline if self._swim is None else self._swim.deadline
-        return min(deadline, self.membership.deadline)
-
-    @property
-    def direct(self) -> dict[int, int]:
-        """See above."""
-        self._note_latest()
-        return self._direct
-
-    def _note_latest(self) -> None:
-        direct, latest = self._direct, self._latest
-        for j in range(self._waiting):
-            direct[latest[2 * j]] = latest[2 * j + 1]
-            if len(direct) > MAX_CONTACTS:
-                del direct[next(iter(direct))]
-        self._waiting = 0
 
     @property
     def events(self) -> list[Event]:
-        """What was noticed, for the driver to drain."""
+        """The events that the driver has not drained yet."""
         return self.membership.events
 
-    # What the node calls
+    @property
+    def direct(self) -> dict[int, int]:
+        """The time of the last message from each recent sender, by key."""
+        self._flush_buffer()
+        return self._direct
+
+    def _flush_buffer(self) -> None:
+        direct = self._direct
+        buffer = self._buffer
+        for index in range(self._buffered):
+            direct[buffer[2 * index]] = buffer[2 * index + 1]
+            if len(direct) > MAX_CONTACTS:
+                del direct[next(iter(direct))]
+        self._buffered = 0
+
+    # Rounds
+
+    def needs_to_gossip(self, now: int) -> bool:
+        """Return whether to contact peers only to spread claims, if the data budget allows it."""
+        if not self.membership.is_unsettled() or not self._congestion.has_room(None, now):
+            return False
+        interval = self.replica.pace(self.replica.key)
+        return not interval or self._contact_bucket.take(interval, now)
 
     def choose_partners(self, peers: Sequence[Peer], count: int) -> list[Peer]:
-        """Whom to contact next: each peer in turn, except those that have departed, cannot be
-        reached straight, or are spared.
-        """
+        """Return the next gossip partners in the rotation."""
         self._peers = peers
-        is_choosy = (
+        if (
             self.membership.departed
             or self.relays.any_behind_nat
             or self.replica.metered
             or self._congestion.is_active
-        )
-        return self._rotation.next(peers, count, self._is_passed_over if is_choosy else None)
-
-    def _is_passed_over(self, peer: Peer) -> bool:
-        key, relays = self._directory.key_at(peer), self.relays
-        if (
-            self._congestion.rate_of(key)
-            and self._congestion.are_slow_lines_rare()
-            and self._random.random() > SLOW_CONTACT_SHARE
         ):
+            return self._rotation.next(peers, count, self._should_skip)
+        return self._rotation.next(peers, count, None)
+
+    def _should_skip(self, peer: Peer) -> bool:
+        key = self._directory.key_at(peer)
+        if key is None:
+            return False
+        if self._is_unusually_slow(key) and self._random.random() > SLOW_CONTACT_SHARE:
             return True
-        return key is not None and (
-            key in self.membership.departed
-            or self.replica.is_spared(key)
-            or (relays.any_behind_nat and relays.needs_relay(key))
-        )
+        if key in self.membership.departed or self.replica.is_spared(key):
+            return True
+        return self.relays.any_behind_nat and self.relays.needs_relay(key)
+
+    def _is_unusually_slow(self, key: int) -> bool:
+        return self._congestion.rate_of(key) > 0 and self._congestion.are_slow_lines_rare()
 
     def on_round_started(self, messages: Outbox, now: int) -> None:
-        """A round has begun, with one of these messages to each partner."""
+        """Turn the first message to each partner into a probe, and do this round's checks."""
         for peer, message in messages:
             message.probe = self.detector.probes
             key = self._directory.key_at(peer)
             if key is not None:
                 self.detector.contacted(key, now)
         if self.relays.any_behind_nat or self.replica.metered:
-            self._look_for_ghosts(now)
+            self._probe_silent_node(now)
         if self.membership.is_calm():
             return
-        question = self._doubt(now) if self.membership.has_unhealthy else ()
+        questions: tuple[Claim, ...] = ()
+        if self.membership.has_unhealthy:
+            self._ping_expiring_suspects(now)
+            questions = self._ping_departed(now)
         if not messages:
             return
         partner = messages[0][0]
         if self.membership.departed and now >= self._catch_up_at:
             self._catch_up_at = now + CATCH_UP_PERIODS * self.membership.period
             self._catch_up(partner, now)
-        self._owed = partner, question
+        self._reply_claims = (partner, questions)
 
-    def _look_for_ghosts(self, now: int) -> None:
-        """Probe one of the nodes that nobody contacts in turn if there was no news of it for long:
-        nobody else may notice its death.
+    def _probe_silent_node(self, now: int) -> None:
+        """Probe a node that has published nothing for a long time.
 
-        In each round it is the turn of another node, and of another one to look.
+        The rotation skips nodes behind NAT or with a data budget, so their death could go
+        unnoticed. Each round checks another slot, and the nodes take turns in doing so.
         """
-        replica, turn = self.replica, now // self.membership.period
-        slot = turn % len(replica.versions)
-        key, version = replica.values.keys[slot], replica.versions[slot]
-        if (turn // len(replica.versions) + replica.own) % self.membership.live_count:
+        replica = self.replica
+        cycle, slot = divmod(now // self.membership.period, len(replica.versions))
+        if (cycle + replica.own) % self.membership.live_count != 0:
             return
+        key = replica.values.keys[slot]
+        version = replica.versions[slot]
         if not version or slot == replica.own or key in self.membership.departed:
             return
-        if replica.values.age(slot, version, now) > max(
-            MIN_SILENCE_NS, min(4 * replica.pace(key), MAX_SILENCE_NS)
-        ):
+        max_age = max(MIN_SILENCE_NS, min(4 * replica.pace(key), MAX_SILENCE_NS))
+        if replica.values.age(slot, version, now) > max_age:
             self.probe(key, now)
 
-    def probe(self, key: int, now: int) -> None:
-        """Probe a node that has been silent for too long."""
-        self.ping(key)
-        self.detector.contacted(key, now)
+    def _ping_expiring_suspects(self, now: int) -> None:
+        for key in self.membership.final_checks(now):
+            if self._budget_allows(key, self.membership.period) and self._may_recheck(key, now):
+                self.ping(key)
 
-    def on_port_unreachable(self, peer: Peer, now: int) -> None:
-        """A datagram came back because nobody listens at its address any more.
+    def _may_recheck(self, key: int, now: int) -> bool:
+        """Return whether to ping a suspect. Many pings would clog a slow link, so few nodes do."""
+        if 2 * self._congestion.answer_time(key, now) <= self.membership.period:
+            return True
+        is_chosen = self._random.random() * self.membership.live_count < 1
+        return is_chosen and self._congestion.has_room(None, now)
 
-        Anybody can forge such an answer to one node. So the node there counts as dead only once
-        another node accuses it as well.
-        """
-        key = self._directory.key_at(peer)
-        belief = None if key is None else self.membership.peer_state(key)
-        if (
-            key is None
-            or key == self.replica.key
-            or (belief is not None and belief.state >= State.DEAD)
-        ):
-            return
-        if (
-            belief is not None
-            and belief.suspicion is not None
-            and belief.suspicion.accusers.keys() - {self.replica.key}
-        ):
-            self.condemn(key, now, "nobody listens at its address")
-        elif self.membership.suspect(key, now, "nobody listens at its address"):
-            for helper in self.helpers(key, CONFIRMING_NODES):
-                self.ask(helper, key)
+    def _ping_departed(self, now: int) -> tuple[Claim, ...]:
+        """Ping some departed nodes, and return at most one question for this round's partner.
 
-    def needs_to_gossip(self, now: int) -> bool:
-        """Whether to contact peers in order to spread claims.
-
-        A node with a data budget cannot always afford that.
-        """
-        if not self.membership.is_unsettled() or not self._congestion.has_room(None, now):
-            return False
-        pace = self.replica.pace(self.replica.key)
-        return not pace or self._contacts.take(pace, now)
-
-    def note_sender(self, sender: int, now: int) -> bool:
-        """Note that a message came from a node.
-
-        Returns whether to listen: not to oneself, and to nobody after a goodbye.
+        Nodes that left are pinged too, because their next generation may have the same address.
+        Nodes that a peer considers alive come first, and the question is about one of these.
         """
         membership = self.membership
-        if sender == self.replica.key or membership.has_left:
-            return False
-        latest, at = self._latest, 0
-        while at < self._waiting and latest[2 * at] != sender:
-            at += 1
-        latest[2 * at], latest[2 * at + 1] = sender, now
-        if at == self._waiting:
-            self._waiting += 1
-            if self._waiting == _LATEST:
-                self._note_latest()
-        if self._swim is not None:
-            self._swim.heard(sender, now)
-        else:
-            self._heard(sender, now)
-        if membership.is_active:
-            membership.readmit(sender)
-        return True
+        candidates = list(membership.departed)
+        fair_share = len(candidates) / membership.live_count * self._reconnects_per_period
+        count = min(int(fair_share + self._random.random()), MAX_RECONNECTS)  # rounds at random
+        if membership.doubts_itself:
+            states = membership.peer_states.items()
+            candidates = [key for key, peer in states if peer.state != State.ALIVE]
+            count = RECONNECTS_AFTER_ISOLATION
+        contested = [key for key in self._contested if key in membership.departed]
+        self._contested.clear()
+        sampled = self._random.sample(candidates, min(count, len(candidates)))
+        for key in dict.fromkeys(contested + sampled):
+            is_affordable = self._budget_allows(key, self._reconnect_interval)
+            if is_affordable and self._congestion.has_room(None, now):
+                self.ping(key)
+        for key in contested:
+            if membership.state(key) == State.DEAD:
+                return (membership.question_death(key),)
+        return ()
 
-    def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Answer a ping, or carry a request or its answer one hop on."""
-        assert isinstance(message, Call)
-        self._answer(message, source, now)
-        # Both restarted while they were apart, and nobody else may introduce them.
-        if self.replica.known(message.sender) is None:
-            self._strategy.greet(source, now)
+    def _budget_allows(self, key: int, interval: int) -> bool:
+        """Return whether to send a ping that is due once per `interval`.
 
-    def after_receive(self, message: Message, source: Peer, now: int) -> None:
-        """After a message was handled: take its claims about other nodes, and acknowledge it if it
-        is a probe that got no other answer.
+        If either node has a data budget, pings are thinned out at random to its send interval.
         """
-        membership, replica = self.membership, self.replica
-        if message.probe and not self.outbox:
-            self.outbox.append((source, self._ack))
-        if not (membership.is_active or replica.has_events or message.claims):
-            return
-        if membership.departed:
-            self._contest(message)
-        if replica.superseded or replica.arrived:
-            self._note(now)
-        if message.claims:
-            self._owed = source, self._hear(message.claims, source, now)
-        if membership.deadline != NEVER:
-            self._note_slow_suspect(message.sender, now)
-        if membership.new_suspects:
-            self._congestion.note_trouble(now, True)
-        while membership.new_suspects:
-            key = membership.new_suspects.pop()
-            if (
-                self._random.random() * membership.live_count < CONFIRMING_NODES
-                and self._congestion.has_room(None, now)
-            ):
-                self.probe(key, now)
-        while replica.displaced:
-            self.accuse(replica.displaced.pop(), now, "another node has its address")
-        replica.has_events = False
-        self.attach_claims()
+        budget_interval = max(self.replica.pace(self.replica.key), self.replica.pace(key))
+        return budget_interval <= interval or self._random.random() * budget_interval < interval
 
-    def _note_slow_suspect(self, sender: int, now: int) -> None:
-        """Tell the congestion control if the sender of a message has been suspected for a while
-        without refuting.
-        """
-        belief = self.membership.peer_state(sender)
-        if (
-            belief is not None
-            and belief.state == State.SUSPECT
-            and 2 * (now - belief.since) > self.membership.period
-        ):
-            self._congestion.note_slow_suspect(sender, now)
+    def _catch_up(self, partner: Peer, now: int) -> None:
+        """Request the last updates of some departed nodes, which may not have reached all nodes."""
+        departed = list(self.membership.departed)
+        recent = departed[-MAX_RECONNECTS:]
+        earlier = departed[:-MAX_RECONNECTS]
+        slots = []
+        for key in recent + self._random.sample(earlier, min(MAX_RECONNECTS, len(earlier))):
+            slot = self.replica.known(key)
+            if slot is not None:
+                slots.append(slot)
+        partner_key = self._directory.key_at(partner)
+        if partner_key is not None:
+            self._strategy.request(slots, partner, partner_key, now)
+
+    # Timers
+
+    def next_deadline(self) -> int:
+        """Return the latest time at which `wake` must be called."""
+        deadline = self.detector.deadline if self._swim is None else self._swim.deadline
+        return min(deadline, self.membership.deadline)
 
     def wake(self, now: int) -> None:
-        """Do what is due. Called once a round, and when `next_deadline` has come."""
+        """Act on timeouts. Call this once per round, and at `next_deadline`."""
         if self.membership.deadline != NEVER:
-            self._stretch_suspicions(now)
+            self._extend_suspicions(now)
         if self.membership.is_active and self._congestion.is_blocked(now):
             self.membership.doubt_itself(now)
         self.membership.expire(now)
         self.detector.wake(now)
 
-    def _stretch_suspicions(self, now: int) -> None:
-        """Give suspects more time if an answer takes more than half a period."""
-        congestion, period = self._congestion, self.membership.period
+    def _extend_suspicions(self, now: int) -> None:
+        """Give suspects more time if a reply takes more than half a period."""
+        congestion = self._congestion
+        period = self.membership.period
+
+        def factor_of(key: int) -> float:
+            return min(2 * congestion.answer_time(key, now) / period, MAX_SUSPICION_FACTOR)
+
         if self.membership.is_unsettled():
-            # The answer to an echo may say that a suspect is only slow.
-            congestion.note_trouble(now, True)
+            congestion.note_trouble(now, True)  # an echo may show that a suspect is only slow
         if congestion.is_active or 2 * congestion.round_trip(now) > period:
-            self.membership.extend_suspicions(
-                lambda key: min(2 * congestion.answer_time(key, now) / period, MAX_SUSPICION_FACTOR)
-            )
+            self.membership.extend_suspicions(factor_of)
 
     def on_stall(self, now: int, late: int) -> None:
-        """This node woke `late` ns after its deadline, suspended or starved.
-
-        What it did not hear in that time counts against nobody.
-        """
+        """Discount the silence of others after this node was suspended or starved for `late` ns."""
         self.awareness.worsen()
         self.detector.stalled(late)
         self.membership.postpone(late + self.membership.period)
         key = self.replica.key
         self.events.append(Stalled(now, key, self.membership.name(key), late))
 
-    def on_new_identity(self, now: int) -> None:
-        """The node itself has taken a new identity."""
-        self._ack = Call(self.replica.key, _ACK)
-        self.membership.incarnation = 0
-        self._note(now)
+    # Receiving
 
-    def leave(self, peers: Sequence[Peer]) -> None:
-        """Say goodbye to some peers, which tell the rest.
+    def note_sender(self, sender: int, now: int) -> bool:
+        """Record that a message arrived from a node, and return whether to handle it.
 
-        After that the node ignores all messages.
+        The node ignores its own messages, and all messages after it has left.
         """
-        self._peers = peers
-        goodbye = self._ack.with_claims((self.membership.leave(),))
-        self.outbox += [(peer, goodbye) for peer in self.random_live_peers(GOODBYE_FANOUT)]
+        membership = self.membership
+        if sender == self.replica.key or membership.has_left:
+            return False
+        buffer = self._buffer
+        index = 0
+        while index < self._buffered and buffer[2 * index] != sender:
+            index += 1
+        buffer[2 * index] = sender
+        buffer[2 * index + 1] = now
+        if index == self._buffered:
+            self._buffered += 1
+            if self._buffered == _CONTACT_BUFFER:
+                self._flush_buffer()
+        if self._swim is not None:
+            self._swim.heard(sender, now)
+        else:
+            self._detector_heard(sender, now)
+        if membership.is_active:
+            membership.readmit(sender)
+        return True
 
-    def random_live_peers(self, count: int) -> list[Peer]:
-        """Where up to `count` live nodes are, at random."""
-        return [
-            peer
-            for key in self._some(count)[:count]
-            if (peer := self._directory.peer_of(key)) is not None
-        ]
+    def receive(self, message: Message, source: Peer, now: int) -> None:
+        """Handle a ping or an ack."""
+        assert isinstance(message, Call)
+        self._handle_call(message, source, now)
+        if self.replica.known(message.sender) is None:
+            # Both nodes may have restarted during a partition, so that no third one knows both.
+            self._strategy.greet(source, now)
 
-    # What the detector may do: see `Means`
-
-    def ping(self, key: int) -> None:
-        """See `Means.ping`. The ping tells the node what it is accused of."""
-        belief = self.membership.peer_state(key)
-        claims = (belief.to_claim(key),) if belief is not None and belief.state != _ALIVE else ()
-        self._call(key, Call(self.replica.key, _PING, claims=claims))
-
-    def ask(self, helper: int, target: int) -> None:
-        """See `Means.ask`."""
-        self._call(helper, Call(self.replica.key, _PING_REQUEST, self.replica.key, target))
-
-    def helpers(self, target: int, count: int) -> list[int]:
-        """See `Means.helpers`."""
-        return [key for key in self._some(count) if key != target and not self._is_spared(key)][
-            :count
-        ]
-
-    def _is_spared(self, key: int) -> bool:
-        """Return whether a node should not be asked for help, because it has a data budget or one
-        of the few slow lines.
-        """
-        congestion = self._congestion
-        return self.replica.is_spared(key) or (
-            congestion.rate_of(key) > 0 and congestion.are_slow_lines_rare()
-        )
-
-    def _some(self, count: int) -> list[int]:
-        """More than `count` live nodes at random, if there are so many."""
-        live: list[int] = []
-        for most in (count + 2, 4 * count + 4):  # some may be gone or unknown
-            if len(live) <= count:
-                keys = map(
-                    self._directory.key_at,
-                    self._random.sample(self._peers, min(len(self._peers), most)),
-                )
-                live = [
-                    key
-                    for key in dict.fromkeys(keys)
-                    if key is not None and self.membership.state(key) == _ALIVE
-                ]
-        return live
-
-    def accuse(self, key: int, now: int, rule: str) -> None:
-        """See `Means.accuse`. The accused is told at once."""
-        self._congestion.note_trouble(now, True)
-        if self.membership.suspect(key, now, rule):
-            self.ping(key)
-
-    def condemn(self, key: int, now: int, rule: str) -> None:
-        """See `Means.condemn`."""
-        self.membership.declare_dead(key, now, rule)
-
-    def _call(self, key: int, call: Call) -> None:
-        peer = self._directory.peer_of(key)
-        if peer is not None:
-            self.outbox.append((peer, call))
-
-    def _answer(self, call: Call, source: Peer, now: int) -> None:
-        """Answer a ping, or carry a request or its answer one hop on."""
+    def _handle_call(self, call: Call, source: Peer, now: int) -> None:
         me = self.replica.key
         if call.kind == _PING:
             self.outbox.append((source, self._ack))
-        elif call.kind == _PING_REQUEST and call.target == me:
-            self.outbox.append((source, Call(me, _INDIRECT_ACK, call.requester, me)))
-            self._call(call.requester, self._ack)
-        elif call.kind == _PING_REQUEST and call.requester == call.sender:
+        elif call.kind == _PING_REQUEST:
+            if call.target == me:  # reply via the helper, and directly
+                self.outbox.append((source, Call(me, _INDIRECT_ACK, call.requester, me)))
+                self._send(call.requester, self._ack)
+            elif call.requester == call.sender:  # this node is the helper
+                self.outbox.append((source, self._ack))
+                self._send(call.target, Call(me, _PING_REQUEST, call.requester, call.target))
+        elif call.kind == _INDIRECT_ACK:
+            if call.requester == me:
+                self._record_indirect_ack(call.target, call.sender, now)
+            elif call.target == call.sender:  # this node is the helper
+                self._send(call.requester, Call(me, _INDIRECT_ACK, call.requester, call.target))
+
+    def _record_indirect_ack(self, target: int, helper: int, now: int) -> None:
+        self.indirect.pop(target, None)  # reinserting keeps the oldest entry first
+        self.indirect[target] = (helper, now)
+        if len(self.indirect) > MAX_CONTACTS:
+            del self.indirect[next(iter(self.indirect))]
+        self.detector.heard(target, now)
+
+    def after_receive(self, message: Message, source: Peer, now: int) -> None:
+        """Finish handling any message: ack an unanswered probe, and apply the claims."""
+        membership = self.membership
+        replica = self.replica
+        if message.probe and not self.outbox:
             self.outbox.append((source, self._ack))
-            self._call(call.target, Call(me, _PING_REQUEST, call.requester, call.target))
-        elif call.kind == _INDIRECT_ACK and call.requester == me:
-            self.indirect.pop(call.target, None)
-            self.indirect[call.target] = call.sender, now
-            if len(self.indirect) > MAX_CONTACTS:
-                del self.indirect[next(iter(self.indirect))]
-            self.detector.heard(call.target, now)
-        elif call.kind == _INDIRECT_ACK and call.target == call.sender:
-            self._call(call.requester, Call(me, _INDIRECT_ACK, call.requester, call.target))
+        if not (membership.is_active or replica.has_events or message.claims):
+            return  # the usual case in a healthy cluster
 
-    def _hear(self, claims: Sequence[Claim], source: Peer, now: int) -> tuple[Claim, ...]:
-        """Take claims, and return those that their sender should be told.
+        if membership.departed:
+            self._find_contested(message)
+        if replica.superseded or replica.arrived:
+            self._drain_replica_events(now)
+        if message.claims:
+            self._reply_claims = (source, self._apply_claims(message.claims, source, now))
+        if membership.deadline != NEVER:
+            self._note_slow_suspect(message.sender, now)
+        if membership.new_suspects:
+            self._confirm_new_suspects(now)
+        while replica.displaced:
+            self.accuse(replica.displaced.pop(), now, "another node has its address")
+        replica.has_events = False
+        self.attach_claims()
 
-        A node that accuses this one always gets an answer.
+    def _find_contested(self, message: Message) -> None:
+        """Find departed nodes that a message's sender considers alive, and repeat their claims.
+
+        The sender may be right, so these nodes are also pinged in the next round.
         """
-        membership, incarnation = self.membership, self.membership.incarnation
-        answers = tuple(
-            dict.fromkeys(
-                better
-                for claim in claims
-                if (better := membership.apply_claim(claim, now)) is not None
-            )
-        )
-        if membership.incarnation > incarnation:
-            self.awareness.worsen()
-            self._congestion.note_trouble(now, True)
-        if any(answer.key == self.replica.key for answer in answers) and all(
-            peer != source for peer, _ in self.outbox
-        ):
-            self.outbox.append((source, self._ack))
-        return answers
-
-    def _doubt(self, now: int) -> tuple[Claim, ...]:
-        """Look for mistakes: ping nodes that will soon count as dead, and some of the departed.
-        Returns a question for the round's partner.
-
-        All nodes together try each departed node as often as the settings say. Nodes that left are
-        tried as well, because their next generation may be at the same address. Those that another
-        node considers alive come first, and the question is about one of them.
-        """
-        membership, random = self.membership, self._random
-        for key in membership.final_checks(now):
-            if self._affords(key, self.membership.period) and self._is_witness(key, now):
-                self.ping(key)
-        missing = list(membership.departed)
-        pings = min(
-            int(len(missing) / membership.live_count * self._retry_share + random.random()),
-            MAX_RECONNECTS,
-        )
-        if membership.doubts_itself:
-            missing, pings = (
-                [
-                    key
-                    for key, belief in membership.peer_states.items()
-                    if belief.state != State.ALIVE
-                ],
-                RECONNECTS_AFTER_ISOLATION,
-            )
-        contested = [key for key in self._contested if key in membership.departed]
-        self._contested.clear()
-        for key in dict.fromkeys([*contested, *random.sample(missing, min(pings, len(missing)))]):
-            if self._affords(key, self._reconnect) and self._congestion.has_room(None, now):
-                self.ping(key)
-        return tuple(
-            membership.question_death(key)
-            for key in contested
-            if membership.state(key) == State.DEAD
-        )[:1]
-
-    def _is_witness(self, key: int, now: int) -> bool:
-        """Return whether to ask a suspect before the verdict.
-
-        On slow lines only a few nodes do, or their pings would drown its answer.
-        """
-        if 2 * self._congestion.answer_time(key, now) <= self.membership.period:
-            return True
-        return self._random.random() * self.membership.live_count < 1 and self._congestion.has_room(
-            None, now
-        )
-
-    def _affords(self, key: int, every: int) -> bool:
-        """Whether to ping a node now that all together ping `every` so many ns.
-
-        Where one has a data budget, its pace takes the place.
-        """
-        pace = max(self.replica.pace(self.replica.key), self.replica.pace(key))
-        return pace <= every or self._random.random() * pace < every
-
-    def _catch_up(self, partner: Peer, now: int) -> None:
-        """Ask a partner for what departed nodes published last, which may not have reached all
-        others before the verdict.
-        """
-        departed, key = list(self.membership.departed), self._directory.key_at(partner)
-        earlier = departed[:-MAX_RECONNECTS]
-        asked = departed[-MAX_RECONNECTS:] + self._random.sample(
-            earlier, min(MAX_RECONNECTS, len(earlier))
-        )
-        slots = [slot for each in asked if (slot := self.replica.known(each)) is not None]
-        if key is not None:
-            self._strategy.request(slots, partner, key, now)
-
-    def _contest(self, message: Message) -> None:
-        """Note departed nodes that the sender of a message considers alive, and tell others again
-        that they are not.
-
-        It may be right, so they are pinged in the next round.
-        """
-        start, row = _counted(message)
+        start, row = _live_versions(message)
         if row is None or len(self._contested) >= MAX_RECONNECTS:
             return
         departed = list(self.membership.departed)
         for key in self._random.sample(departed, min(MAX_RECONNECTS, len(departed))):
             slot = self.replica.known(key)
-            if (
-                slot is not None
-                and 0 <= slot - start < len(row)
-                and 0 < row[slot - start] < REQUEST_FLAG
-            ):
+            if slot is None or not start <= slot < start + len(row):
+                continue
+            if 0 < row[slot - start] < REQUEST_FLAG:
                 self._contested[key] = None
                 self.membership.rebroadcast(key)
 
-    def _note(self, now: int) -> None:
-        """Report origins that came, or that a younger generation replaced."""
+    def _drain_replica_events(self, now: int) -> None:
         for identity in self.replica.arrived:
             self.events.append(Joined(now, identity.key, identity.name))
-        for key, younger in self.replica.superseded:
-            self.membership.on_superseded(key, younger, now)
+        for key, newer in self.replica.superseded:
+            self.membership.on_superseded(key, newer, now)
         self.replica.arrived.clear()
         self.replica.superseded.clear()
 
-    def attach_claims(self) -> None:
-        """Add claims to the messages in the outbox, as far as they have room.
+    def _apply_claims(self, claims: Sequence[Claim], source: Peer, now: int) -> tuple[Claim, ...]:
+        """Apply received claims, and return the stronger ones to send back."""
+        membership = self.membership
+        incarnation = membership.incarnation
+        replies: dict[Claim, None] = {}  # an ordered set
+        has_refutation = False
+        for claim in claims:
+            stronger = membership.apply_claim(claim, now)
+            if stronger is not None:
+                replies[stronger] = None
+                has_refutation |= stronger.key == self.replica.key
+        if membership.incarnation > incarnation:
+            self.awareness.worsen()
+            self._congestion.note_trouble(now, True)
+        if has_refutation and all(peer != source for peer, _ in self.outbox):
+            self.outbox.append((source, self._ack))  # the refutation needs a message to ride on
+        return tuple(replies)
 
-        Called once, when the outbox is complete.
+    def _note_slow_suspect(self, sender: int, now: int) -> None:
+        """Report a sender to congestion control if it is taking long to refute a suspicion."""
+        peer = self.membership.peer_state(sender)
+        if peer is None or peer.state != State.SUSPECT:
+            return
+        if 2 * (now - peer.since) > self.membership.period:
+            self._congestion.note_slow_suspect(sender, now)
+
+    def _confirm_new_suspects(self, now: int) -> None:
+        """Probe each new suspect with a probability that makes `CONFIRMING_NODES` nodes do so."""
+        membership = self.membership
+        self._congestion.note_trouble(now, True)
+        while membership.new_suspects:
+            key = membership.new_suspects.pop()
+            is_chosen = self._random.random() * membership.live_count < CONFIRMING_NODES
+            if is_chosen and self._congestion.has_room(None, now):
+                self.probe(key, now)
+
+    def on_port_unreachable(self, peer: Peer, now: int) -> None:
+        """Handle an ICMP error that says that nothing listens at a peer's address.
+
+        Such an error is easy to forge, so the peer is declared dead only if another node has
+        accused it too.
         """
-        membership, outbox = self.membership, self.outbox
-        owed, self._owed = self._owed, None
+        key = self._directory.key_at(peer)
+        if key is None or key == self.replica.key or self.membership.state(key) >= State.DEAD:
+            return
+        rule = "its port is closed"
+        state = self.membership.peer_state(key)
+        suspicion = None if state is None else state.suspicion
+        if suspicion is not None and suspicion.accusers.keys() - {self.replica.key}:
+            self.condemn(key, now, rule)
+        elif self.membership.suspect(key, now, rule):
+            for helper in self.helpers(key, CONFIRMING_NODES):
+                self.ask(helper, key)
+
+    # Sending
+
+    def attach_claims(self) -> None:
+        """Piggyback claims on the messages in the outbox. Call this once the outbox is complete.
+
+        The claims that concern the recipient come first: replies to its own claims, and the
+        accusation against it. Claims from the queue fill the remaining space.
+        """
+        membership = self.membership
+        outbox = self.outbox
+        pending_reply = self._reply_claims
+        self._reply_claims = None
         if membership.is_calm() or not outbox:
             return
-        owed_to, answers = owed or (None, ())
-        for i in range(len(outbox)):
-            peer, message = outbox[i]
-            bare = message.size - claims_size(message.claims)
-            room = (1 << 16 if message.stream else self._limit) - bare
-            accused = self._accusation(peer)
-            first = message.claims or accused
-            if answers and peer == owed_to:
-                first = tuple(dict.fromkeys((*answers, *first)))
-            size = claims_size(first)
-            while size > room:
-                first = first[:-1]
-                size = claims_size(first)
+        reply_to, replies = pending_reply or (None, ())
+        for index in range(len(outbox)):
+            peer, message = outbox[index]
+            limit = _MAX_STREAM_BYTES if message.stream else self._datagram_limit
+            space = limit - (message.size - claims_size(message.claims))
+
+            accusation = self._accusation_against(self._directory.key_at(peer))
+            claims = message.claims or accusation
+            if replies and peer == reply_to:
+                claims = tuple(dict.fromkeys(replies + claims))
+            size = claims_size(claims)
+            while size > space:
+                claims = claims[:-1]
+                size = claims_size(claims)
+
             if self._congestion.is_active and self._congestion.is_slow(peer):
-                room = min(room, size + SLOW_CLAIMS_BYTES)
-            # A claim is repeated a few times only: a node that is probably dead must not use them
-            # up.
-            taken = (
-                membership.claims.take(room - size, membership.known_count)
-                if membership.claims.count and not accused
-                else []
-            )
-            riding = (*first, *[claim for claim in taken if claim not in first])
-            if not riding or message.claims == riding:
-                continue
-            outbox[i] = peer, message.with_claims(riding)
+                space = min(space, size + SLOW_CLAIMS_BYTES)
+            # A queued claim is sent only a few times, so none is wasted on a node that may be dead.
+            if membership.claims.count and not accusation:
+                queued = membership.claims.take(space - size, membership.known_count)
+                claims += tuple([claim for claim in queued if claim not in claims])
+            if claims and claims != message.claims:
+                outbox[index] = (peer, message.with_claims(claims))
 
-    def _accusation(self, peer: Peer) -> tuple[Claim, ...]:
-        """The claim that a message must carry before all others: what its recipient is accused of."""
-        key = self._directory.key_at(peer)
-        belief = None if key is None else self.membership.peer_state(key)
-        return (
-            ()
-            if key is None or belief is None or belief.state == _ALIVE
-            else (belief.to_claim(key),)
-        )
+    def _accusation_against(self, key: int | None) -> tuple[Claim, ...]:
+        """Return the claim that a node is not alive, or no claim if it is."""
+        if key is None:
+            return ()
+        peer = self.membership.peer_state(key)
+        if peer is None or peer.state == _ALIVE:
+            return ()
+        return (peer.to_claim(key),)
+
+    def _send(self, key: int, call: Call) -> None:
+        peer = self._directory.peer_of(key)
+        if peer is not None:
+            self.outbox.append((peer, call))
+
+    def probe(self, key: int, now: int) -> None:
+        """Ping a node outside the rotation, and let the detector wait for its reply."""
+        self.ping(key)
+        self.detector.contacted(key, now)
+
+    def random_live_peers(self, count: int) -> list[Peer]:
+        """Return up to `count` random live peers."""
+        peers = map(self._directory.peer_of, self._sample_live_keys(count)[:count])
+        return [peer for peer in peers if peer is not None]
+
+    def _sample_live_keys(self, count: int) -> list[int]:
+        """Return the keys of more than `count` random live nodes, if that many can be found."""
+        live: list[int] = []
+        for sample_size in (count + 2, 4 * count + 4):  # some peers may be dead or unknown
+            peers = self._random.sample(self._peers, min(len(self._peers), sample_size))
+            keys = dict.fromkeys(map(self._directory.key_at, peers))
+            live = [key for key in keys if key is not None and self.membership.state(key) == _ALIVE]
+            if len(live) > count:
+                break
+        return live
+
+    # This node's own life cycle
+
+    def on_new_identity(self, now: int) -> None:
+        """Reset the node's own state after it has taken a new identity."""
+        self._ack = Call(self.replica.key, _ACK)
+        self.membership.incarnation = 0
+        self._drain_replica_events(now)
+
+    def leave(self, peers: Sequence[Peer]) -> None:
+        """Announce to some peers that this node is leaving. They inform the rest."""
+        self._peers = peers
+        goodbye = self._ack.with_claims((self.membership.leave(),))
+        self.outbox += [(peer, goodbye) for peer in self.random_live_peers(GOODBYE_FANOUT)]
+
+    # The `Means` interface, for the detector
+
+    def ping(self, key: int) -> None:
+        """Send a ping to a node, with the accusation against it if there is one."""
+        self._send(key, Call(self.replica.key, _PING, claims=self._accusation_against(key)))
+
+    def ask(self, helper: int, target: int) -> None:
+        """Ask the node `helper` to ping `target`."""
+        self._send(helper, Call(self.replica.key, _PING_REQUEST, self.replica.key, target))
+
+    def helpers(self, target: int, count: int) -> list[int]:
+        """Return up to `count` random live nodes, except those with a budget or a slow link."""
+        suitable = [
+            key
+            for key in self._sample_live_keys(count)
+            if key != target and not (self.replica.is_spared(key) or self._is_unusually_slow(key))
+        ]
+        return suitable[:count]
+
+    def accuse(self, key: int, now: int, rule: str) -> None:
+        """Suspect a node, and inform it at once so that it can refute."""
+        self._congestion.note_trouble(now, True)
+        if self.membership.suspect(key, now, rule):
+            self.ping(key)
+
+    def condemn(self, key: int, now: int, rule: str) -> None:
+        """Declare a node dead without suspecting it first."""
+        self.membership.declare_dead(key, now, rule)
 
 
-def _counted(message: Message) -> tuple[int, Row | None]:
-    """The slot of the first entry, and the versions, of a message that names only origins which its
-    sender considers alive.
-    """
+def _live_versions(message: Message) -> tuple[int, Row | None]:
+    """Return (first slot, versions) if a message lists only origins that its sender has alive."""
     if isinstance(message, Digest) and message.roster is None:
         return message.start, message.versions
     if isinstance(message, Delta) and message.introductions:

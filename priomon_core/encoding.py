@@ -1,8 +1,6 @@
-"""The parts of a datagram as bytes: functions that write them, and a `Reader` that checks every
-step.
+"""Encodes and decodes the basic fields of a datagram. wire.py assembles them into messages.
 
-Integers are big-endian. Varints are LEB128 without padding, so every number has exactly one
-encoding.
+Integers are big-endian. Varints are LEB128 without padding, so every number has one encoding.
 """
 
 from __future__ import annotations
@@ -15,19 +13,21 @@ from priomon_core.identity import KEY_BYTES, Address, Identity, pack_host
 from priomon_core.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
 from priomon_core.table import MAX_VERSION, LongRow, Row
 
-CLAIMS_FLAG = 8  # in the first byte of a datagram: claims stand at its end
-IPV4, IPV6 = 4, 6  # kinds of address
-DESCRIPTION_FLAG = 8  # beside the kind of address: a description follows
-NEGATIVE_FLAG = 1 << 54  # beside the size of a level below 0
+CLAIMS_FLAG = 8  # in the first byte: the datagram ends with claims
+IPV4 = 4  # the address types
+IPV6 = 6
+DESCRIPTION_FLAG = 8  # in the address type: a description follows
+NEGATIVE_FLAG = 1 << 54  # added to the absolute value of a negative level
+_MIN_CLAIM_BYTES = 1 + KEY_BYTES + 1
 
 
 def put_integer(out: bytearray, number: int, length: int = KEY_BYTES) -> None:
-    """Append a non-negative integer of `length` bytes; keys and hashes have four."""
+    """Append a non-negative integer of `length` bytes."""
     out += number.to_bytes(length)
 
 
 def put_varint(out: bytearray, number: int) -> None:
-    """Append a non-negative integer."""
+    """Append a non-negative integer as a varint."""
     while number > 127:
         out.append(number & 127 | 128)
         number >>= 7
@@ -35,40 +35,49 @@ def put_varint(out: bytearray, number: int) -> None:
 
 
 def put_bits(out: bytearray, bits: Iterable[object]) -> None:
-    """Append a bit for each of some flags, beginning with the lowest bit of the first byte."""
-    for i, bit in enumerate(bits):
-        if i % 8 == 0:
+    """Append truth values as a bitmap, starting at the lowest bit of the first byte."""
+    for index, bit in enumerate(bits):
+        if index % 8 == 0:
             out.append(0)
         if bit:
-            out[-1] |= 1 << i % 8
+            out[-1] |= 1 << index % 8
 
 
 def put_text(out: bytearray, text: str) -> None:
-    """Append a text of at most 255 bytes."""
-    octets = text.encode()
-    out.append(len(octets))
-    out += octets
+    """Append a text of at most 255 bytes, preceded by its length."""
+    encoded = text.encode()
+    out.append(len(encoded))
+    out += encoded
+
+
+def put_level(out: bytearray, level: int) -> None:
+    """Append a level.
+
+    A negative level takes 8 bytes. Such levels are rare, and this way a reader does not need to
+    know which metrics are signed.
+    """
+    put_varint(out, level if level >= 0 else NEGATIVE_FLAG - level)
 
 
 def put_identity(out: bytearray, identity: Identity) -> None:
-    """Append who a node is.
-
-    Raises `SettingError` for a host name: other nodes do not resolve it.
-    """
+    """Append an identity. Raises `SettingError` if its host is not an IP address."""
     host = pack_host(identity.address.host)
+    address_type = IPV4 if len(host) == 4 else IPV6
+    if identity.about:
+        address_type |= DESCRIPTION_FLAG
     put_text(out, identity.name)
     put_varint(out, identity.generation)
-    out.append((IPV4 if len(host) == 4 else IPV6) | (DESCRIPTION_FLAG if identity.about else 0))
+    out.append(address_type)
     out += host
     put_integer(out, identity.address.port, 2)
     if identity.about:
-        about = identity.about.encode()
-        put_varint(out, len(about))
-        out += about
+        description = identity.about.encode()
+        put_varint(out, len(description))
+        out += description
 
 
 def put_claims(out: bytearray, claims: Sequence[Claim]) -> None:
-    """Append how many claims there are, and each with its accuser if it has one."""
+    """Append a list of claims."""
     put_varint(out, len(claims))
     for claim in claims:
         out.append(claim.state)
@@ -81,9 +90,11 @@ def put_claims(out: bytearray, claims: Sequence[Claim]) -> None:
 def put_versions(
     out: bytearray, versions: Row | None, roster: tuple[int, int] | None, keys: LongRow, start: int
 ) -> None:
-    """Append the versions that are not 0, each after its key, or without keys after a `roster`
-    whose order names them. The first slot is `start`."""
-    assert versions is not None, "what could not be read is never sent on"
+    """Append the non-zero versions of a row that begins at slot `start`.
+
+    With a `roster`, its checksum comes first. Without one, each version is preceded by its key.
+    """
+    assert versions is not None, "an unreadable digest is never forwarded"
     if roster is not None:
         put_integer(out, roster[1])
     put_varint(out, sum([version > 0 for version in versions]))
@@ -94,17 +105,10 @@ def put_versions(
             put_varint(out, version)
 
 
-def put_level(out: bytearray, level: int) -> None:
-    """Append a level. Those below 0 are rare, so they take 8 bytes, and readers need not know which
-    metrics have them.
-    """
-    put_varint(out, level if level >= 0 else NEGATIVE_FLAG - level)
-
-
 class Reader:
-    """A position in a datagram. Every method reads on from there, or raises `WireError`.
+    """A cursor in a datagram. Every method reads the next field or raises `WireError`.
 
-    `what` names the expected field in the error.
+    The parameter `what` is the field's name for the error message.
     """
 
     def __init__(self, data: bytes) -> None:
@@ -113,34 +117,43 @@ class Reader:
         self.position = 0
 
     def skip(self, length: int, what: str) -> int:
-        """Move on by `length` bytes; returns where they begin."""
+        """Advance by `length` bytes, and return the position of the first one."""
         start = self.position
         if length > self.length - start:
-            raise WireError(
-                f"{what}: expected {length} B at byte {start}, found the end of the datagram"
-            )
+            raise self._truncated(length, what)
         self.position = start + length
         return start
 
+    def _truncated(self, length: int, what: str) -> WireError:
+        return WireError(
+            f"{what}: expected {length} B at byte {self.position}, found the end of the datagram"
+        )
+
+    def raw(self, length: int, what: str) -> bytes:
+        """Read `length` bytes."""
+        start = self.skip(length, what)
+        return self.data[start : start + length]
+
     def byte(self, what: str) -> int:
-        """One byte."""
-        at = self.position
-        if at == self.length:
-            self.skip(1, what)  # which raises
-        self.position = at + 1
-        return self.data[at]
+        """Read one byte."""
+        position = self.position
+        if position == self.length:
+            raise self._truncated(1, what)
+        self.position = position + 1
+        return self.data[position]
 
     def integer(self, what: str, length: int = KEY_BYTES) -> int:
-        """An integer of `length` bytes."""
+        """Read an integer of `length` bytes."""
         start = self.skip(length, what)
         return int.from_bytes(self.data[start : self.position])
 
     def varint(self, what: str) -> int:
-        """An integer below 2^63."""
-        # As most are.
-        if self.position < self.length and (number := self.data[self.position]) < 128:
-            self.position += 1
-            return number
+        """Read a varint below 2^63."""
+        if self.position < self.length:
+            number = self.data[self.position]
+            if number < 128:  # the usual case
+                self.position += 1
+                return number
         number = 0
         for shift in range(0, 63, 7):
             byte = self.byte(what)
@@ -151,24 +164,41 @@ class Reader:
                 return number
         raise WireError(f"{what}: varint of more than 9 bytes")
 
-    def count(self, smallest_entry: int, what: str) -> int:
-        """How many entries follow, of at least `smallest_entry` bytes each: never more than there
-        is room for.
-        """
-        number, left = self.varint(what), self.length - self.position
-        if number > left // smallest_entry:
-            raise WireError(f"{what}: {number} cannot fit in the {left} B that are left")
+    def count(self, min_item_bytes: int, what: str) -> int:
+        """Read the length of a list, and check that so many items can fit in the datagram."""
+        number = self.varint(what)
+        remaining = self.length - self.position
+        if number > remaining // min_item_bytes:
+            raise WireError(f"{what}: {number} cannot fit in the {remaining} B that are left")
         return number
 
-    def version(self, smallest: int) -> int:
-        """A version, which fits in a row."""
+    def bits(self, count: int, what: str) -> list[bool]:
+        """Read a bitmap of `count` bits."""
+        start = self.skip((count + 7) // 8, what)
+        if count % 8 and self.data[self.position - 1] >> count % 8:
+            raise WireError(f"{what}: expected {count} bits, found more")
+        return [self.data[start + i // 8] >> i % 8 & 1 != 0 for i in range(count)]
+
+    def text(self, what: str) -> str:
+        """Read a text of at most 255 bytes."""
+        return self._decode_text(self.byte(what), what)
+
+    def _decode_text(self, length: int, what: str) -> str:
+        start = self.position - 1
+        try:
+            return self.raw(length, what).decode()
+        except UnicodeDecodeError as error:
+            raise WireError(f"{what} at byte {start}: {error}") from None
+
+    def version(self, minimum: int) -> int:
+        """Read a version that is at least `minimum`."""
         number = self.varint("version")
-        if not smallest <= number <= MAX_VERSION:
-            raise WireError(f"expected a version from {smallest} to {MAX_VERSION}, found {number}")
+        if not minimum <= number <= MAX_VERSION:
+            raise WireError(f"expected a version from {minimum} to {MAX_VERSION}, found {number}")
         return number
 
     def key_after(self, previous: int) -> int:
-        """A key above the previous one, because entries stand in the order of their keys."""
+        """Read the next key of a sorted list."""
         key = self.integer("key")
         if key <= previous:
             raise WireError(f"key {key:08x} out of order")
@@ -177,77 +207,62 @@ class Reader:
     def versions(
         self, positional: bool, low: int
     ) -> tuple[tuple[int, int] | None, list[int], list[int]]:
-        """Read versions: returns the roster if its order names them (else None), their keys from
-        `low` on (else none), and the versions.
-        """
-        checksum = self.integer("roster") if positional else 0
-        keys: list[int] = []
-        versions: list[int] = []
-        for _ in range(self.count(1 if positional else 1 + KEY_BYTES, "versions")):
-            if not positional:
-                keys.append(self.key_after(keys[-1] if keys else low - 1))
-            versions.append(self.version(1))
-        return (len(versions), checksum) if positional else None, keys, versions
+        """Read a list of versions, and return (roster, keys, versions).
 
-    def bits(self, count: int, what: str) -> list[bool]:
-        """`count` flags."""
-        start = self.skip(count // 8 + (count % 8 > 0), what)
-        if count % 8 and self.data[self.position - 1] >> count % 8:
-            raise WireError(f"{what}: expected {count} bits, found more")
-        return [self.data[start + i // 8] >> i % 8 & 1 != 0 for i in range(count)]
+        A positional list has a roster and no keys. Any other has keys from `low` on, and no roster.
+        """
+        if positional:
+            checksum = self.integer("roster")
+            versions = [self.version(1) for _ in range(self.count(1, "versions"))]
+            return (len(versions), checksum), [], versions
+        keys = []
+        versions = []
+        key = low - 1
+        for _ in range(self.count(KEY_BYTES + 1, "versions")):
+            key = self.key_after(key)
+            keys.append(key)
+            versions.append(self.version(1))
+        return None, keys, versions
 
     def level(self) -> int:
-        """A level."""
+        """Read a level."""
         number = self.varint("level")
-        if number >= 2 * NEGATIVE_FLAG or number == NEGATIVE_FLAG:
+        if number < NEGATIVE_FLAG:
+            return number
+        if number == NEGATIVE_FLAG or number >= 2 * NEGATIVE_FLAG:  # minus zero, or too large
             raise WireError(
                 f"expected a level below {2 * NEGATIVE_FLAG} other than {NEGATIVE_FLAG}, "
                 f"found {number}"
             )
-        return number if number < NEGATIVE_FLAG else NEGATIVE_FLAG - number
-
-    def text(self, what: str) -> str:
-        """A text of at most 255 bytes."""
-        return self._text(self.byte(what), what)
-
-    def _text(self, length: int, what: str) -> str:
-        at = self.position - 1
-        try:
-            return self._piece(length, what).decode()
-        except UnicodeDecodeError as error:
-            raise WireError(f"{what} at byte {at}: {error}") from None
+        return NEGATIVE_FLAG - number
 
     def identity(self) -> Identity:
-        """Who a node is."""
+        """Read an identity."""
+        name = self.text("name")
+        generation = self.varint("generation")
+        kind = self.byte("kind of address")
+        address_type = kind & ~DESCRIPTION_FLAG
+        if address_type not in (IPV4, IPV6):
+            raise WireError(f"unknown kind of address {kind}")
+        host = ip_address(self.raw(4 if address_type == IPV4 else 16, "address"))
+        port = self.integer("port", 2)
+        description = ""
+        if kind & DESCRIPTION_FLAG:
+            description = self._decode_text(self.count(1, "description"), "description")
+            if not description:
+                raise WireError("the description flag is set, but the description is empty")
         try:
-            name = self.text("name")
-            generation = self.varint("generation")
-            kind = self.byte("kind of address")
-            if kind & ~DESCRIPTION_FLAG not in (IPV4, IPV6):
-                raise WireError(f"unknown kind of address {kind}")
-            host = str(
-                ip_address(self._piece(4 if kind & ~DESCRIPTION_FLAG == IPV4 else 16, "address"))
-            )
-            port, about = self.integer("port", 2), ""
-            if kind & DESCRIPTION_FLAG and not (
-                about := self._text(self.count(1, "description"), "description")
-            ):
-                raise WireError("a description announced, and none found")
-            return Identity(name, generation, Address(host, port), about)
+            return Identity(name, generation, Address(str(host), port), description)
         except SettingError as error:
             raise WireError(f"identity at byte {self.position}: {error}") from None
 
-    def _piece(self, length: int, what: str) -> bytes:
-        start = self.skip(length, what)
-        return self.data[start : start + length]
-
     def finish(self) -> tuple[Claim, ...]:
-        """The claims of a message, after which nothing follows: the whole datagram is valid."""
+        """Read the claims at the end of a message, and check that nothing follows them."""
         claims: tuple[Claim, ...] = ()
         if self.data[0] & CLAIMS_FLAG:
-            claims = tuple([self._claim() for _ in range(self.count(1 + KEY_BYTES + 1, "claims"))])
+            claims = tuple([self._claim() for _ in range(self.count(_MIN_CLAIM_BYTES, "claims"))])
             if not claims:
-                raise WireError("claims announced, and none found")
+                raise WireError("the claims flag is set, but the list of claims is empty")
         if self.position < self.length:
             raise WireError(f"{self.length - self.position} B after the end of the message")
         return claims
@@ -256,10 +271,12 @@ class Reader:
         state = self.byte("state")
         if state > State.LEFT:
             raise WireError(f"unknown state {state} in a claim")
-        accuses = state in ACCUSATIONS
-        key, incarnation = self.integer("key"), self.varint("incarnation")
-        if incarnation > MAX_INCARNATION - accuses:  # the accused must be able to say one more
-            raise WireError(
-                f"expected an incarnation up to {MAX_INCARNATION - accuses}, found {incarnation}"
-            )
-        return Claim(key, State(state), incarnation, self.integer("accuser") if accuses else 0)
+        is_accusation = state in ACCUSATIONS
+        key = self.integer("key")
+        incarnation = self.varint("incarnation")
+        # The accused node must be able to refute with a higher incarnation.
+        limit = MAX_INCARNATION - 1 if is_accusation else MAX_INCARNATION
+        if incarnation > limit:
+            raise WireError(f"expected an incarnation up to {limit}, found {incarnation}")
+        accuser = self.integer("accuser") if is_accusation else 0
+        return Claim(key, State(state), incarnation, accuser)

@@ -1,24 +1,22 @@
-"""The errors of the core: one base class, so that a driver can survive all of them in one place."""
+"""The exceptions of the core. They share a base class, so a driver can catch them in one place."""
 
 
 class PriomonError(Exception):
-    """Base of every error that PrioMon raises on purpose."""
+    """The base class of every error that PrioMon raises on purpose."""
 
 
 class SettingError(PriomonError, ValueError):
-    """A setting is outside what it may be; nothing was changed."""
+    """A setting has an invalid value. Nothing was changed."""
 
 
 class SampleError(PriomonError, ValueError):
-    """A sample cannot be published (wrong number of values, or a negative value of an unsigned
-    metric); it was dropped.
-    """
+    """A sample was dropped, because it has the wrong number of values or one is out of range."""
 
 
 class WireError(PriomonError, ValueError):
-    """A datagram could not be read; it was dropped and no state changed.
+    """A datagram could not be decoded. It was dropped, and no state changed.
 
-    `cause` is a word to count it by.
+    `cause` is a short label for counting such errors.
     """
 
     def __init__(self, explanation: str, cause: str = "malformed") -> None:
@@ -27,16 +25,12 @@ class WireError(PriomonError, ValueError):
 
 
 class VersionOverflowError(PriomonError, OverflowError):
-    """An origin has published more versions than a row can number; the publication did not happen."""
+    """A node has used up the version numbers of its generation. Nothing was published."""
 
 
 class QueryError(PriomonError, ValueError):
-    """A read cannot begin: its target is not known here, or its level needs more nodes than there
-    are; nothing was sent.
-    """
+    """A read cannot start, because its target is unknown or its level needs too many nodes."""
 
 
 class MemberError(PriomonError, ValueError):
-    """A machine cannot be removed from the cluster: it is no member, or it is there; nothing was
-    changed.
-    """
+    """A machine cannot be removed from the cluster, because it is not a member or is still up."""

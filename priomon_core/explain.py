@@ -1,8 +1,6 @@
-"""Why a node is considered alive, suspect or dead: the same answer from an agent and from a
-simulated node.
+"""Explains why a node is considered alive, suspect or dead, for agents and simulated nodes alike.
 
-`explain_state` gives plain values for programs, `format_explanation` turns them into lines for
-people.
+`explain_state` returns data for programs, and `format_explanation` turns it into text.
 """
 
 from __future__ import annotations
@@ -14,6 +12,7 @@ from typing import Any
 from priomon_core.config import SECOND
 from priomon_core.detection import FailureDetection
 from priomon_core.formatting import format_duration, format_names
+from priomon_core.identity import Identity
 from priomon_core.liveness import UNKNOWN_NAME, Membership
 from priomon_core.messages import State
 from priomon_core.replica import Replica
@@ -22,178 +21,180 @@ Explanation = dict[str, Any]
 
 
 def explain_state(
-    watch: FailureDetection, name: str, now: int, former: Mapping[int, str] = MappingProxyType({})
+    detection: FailureDetection,
+    name: str,
+    now: int,
+    former: Mapping[int, str] = MappingProxyType({}),
 ) -> Explanation:
-    """Everything that a node knows about the state of another, at `now` (ns). For `former` see
-    `name_of`.
+    """Return what a node knows at `now` (ns) about the state of the node with this name.
 
-    `state` is one of self, alive, suspect, dead, left, forgotten and unknown. All but the last two
-    come with `incarnation` and `generation`, forgotten with `refused_for_seconds`. Where there is
-    something to tell: `rule` and `for_seconds` (why and for how long), `accusers` [{name,
-    seconds_ago}], `confirmations` {found, needed}, `dead_in_seconds`, `forgotten_in_seconds`,
-    `returns` (how often it came back from the dead lately), and `contacts` [{path, seconds_ago}],
-    whose path is "direct" or the name of the helper that reported the node.
+    `former` has the names of restarted and forgotten nodes, by key. The result has `name`, `state`
+    and those of the other keys that apply:
+
+        state                    self, alive, suspect, dead, left, forgotten or unknown
+        generation, incarnation  unless the state is forgotten or unknown
+        rule, for_seconds        why the node is in this state, and for how long it has been
+        contacts                 [{path, seconds_ago}]; the path is "direct" or a helper's name
+        accusers                 [{name, seconds_ago}]
+        confirmations            {found, needed}
+        returns                  how often the node recently came back from the dead
+        dead_in_seconds          for a suspect
+        forgotten_in_seconds     for a node that is dead or has left
+        refused_for_seconds      for a forgotten node
     """
-    membership = watch.membership
-    key = _newest(membership.replica, name)
-    if key is None:
+    membership = detection.membership
+    identity = _newest_generation(membership.replica, name)
+    if identity is None:
         until = membership.refused_until(name)
         if until is None:
             return {"name": name, "state": "unknown"}
         return {"name": name, "state": "forgotten", "refused_for_seconds": (until - now) / SECOND}
-    slot = membership.replica.values.find(key)
-    assert slot is not None
-    reasons: Explanation = {
-        "name": name,
-        "generation": membership.replica.values.identity(slot).generation,
-    }
+    key = identity.key
+    explanation: Explanation = {"name": name, "generation": identity.generation}
     if key == membership.replica.key:
-        return reasons | {"state": "self", "incarnation": membership.incarnation}
-    reasons |= {
-        "state": membership.state(key).name.lower(),
-        "incarnation": 0,
-        "contacts": _contacts(watch, key, now, former),
-    }
-    return reasons | _held(membership, key, now, former)
+        return explanation | {"state": "self", "incarnation": membership.incarnation}
+    explanation["state"] = membership.state(key).name.lower()
+    explanation["incarnation"] = 0
+    explanation["contacts"] = _last_contacts(detection, key, now, former)
+    return explanation | _state_details(membership, key, now, former)
 
 
 def name_of(replica: Replica, key: int, former: Mapping[int, str]) -> str:
-    """What to call the node with this key.
-
-    `former` has the names of keys whose nodes have restarted or were forgotten.
-    """
+    """Return a readable name for a key, from `former` if the origin is no longer known."""
     slot = replica.own if key == replica.key else replica.known(key)
-    return former.get(key, UNKNOWN_NAME) if slot is None else replica.values.identity(slot).name
+    if slot is None:
+        return former.get(key, UNKNOWN_NAME)
+    return replica.values.identity(slot).name
 
 
-def _newest(replica: Replica, name: str) -> int | None:
-    """The key of the highest known generation of a name. The node's own always counts as known."""
-    found = [
-        (replica.values.identity(slot), slot)
+def _newest_generation(replica: Replica, name: str) -> Identity | None:
+    known = [
+        replica.values.identity(slot)
         for slot, version in enumerate(replica.versions)
         if version or slot == replica.own
     ]
-    named = [identity for identity, _ in found if identity.name == name]
-    return max(named, key=lambda identity: identity.generation).key if named else None
+    generations = [identity for identity in known if identity.name == name]
+    return max(generations, key=lambda identity: identity.generation, default=None)
 
 
-def _contacts(
-    watch: FailureDetection, key: int, now: int, former: Mapping[int, str]
+def _last_contacts(
+    detection: FailureDetection, key: int, now: int, former: Mapping[int, str]
 ) -> list[Explanation]:
     contacts = []
-    if key in watch.direct:
-        contacts.append({"path": "direct", "seconds_ago": (now - watch.direct[key]) / SECOND})
-    if key in watch.indirect:
-        helper, at = watch.indirect[key]
-        contacts.append(
-            {
-                "path": name_of(watch.membership.replica, helper, former),
-                "seconds_ago": (now - at) / SECOND,
-            }
-        )
+    if key in detection.direct:
+        contacts.append({"path": "direct", "seconds_ago": (now - detection.direct[key]) / SECOND})
+    if key in detection.indirect:
+        helper, at = detection.indirect[key]
+        helper_name = name_of(detection.replica, helper, former)
+        contacts.append({"path": helper_name, "seconds_ago": (now - at) / SECOND})
     return contacts
 
 
-def _held(membership: Membership, key: int, now: int, former: Mapping[int, str]) -> Explanation:
-    """What a node is accused of, or was until it refuted."""
-    belief = membership.peer_state(key)
-    if belief is None:
+def _state_details(
+    membership: Membership, key: int, now: int, former: Mapping[int, str]
+) -> Explanation:
+    peer = membership.peer_state(key)
+    if peer is None:
         return {}
-    # If it was not known then.
-    rule = belief.rule.replace(
-        f"{belief.accuser:08x}", name_of(membership.replica, belief.accuser, former)
-    )
-    held: Explanation = {
-        "incarnation": belief.incarnation,
+    replica = membership.replica
+    # The rule has the accuser's key if its name was unknown at the time.
+    rule = peer.rule.replace(f"{peer.accuser:08x}", name_of(replica, peer.accuser, former))
+    details: Explanation = {
+        "incarnation": peer.incarnation,
         "rule": rule,
-        "for_seconds": (now - belief.since) / SECOND,
+        "for_seconds": (now - peer.since) / SECOND,
     }
-    if (returns := belief.recent_returns(now)) > 0:
-        held["returns"] = returns
-    if (suspicion := belief.suspicion) is not None:
-        accusers = {
-            name_of(membership.replica, by, former): at for by, at in suspicion.accusers.items()
-        }
-        held["accusers"] = [
+    returns = peer.recent_returns(now)
+    if returns > 0:
+        details["returns"] = returns
+    suspicion = peer.suspicion
+    if suspicion is not None:
+        accusers = {name_of(replica, by, former): at for by, at in suspicion.accusers.items()}
+        details["accusers"] = [
             {"name": name, "seconds_ago": (now - at) / SECOND} for name, at in accusers.items()
         ]
-        held["confirmations"] = {"found": suspicion.confirmations, "needed": suspicion.needed}
-        if belief.state == State.SUSPECT:
-            held["dead_in_seconds"] = (suspicion.deadline - now) / SECOND
+        details["confirmations"] = {"found": suspicion.confirmations, "needed": suspicion.needed}
+        if peer.state == State.SUSPECT:
+            details["dead_in_seconds"] = (suspicion.deadline - now) / SECOND
     if key in membership.departed:
-        held["forgotten_in_seconds"] = (membership.departed[key] - now) / SECOND
-    return held
+        details["forgotten_in_seconds"] = (membership.departed[key] - now) / SECOND
+    return details
 
 
-def format_explanation(reasons: Explanation) -> list[str]:
-    """`explain_state` as lines for people: the state of the node, what speaks for that, and last
-    how the protocol puts it.
-    """
-    name, state = reasons["name"], reasons["state"]
+def format_explanation(explanation: Explanation) -> list[str]:
+    """Return an explanation as lines: the state, the evidence, and last the protocol's details."""
+    name = explanation["name"]
+    state = explanation["state"]
     if state == "unknown":
-        return [f"{name}: nothing is known of a node with this name"]
+        return [f"{name}: no node with this name is known"]
     if state == "forgotten":
-        refused = _time(reasons["refused_for_seconds"])
+        remaining = _format_seconds(explanation["refused_for_seconds"])
         return [
-            f"{name} was down or left, and is forgotten",
-            f"protocol: old news of it are refused for {refused} more",
+            f"{name} was down or left, and has been forgotten",
+            f"protocol: its old updates are refused for another {remaining}",
         ]
     if state == "self":
-        return [f"{name} is fine: it answered you itself", _protocol(reasons)]
-    answered, lasting = _answered(reasons["contacts"]), _time(reasons.get("for_seconds", 0))
+        return [f"{name} is fine: it answered you itself", _protocol_line(explanation)]
+
+    lines = _state_lines(explanation)
+    if "dead_in_seconds" in explanation:
+        remaining = _format_seconds(explanation["dead_in_seconds"])
+        lines.append(f"it counts as down in {remaining} at the latest, unless it answers")
+    if "returns" in explanation:
+        times = "once" if explanation["returns"] == 1 else f"{explanation['returns']} times"
+        lines.append(f"it was down {times} recently, so it gets more time to answer")
+    return [*lines, _protocol_line(explanation)]
+
+
+def _state_lines(explanation: Explanation) -> list[str]:
+    name = explanation["name"]
+    state = explanation["state"]
+    last_answer = _describe_last_answer(explanation["contacts"])
+    duration = _format_seconds(explanation.get("for_seconds", 0))
     if state == "alive":
-        lines = [
-            f"{name} is fine: it {answered}" if answered else f"{name} is fine: no node misses it"
-        ]
-    elif state == "left":
-        lines = [f"{name} said goodbye {lasting} ago, and is expected back"]
-    elif reasons.get("answers"):
-        lines = [f"{name} answers, but PrioMon has not run there for {lasting}"]
-    else:
-        lines = [
-            f"{name} has been down for {lasting}"
-            if state == "dead"
-            else f"{name} has been suspected for {lasting}"
-        ]
-        accusers = [one["name"] for one in reasons.get("accusers", ())]
-        evidence = [f"{format_names(accusers)} could not reach it"] if accusers else []
-        if answered:
-            evidence.append(f"it last {answered}")
-        if evidence:
-            lines.append("; ".join(evidence))
-    if "dead_in_seconds" in reasons:
-        lines.append(
-            f"it counts as down in {_time(reasons['dead_in_seconds'])} at the latest, "
-            "unless it answers"
-        )
-    if "returns" in reasons:
-        often = "once" if reasons["returns"] == 1 else f"{reasons['returns']} times"
-        lines.append(f"it was down {often} lately, so it gets more time to answer")
-    return [*lines, _protocol(reasons)]
+        reason = f"it {last_answer}" if last_answer else "no node suspects it"
+        return [f"{name} is fine: {reason}"]
+    if state == "left":
+        return [f"{name} said goodbye {duration} ago, and is expected back"]
+    if explanation.get("answers"):  # an agent adds this if the machine itself is up
+        return [f"{name} answers, but PrioMon has not run there for {duration}"]
+
+    condition = "down" if state == "dead" else "suspected"
+    lines = [f"{name} has been {condition} for {duration}"]
+    evidence = []
+    accusers = [accuser["name"] for accuser in explanation.get("accusers", ())]
+    if accusers:
+        evidence.append(f"{format_names(accusers)} could not reach it")
+    if last_answer:
+        evidence.append(f"it last {last_answer}")
+    if evidence:
+        lines.append("; ".join(evidence))
+    return lines
 
 
-def _answered(contacts: Sequence[Explanation]) -> str:
-    """When a node answered last, and whom; empty if that is not remembered."""
+def _describe_last_answer(contacts: Sequence[Explanation]) -> str:
+    """Return "answered [HELPER] 3 s ago", or an empty string if there are no contacts."""
     if not contacts:
         return ""
-    last = min(contacts, key=lambda one: float(one["seconds_ago"]))
-    return (
-        "answered "
-        f"{'' if last['path'] == 'direct' else last['path'] + ' '}{_time(last['seconds_ago'])} ago"
-    )
+    last = min(contacts, key=lambda contact: float(contact["seconds_ago"]))
+    ago = _format_seconds(last["seconds_ago"])
+    if last["path"] == "direct":
+        return f"answered {ago} ago"
+    return f"answered {last['path']} {ago} ago"
 
 
-def _protocol(reasons: Explanation) -> str:
-    parts = [
-        reasons["state"],
-        reasons.get("rule"),
-        f"generation {reasons['generation']}",
-        f"incarnation {reasons['incarnation']}",
-    ]
-    if "forgotten_in_seconds" in reasons:
-        parts.append(f"forgotten in {_time(reasons['forgotten_in_seconds'])}")
-    return f"protocol: {', '.join(filter(None, parts))}"
+def _protocol_line(explanation: Explanation) -> str:
+    parts = [explanation["state"]]
+    if explanation.get("rule"):
+        parts.append(explanation["rule"])
+    parts.append(f"generation {explanation['generation']}")
+    parts.append(f"incarnation {explanation['incarnation']}")
+    if "forgotten_in_seconds" in explanation:
+        parts.append(f"forgotten in {_format_seconds(explanation['forgotten_in_seconds'])}")
+    return f"protocol: {', '.join(parts)}"
 
 
-def _time(seconds: float) -> str:
-    return f"{max(seconds, 0):.1f} s" if seconds < 10 else format_duration(seconds)
+def _format_seconds(seconds: float) -> str:
+    if seconds < 10:
+        return f"{max(seconds, 0):.1f} s"
+    return format_duration(seconds)

@@ -1,10 +1,10 @@
-# Types for filter.py, once it is compiled.
+# Cython declarations for filter.py.
 
 cimport cython
 
 from priomon_core.arrays cimport logarithm, round_nearest
 
-cdef long long NEVER, ABSENT, MISSING_GRACE_NS, SECOND
+cdef long long NEVER, ABSENT, MISSING_GRACE_NS, SECOND, _NO_LEVEL
 cdef int STEPS_PER_BOUND
 cdef double inf
 
@@ -19,7 +19,7 @@ cdef class MetricRule:
     cdef readonly Filter shared
     cdef readonly double alarm
     cdef readonly long long silence, alarm_level
-    cdef double _divisor, _floor, _largest
+    cdef double _divisor, _floor, _max_position
     @cython.locals(position=cython.double)
     cpdef double locate(self, double value) except? -1
 
@@ -28,11 +28,11 @@ cdef class MetricGate:
     cdef Filter _filter
     cdef double position, _phase
     cdef public long long held, published, filtered, missing
-    cdef long long _lost, _due, _soon
+    cdef long long _missing_since, _republish_at, _early_republish_at
     @cython.locals(level=cython.longlong, silence=cython.longlong)
     cdef long long level(self, double value, long long now, bint early) except? -1
-    cdef bint _is_worth(self, double value, long long now, bint early) except -1
-    cdef long long _miss(self, long long now, bint is_expected) except? -1
+    cdef bint _should_publish(self, double value, long long now, bint early) except -1
+    cdef long long _absent_level(self, long long now, bint is_expected) except? -1
 
 cdef class Publisher:
     cdef readonly tuple gates

@@ -1,16 +1,18 @@
-"""Which samples are worth publishing.
+"""Decides which samples are worth publishing.
 
-Every filter publishes a metric when it has its first value, when its longest silence has passed,
-and when a sample is on the other side of the alarm than the *last published* level. A metric whose
-samples have had no value for some seconds is published as not measured, and again after each
-longest silence; its next value is published at once.
+Under every filter, a metric is published
 
-`bounded` also publishes a sample that lies at least one bound away from the last published level.
-That level is what observers hold, so an observer that lacks no publication is always within the
-bound of the sample: the filter costs no accuracy that was not asked for.
+- when it gets its first value,
+- when its longest silence has passed, and
+- when the sample and the last published level are on different sides of the alarm threshold.
 
-`none` publishes every sample, to compare with. So does `schedule`, see
-priomon_sim/strategies/schedule.py.
+A metric that has had no value for a few seconds is published as absent, and again after each
+longest silence. Its next value is published at once.
+
+The filter `bounded` also publishes a sample that is at least one bound away from the last published
+level. Observers have exactly that level, so an observer that is up to date is always within the
+bound of the newest sample. The filter `none` publishes every sample, and serves as a baseline, as
+does the simulator's `schedule`.
 """
 
 from __future__ import annotations
@@ -32,29 +34,24 @@ except ImportError:
 if not cython.compiled:
     from priomon_core.arrays import logarithm, round_nearest
 
-# How long samples may lack a value until the metric counts as not measured: one late answer is not
-# worth telling.
-MISSING_GRACE_NS = 5 * SECOND
+MISSING_GRACE_NS = 5 * SECOND  # a metric is absent after this long; one late reading is not
+_NO_LEVEL = NEVER  # above all levels, including the absent ones
 
 Change = tuple[int, int]  # metric index, level
 
 
 class Filter:
-    """Decides which samples of one metric of one node are published.
-
-    This base class is the filter `none`, which publishes all.
-    """
+    """The filter for one metric of one node. This base class, `none`, publishes every sample."""
 
     def __init__(self, metric: Metric) -> None:
         pass
 
     def worth(self, position: float, held: float, now: int) -> bool:
-        """Whether to publish a sample taken at `now` (ns). `position` is the sample's, `held` that
-        of the value that observers hold.
+        """Return whether to publish a sample that was taken at `now` (ns).
 
-        Both are in bounds (`Metric.position`); `held` is infinite where observers hold no value.
-        The filter is asked about every sample that has a value, even if it is published in any
-        case.
+        `position` is the sample and `held` the last published value, both in bounds (see
+        `Metric.position`). `held` is infinite if observers have no value. The filter sees every
+        sample that has a value, even one that will be published regardless of its answer.
         """
         return True
 
@@ -63,54 +60,60 @@ class Bounded(Filter):
     """The filter `bounded`."""
 
     def worth(self, position: float, held: float, now: int) -> bool:
-        """See `Filter.worth`."""
+        """Return whether the sample is at least one bound away from the published value."""
         return abs(position - held) >= 1.0
 
 
 class PluginFilter(Filter):
-    """Asks a filter that is not built in, and need not derive from `Filter`."""
+    """An adapter for a user's filter, which need not derive from `Filter`."""
 
     def __init__(self, inner: Filter) -> None:
         self._inner = inner
 
     def worth(self, position: float, held: float, now: int) -> bool:
-        """See `Filter.worth`."""
+        """Ask the user's filter."""
         return self._inner.worth(position, held, now)
 
 
 class MetricRule:
-    """One metric with all that can be computed in advance; shared by all nodes that measure it."""
+    """A metric with its precomputed constants, shared by all nodes that measure it."""
 
     def __init__(self, metric: Metric) -> None:
         self.metric = metric
         self.filter: Callable[[Metric], Filter] = FILTERS.load(metric.filter)
-        # These remember nothing.
-        self.shared = self.filter(metric) if self.filter in (Filter, Bounded) else None
+        self.shared: Filter | None = None
+        if self.filter in (Filter, Bounded):  # stateless, so all nodes can use one instance
+            self.shared = self.filter(metric)
         self.silence = round(metric.longest_silence * 1e9)
         self.alarm = inf if metric.alarm is None else metric.alarm
         self.alarm_level = metric.alarm_level
-        self._floor = metric.floor if metric.scale == "log" else 0.0  # 0 if the scale is linear
-        self._divisor = log(metric.bound) if metric.scale == "log" else metric.bound
-        self._largest = metric.largest_level / STEPS_PER_BOUND
+        self._max_position = metric.largest_level / STEPS_PER_BOUND
+        if metric.scale == "log":
+            self._floor = metric.floor
+            self._divisor = log(metric.bound)
+        else:
+            self._floor = 0.0  # marks a linear scale
+            self._divisor = metric.bound
 
     def locate(self, value: float) -> float:
-        """`Metric.position` of a sample, NaN if it has no value.
+        """Return `Metric.position` of a sample, or NaN if the sample is not finite.
 
-        Raises `SampleError` where no level stands for it.
+        Raises `SampleError` if no level can represent the value.
         """
-        position = value / self._divisor
-        if self._floor:
-            position = (
-                logarithm(value / self._floor) / self._divisor if value > self._floor else 0.0
-            )
-        if value >= 0.0 and position <= self._largest:
+        if not self._floor:
+            position = value / self._divisor
+        elif value > self._floor:
+            position = logarithm(value / self._floor) / self._divisor
+        else:
+            position = 0.0
+        if value >= 0.0 and position <= self._max_position:
             return position
         if not isfinite(value):
             return nan
         metric = self.metric
-        if abs(position) > self._largest:
+        if abs(position) > self._max_position:
             raise SampleError(
-                f"metric {metric.name!r}: {value} {metric.unit} is too many bounds from 0; "
+                f"metric {metric.name!r}: {value} {metric.unit} is too large for its bound; "
                 "widen its bound"
             )
         if not metric.signed:
@@ -122,125 +125,123 @@ class MetricRule:
 
 
 @cache
-def _rules(metrics: tuple[Metric, ...]) -> tuple[MetricRule, ...]:
+def _rules_for(metrics: tuple[Metric, ...]) -> tuple[MetricRule, ...]:
     return tuple(MetricRule(metric) for metric in metrics)
 
 
 class MetricGate:
-    """Decides what one node publishes of one metric, and counts it; see `Publisher`."""
+    """The publishing state and the counters of one metric on one node; see `Publisher`."""
 
     def __init__(self, rule: MetricRule, phase: float) -> None:
         self.rule = rule
-        self.held = NEVER  # the level published last
-        self.position = nan  # of the sample at hand
-        self.published = self.filtered = self.missing = 0
+        self.held = _NO_LEVEL  # the last published level
+        self.position = nan  # of the current sample
+        self.published = 0
+        self.filtered = 0
+        self.missing = 0
         self._filter = rule.shared or PluginFilter(rule.filter(rule.metric))
         self._phase = phase
-        self._lost = NEVER  # since when samples lack a value that they had before
-        self._due = 0  # when the longest silence will have passed
-        self._soon = 0  # when three quarters of it will have
+        self._missing_since = NEVER
+        self._republish_at = 0  # the end of the longest silence
+        self._early_republish_at = 0  # three quarters into it
 
     def level(self, value: float, now: int, early: bool) -> int:
-        """The level to publish for the sample at hand, `NEVER` if none."""
+        """Return the level to publish for the current sample, or `_NO_LEVEL`."""
         rule = self.rule
         if self.position != self.position:  # NaN
             self.missing += 1
-            level = self._miss(now, value == inf)
-        elif self._is_worth(value, now, early):
+            level = self._absent_level(now, value == inf)
+        elif self._should_publish(value, now, early):
             self.published += 1
-            # Equal, but faster.
-            level = (
-                rule.metric.level(value)
-                if rule.alarm < inf
-                else round_nearest(self.position * STEPS_PER_BOUND)
-            )
+            level = round_nearest(self.position * STEPS_PER_BOUND)
+            if rule.alarm < inf:  # slower, but keeps the level on the sample's side of the alarm
+                level = rule.metric.level(value)
         else:
             self.filtered += 1
-            level = NEVER
-        if level != NEVER:
-            silence = (
-                rule.silence
-                if self.held != NEVER
-                else round_nearest(rule.silence * (1.0 - self._phase))
-            )
-            self.held, self._due, self._soon = level, now + silence, now + silence * 3 // 4
+            level = _NO_LEVEL
+        if level != _NO_LEVEL:
+            silence = rule.silence
+            if self.held == _NO_LEVEL:
+                silence = round_nearest(silence * (1.0 - self._phase))
+            self.held = level
+            self._republish_at = now + silence
+            self._early_republish_at = now + silence * 3 // 4
         return level
 
-    def _is_worth(self, value: float, now: int, early: bool) -> bool:
-        self._lost = NEVER
-        if self.held >= ABSENT:  # not measured until now, or never published
-            self._filter.worth(self.position, inf, now)
+    def _should_publish(self, value: float, now: int, early: bool) -> bool:
+        self._missing_since = NEVER
+        if self.held >= ABSENT:  # absent until now, or never published
+            self._filter.worth(self.position, inf, now)  # a filter must see every sample
             return True
-        if self._filter.worth(self.position, self.held / STEPS_PER_BOUND, now) or now >= (
-            self._soon if early else self._due
-        ):
+        if self._filter.worth(self.position, self.held / STEPS_PER_BOUND, now):
+            return True
+        if now >= self._republish_at or (early and now >= self._early_republish_at):
             return True
         return (value >= self.rule.alarm) != (self.held >= self.rule.alarm_level)
 
-    def _miss(self, now: int, is_expected: bool) -> int:
-        """The level to publish for a sample without a value, `NEVER` if none.
-
-        At first, only one that `is_expected` is missed.
-        """
-        if self._lost == NEVER:
-            self._lost = now if is_expected or self.held != NEVER else NEVER
-            return NEVER
-        if now - self._lost < MISSING_GRACE_NS or (ABSENT <= self.held < NEVER and now < self._due):
-            return NEVER
-        return ABSENT + (now - self._lost) // SECOND
+    def _absent_level(self, now: int, is_expected: bool) -> int:
+        """Return the level to publish for a sample without a value, or `_NO_LEVEL`."""
+        if self._missing_since == NEVER:
+            # A metric that never had a value, such as a disabled one, is not missed.
+            if is_expected or self.held != _NO_LEVEL:
+                self._missing_since = now
+            return _NO_LEVEL
+        if now - self._missing_since < MISSING_GRACE_NS:
+            return _NO_LEVEL
+        if ABSENT <= self.held < _NO_LEVEL and now < self._republish_at:  # already published
+            return _NO_LEVEL
+        return ABSENT + (now - self._missing_since) // SECOND
 
 
 class Publisher:
-    """Decides what a node publishes of its samples, and counts it.
+    """Selects the values of a node's samples to publish, and counts its decisions.
 
-    `phase` (0 to 1) shortens the first silence of every metric by that share. The node draws it,
-    because nodes that start together would otherwise end their silences together, again and again.
+    `phase` (0 to 1) shortens the first silence of every metric by that share. Each node picks it at
+    random, because nodes that start together would otherwise always republish together.
     """
 
     def __init__(self, metrics: Sequence[Metric], phase: float = 0.0) -> None:
-        self.gates = tuple([MetricGate(rule, phase) for rule in _rules(tuple(metrics))])
+        self.gates = tuple([MetricGate(rule, phase) for rule in _rules_for(tuple(metrics))])
 
     @property
     def published(self) -> list[int]:
-        """How many samples of each metric were worth publishing."""
+        """The number of published samples of each metric."""
         return [gate.published for gate in self.gates]
 
     @property
     def filtered(self) -> list[int]:
-        """How many were not."""
+        """The number of skipped samples of each metric."""
         return [gate.filtered for gate in self.gates]
 
     @property
     def missing(self) -> list[int]:
-        """How many had no finite value."""
+        """The number of samples of each metric that had no finite value."""
         return [gate.missing for gate in self.gates]
 
     def reset(self) -> None:
         """Publish the next sample of every metric, as if none had been published before."""
         for gate in self.gates:
-            gate.held = NEVER
+            gate.held = _NO_LEVEL
 
     def select(self, values: Sequence[float], now: int, early: bool = False) -> list[Change]:
-        """The changes to publish of one sample: `values[i]` in the unit of metric i, taken at `now`
-        (ns).
+        """Return the changes to publish for a sample that was taken at `now` (ns).
 
-        It is not finite if there is none: infinite if there should be one, and NaN if nobody
-        expects it, such as that of a disabled metric.
+        `values` has one number per metric, in the metric's unit. Infinity marks a failed
+        measurement, and NaN a metric that is not expected to have a value, such as a disabled one.
+        With `early`, a metric in the last quarter of its longest silence is republished now.
 
-        The last quarter of the longest silences is left out if `early`.
-
-        Raises `SampleError`, before anything is counted or remembered, for a wrong number of values
-        or a value that the metric's scale cannot express.
+        Raises `SampleError` for the wrong number of values or a value that is out of range.
+        Nothing is counted or changed in that case.
         """
         if len(values) != len(self.gates):
             raise SampleError(
                 f"expected {len(self.gates)} values, one per metric, found {len(values)}"
             )
-        for index, gate in enumerate(self.gates):
+        for index, gate in enumerate(self.gates):  # validate all values before acting on any
             gate.position = gate.rule.locate(values[index])
         changes: list[Change] = []
         for index, gate in enumerate(self.gates):
             level = gate.level(values[index], now, early)
-            if level != NEVER:
+            if level != _NO_LEVEL:
                 changes.append((index, level))
         return changes

@@ -1,9 +1,8 @@
-"""Values, times and names as people say them: 1.2 MB/s; 9 h; a, b and c. And text that others
-wrote, made harmless for where it goes.
+"""Formats values, durations and lists for people, and escapes untrusted text.
 
-Names, tags, units and mount points come from other machines, and answers from any server. A shell
-gets names only if they are plain, see `identity.is_plain_name`. The page and Prometheus' series
-have escapes of their own, and so has the log.
+Names, tags, units and mount points come from other machines, and API responses from any server, so
+they must be escaped for the place where they are shown. The web page, Prometheus series and the log
+have their own escaping. A shell is given only names that pass `identity.is_plain_name`.
 """
 
 from __future__ import annotations
@@ -12,27 +11,37 @@ import re
 from collections.abc import Sequence
 from typing import TypeVar
 
+Answer = TypeVar("Answer")
+
+FORMULA_START = re.compile(r"\s*[=+\-@]")
+
 
 def format_duration(seconds: float) -> str:
-    """A time in whole units: 40 s, 12 min, 9 h, 3 days."""
-    for most, size, unit in ((90, 1, "s"), (90 * 60, 60, "min"), (48 * 3600, 3600, "h")):
-        if seconds < most:
-            return f"{max(seconds, 0) / size:.0f} {unit}"
+    """Format a duration in whole units: 40 s, 12 min, 9 h, 3 days."""
+    if seconds < 90:
+        return f"{max(seconds, 0):.0f} s"
+    if seconds < 90 * 60:
+        return f"{seconds / 60:.0f} min"
+    if seconds < 48 * 3600:
+        return f"{seconds / 3600:.0f} h"
     return f"{seconds / 86400:.0f} days"
 
 
 def format_names(names: Sequence[str], most: int = 3) -> str:
-    """Names as in a sentence: "a and b", "a, b, c and 3 more". One more takes no more room by its
-    name.
-    """
-    most += len(names) == most + 1
-    shown, left = [*names[:most]], len(names) - most
-    last = f"{left} more" if left > 0 else shown.pop()
-    return f"{', '.join(shown)} and {last}" if shown else last
+    """Join names for a sentence, showing about `most` of them: "a and b", "a, b, c and 3 more"."""
+    if len(names) > most + 1:  # "1 more" would be no shorter than the name itself
+        *leading, last = *names[:most], f"{len(names) - most} more"
+    else:
+        *leading, last = names
+    if not leading:
+        return last
+    return f"{', '.join(leading)} and {last}"
 
 
 def format_quantity(value: float, unit: str) -> str:
-    """A value with its unit, to three digits: 7 %, 1.2 MB/s."""
+    """Format a value with three significant digits and its unit: 7%, 1.2 MB/s."""
+    if unit == "%":
+        return f"{value:.3g}%"
     if not unit.startswith("B"):
         return f"{value:.3g} {unit}"
     for prefix in ("", "k", "M", "G", "T"):
@@ -42,26 +51,19 @@ def format_quantity(value: float, unit: str) -> str:
     return f"{value:.3g} {prefix}{unit}"
 
 
-Answer = TypeVar("Answer")
-
-FORMULA_START = re.compile(r"\s*[=+\-@]")
-
-
 def escape_terminal(text: str) -> str:
-    """A text without the characters that command a terminal or change the direction of a line."""
-    return (
-        text
-        if text.isprintable()
-        else "".join(each if each.isprintable() else "?" for each in text)
-    )
+    """Replace control characters and changes of text direction with question marks."""
+    if text.isprintable():
+        return text
+    return "".join(character if character.isprintable() else "?" for character in text)
 
 
 def escape_terminal_json(answer: Answer) -> Answer:
-    """An answer in JSON, with every text in it as `escape_terminal` returns it."""
+    """Apply `escape_terminal` to every string in parsed JSON. Containers are changed in place."""
     if isinstance(answer, str):
         return escape_terminal(answer)  # type: ignore[return-value]
     if isinstance(answer, dict):
-        for name in [*answer]:
+        for name in list(answer):
             answer[escape_terminal(name)] = escape_terminal_json(answer.pop(name))
     elif isinstance(answer, list):
         answer[:] = map(escape_terminal_json, answer)
@@ -69,14 +71,15 @@ def escape_terminal_json(answer: Answer) -> Answer:
 
 
 def escape_spreadsheet(text: str) -> str:
-    """A text that no spreadsheet takes for a formula."""
-    return f"'{text}" if FORMULA_START.match(text) else text
+    """Prefix an apostrophe to a text that a spreadsheet would evaluate as a formula."""
+    if FORMULA_START.match(text):
+        return f"'{text}"
+    return text
 
 
 def escape_mail_header(text: str) -> str:
-    """A text for a mail's header.
+    """Escape a text for a mail header.
 
-    Some releases of Python decode words there that were written as encoded ones, with line breaks
-    inside.
+    Some Python releases decode RFC 2047 encoded words in headers, which may hide line breaks.
     """
     return escape_terminal(text).replace("=?", "= ?")

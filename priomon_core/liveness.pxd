@@ -1,8 +1,6 @@
-# Types for liveness.py, once it is compiled.
+# Cython declarations for liveness.py.
 
-cimport cython
-
-from priomon_core.messages cimport claim_size
+from priomon_core.claims cimport ClaimQueue
 from priomon_core.replica cimport Replica
 
 cdef class PeerState:
@@ -20,19 +18,12 @@ cdef class Membership:
     cdef readonly ClaimQueue claims
     cdef readonly list events, new_suspects
     cdef readonly dict departed, refused
-    cdef dict _beliefs, _suspects, _strangers
-    cdef bint _untidy
-    cdef long long _tidy_due, _sure_at, _back_until
+    cdef dict _peers, _suspects, _strangers
+    cdef bint _needs_tidy
+    cdef long long _tidy_at, _doubts_itself_until, _recovering_until
+
     cpdef bint is_calm(self) except -1
     cpdef bint is_unsettled(self) except -1
-
-cdef class ClaimQueue:
-    cdef readonly int count
-    cdef int _factor
-    cdef list _shelves
-    cdef dict _shelf_of
-    @cython.locals(limit=int, told=int, shelf=dict, taken=list)
-    cpdef list take(self, long long room, long long nodes)
-    @cython.locals(before=dict, after=dict)
-    cdef _move(self, claim, int told)
-    cdef _remove(self, claim)
+    cdef _slot_of(self, long long key)
+    cdef _start_suspicion(self, key, PeerState peer, now)
+    cdef _add_tombstone(self, key, now)

@@ -1,14 +1,19 @@
-"""One node of the protocol: a state machine without a clock, socket or random generator of its own.
+"""One node of the protocol: a state machine without a clock, socket or random source of its own.
 
-Inputs are a sample of the node's metrics, a message that arrived, and the passing of a deadline,
-each with the time. Outputs are messages in `outbox`, which the driver sends and clears after each
-input, and the next `deadline`. The simulator and the agent are two such drivers.
+A *driver*, such as the agent or the simulator, feeds the node three kinds of input, each with the
+current time:
+
+    node.sample(values, now)              when `sample_due` is reached
+    node.wake(now)                        when `deadline` is reached
+    node.receive(message, source, now)    when a datagram arrives; wire.py decodes it
+
+After each input, the driver must send the (peer, message) pairs in `outbox` and clear it. Messages
+refer to slots of the replica, which the next input may move.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import partial
 from random import Random
 
 from priomon_core.compat.notes_bridge import NotesBridge
@@ -32,39 +37,38 @@ HANDLERS: dict[type[Message], str] = {
     Call: "detection",
     Query: "reads",
     Answer: "reads",
-    Notes: "notes",
     Sync: "stores",
+    Notes: "notes",
     Echo: "monitor",
 }
-"""Which part of a node takes each kind of message.
-
-The strategy (by default tree.py) takes all others, and those for a missing part.
-"""
+"""The attribute of `GossipNode` that handles each kind of message. The strategy gets the rest."""
 
 
 class GossipNode(Receiver):
-    """A node that gossips with `peers`, which its driver may change at any time. The constructor
-    wires all its parts.
+    """A node that gossips with `peers`. The driver may change that list at any time.
 
-    All times are integer nanoseconds of the driver's clock, which must not run backwards.
-    `deadline` is when `wake` has something to do, `round_due` when the next round begins. The first
-    round begins at once, and the second after half a period to one and a half, so that nodes that
-    start together do not stay in step. With a `phase`, the first one begins so long after `now`,
-    and the others follow in step.
+    All times are integer nanoseconds on the driver's clock, which must never run backwards.
 
-    The driver samples the node's metrics when `sample_due` has come, before it calls `wake`: once
-    every `sample_every` ns (None: once a period), from a phase of the node's own. A round that is
-    near moves the sample, so that its news leave at once.
+    Args:
+        directory: Maps between the keys of origins and peers.
+        stream: Returns the random generator for a purpose: "gossip", "watch" (failure detection)
+            or "reads".
+        phase: The delay of the first round; later rounds follow exactly one period apart. Without
+            it, the first round starts at once and the second after 0.5 to 1.5 periods, so that
+            nodes that start together do not stay in step.
+        reads: Whether the node takes part in quorum reads.
+        sample_every: The sampling interval, by default one period. A sample is moved to a nearby
+            round, so that its changes are sent at once.
 
-    `stream` makes a random generator for a purpose ("gossip", "watch" or "reads"). `directory`
-    knows which origin lives where.
-
-    With a detector the node has a `watch`, which finds out who is alive and reports it as events.
-    The node then contacts its peers in turn instead of at random. A cluster needs detection on all
-    its nodes or on none.
-
-    `reads` is a state machine of its own: the driver calls `read` at `read_due`. `stores` hold what
-    all nodes share, and `notes` shows them as releases before 0.3.0 did.
+    Attributes:
+        deadline: When to call `wake`.
+        sample_due: When to call `sample`. If both are due, `sample` comes first.
+        round_due: When the next round starts.
+        strategy: Spreads updates.
+        detection: Tracks which nodes are alive, or is None for the detector `none`. A cluster needs
+            failure detection on all of its nodes or on none.
+        reads: Runs quorum reads. It has its own timer: call `read` at `read_due`.
+        congestion, monitor: Limit the sending rate on slow links.
     """
 
     def __init__(
@@ -82,95 +86,99 @@ class GossipNode(Receiver):
         reads: bool = True,
         sample_every: int | None = None,
     ) -> None:
-        random = stream("gossip")
-        begins = None if phase is not None else random.random()
-        self._sample_every = gossip.period if sample_every is None else sample_every
-        self._pause, self._sample_pause = (
-            every if begins is None else every // 2 + int(begins * every)
-            for every in (gossip.period, self._sample_every)
-        )
         self.replica = replica
-        self._silence_phase = random.random()
-        self.set_metrics(metrics)
         self.peers = peers
         self.fanout = gossip.fanout
-        self.deadline = self.round_due = self.sample_due = self._measured = now + (phase or 0)
+        self._random = stream("gossip")
         self._period = gossip.period
-        self._random = random
+        self._sample_every = gossip.period if sample_every is None else sample_every
+        self._init_timers(now, phase)
+        self._silence_phase = self._random.random()
+        self.set_metrics(metrics)
+
         self.strategy = strategy(replica, gossip)
-        self.strategy.choose = self._choose
+        self.strategy.choose = self._choose_partners
         self.outbox = self.strategy.outbox
-        stores = Stores(replica, self.outbox, partial(self._locate_live, directory), gossip, random)
-        self.notes = NotesView(stores, NotesBridge(stores, replica, self.outbox, gossip))
+
+        self._directory = directory
+        self._settings = gossip
+        self._notes: NotesView | None = None  # with the stores; see `notes`
+
         self.congestion = self.strategy.congestion
         self.congestion.is_enabled = self.strategy.adapts_rate
         self.congestion.key_at = directory.key_at
-        self.monitor = LineMonitor(replica, self.congestion, self.outbox, directory, self._others)
+        self.monitor = LineMonitor(
+            replica, self.congestion, self.outbox, directory, self._random_peers
+        )
         self._is_counting = False  # `Congestion.needs_counting` at the start of the round
+
         self.reads: Reads | None = None
-        self.detection: FailureDetection | None = None
         if reads:
             self.reads = Reads(replica, self.outbox, directory, stream("reads"))
+
+        self.detection: FailureDetection | None = None
         if detection.detector != "none":
             self.detection = FailureDetection(
                 replica, self.strategy, directory, gossip, detection, stream("watch")
             )
             self.strategy.departed = self.detection.membership.departed
 
+    def _init_timers(self, now: int, phase: int | None) -> None:
+        start = now + (phase or 0)
+        self.deadline = start
+        self.round_due = start
+        self.sample_due = start
+        self._nominal_sample_at = start  # `sample_due` before it is moved to a round
+        self._round_interval = self._period  # only the first intervals can differ
+        self._sample_interval = self._sample_every
+        if phase is None:
+            jitter = self._random.random()
+            self._round_interval = self._period // 2 + int(jitter * self._period)
+            self._sample_interval = self._sample_every // 2 + int(jitter * self._sample_every)
+
     @property
     def stores(self) -> Stores:
-        """The state that all nodes share."""
+        """The key-value stores that all nodes share."""
         return self.notes.stores
+
+    @property
+    def notes(self) -> NotesView:
+        """The stores, with the interface of releases before 0.3.0.
+
+        They are created on first use, because most simulated nodes never need them.
+        """
+        if self._notes is None:
+            replica, outbox, settings = self.replica, self.outbox, self._settings
+            stores = Stores(replica, outbox, self._locate_live, settings, self._random)
+            self._notes = NotesView(stores, NotesBridge(stores, replica, outbox, settings))
+        return self._notes
+
+    @property
+    def watch(self) -> FailureDetection | None:
+        """The name of `detection` in releases before 0.3.0."""
+        return self.detection
 
     def set_metrics(self, metrics: Sequence[Metric]) -> None:
         """Expect samples of these metrics from now on. The first value of each is published."""
         self.publisher = Publisher(metrics, self._silence_phase)
 
-    def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Handle a message that arrived from a peer: note its sender, call its handler, take its
-        claims.
-
-        `deadline` stays as it is.
-        """
-        watch = self.detection
-        if watch is not None:
-            if not watch.note_sender(message.sender, now):
-                return
-            if message.claims:
-                watch.membership.note_stranger(message.sender, now)
-        start = len(self.outbox)
-        part = HANDLERS.get(type(message))
-        handler: Receiver | None = None if part is None else getattr(self, part)
-        if handler is None:
-            handler = self.strategy
-        handler.receive(message, source, now)
-        if watch is not None:
-            watch.after_receive(message, source, now)
-        if self._is_counting:
-            self.congestion.count_received(message.size, now)
-            self.monitor.enforce_rate(start, now, message.probe)
-
-    def returned(self, peer: Peer, now: int) -> None:
-        """The network answered that nobody listens at a peer's address."""
-        if self.detection is not None:
-            self.detection.on_port_unreachable(peer, now)
-            self.detection.attach_claims()
+    # Inputs
 
     def sample(self, values: Sequence[float], now: int) -> None:
-        """Take a sample of the node's metrics, in their declared order and units; not finite where
-        there is none, see `Publisher.select`.
+        """Publish the significant changes in a sample. `Publisher.select` describes `values`.
 
-        Raises `SampleError`: the sample is dropped, and the next one is due as usual. Raises
-        `VersionOverflowError`: this generation of the node cannot publish any more, and the node
-        has to restart as the next one.
+        Raises:
+            SampleError: The sample was dropped. The next one is due as usual.
+            VersionOverflowError: The node must restart as a new generation to publish again.
         """
         if now >= self.sample_due:
-            self._measured += (now - self._measured) // 2 + self._sample_pause
-            self._sample_pause = self._sample_every
-            # The machine slept, or was suspended: no use to catch up with the past.
-            if self._measured <= now:
-                self._measured = now + self._sample_every
-            self.sample_due = self._next_sample()
+            # Follow a sample that was moved half-way, so that samples and rounds converge.
+            drift = now - self._nominal_sample_at
+            self._nominal_sample_at += drift // 2 + self._sample_interval
+            self._sample_interval = self._sample_every
+            if self._nominal_sample_at <= now:  # the machine was suspended; do not catch up
+                self._nominal_sample_at = now + self._sample_every
+            self.sample_due = self._next_sample_time()
         changes = self.publisher.select(values, now, self.strategy.gathers())
         if changes:
             self.replica.publish(changes, now)
@@ -180,138 +188,168 @@ class GossipNode(Receiver):
                 self.monitor.enforce_rate(start, now)
 
     def wake(self, now: int) -> None:
-        """Do what is due: detection, a round, a flush.
-
-        A node that missed several rounds begins one, and the next a full period later.
-        """
+        """Do whatever is due: failure detection, a round, and the strategy's flush."""
         if now < self.deadline:
             return
-        watch, start, late = self.detection, len(self.outbox), now - self.deadline
+        detection = self.detection
+        strategy = self.strategy
+        start = len(self.outbox)
+        late = now - self.deadline
         if 2 * late > self._period:
             self.congestion.note_stall(now)
-        if watch is not None:
-            if 2 * late > self._period:
-                watch.on_stall(now, late)
-            # Else an answer has moved the deadline on.
-            if now >= self.round_due or now >= watch.next_deadline():
-                watch.wake(now)
+            if detection is not None:
+                detection.on_stall(now, late)
+        # An ack may have cancelled the timeout for which the node was woken.
+        if detection is not None and (now >= self.round_due or now >= detection.next_deadline()):
+            detection.wake(now)
         if now >= self.round_due:
-            self._round(now)
-            self.round_due, self._pause = (
-                self.strategy.step(self.round_due + self._pause),
-                self._period,
-            )
-            if self.round_due <= now:
-                self.round_due = now + self._period
-            self.sample_due = self._next_sample()
-        strategy = self.strategy
+            self._run_round(now)
+            self._schedule_round(now)
         if now >= strategy.deadline:
             strategy.flush(now)
         self.deadline = min(self.round_due, strategy.deadline)
-        if watch is not None:
-            watch.attach_claims()
-            self.deadline = min(self.deadline, watch.next_deadline())
+        if detection is not None:
+            detection.attach_claims()
+            self.deadline = min(self.deadline, detection.next_deadline())
         if self._is_counting:
             self.monitor.enforce_rate(start, now)
 
-    def _round(self, now: int) -> None:
+    def receive(self, message: Message, source: Peer, now: int) -> None:
+        """Handle a message from a peer. This never changes `deadline`."""
+        detection = self.detection
+        if detection is not None:
+            if not detection.note_sender(message.sender, now):
+                return
+            if message.claims:  # before the message itself makes its sender known
+                detection.membership.note_stranger(message.sender, now)
+        start = len(self.outbox)
+        part = HANDLERS.get(type(message))
+        handler: Receiver | None = None
+        if part is not None:
+            handler = getattr(self, part)
+        if handler is None:
+            handler = self.strategy
+        handler.receive(message, source, now)
+        if detection is not None:
+            detection.after_receive(message, source, now)
+        if self._is_counting:
+            self.congestion.count_received(message.size, now)
+            self.monitor.enforce_rate(start, now, message.probe)
+
+    def returned(self, peer: Peer, now: int) -> None:
+        """Handle an ICMP error that says that nothing listens at a peer's address."""
+        if self.detection is not None:
+            self.detection.on_port_unreachable(peer, now)
+            self.detection.attach_claims()
+
+    def leave(self) -> None:
+        """Stop the node. With failure detection, the outbox then has its goodbye messages."""
+        if self.detection is not None:
+            self.detection.leave(self.peers)
+        self.deadline = NEVER
+        self.round_due = NEVER
+
+    # Rounds
+
+    def _run_round(self, now: int) -> None:
         self._is_counting = False
         if self.congestion.is_active:
-            # First, so that an echo does not wait behind the messages of this round.
-            self.monitor.round(now)
+            self.monitor.round(now)  # first, so that echoes do not queue behind other messages
             self._is_counting = self.congestion.needs_counting()
-        before, watch = len(self.outbox), self.detection
-        if watch is not None and watch.relays.any_behind_nat:
-            self.strategy.guests = watch.relays.client_groups()
-        seeks = self.strategy.seeks(now)
-        partners = (
-            self._choose() if seeks or (watch is not None and watch.needs_to_gossip(now)) else ()
-        )
-        # Nodes with a data budget are left alone, but come by themselves.
-        if partners or not seeks or self.replica.metered:
-            self.strategy.round(partners, now)
-        if watch is not None:
-            watch.on_round_started(self.outbox[before : before + len(partners)], now)
-            for key in self.strategy.silent + watch.relays.due_keepalives(now):
-                watch.probe(key, now)
-            self.strategy.silent.clear()
-        if self.notes.stores.is_active:
+        start = len(self.outbox)
+        detection = self.detection
+        strategy = self.strategy
+        if detection is not None and detection.relays.any_behind_nat:
+            strategy.guests = detection.relays.client_groups()
+
+        needs_partners = strategy.seeks(now)
+        partners: Sequence[Peer] = ()
+        if needs_partners or (detection is not None and detection.needs_to_gossip(now)):
+            partners = self._choose_partners()
+        # A node that needs a partner and finds none is alone, and skips the round. But nodes with
+        # a data budget are never chosen, and may still be there.
+        if partners or not needs_partners or self.replica.metered:
+            strategy.round(partners, now)
+
+        if detection is not None:
+            detection.on_round_started(self.outbox[start : start + len(partners)], now)
+            for key in strategy.silent + detection.relays.due_keepalives(now):
+                detection.probe(key, now)
+            strategy.silent.clear()
+        if self._notes is not None and self.stores.is_active:
             self.stores.round(now)
             self.notes.round(partners, now)
 
-    def _next_sample(self) -> int:
-        """When to take the sample that is due at `_measured`: with the nearest round, if that is
-        within half an interval.
-        """
-        rounds = (self._measured - self.round_due + self._period // 2) // self._period
-        near = self.round_due + max(0, rounds) * self._period
-        return near if 2 * abs(near - self._measured) <= self._sample_every else self._measured
+    def _schedule_round(self, now: int) -> None:
+        self.round_due = self.strategy.step(self.round_due + self._round_interval)
+        self._round_interval = self._period
+        if self.round_due <= now:  # missed rounds are not made up for
+            self.round_due = now + self._period
+        self.sample_due = self._next_sample_time()
 
-    def _choose(self) -> Sequence[Peer]:
-        """The peers to contact next: in turn where there is a watch, else at random."""
+    def _next_sample_time(self) -> int:
+        """Return the time of the next sample, moved to a round within half an interval."""
+        nominal = self._nominal_sample_at
+        rounds_ahead = (nominal - self.round_due + self._period // 2) // self._period
+        nearest_round = self.round_due + max(0, rounds_ahead) * self._period
+        if 2 * abs(nearest_round - nominal) <= self._sample_every:
+            return nearest_round
+        return nominal
+
+    # Choosing peers
+
+    def _choose_partners(self) -> Sequence[Peer]:
+        """Return the next gossip partners: in rotation with failure detection, else at random."""
         peers = self.peers
         if self.detection is not None:
             return self.detection.choose_partners(peers, self.fanout)
-        if self.fanout == 1 and peers:
+        if self.fanout == 1 and peers:  # much faster than `sample`
             return (peers[int(self._random.random() * len(peers))],)
         return self._random.sample(peers, min(self.fanout, len(peers)))
 
-    def _locate_live(self, directory: Directory, key: int) -> Peer | None:
-        """Return where the node with this key is, or None if it is suspected or gone."""
-        if self.detection is not None and self.detection.membership.state(key) != State.ALIVE:
-            return None
-        return directory.peer_of(key)
-
-    def _others(self, count: int) -> Sequence[Peer]:
-        """Return some peers at random; where there is a watch, only live ones."""
+    def _random_peers(self, count: int) -> Sequence[Peer]:
+        """Return up to `count` random peers that are not known to be suspect or departed."""
         if self.detection is not None:
             return self.detection.random_live_peers(count)
         return self._random.sample(self.peers, min(count, len(self.peers)))
 
-    def query(self, target: int, level: Level, within: int, now: int) -> int:
-        """Start to read what is known of the origin `target` (a key). `ended_reads` has the outcome
-        after at most `within` ns.
+    def _locate_live(self, key: int) -> Peer | None:
+        """Return the peer with this key, or None if it is suspect or has departed."""
+        if self._state_of(key) != State.ALIVE:
+            return None
+        return self._directory.peer_of(key)
 
-        Returns the number of the read. Raises `QueryError`, before anything is sent, if the target
-        is unknown or the level needs more nodes than are known.
+    def _state_of(self, key: int) -> State:
+        if self.detection is None:
+            return State.ALIVE
+        return self.detection.membership.state(key)
+
+    # Quorum reads
+
+    def query(self, target: int, level: Level, within: int, now: int) -> int:
+        """Start a read of the origin with the key `target`, and return the read's number.
+
+        `ended_reads` returns the outcome after at most `within` ns. Raises `QueryError`, and sends
+        nothing, if the target is unknown or the level needs more nodes than are known.
         """
-        return self._reads().start(
-            target,
-            level,
-            within,
-            now,
-            _alive if self.detection is None else self.detection.membership.state,
-        )
+        return self._require_reads().start(target, level, within, now, self._state_of)
 
     @property
     def read_due(self) -> int:
-        """When `read` has something to do (ns), `NEVER` while no read is under way."""
-        return self._reads().deadline
+        """The time at which to call `read`, or `NEVER` if no read is in progress."""
+        return self._require_reads().deadline
 
     def read(self, now: int) -> None:
-        """Ask more nodes where answers are late, and end the reads whose time is over."""
-        self._reads().wake(now)
+        """Query more nodes for reads whose answers are late, and end those that have timed out."""
+        self._require_reads().wake(now)
 
     def ended_reads(self) -> list[Outcome]:
-        """The outcomes of the reads that have ended since the last call."""
-        reads = self._reads()
-        ended, reads.outcomes = reads.outcomes, []
+        """Return the outcomes of the reads that have ended since the last call."""
+        reads = self._require_reads()
+        ended = reads.outcomes
+        reads.outcomes = []
         return ended
 
-    def _reads(self) -> Reads:
-        assert self.reads is not None, "a node without reads is asked for none"
+    def _require_reads(self) -> Reads:
+        assert self.reads is not None, "this node was created with reads=False"
         return self.reads
-
-    def leave(self) -> None:
-        """Say goodbye: the outbox then holds the node's last messages.
-
-        Without a watch there are none.
-        """
-        if self.detection is not None:
-            self.detection.leave(self.peers)
-        self.deadline = self.round_due = NEVER
-
-
-def _alive(key: int) -> State:
-    """Without a failure detector every node counts as alive."""
-    return State.ALIVE

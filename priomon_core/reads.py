@@ -1,18 +1,14 @@
-"""Reading the state of a node through others.
+"""Quorum reads: asking other nodes for their copy of an origin's values.
 
-A read asks as many nodes in parallel as its level needs, in random order and those first that are
-held alive, and is over as soon as the level is met. Where nothing comes in time it asks others,
-twice as many each time, so that it gets through although most are dead and nobody has noticed yet;
-once everybody was asked it asks again whoever is silent, half as often each time. A node that knows
-nothing of the target, that disagrees where agreement is wanted, or that is found dead before it
-answers, is replaced at once. A read ends before its deadline only when its level is met, or when
-every live node was asked and has answered.
+A read queries as many nodes in parallel as its consistency `Level` needs, in random order and live
+nodes first. It ends as soon as the level is met. If answers are late, it queries twice as many new
+nodes at each step, so it succeeds even if most nodes have died unnoticed. Once all nodes were
+queried, it repeats the query to the silent ones, with exponential backoff.
 
-Nothing here decides about clocks or sockets: the driver calls `wake` at the `deadline`, and drains
-`outcomes`.
+A node is replaced at once if it does not know the target, disagrees in an `agree` read, or is
+declared dead. A read fails before its timeout only if every live node has answered.
 
-How long it waits for an answer before somebody else is asked is decided by what round trips took so
-far, as in TCP (RFC 6298).
+The driver calls `Reads.wake` at `deadline`, and drains `outcomes`.
 """
 
 from __future__ import annotations
@@ -41,9 +37,13 @@ from priomon_core.strategy import Outbox, Peer, Receiver
 from priomon_core.table import varint_size
 
 NUMBER_END = 1 << (8 * READ_NUMBER_BYTES)
-MAX_READS = 1024  # under way at a time
-# Questions in one step, so that a read of everybody does not flood the reader's own socket.
-MAX_PARALLEL_QUERIES = 64
+MAX_READS = 1024  # in progress at a time
+MAX_PARALLEL_QUERIES = 64  # per step, so that the answers do not overflow the reader's socket
+INITIAL_RETRY_NS = 200_000_000  # until a round trip has been measured
+MIN_RETRY_NS = 1_000_000
+COUNTED_LEVELS = ("from", "agree")
+_MAX_DOUBLINGS = 16
+_LEVEL_SYNTAX = re.compile(r"(local|majority|all)|(from|agree)\(\s*(\d{1,6})\s*\)")
 
 Levels = tuple[tuple[int, int], ...]
 StateOf = Callable[[int], State]
@@ -51,21 +51,70 @@ IsReachable = Callable[[int], bool]
 
 
 class PeerLocator(Protocol):
-    """Where origins live. An `AgentReplica` is one."""
+    """Finds the peer of an origin. `AgentReplica` implements it."""
 
     def peer_of(self, key: int) -> Peer | None:
-        """Where datagrams for an origin go, None if nobody knows."""
+        """Return the peer of an origin, or None if it is unknown."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
-class Reading:
-    """What the node `key` holds of a read's target: a version, the time of its sample (ns of the
-    reader's clock), and levels.
+class Level:
+    """The consistency level of a read.
 
-    The levels are those that changed after the version that the reader held, or all. `times` says
-    of each metric when the sample was taken that its level comes from, as far as the reader can
-    know (see replica.py).
+    local       the reader's own copy
+    from(n)     answers from n other nodes
+    agree(n)    answers with the same version and values from n other nodes
+    majority    a majority of the known nodes that have not left, counting dead ones and the reader
+    all         all of these nodes
+    """
+
+    kind: str
+    count: int = 0
+
+    def __str__(self) -> str:
+        if self.kind in COUNTED_LEVELS:
+            return f"{self.kind}({self.count})"
+        return self.kind
+
+    @property
+    def agrees(self) -> bool:
+        """Whether the answers must be equal."""
+        return self.kind == "agree"
+
+    def others(self, nodes: int) -> int:
+        """Return how many other nodes must answer in a cluster of `nodes`.
+
+        Raises `QueryError` if the cluster is too small.
+        """
+        needed = {"local": 0, "majority": nodes // 2, "all": nodes - 1}.get(self.kind, self.count)
+        if needed >= nodes:
+            raise QueryError(
+                f"level {self}: expected at most {nodes - 1}, the number of other known nodes"
+            )
+        return needed
+
+
+def parse_level(text: str) -> Level:
+    """Parse a consistency level such as "from(3)". Raises `SettingError` if it is invalid."""
+    match = _LEVEL_SYNTAX.fullmatch(text.strip())
+    if match is not None:
+        plain_kind, counted_kind, count = match.groups()
+        if plain_kind:
+            return Level(plain_kind)
+        if int(count) > 0:
+            return Level(counted_kind, int(count))
+    raise SettingError(
+        f"level {text!r}: expected local, from(n), majority, all or agree(n), with n at least 1"
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class Reading:
+    """The copy of a read's target that the node `key` has. Times are ns on the reader's clock.
+
+    `levels` are either all of them, or those that changed after the reader's own version. `times`
+    has each metric's sample time, as far as the reader can know it (see `LatestValues`).
     """
 
     key: int
@@ -77,11 +126,14 @@ class Reading:
 
 @dataclass(frozen=True, slots=True)
 class Outcome:
-    """How a read ended, from `began` to `ended` (ns). Unless the level was `met`, it is partial.
+    """The result of a read. It is partial unless the level was `met`.
 
-    `answers` are what other nodes hold, one each, in the order in which they came. `result` is the
-    freshest of these and of what the reader held itself, or what was agreed upon, with all levels.
-    `messages` were sent and received.
+    Attributes:
+        began, ended: The start and end of the read (ns).
+        messages: The number of queries sent and answers received.
+        answers: One reading per node, in order of arrival.
+        result: The agreed reading, or else the freshest one including the reader's own. It always
+            has all levels.
     """
 
     number: int
@@ -95,12 +147,36 @@ class Outcome:
     result: Reading
 
 
-class Read:
-    """One read under way. `own` is what the reader held when it began, with all levels; `needed`
-    other nodes have to answer.
+class RetryTimer:
+    """Estimates from past round trips how long to wait for an answer, like TCP (RFC 6298).
 
-    `is_there` says whether a node (a key) can be expected to answer now: it has an address and is
-    not held dead.
+    `delay` (ns) is 1.5 times the mean round trip plus four mean deviations. So with constant
+    latency, the answer to a second query arrives within 2.5 round trips of the first query.
+    """
+
+    __slots__ = ("_deviation", "_mean", "delay")
+
+    def __init__(self) -> None:
+        self.delay = INITIAL_RETRY_NS
+        self._mean = 0
+        self._deviation = 0
+
+    def add_round_trip(self, round_trip: int) -> None:
+        """Update the estimate with a measured round trip (ns)."""
+        if self._mean == 0:
+            self._mean = round_trip
+            self._deviation = round_trip // 2
+        else:
+            self._deviation += (abs(round_trip - self._mean) - self._deviation) // 4
+            self._mean += (round_trip - self._mean) // 8
+        self.delay = max(MIN_RETRY_NS, self._mean * 3 // 2 + 4 * self._deviation)
+
+
+class Read:
+    """A read in progress, which needs answers from `needed` other nodes by the time `end` (ns).
+
+    `own` is the reader's copy at the start. `is_reachable` returns whether the node with a key has
+    an address and is not dead.
     """
 
     def __init__(
@@ -111,114 +187,105 @@ class Read:
         own: Reading,
         began: int,
         end: int,
-        is_there: IsReachable,
+        is_reachable: IsReachable,
     ) -> None:
         self.target = target
         self.level = level
         self.own = own
         self.began = began
         self.end = end
+        self.is_reachable = is_reachable
         self.next_step = began
-        self.pause = 0  # ns between two steps
+        self.pause = 0  # between two steps (ns)
         self.steps = 0
         self.messages = 0
-        self.alive: list[int] = []  # whom it may still ask: held alive,
-        self.suspected: list[int] = []  # and suspected, who come last
-        self.unanswered: dict[int, list[int]] = {}  # when each was asked who has not answered
-        self.is_reachable = is_there
+        self.alive: list[int] = []  # nodes that were not queried yet
+        self.suspected: list[int] = []  # likewise; these come last
+        self.unanswered: dict[int, list[int]] = {}  # the times of the queries to each node
         self.answers: dict[int, Reading] = {}
         self._needed = needed
 
     @property
     def since(self) -> int:
-        """The version that the others are told: where they have to agree, all send all that they
-        hold.
-        """
+        """The version in the queries. To be compared, answers must have all levels."""
         return 0 if self.level.agrees else self.own.version
 
     @property
     def missing(self) -> int:
-        """How many answers are wanted yet."""
+        """The number of answers that are still needed."""
         if self.level.agrees:
-            return self._needed - max(
-                Counter(map(_content, self.answers.values())).values(), default=0
-            )
+            votes = Counter(map(_content, self.answers.values()))
+            return self._needed - max(votes.values(), default=0)
         return self._needed - len(self.answers)
 
     @property
     def expected(self) -> list[int]:
-        """The nodes that were asked and may still answer."""
+        """The nodes that were queried and may still answer."""
         return [key for key in self.unanswered if self.is_reachable(key)]
 
     @property
     def deadline(self) -> int:
-        """When there is something to do at the latest (ns)."""
+        """The time (ns) of the next step or of the timeout."""
         return min(self.next_step, self.end)
 
     def draw_peers(self, count: int, random: Random) -> list[int]:
-        """Some of those who were not asked yet."""
+        """Remove and return up to `count` random nodes that were not queried yet."""
         drawn: list[int] = []
         for pool in (self.alive, self.suspected):
             while pool and len(drawn) < count:
-                at = int(random.random() * len(pool))
-                pool[at], pool[-1] = pool[-1], pool[at]
+                index = int(random.random() * len(pool))
+                pool[index], pool[-1] = pool[-1], pool[index]
                 key = pool.pop()
                 if self.is_reachable(key):
                     drawn.append(key)
         return drawn
 
     def outcome(self, number: int, now: int) -> Outcome:
-        """How it ended."""
+        """Return the outcome of ending the read now."""
         answers = tuple(self.answers.values())
         met = self.missing <= 0
-        result = max((self.own, *answers), key=lambda held: held.version)
+        result = max((self.own, *answers), key=lambda reading: reading.version)
         if self.level.agrees and met:
-            content, _ = Counter(map(_content, answers)).most_common(1)[0]
-            result = next(held for held in answers if _content(held) == content)
+            agreed, _ = Counter(map(_content, answers)).most_common(1)[0]
+            result = next(reading for reading in answers if _content(reading) == agreed)
         elif result is not self.own and not self.level.agrees:
+            # The answer has only the changes. The other levels are those of the reader's copy.
             levels = dict(self.own.levels) | dict(result.levels)
-            result = replace(
-                result,
-                levels=tuple(sorted(levels.items())),
-                times={**self.own.times, **result.times},
-            )
+            times = {**self.own.times, **result.times}
+            result = replace(result, levels=tuple(sorted(levels.items())), times=times)
         return Outcome(
             number, self.target, self.level, met, self.began, now, self.messages, answers, result
         )
 
 
-def _content(held: Reading) -> tuple[int, Levels]:
-    return held.version, held.levels
+def _content(reading: Reading) -> tuple[int, Levels]:
+    return reading.version, reading.levels
 
 
 class Reads(Receiver):
-    """The reads of one node, and its answers to those of others. Both go to `outbox`.
-
-    `deadline` is when `wake` has something to do; `outcomes` collects how reads ended, for the
-    driver to drain.
-    """
+    """Runs the reads of one node, and answers the queries of others. All times are in ns."""
 
     def __init__(
-        self, replica: Replica, outbox: Outbox, finder: PeerLocator, random: Random
+        self, replica: Replica, outbox: Outbox, locator: PeerLocator, random: Random
     ) -> None:
         self.outbox = outbox
         self.outcomes: list[Outcome] = []
         self.deadline = NEVER
         self._replica = replica
-        self._finder = finder
+        self._locator = locator
         self._random = random
-        # So that late answers to an earlier process are ignored.
+        # A random start keeps late answers to an earlier process from matching a new read.
         self._number = int(random.random() * NUMBER_END)
         self._reads: dict[int, Read] = {}
-        self._patience = RetryTimer()
+        self._retry_timer = RetryTimer()
 
     def start(self, target: int, level: Level, within: int, now: int, state: StateOf) -> int:
-        """Read the origin `target` (a key) within so many ns; returns the number of the read, whose
-        outcome may be there already.
+        """Start a read of the origin `target` with the timeout `within`, and return its number.
 
-        `state` says for what a node is held. Raises `QueryError`.
+        `state` returns the membership state for a key. The read may end at once. Raises
+        `QueryError` if it cannot start.
         """
-        replica, values = self._replica, self._replica.values
+        replica = self._replica
         slot = replica.known(target)
         if slot is None:
             raise QueryError(
@@ -226,193 +293,113 @@ class Reads(Receiver):
             )
         if len(self._reads) >= MAX_READS:
             raise QueryError(f"{MAX_READS} reads are under way; try again when some have ended")
-        others = [
-            key
-            for key, version in zip(values.keys, replica.versions, strict=True)
+        states = {
+            key: state(key)
+            for key, version in zip(replica.values.keys, replica.versions, strict=True)
             if version and key != replica.key
-        ]
-        states = {key: state(key) for key in others}
-        needed = level.others(1 + sum(held != State.LEFT for held in states.values()))
-        version = replica.versions[slot]
-        times = dict(enumerate(values.sampled(slot, version)))
-        own = Reading(
-            replica.key,
-            version,
-            now - values.age(slot, version, now),
-            values.changes(slot, 0, version),
-            times,
-        )
-        find = self._finder.peer_of
-        read = Read(
-            target,
-            level,
-            needed,
-            own,
-            now,
-            now + within,
-            lambda key: state(key) < State.DEAD and find(key) is not None,
-        )
-        read.alive = [key for key in others if states[key] == State.ALIVE]
-        read.suspected = [key for key in others if states[key] == State.SUSPECT]
-        read.pause = self._patience.delay
-        self._number = (self._number + 1) % NUMBER_END
-        while self._number in self._reads:
-            self._number = (self._number + 1) % NUMBER_END
-        number = self._number
+        }
+        needed = level.others(1 + sum(each != State.LEFT for each in states.values()))
+
+        def is_reachable(key: int) -> bool:
+            return state(key) < State.DEAD and self._locator.peer_of(key) is not None
+
+        own = self._own_reading(slot, now)
+        read = Read(target, level, needed, own, now, now + within, is_reachable)
+        read.alive = [key for key in states if states[key] == State.ALIVE]
+        read.suspected = [key for key in states if states[key] == State.SUSPECT]
+        read.pause = self._retry_timer.delay
+        number = self._next_number()
         self._reads[number] = read
-        self._proceed(number, read, now)
+        self._advance(number, read, now)
         return number
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Serve a query, or take an answer."""
+        """Handle a query or an answer."""
         if isinstance(message, Query):
-            self._serve(message, source, now)
+            self._on_query(message, source, now)
         elif isinstance(message, Answer):
-            self._hear(message, now)
+            self._on_answer(message, now)
 
     def wake(self, now: int) -> None:
-        """End the reads whose time is over, and go on with those whose answers are late."""
+        """End the reads that have timed out, and continue those whose answers are late."""
         for number, read in list(self._reads.items()):
             if read.deadline <= now:
-                self._proceed(number, read, now)
+                self._advance(number, read, now)
 
-    def _serve(self, query: Query, source: Peer, now: int) -> None:
-        """Tell what this node holds."""
-        replica, values = self._replica, self._replica.values
-        slot = replica.known(query.target)
-        version = 0 if slot is None else replica.versions[slot]
-        age, size = 0, HEADER_BYTES + READ_NUMBER_BYTES + varint_size(version)
+    def _own_reading(self, slot: int, now: int) -> Reading:
+        values = self._replica.values
+        version = self._replica.versions[slot]
+        sampled_at = now - values.age(slot, version, now)
+        times = dict(enumerate(values.sampled(slot, version)))
+        levels = values.changes(slot, 0, version)
+        return Reading(self._replica.key, version, sampled_at, levels, times)
+
+    def _next_number(self) -> int:
+        while True:
+            self._number = (self._number + 1) % NUMBER_END
+            if self._number not in self._reads:
+                return self._number
+
+    def _on_query(self, query: Query, source: Peer, now: int) -> None:
+        replica = self._replica
+        values = replica.values
+        version = age = changes_size = 0
         levels: Levels = ()
+        slot = replica.known(query.target)
         if slot is not None:
-            levels = (
-                tuple(values.changes(slot, query.since, version)) if version > query.since else ()
-            )
+            version = replica.versions[slot]
             age = encode_age(values.age(slot, version, now))
-            size += values.size_of_changes(slot, query.since, version)
+            changes_size = values.size_of_changes(slot, query.since, version)
+            if version > query.since:
+                levels = tuple(values.changes(slot, query.since, version))
+        size = HEADER_BYTES + READ_NUMBER_BYTES + varint_size(version) + changes_size
         self.outbox.append((source, Answer(replica.key, query.number, version, age, levels, size)))
 
-    def _hear(self, answer: Answer, now: int) -> None:
-        """Take an answer, unless it is a second one, late, or from somebody who was not asked."""
+    def _on_answer(self, answer: Answer, now: int) -> None:
         read = self._reads.get(answer.number)
-        asked = None if read is None else read.unanswered.pop(answer.sender, None)
-        if read is None or asked is None:
-            return
+        if read is None or answer.sender not in read.unanswered:
+            return  # late, duplicated or unsolicited
+        query_times = read.unanswered.pop(answer.sender)
         read.messages += 1
-        if len(asked) == 1:  # else nobody knows which question this answers
-            self._patience.add_round_trip(now - asked[0])
+        if len(query_times) == 1:  # after a retry the round trip is ambiguous (Karn's algorithm)
+            self._retry_timer.add_round_trip(now - query_times[0])
         if answer.version:
             sampled_at = now - decode_age(answer.age)
-            times = dict.fromkeys(dict(answer.levels), sampled_at)
-            read.answers[answer.sender] = Reading(
-                answer.sender, answer.version, sampled_at, answer.levels, times
-            )
-        self._proceed(answer.number, read, now)
+            times = {metric: sampled_at for metric, _ in answer.levels}
+            reading = Reading(answer.sender, answer.version, sampled_at, answer.levels, times)
+            read.answers[answer.sender] = reading
+        self._advance(answer.number, read, now)
 
-    def _proceed(self, number: int, read: Read, now: int) -> None:
-        """End a read if nothing more can come of it, else ask whom there is to ask."""
+    def _advance(self, number: int, read: Read, now: int) -> None:
+        """Query more nodes if a read needs them, and end it if it can make no more progress."""
         if read.missing > 0 and now < read.end:
             if now >= read.next_step:
                 self._step(number, read, now)
-            else:
-                self._ask(
-                    number,
-                    read,
-                    read.draw_peers(
-                        min(read.missing, MAX_PARALLEL_QUERIES) - len(read.expected), self._random
-                    ),
-                    now,
-                )
+            else:  # replace nodes whose answers were useless
+                count = min(read.missing, MAX_PARALLEL_QUERIES) - len(read.expected)
+                self._send_queries(number, read, read.draw_peers(count, self._random), now)
         if read.missing <= 0 or now >= read.end or not read.expected:
             del self._reads[number]
             self.outcomes.append(read.outcome(number, now))
         self.deadline = min((other.deadline for other in self._reads.values()), default=NEVER)
 
     def _step(self, number: int, read: Read, now: int) -> None:
-        """Ask others, since too few have answered in time."""
-        keys = read.draw_peers(min(read.missing << read.steps, MAX_PARALLEL_QUERIES), self._random)
+        """Query the next batch of nodes, or the silent ones again if no others are left."""
+        count = min(read.missing << read.steps, MAX_PARALLEL_QUERIES)
+        keys = read.draw_peers(count, self._random)
         if not keys:
-            keys = self._random.sample(read.expected, min(len(read.expected), MAX_PARALLEL_QUERIES))
+            silent = read.expected
+            keys = self._random.sample(silent, min(len(silent), MAX_PARALLEL_QUERIES))
             read.pause *= 2
-        read.steps = min(read.steps + 1, 16)
+        read.steps = min(read.steps + 1, _MAX_DOUBLINGS)
         read.next_step = now + read.pause
-        self._ask(number, read, keys, now)
+        self._send_queries(number, read, keys, now)
 
-    def _ask(self, number: int, read: Read, keys: Sequence[int], now: int) -> None:
+    def _send_queries(self, number: int, read: Read, keys: Sequence[int], now: int) -> None:
         query = Query(self._replica.key, number, read.target, read.since)
         for key in keys:
-            peer = self._finder.peer_of(key)
+            peer = self._locator.peer_of(key)
             if peer is not None:
                 read.unanswered.setdefault(key, []).append(now)
                 read.messages += 1
                 self.outbox.append((peer, query))
-
-
-INITIAL_RETRY_NS = 200_000_000  # ns, before anything was measured
-MIN_RETRY_NS = 1_000_000  # ns
-
-
-class RetryTimer:
-    """`delay` (ns) is half above the mean round trip, and four times their mean deviation more.
-
-    So where all take equally long, an answer of the second node asked still comes within two and a
-    half round trips.
-    """
-
-    __slots__ = ("_deviation", "_mean", "delay")
-
-    def __init__(self) -> None:
-        self._mean = self._deviation = 0
-        self.delay = INITIAL_RETRY_NS
-
-    def add_round_trip(self, trip: int) -> None:
-        """A round trip took so many ns."""
-        if self._mean == 0:
-            self._mean, self._deviation = trip, trip // 2
-        else:
-            self._deviation += (abs(trip - self._mean) - self._deviation) // 4
-            self._mean += (trip - self._mean) // 8
-        self.delay = max(MIN_RETRY_NS, self._mean * 3 // 2 + 4 * self._deviation)
-
-
-COUNTED_LEVELS = ("from", "agree")
-_WRITTEN = re.compile(r"(local|majority|all)|(from|agree)\(\s*(\d{1,6})\s*\)")
-
-
-@dataclass(frozen=True, slots=True)
-class Level:
-    """`local`: what the reader holds itself. `from(n)`: n other nodes answered. `majority`, `all`:
-    so many of the nodes that the reader knows and that have not left, dead ones and itself among
-    them. `agree(n)`: n other nodes answered with the same version and values."""
-
-    kind: str
-    count: int = 0
-
-    def __str__(self) -> str:
-        return f"{self.kind}({self.count})" if self.kind in COUNTED_LEVELS else self.kind
-
-    @property
-    def agrees(self) -> bool:
-        """Whether answers have to be equal."""
-        return self.kind == "agree"
-
-    def others(self, nodes: int) -> int:
-        """How many nodes beside the reader have to answer of `nodes` in all.
-
-        Raises `QueryError` if there are fewer.
-        """
-        wanted = {"local": 0, "majority": nodes // 2, "all": nodes - 1}.get(self.kind, self.count)
-        if wanted >= nodes:
-            raise QueryError(
-                f"level {self}: expected at most {nodes - 1}, the other nodes that this one knows"
-            )
-        return wanted
-
-
-def parse_level(text: str) -> Level:
-    """Read a level. Raises `SettingError` for anything else."""
-    found = _WRITTEN.fullmatch(text.strip())
-    if found is None or (found[3] and not int(found[3])):
-        raise SettingError(
-            f"level {text!r}: expected local, from(n), majority, all or agree(n), with n from 1 on"
-        )
-    return Level(found[1]) if found[1] else Level(found[2], int(found[3]))

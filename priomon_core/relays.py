@@ -1,12 +1,12 @@
-"""Ways to nodes that can only call out: a router or firewall in front of them lets answers in, and
-nothing else.
+"""Relays for nodes behind NAT or a firewall, which can receive only replies.
 
-Whoever was called by such a node lately answers through the hole that the call made. All others
-send over a *relay*, which passes the datagram on through a hole of its own. The relays of a node
-are the next nodes after it, in the order of the keys, that everybody can reach. So all who know the
-same nodes choose the same relays, nobody has to announce them, and when one dies the next takes its
-place. The node itself calls its relays often enough that the holes stay open. One with a data
-budget does not: it is reached when it speaks.
+A node that was contacted by such a node recently replies through the NAT mapping that this opened.
+All other nodes send via a *relay*, which has a mapping of its own. The relays of a node are the
+next directly reachable nodes after it in key order. So all nodes with the same roster choose the
+same relays, nothing has to be announced, and when a relay dies the next node takes its place.
+
+A node behind NAT pings its relays often enough to keep the mappings open. A node with a data budget
+cannot afford that, and is reachable only after it has sent something.
 """
 
 from __future__ import annotations
@@ -18,127 +18,118 @@ from priomon_core.config import SECOND
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
 
-RELAY_FORMAT = 2  # of the wire, from which on there are relays
-RELAYS_PER_NODE = 2  # relays of a node: while one dies, every second datagram arrives
-NAT_TIMEOUT_NS = 25 * SECOND  # for which a router surely lets answers in; many close after 30 s
-KEEPALIVE_INTERVAL_NS = 15 * SECOND  # between two calls to a relay, so that one may be lost
+RELAY_FORMAT = 2  # the first wire format with relays
+RELAYS_PER_NODE = 2  # they alternate, so if one dies, every second datagram still arrives
+NAT_TIMEOUT_NS = 25 * SECOND  # a mapping surely lasts this long; many expire after 30 s
+KEEPALIVE_INTERVAL_NS = 15 * SECOND
 
 
 class Directory(Protocol):
-    """Which origin lives where, as far as this node knows. An `AgentReplica` is one."""
+    """Maps between the keys of origins and peers. `AgentReplica` implements it."""
 
     def key_at(self, peer: Peer) -> int | None:
-        """The key of the origin at a peer, None if none is known."""
+        """Return the key of the origin at a peer, or None if none is known."""
         ...
 
     def peer_of(self, key: int) -> Peer | None:
-        """Where datagrams for an origin go, None if nobody knows."""
+        """Return the peer of an origin, or None if it is unknown."""
         ...
 
     def home(self, key: int) -> object:
-        """What a node is behind, equal for nodes that reach each other there; None if everybody can
-        reach it.
-        """
+        """Return the NAT group of an origin, or None if all nodes can reach it directly."""
         ...
 
 
 class Relays:
-    """The ways of one node to all others."""
+    """Decides how one node reaches the others. All times are in ns."""
 
     def __init__(self, replica: Replica, directory: Directory) -> None:
+        self.any_behind_nat = False
+        """Whether `needs_relay` has ever been asked about a node behind NAT."""
         self._replica = replica
         self._directory = directory
-        # When nodes that can only call out did so lately (ns), by key.
-        self._heard: dict[int, int] = {}
-        self._called: dict[int, int] = {}  # when each relay of this node was last called (ns)
-        self._turn = 0
-        self.any_behind_nat = False
-        """Whether any node was met that can only call out."""
-        self._roster = (0, 0)  # for which `_known` holds
-        self._known: dict[int, list[int]] = {}
+        self._open_mappings: dict[int, int] = {}  # the last direct message of nodes behind NAT
+        self._keepalive_sent: dict[int, int] = {}  # by relay
+        self._rotation = 0
+        self._cache: dict[int, list[int]] = {}  # of `relays_of`
+        self._cached_roster = (0, 0)
 
     def note_direct(self, sender: int, now: int) -> None:
-        """A datagram came straight from a node, not over a relay."""
+        """Record that a datagram arrived directly from a node, not via a relay."""
         if self._directory.home(sender) is not None:
-            self._heard[sender] = now
+            self._open_mappings[sender] = now
+
+    def needs_relay(self, key: int) -> bool:
+        """Return whether this node cannot reach another one directly."""
+        group = self._directory.home(key)
+        if group is None:
+            return False
+        self.any_behind_nat = True
+        return key not in self._open_mappings and group != self._directory.home(self._replica.key)
 
     def choose_relay(self, peer: Peer) -> Peer | None:
-        """The relay for a datagram to `peer`, None if it goes there straight."""
+        """Return the relay for a datagram to `peer`, or None to send it directly."""
         key = self._directory.key_at(peer)
         if key is None or not self.needs_relay(key):
             return None
         relays = [relay for relay in self.relays_of(key) if relay != self._replica.key]
         if not relays:
             return None
-        self._turn += 1
-        return self._directory.peer_of(relays[self._turn % len(relays)])
-
-    def needs_relay(self, key: int) -> bool:
-        """Whether nothing that is sent to a node gets there straight."""
-        home = self._directory.home(key)
-        self.any_behind_nat |= home is not None
-        return (
-            home is not None
-            and key not in self._heard
-            and home != self._directory.home(self._replica.key)
-        )
+        self._rotation += 1
+        return self._directory.peer_of(relays[self._rotation % len(relays)])
 
     def client_groups(self) -> int:
-        """From behind how many routers and firewalls this node was called lately.
-
-        It may be the only way in for all of them.
-        """
-        home = self._directory.home
-        return len({home(key) for key in self._heard} - {None, home(self._replica.key)})
+        """Return the number of other NAT groups that have contacted this node recently."""
+        groups = {self._directory.home(key) for key in self._open_mappings}
+        return len(groups - {None, self._directory.home(self._replica.key)})
 
     def due_keepalives(self, now: int) -> list[int]:
-        """The relays of this node that it has to call now, if it can only call out.
-
-        To be asked once a round.
-        """
+        """Expire old mappings, and return the relays to ping now. Call this once per round."""
         own = self._replica.key
-        if not self._heard and not self._called and self._directory.home(own) is None:
+        is_behind_nat = self._directory.home(own) is not None
+        if not is_behind_nat and not self._open_mappings and not self._keepalive_sent:
             return []
-        self._heard = {key: at for key, at in self._heard.items() if now - at < NAT_TIMEOUT_NS}
-        # Which would take more than most data budgets.
-        is_called = self._directory.home(own) is not None and not self._replica.pace(own)
-        relays = self.relays_of(own) if is_called else []
-        late = [
-            relay
-            for relay in relays
-            if now - self._called.get(relay, -KEEPALIVE_INTERVAL_NS) >= KEEPALIVE_INTERVAL_NS
-        ]
-        self._called = {relay: now if relay in late else self._called[relay] for relay in relays}
-        return late
+        self._open_mappings = {
+            key: at for key, at in self._open_mappings.items() if now - at < NAT_TIMEOUT_NS
+        }
+        previous = self._keepalive_sent
+        self._keepalive_sent = {}
+        if not is_behind_nat or self._replica.pace(own):
+            return []
+        due = []
+        for relay in self.relays_of(own):
+            sent_at = previous.get(relay, -KEEPALIVE_INTERVAL_NS)
+            if now - sent_at >= KEEPALIVE_INTERVAL_NS:
+                due.append(relay)
+                sent_at = now
+            self._keepalive_sent[relay] = sent_at
+        return due
 
     def relays_of(self, key: int) -> list[int]:
-        """The relays of a node."""
-        replica = self._replica
-        if replica.roster != self._roster:
-            self._roster, self._known = replica.roster, {}
-        if key not in self._known:
-            self._known[key] = self._next(key)
-        return self._known[key]
+        """Return the keys of a node's relays."""
+        if self._cached_roster != self._replica.roster:
+            self._cached_roster = self._replica.roster
+            self._cache = {}
+        if key not in self._cache:
+            self._cache[key] = self._find_relays(key)
+        return self._cache[key]
 
-    def _next(self, key: int) -> list[int]:
-        keys, budget, present = (
-            self._replica.values.keys,
-            self._replica.values.budget,
-            self._replica.present(),
-        )
-        first, count = bisect_right(keys, key), len(keys)
-        found: list[int] = []
-        for step in range(count):
-            slot = (first + step) % count
-            relay = keys[slot]
+    def _find_relays(self, key: int) -> list[int]:
+        values = self._replica.values
+        present = self._replica.present()
+        first = bisect_right(values.keys, key)
+        relays: list[int] = []
+        for offset in range(len(values.keys)):
+            slot = (first + offset) % len(values.keys)
+            candidate = values.keys[slot]
             if (
                 present[slot]
-                and relay != key
-                and not budget[slot]
-                and self._directory.home(relay) is None
-                and self._replica.format_with(relay) >= RELAY_FORMAT
+                and candidate != key
+                and not values.budget[slot]
+                and self._directory.home(candidate) is None
+                and self._replica.format_with(candidate) >= RELAY_FORMAT
             ):
-                found.append(relay)
-                if len(found) == RELAYS_PER_NODE:
+                relays.append(candidate)
+                if len(relays) == RELAYS_PER_NODE:
                     break
-        return found
+        return relays

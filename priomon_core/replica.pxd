@@ -1,11 +1,11 @@
-# Types for replica.py, once it is compiled.
+# Cython declarations for replica.py.
 
 cimport cython
 
-from priomon_core cimport update_log, table
+from priomon_core cimport table, update_log
 from priomon_core.messages cimport Delta, Push
-from priomon_core.update_log cimport PeerGroup, Entries
-from priomon_core.table cimport Row, Values, zero_row, uninitialized_row
+from priomon_core.table cimport Row, Values, uninitialized_row, zero_row
+from priomon_core.update_log cimport Entries, PeerGroup
 
 cdef class Replica:
     cdef public Values values
@@ -19,24 +19,32 @@ cdef class Replica:
     cdef public list companions, audiences
     cdef public object superseded, arrived, displaced
     cdef long long _checksum
-    cpdef known(self, long long key)
+
+    cpdef (int, long long) roster_of(self, Py_ssize_t start, Py_ssize_t count)
     cpdef long long checksum(self) except -1
-    cpdef long long pace(self, long long key) except -1
-    cpdef bint is_spared(self, long long key) except -1
-    @cython.locals(judged=cython.longlong)
-    cpdef long long rank(self, long long key) except -1
-    cpdef bint drop_withheld(self, Delta delta) except -1
+    cpdef known(self, long long key)
     cpdef Row interval(self, Py_ssize_t start, Py_ssize_t count)
     cpdef Row present(self)
     @cython.locals(versions=Row, out=Row)
     cpdef Row present_in(self, Py_ssize_t start, Py_ssize_t count)
+
+    cpdef long long pace(self, long long key) except -1
+    cpdef bint is_spared(self, long long key) except -1
+    @cython.locals(budget_owner=cython.longlong)
+    cpdef long long rank(self, long long key) except -1
+
     cpdef Row companion(self)
-    cdef _sift(self)
-    cpdef survey(self)
-    cpdef (int, long long) roster_of(self, Py_ssize_t start, Py_ssize_t count)
-    @cython.locals(before=cython.longlong, version=cython.longlong, audience=PeerGroup)
+
+    @cython.locals(previous=cython.longlong, version=cython.longlong, group=PeerGroup)
     cpdef publish(self, object changes, long long now)
-    @cython.locals(own=Row, audience=PeerGroup, useful=int, discovered=int)
+    @cython.locals(own=Row, group=PeerGroup, applied=int, discovered=int)
     cpdef learn(self, Delta delta, long long now)
-    @cython.locals(told=Entries, j=int, useful=int, discovered=int, gaps=int, audience=PeerGroup)
+    @cython.locals(entries=Entries, applied=int, discovered=int, gaps=int, group=PeerGroup)
     cpdef Row take(self, Push push, int link, long long now, PeerGroup teller=*)
+    @cython.locals(index=int, previous=int, slot=int)
+    cdef _store_values(self, Entries entries, dict updates, long long now)
+    cdef _drop_obsolete(self)
+    cpdef survey(self)
+
+    @cython.locals(withheld=Row)
+    cpdef bint drop_withheld(self, Delta delta) except -1

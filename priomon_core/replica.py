@@ -1,12 +1,11 @@
-"""What one node knows of every origin, and the rules by which that grows.
+"""A node's copy of the state of all origins, and the rules for updating it.
 
-A `Replica` is a row of versions in the order of the origins' keys. It grows only by a publication
-of the node itself or by the news of a delta or push, so a version never goes back. `Values` has the
-values that belong to a version.
+A `Replica` is a row of versions, one per origin in key order. It changes only when the node itself
+publishes, or when it applies a delta or a push, so a version never decreases. The values that
+belong to a version are in `table.Values`.
 
-An `AgentReplica` has `LatestValues`: who each origin is, and its newest values. Its set of origins
-grows as digests name them and introductions tell who they are. A higher generation of a name
-replaces the lower one, even from another address; a lower one is never taken again.
+A simulation knows all origins in advance, so its replicas have fixed slots and share one `Values`.
+An agent discovers origins as it runs, so it uses an `AgentReplica` with its own `LatestValues`.
 """
 
 from __future__ import annotations
@@ -19,22 +18,17 @@ from dataclasses import replace
 from priomon_core import table, update_log
 from priomon_core.config import SECOND
 from priomon_core.data_budget import send_interval
+from priomon_core.description import UNKNOWN_RELEASE, format_description
 from priomon_core.errors import VersionOverflowError
 from priomon_core.filter import Change
-from priomon_core.identity import (
-    KEY_BITS,
-    UNKNOWN_RELEASE,
-    Address,
-    Identity,
-    format_description,
-    nat_group_of,
-)
-from priomon_core.messages import Delta, Push, Update, decode_age, introduction_overhead
+from priomon_core.identity import KEY_BITS, Address, Identity, nat_group_of
+from priomon_core.messages import Delta, Push, decode_age, introduction_overhead
 from priomon_core.metrics import Metric, Priority
 from priomon_core.table import (
     MAX_VERSION,
     LongRow,
     Row,
+    Update,
     Values,
     level_size,
     uninitialized_row,
@@ -42,21 +36,30 @@ from priomon_core.table import (
 )
 from priomon_core.update_log import PeerGroup
 
-MAX_EVENTS = 4096  # kept for the watch, about nodes that came, restarted or moved
+MAX_EVENTS = 4096  # in each queue of events
+MAX_ORIGINS = 20_000  # limits the memory that a hostile or faulty peer can make an agent use
+IDENTITY_CHECKS = 5  # for a contested identity: datagrams get lost, and answers can be forged
 
 
 class Replica:
-    """The knowledge of one node, whose own slot is `own`.
+    """One node's versions of all origins.
 
-    Its *roster* is the set of origins that are present: known, and not departed. `delivered` counts
-    the news received, `useful` those that were newer. `metered` of the known origins have a data
-    budget. The node publishes no version up to the one that it has `passed_over`. `companions` are
-    rows that keep another number beside each version, and `audiences` those who are told of news.
+    Attributes:
+        own, key: The node's own slot and key.
+        roster_size, roster_checksum: The *roster* is the set of *present* origins, which are known
+            and have not *departed* (died or left).
+        metered: The number of present origins that have a data budget.
+        passed_over: The node's next publication gets a version above this one.
+        delivered, useful: The number of updates received, and how many of them were new.
+        companions: Other rows with one cell per slot, which are kept in step with `versions`.
+        audiences: The peer groups that log every update.
+        withheld: By slot, 1 for a departed origin. None until there is one.
+        barred: By slot, 1 for a forgotten or superseded origin. None until there is one.
 
-    The replica keeps events for the watch, which clears them. `superseded` has (key, key of the
-    younger generation) of origins that were dropped for a younger generation. Only an agent's
-    replica fills the others: `arrived` has the origins that were introduced, `displaced` the keys
-    of those whose address another origin now has. Unless it `has_events`, all three are empty.
+    Events, which detection.py drains. All are empty unless `has_events` is set:
+        superseded: (key, key of the newer generation) of origins that were replaced.
+        arrived: The identities of new nodes. Only an `AgentReplica` reports these.
+        displaced: The keys of origins whose address another origin has taken. Likewise.
     """
 
     def __init__(self, values: Values, versions: Row, own: int) -> None:
@@ -64,142 +67,64 @@ class Replica:
         self.versions = versions
         self.own = own
         self.key = int(values.keys[own])
-        self.roster_size = self.roster_checksum = 0
+        self.roster_size = 0
+        self.roster_checksum = 0
         self.metered = 0
         self.passed_over = 0
         self.delivered = 0
         self.useful = 0
         self.companions: list[Row] = []
         self.audiences: list[PeerGroup] = []
+        self.withheld: Row | None = None
+        self.barred: Row | None = None
         self.has_events = False
         self.superseded: deque[tuple[int, int]] = deque(maxlen=MAX_EVENTS)
         self.arrived: deque[Identity] = deque(maxlen=MAX_EVENTS)
         self.displaced: deque[int] = deque(maxlen=MAX_EVENTS)
-        # By slot: 1 for an origin that has departed; None until one does.
-        self.withheld: Row | None = None
-        self.barred: Row | None = None  # by slot: 1 for an origin that was forgotten or superseded
-        self._checksum = -1  # of what is known, -1 while nobody knows it
+        self._checksum = -1  # caches `checksum`; -1 if it is out of date
         self.survey()
+
+    # Reading
 
     @property
     def roster(self) -> tuple[int, int]:
-        """Its size and its checksum."""
+        """The size and checksum of the roster."""
         return self.roster_size, self.roster_checksum
 
+    def roster_of(self, start: int, count: int) -> tuple[int, int]:
+        """Return the size and checksum of the roster within `count` slots from `start` on."""
+        return table.compute_roster(self.present_in(start, count), self.values.keys, start)
+
+    def checksum(self) -> int:
+        """Return a 32-bit hash of the versions of all present origins."""
+        if self._checksum < 0:
+            self._checksum = table.compute_checksum(self.present(), self.values.keys)
+        return self._checksum
+
     def known(self, key: int) -> int | None:
-        """The slot of an origin of which something is known, None if nothing is."""
+        """Return the slot of an origin, or None if the node has no version of it."""
         slot = self.values.find(key)
-        return slot if slot is not None and self.versions.cells[slot] else None
-
-    def format_with(self, key: int | None) -> int:
-        """The highest format that this node and the one with a key speak, 0 if they share none.
-
-        While the other is unknown, it is 1.
-        """
-        slot = None if key is None else self.known(key)
-        own = self.values.identity(self.own).release
-        return own.shares(UNKNOWN_RELEASE if slot is None else self.values.identity(slot).release)
-
-    def pace(self, key: int) -> int:
-        """The pace (ns) of an origin with a data budget, 0 if it has none or is not known; see
-        data_budget.py.
-        """
-        slot = self.known(key) if self.metered else None
-        budget = 0 if slot is None else self.values.budget[slot]
-        return send_interval(budget, self.roster_size, self.metered) if budget else 0
-
-    def is_spared(self, key: int) -> bool:
-        """Whether to leave an origin alone because of its data budget: while others have none, or
-        if it is much smaller than one's own.
-        """
-        most = self.values.budget_rank(self.key) if self.metered == self.roster_size else 0
-        return self.metered > 0 and self.values.budget_rank(key) > most
-
-    def rank(self, key: int) -> int:
-        """The lower, the better an origin suits as the root of a tree.
-
-        One that is not known yet counts as no poorer than this node.
-        """
-        if not self.values.has_budgets:
-            return key
-        judged = self.key if self.known(key) is None else key
-        return (self.values.budget_rank(judged) << KEY_BITS) + key
-
-    def forget(self, key: int) -> None:
-        """Drop what is known of another origin, and refuse news of it until it is admitted again.
-
-        Its older generations are refused for ever.
-        """
-        slot = self.values.find(key)
-        if slot is not None:
-            self._drop(slot)
-            self.survey()
-            while slot >= 0:
-                self._bar(slot)
-                slot = -1 if self.values.older is None else self.values.older[slot]
-
-    def _drop(self, slot: int) -> None:
-        self.versions[slot] = 0
-        for row in self.companions:
-            row[slot] = 0
-        for audience in self.audiences:
-            audience.vacate(slot, 0)
-
-    def _bar(self, slot: int) -> None:
-        if self.barred is None:
-            self.barred = zero_row(self.versions.length)
-        self.barred[slot] = 1
-
-    def admit(self, key: int) -> None:
-        """Take news of a forgotten origin again."""
-        slot = self.values.find(key)
-        if slot is not None and self.barred is not None:
-            self.barred[slot] = 0
-
-    def withhold(self, key: int, departed: bool) -> None:
-        """Note whether an origin has departed.
-
-        What is known of it stays, but is neither introduced to others nor compared.
-        """
-        slot = self.values.find(key)
-        if slot is not None:
-            if self.withheld is None:
-                self.withheld = self.companion()
-            self.withheld[slot] = departed
-            self.survey()
-
-    def drop_withheld(self, delta: Delta) -> bool:
-        """Remove introductions of departed origins from a delta. Returns whether anything is left.
-
-        The size of the delta is so far that of its versions.
-        """
-        if delta.introductions and self.withheld is not None:
-            dropped, size = table.drop_introductions(
-                delta.row, delta.since, self.withheld.part(delta.start, delta.count)
-            )
-            delta.introductions -= dropped
-            delta.size -= size
-        return delta.introductions > 0 or delta.news > 0 or delta.requests > 0
-
-    def names_present(self, delta: Delta) -> bool:
-        """Whether a delta says anything about an origin that has not departed."""
-        return any(
-            entry and not (self.withheld and self.withheld[slot])
-            for slot, entry in enumerate(delta.row, delta.start)
-        )
+        if slot is None or not self.versions.cells[slot]:
+            return None
+        return slot
 
     def interval(self, start: int, count: int) -> Row:
-        """The versions of `count` origins from slot `start` on, writable in place."""
-        return self.versions if count == self.versions.length else self.versions.part(start, count)
+        """Return a writable view of `count` versions from slot `start` on."""
+        if count == self.versions.length:
+            return self.versions
+        return self.versions.part(start, count)
 
     def present(self) -> Row:
-        """The versions that nodes compare, read only: 0 for departed origins, because newcomers do
-        not know them.
+        """Return the versions that nodes compare. The caller must not change them.
+
+        Departed origins have version 0, because nodes that join later never learn of them.
         """
-        return self.versions if self.withheld is None else self.present_in(0, self.versions.length)
+        if self.withheld is None:
+            return self.versions
+        return self.present_in(0, self.versions.length)
 
     def present_in(self, start: int, count: int) -> Row:
-        """`present` for an interval."""
+        """Return `count` cells of `present` from slot `start` on."""
         versions = self.interval(start, count)
         if self.withheld is None:
             return versions
@@ -207,177 +132,325 @@ class Replica:
         table.copy_present(versions, self.withheld.part(start, count), out)
         return out
 
-    def companion(self) -> Row:
-        """A new row of zeros that keeps a number beside each version, also where origins come and
-        go.
+    def format_with(self, key: int | None) -> int:
+        """Return the highest wire format that this node shares with another, or 0 if there is none.
+
+        An unknown node is assumed to support only format 1.
         """
+        slot = None if key is None else self.known(key)
+        theirs = UNKNOWN_RELEASE if slot is None else self.values.identity(slot).release
+        return self.values.identity(self.own).release.shares(theirs)
+
+    # Data budgets; see data_budget.py
+
+    def pace(self, key: int) -> int:
+        """Return an origin's send interval (ns), or 0 if it is unknown or has no data budget."""
+        if not self.metered:
+            return 0
+        slot = self.known(key)
+        if slot is None or not self.values.budget[slot]:
+            return 0
+        return send_interval(self.values.budget[slot], self.roster_size, self.metered)
+
+    def is_spared(self, key: int) -> bool:
+        """Return whether to avoid contacting an origin because of its data budget."""
+        if not self.metered:
+            return False
+        if self.metered < self.roster_size:  # nodes without a budget can do the work
+            return self.values.budget_rank(key) > 0
+        return self.values.budget_rank(key) > self.values.budget_rank(self.key)
+
+    def rank(self, key: int) -> int:
+        """Return an origin's sort key in the choice of the tree's root. The lowest one wins.
+
+        Larger data budgets come first. An unknown origin is assumed to have this node's budget.
+        """
+        if not self.values.has_budgets:
+            return key
+        budget_owner = self.key if self.known(key) is None else key
+        return (self.values.budget_rank(budget_owner) << KEY_BITS) + key
+
+    # Attaching other state
+
+    def companion(self) -> Row:
+        """Return a new row of zeros that stays aligned with `versions` as origins come and go."""
         row = zero_row(self.versions.length)
         self.companions.append(row)
         return row
 
     def audience(self) -> PeerGroup:
-        """A new audience, which has to be told what the node learns until it is removed from
-        `audiences`.
-        """
-        audience = PeerGroup(self.versions, self.values)
-        self.audiences.append(audience)
-        return audience
+        """Return a new peer group, which logs every update until it is removed from `audiences`."""
+        group = PeerGroup(self.versions, self.values)
+        self.audiences.append(group)
+        return group
 
-    def survey(self) -> None:
-        """Count the roster again after origins came or went."""
-        self.roster_size, self.roster_checksum = self.roster_of(0, self.versions.length)
-        self.metered = (
-            table.count_common(self.present(), self.values.budget) if self.values.has_budgets else 0
-        )
-        self._checksum = -1
-
-    def checksum(self) -> int:
-        """32 bits that differ where two nodes know different things, but for a chance of 2^-32."""
-        if self._checksum < 0:
-            self._checksum = table.compute_checksum(self.present(), self.values.keys)
-        return self._checksum
-
-    def roster_of(self, start: int, count: int) -> tuple[int, int]:
-        """(Number, checksum) of the origins present in an interval."""
-        return table.compute_roster(self.present_in(start, count), self.values.keys, start)
+    # Applying updates
 
     def publish(self, changes: Sequence[Change], now: int) -> int:
-        """Number a publication of the node itself; returns its version.
+        """Publish the node's own changes, and return their version.
 
-        Raises `VersionOverflowError` past the largest version.
+        Raises `VersionOverflowError` if no version number is left.
         """
-        before: int = self.versions.cells[self.own]
-        version = max(before, self.passed_over) + 1
+        previous: int = self.versions.cells[self.own]
+        version = max(previous, self.passed_over) + 1
         self.values.publish(self.own, version, changes, now)
         self.versions.cells[self.own] = version
         self._checksum = -1
-        for audience in self.audiences:
-            audience.log_published(self.own, before)
-        if not before:
+        for group in self.audiences:
+            group.log_published(self.own, previous)
+        if not previous:
             self.survey()
         return version
 
-    def tidy(self) -> None:
-        """Remove origins that were only named, and of which no news came.
-
-        A replica with fixed slots has nothing to remove.
-        """
-
     def learn(self, delta: Delta, now: int) -> None:
-        """Take those news of a delta that are newer than what is known."""
+        """Apply the updates of a delta that are newer than the node's versions."""
         own = self.interval(delta.start, delta.count)
         if delta.updates is not None:
             for slot, update in delta.updates.items():
                 if update.version > self.versions[slot]:
                     self.values.store(slot, update, now)
-        for audience in self.audiences:
-            audience.log_delta(delta.row, delta.start)
-        useful, discovered = table.merge_delta(own, delta.row)
+        for group in self.audiences:
+            group.log_delta(delta.row, delta.start)
+        applied, discovered = table.merge_delta(own, delta.row)
         self.delivered += delta.introductions + delta.news
-        self.useful += useful
-        if useful:
+        self.useful += applied
+        if applied:
             self._checksum = -1
         if discovered:
-            self._sift()
+            self._drop_obsolete()
             self.survey()
 
     def take(self, push: Push, link: int, now: int, teller: PeerGroup | None = None) -> Row | None:
-        """Take the entries of a push that are newer and leave no gap. It came over `link`, 0 for
-        none.
+        """Apply the entries of a push that are newer and leave no gap.
 
-        `teller` is the audience that sent it, if that consists of this neighbour alone.
+        The push arrived on `link` (0 for none). `teller` is the peer group that consists of only
+        the sender, if there is one.
 
-        Returns the slots of the entries that would leave a gap, None if there are none.
+        Returns the slots of the entries that would have left a gap, or None if there are none.
         """
-        told = push.entries
-        useful, discovered, gaps = update_log.apply_entries(self.versions, told)
+        entries = push.entries
+        applied, discovered, gaps = update_log.apply_entries(self.versions, entries)
         if push.updates is not None:
-            for j in range(told.count):
-                if told.before[j] >= 0:
-                    base = max(told.bases[j], 0) if told.versions[j] == told.before[j] + 1 else None
-                    self.values.store(told.slots[j], push.updates[told.slots[j]], now, base)
-        self.delivered += told.count
-        self.useful += useful
+            self._store_values(entries, push.updates, now)
+        self.delivered += entries.count
+        self.useful += applied
         if teller is not None:
-            teller.mark_known(told)
-        if useful:
-            for audience in self.audiences:
-                if audience is not teller:
-                    audience.log_push(told, link)
+            teller.mark_known(entries)
+        if applied:
+            for group in self.audiences:
+                if group is not teller:
+                    group.log_push(entries, link)
             self._checksum = -1
         if discovered:
-            self._sift()
+            self._drop_obsolete()
             self.survey()
-        return update_log.gap_slots(told, gaps) if gaps else None
+        if gaps:
+            return update_log.gap_slots(entries, gaps)
+        return None
 
-    def _sift(self) -> None:
-        """Drop forgotten origins and older generations that a delta has just brought back."""
-        values, versions = self.values, self.versions
+    def _store_values(
+        self, entries: update_log.Entries, updates: dict[int, Update], now: int
+    ) -> None:
+        """Store the decoded values of the entries that were applied."""
+        for index in range(entries.count):
+            previous = entries.before[index]
+            if previous < 0:
+                continue
+            slot = entries.slots[index]
+            if entries.versions[index] == previous + 1:
+                self.values.store(slot, updates[slot], now, max(entries.bases[index], 0))
+            else:
+                self.values.store(slot, updates[slot], now, None)
+
+    def _drop_obsolete(self) -> None:
+        """Drop forgotten origins and old generations that a message has just brought back."""
+        values = self.values
+        versions = self.versions
         if self.barred is not None:
             table.clear_barred(versions, self.barred)
-        if values.younger is not None:
-            dropped = zero_row(len(versions))
-            count = table.drop_superseded(versions, values.younger, dropped)
-            for slot in dropped.part(0, count):
-                heir = values.younger[slot]
-                while not versions[heir]:
-                    heir = values.younger[heir]
-                self._drop(slot)
-                self._bar(slot)
-                self.superseded.append((values.keys[slot], values.keys[heir]))
-                self.has_events = True
+        if values.younger is None:
+            return
+        dropped = zero_row(len(versions))
+        count = table.drop_superseded(versions, values.younger, dropped)
+        for slot in dropped.part(0, count):
+            successor = values.younger[slot]
+            while not versions[successor]:
+                successor = values.younger[successor]
+            self._clear(slot)
+            self._bar(slot)
+            self.superseded.append((values.keys[slot], values.keys[successor]))
+            self.has_events = True
 
+    def survey(self) -> None:
+        """Recompute the roster after origins were added or removed."""
+        self.roster_size, self.roster_checksum = self.roster_of(0, self.versions.length)
+        self.metered = 0
+        if self.values.has_budgets:
+            self.metered = table.count_common(self.present(), self.values.budget)
+        self._checksum = -1
 
-# To an origin whose identity is contested, as datagrams get lost, and liars answer for others.
-IDENTITY_CHECKS = 5
-MAX_ORIGINS = 20_000  # what a hostile or mistaken peer can make an agent remember
+    # Departed origins
+
+    def withhold(self, key: int, departed: bool) -> None:
+        """Set whether an origin has departed. Its values stay, but leave the roster."""
+        slot = self.values.find(key)
+        if slot is None:
+            return
+        if self.withheld is None:
+            self.withheld = self.companion()
+        self.withheld[slot] = departed
+        self.survey()
+
+    def drop_withheld(self, delta: Delta) -> bool:
+        """Remove introductions of departed origins from a delta. Return whether anything is left.
+
+        The delta must be a draft, whose `size` counts only its versions.
+        """
+        if delta.introductions and self.withheld is not None:
+            withheld = self.withheld.part(delta.start, delta.count)
+            dropped, size = table.drop_introductions(delta.row, delta.since, withheld)
+            delta.introductions -= dropped
+            delta.size -= size
+        return delta.introductions > 0 or delta.news > 0 or delta.requests > 0
+
+    def names_present(self, delta: Delta) -> bool:
+        """Return whether a delta has an entry for an origin that has not departed."""
+        slots = (slot for slot, entry in enumerate(delta.row, delta.start) if entry)
+        return any(not (self.withheld and self.withheld[slot]) for slot in slots)
+
+    def forget(self, key: int) -> None:
+        """Drop an origin and refuse its updates until `admit`. Older generations stay refused."""
+        slot = self.values.find(key)
+        if slot is None:
+            return
+        self._clear(slot)
+        self.survey()
+        older = self.values.older
+        while slot >= 0:
+            self._bar(slot)
+            slot = -1 if older is None else older[slot]
+
+    def admit(self, key: int) -> None:
+        """Accept updates of a forgotten origin again."""
+        slot = self.values.find(key)
+        if slot is not None and self.barred is not None:
+            self.barred[slot] = 0
+
+    def tidy(self) -> None:
+        """Free the slots of origins that have no version. With fixed slots, this does nothing."""
+
+    def _clear(self, slot: int) -> None:
+        self.versions[slot] = 0
+        for row in self.companions:
+            row[slot] = 0
+        for group in self.audiences:
+            group.vacate(slot, 0)
+
+    def _bar(self, slot: int) -> None:
+        if self.barred is None:
+            self.barred = zero_row(self.versions.length)
+        self.barred[slot] = 1
 
 
 class LatestValues(Values):
-    """The newest values of every origin, one line per origin in the tables of `Values`.
+    """An agent's store: the identity and the newest values of every origin.
 
-    News carry one age, that of their newest change. So a value from an introduction, or from news
-    that cover several versions, may look younger than it is, by at most its metric's longest
-    silence.
+    An update carries only one age, that of its newest change. So a value from an introduction, or
+    from an update that covers several versions, may look fresher than it is, by at most its
+    metric's longest silence.
 
-    Nor do news say in which version each metric changed. `changed` is therefore the first version
-    since which the value is known to be the same, which may be later than the change. So an agent
-    may pass on more than has changed, but never less: a value may have changed and changed back in
-    a version that only others hold.
+    An update also does not say in which version each metric changed. `changed` is therefore the
+    first version since which the value is known to be the same, which may be later than the real
+    change. So an agent may forward more than has changed, but never less: a value may have changed
+    and changed back in versions that only other nodes have seen.
 
-    `identity_changes` changes whenever an origin is introduced or forgotten. `recorder` is called
-    with every publication that is taken: its slot, what changed, and when it was sampled (ns).
+    Attributes:
+        identity_changes: A counter that grows whenever an origin is introduced or removed.
+        recorder: Called for each stored publication, with its slot, changes and sample time (ns).
     """
 
     def __init__(self) -> None:
         super().__init__(0, depth=1, step=0)
         self.identity_changes = 0
         self.recorder: Callable[[int, Sequence[Change], int], None] | None = None
-        self._sampled = LongRow(0)
+        self._sampled = LongRow(0)  # by slot and metric
         self._levels: list[list[int]] = []
         self._identities: list[Identity | None] = []
-        self._generations: dict[str, Identity] = {}
-        self._at: dict[Address, int] = {}
+        self._by_name: dict[str, Identity] = {}  # the newest generation, by name and full name
+        self._by_address: dict[Address, int] = {}
+
+    # Identities
+
+    def identity(self, slot: int) -> Identity:
+        """Return the identity in a slot. Raises `LookupError` if only its key is known so far."""
+        identity = self._identities[slot]
+        if identity is None:
+            raise LookupError(f"origin {self.keys[slot]:08x} has not been introduced")
+        return identity
+
+    def identities(self) -> list[Identity]:
+        """Return the identities of all introduced origins, in key order."""
+        return [identity for identity in self._identities if identity is not None]
 
     def current(self, name: str) -> Identity | None:
-        """The highest generation of a name or full name that is known."""
-        return self._generations.get(name)
+        """Return the newest known generation of a name or full name."""
+        return self._by_name.get(name)
 
     def generations_of(self, identity: Identity) -> list[Identity]:
-        """The highest known generations of an identity's name and of its full name."""
+        """Return the newest known generations of an identity's name and of its full name."""
         found = (self.current(identity.name), self.current(identity.full_name))
         return [known for known in found if known is not None]
 
     def at(self, address: Address) -> int | None:
-        """The key of the origin that was introduced last with this address."""
-        return self._at.get(address)
+        """Return the key of the origin that was most recently introduced with this address."""
+        return self._by_address.get(address)
 
-    def identities(self) -> list[Identity]:
-        """All origins that were introduced, in the order of their keys."""
-        return [identity for identity in self._identities if identity is not None]
+    def set_identity(self, slot: int, identity: Identity) -> None:
+        """Record the identity of the origin in a slot."""
+        if self._identities[slot] != identity:
+            self.identity_changes += 1
+        self._unindex(slot)
+        self._identities[slot] = identity
+        self.introduction[slot] = introduction_overhead(identity)
+        self.budget[slot] = identity.budget
+        self.has_budgets |= identity.budget > 0
+        if len(identity.metrics) > self.metrics:
+            self._add_metric_columns(len(identity.metrics) - self.metrics)
+        for cell, metric in enumerate(identity.metrics, slot * self.metrics):
+            self.priority[cell] = metric.priority
+            self.has_critical |= metric.priority == Priority.CRITICAL
+        self._by_name[identity.name] = identity
+        self._by_name[identity.full_name] = identity
+        self._by_address[identity.address] = identity.key
+
+    def remember_generation(self, identity: Identity) -> None:
+        """Keep a removed origin's generation for its name, unless another one is known."""
+        for name in (identity.name, identity.full_name):
+            self._by_name.setdefault(name, identity)
+
+    def forget_generation(self, identity: Identity) -> None:
+        """Remove a generation from the index of names."""
+        for name in (identity.name, identity.full_name):
+            if self._by_name.get(name) == identity:
+                del self._by_name[name]
+
+    def reindex(self, identity: Identity) -> None:
+        """Index an origin again after another one with its name or address was removed."""
+        self.remember_generation(identity)
+        self._by_address.setdefault(identity.address, identity.key)
+
+    def _unindex(self, slot: int) -> None:
+        identity = self._identities[slot]
+        if identity is None:
+            return
+        if self._by_address.get(identity.address) == identity.key:
+            del self._by_address[identity.address]
+        self.forget_generation(identity)
+
+    # Slots
 
     def insert(self, key: int) -> int:
-        """Make room for an origin of which only the key is known; returns its slot."""
+        """Insert a slot for an origin of which only the key is known, and return it."""
         slot = bisect_left(self.keys, key)
         self._resize(slot, 1)
         self.keys[slot] = key
@@ -385,169 +458,110 @@ class LatestValues(Values):
         self._identities.insert(slot, None)
         return slot
 
-    def set_identity(self, slot: int, identity: Identity) -> None:
-        """Record who the origin of a slot is."""
-        self.identity_changes += self._identities[slot] != identity
-        self._vacate(slot)
-        self._identities[slot] = identity
-        self.introduction[slot] = introduction_overhead(identity)
-        self.budget[slot] = identity.budget
-        self.has_budgets |= identity.budget > 0
-        if len(identity.metrics) > self.metrics:
-            self._widen(len(identity.metrics) - self.metrics)
-        for metric, declared in enumerate(identity.metrics, slot * self.metrics):
-            self.priority[metric] = declared.priority
-            self.has_critical |= declared.priority == Priority.CRITICAL
-        self._generations[identity.name] = self._generations[identity.full_name] = identity
-        self._at[identity.address] = identity.key
-
     def remove(self, slot: int) -> None:
-        """Forget an origin."""
-        self.identity_changes += self._identities[slot] is not None
-        self._vacate(slot)
+        """Remove an origin with its slot."""
+        if self._identities[slot] is not None:
+            self.identity_changes += 1
+        self._unindex(slot)
         self._resize(slot, -1)
-        del self._levels[slot], self._identities[slot]
+        del self._levels[slot]
+        del self._identities[slot]
 
     def _resize(self, slot: int, by: int) -> None:
-        """Make room for one more origin before `slot`, or take the room of the one that is there."""
+        """Insert (`by` 1) or remove (-1) a slot in all rows."""
         self.layout += 1
-        for by_slot in (self.keys, self.introduction, self.budget, self.published, self.crossed):
-            by_slot.resize(slot, by)
-        for by_metric in (self.priority, self.changed, self.width, self._sampled):
-            by_metric.resize(slot * self.metrics, by * self.metrics)
+        for row in (self.keys, self.introduction, self.budget, self.published, self.crossed):
+            row.resize(slot, by)
+        for row in (self.priority, self.changed, self.width, self._sampled):
+            row.resize(slot * self.metrics, by * self.metrics)
 
-    def _widen(self, by: int) -> None:
-        """Make room for so many more metrics of every origin."""
+    def _add_metric_columns(self, count: int) -> None:
+        """Make space for `count` more metrics of every origin."""
         for slot in reversed(range(len(self.keys))):
-            self._levels[slot] += [0] * by
-            for by_metric in (self.priority, self.changed, self.width, self._sampled):
-                by_metric.resize((slot + 1) * self.metrics, by)
-        self.metrics += by
+            self._levels[slot] += [0] * count
+            for row in (self.priority, self.changed, self.width, self._sampled):
+                row.resize((slot + 1) * self.metrics, count)
+        self.metrics += count
 
-    def _vacate(self, slot: int) -> None:
-        """Forget who the origin of a slot is."""
-        identity = self._identities[slot]
-        if identity is None:
-            return
-        if self._at.get(identity.address) == identity.key:
-            del self._at[identity.address]
-        self.forget_generation(identity)
+    # Values
 
-    def remember_generation(self, identity: Identity) -> None:
-        """Remember that a generation existed though its origin is removed, unless a younger one is
-        known.
-        """
-        for name in (identity.name, identity.full_name):
-            self._generations.setdefault(name, identity)
+    def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
+        """See `Values.changes`. `version` must be the newest one."""
+        first = slot * self.metrics
+        levels = enumerate(self._levels[slot])
+        return tuple([change for change in levels if self.changed[first + change[0]] > since])
 
-    def reindex(self, identity: Identity) -> None:
-        """Find an origin again that another one hid until now: one with its name or address."""
-        self.remember_generation(identity)
-        self._at.setdefault(identity.address, identity.key)
-
-    def forget_generation(self, identity: Identity) -> None:
-        """Forget that there was this generation."""
-        for name in (identity.name, identity.full_name):
-            if self._generations.get(name) == identity:
-                del self._generations[name]
+    def sampled(self, slot: int, version: int) -> Sequence[int]:
+        """See `Values.sampled`. `version` must be the newest one."""
+        return [self._sampled[slot * self.metrics + metric] for metric in range(self.metrics)]
 
     def publish(self, slot: int, version: int, changes: Sequence[Change], now: int) -> None:
-        """See `Values.publish`.
-
-        Raises `VersionOverflowError` past the largest version of the wire.
-        """
+        """See `Values.publish`. Raises `VersionOverflowError` above `MAX_VERSION`."""
         if version > MAX_VERSION:
             raise VersionOverflowError(
-                f"origin {self.identity(slot).name!r} has used all {MAX_VERSION} versions of its "
-                "generation; restart it"
+                f"origin {self.identity(slot).name!r} has used all {MAX_VERSION} versions "
+                "of its generation; restart it"
             )
-        self._take(slot, version, changes, now)
+        self._apply(slot, version, changes, now)
 
     def store(self, slot: int, update: Update, now: int, base: int | None = None) -> None:
-        """See `Values.store`.
+        """See `Values.store`."""
+        sampled_at = now - decode_age(update.age)
+        described = len(self.identity(slot).metrics)
+        changes = []
+        for metric, level in update.levels:
+            if metric >= described:  # a metric of a later release
+                continue
+            if base is None or not self._is_repeated(slot, metric, level, base, sampled_at):
+                changes.append((metric, level))
+        self._apply(slot, update.version, tuple(changes), sampled_at)
 
-        Levels of metrics that the origin's description does not name are left out; a later release
-        may send some.
-        """
-        sampled_at, declared = now - decode_age(update.age), len(self.identity(slot).metrics)
-        levels = tuple(change for change in update.levels if change[0] < declared)
-        if base is not None:
-            levels = tuple(
-                change for change in levels if not self._is_repeated(slot, change, base, sampled_at)
-            )
-        self._take(slot, update.version, levels, sampled_at)
-
-    def _is_repeated(self, slot: int, change: Change, base: int, sampled_at: int) -> bool:
-        """Whether an update of the next version repeats a level that is held, as it changed between
-        `base` and the held version.
-
-        A level older than half the longest silence may have been published again, and its age is
-        news then.
-        """
-        metric, level = change
+    def _is_repeated(self, slot: int, metric: int, level: int, base: int, sampled_at: int) -> bool:
+        """Return whether a level is in an update only because it changed soon after `base`."""
         cell = slot * self.metrics + metric
-        is_young = (
-            sampled_at - self._sampled[cell]
-            < self.identity(slot).metrics[metric].longest_silence * SECOND / 2
-        )
-        return self.changed[cell] > base and self._levels[slot][metric] == level and is_young
+        if self.changed[cell] <= base or self._levels[slot][metric] != level:
+            return False
+        # An older level may have been published again, and then its new sample time matters.
+        silence = self.identity(slot).metrics[metric].longest_silence * SECOND
+        return sampled_at - self._sampled[cell] < silence / 2
 
-    def _take(self, slot: int, version: int, changes: Sequence[Change], sampled_at: int) -> None:
-        declared = self.identity(slot).metrics
+    def _apply(self, slot: int, version: int, changes: Sequence[Change], sampled_at: int) -> None:
+        metrics = self.identity(slot).metrics
+        levels = self._levels[slot]
         self.published[slot] = sampled_at
         for metric, level in changes:
+            if metrics[metric].is_above(level) != metrics[metric].is_above(levels[metric]):
+                self.crossed[slot] = version
+                self.has_crossed = True
+            levels[metric] = level
             cell = slot * self.metrics + metric
-            if declared[metric].is_above(level) != declared[metric].is_above(
-                self._levels[slot][metric]
-            ):
-                self.crossed[slot], self.has_crossed = version, True
-            self._levels[slot][metric] = level
             self._sampled[cell] = sampled_at
             self.changed[cell] = version
             self.width[cell] = level_size(level)
         if self.recorder is not None:
             self.recorder(slot, changes, sampled_at)
 
-    def changes(self, slot: int, since: int, version: int) -> tuple[Change, ...]:
-        """See `Values.changes`; `version` is the one that is held."""
-        line = slot * self.metrics
-        return tuple(
-            [
-                (m, level)
-                for m, level in enumerate(self._levels[slot])
-                if self.changed[line + m] > since
-            ]
-        )
-
-    def sampled(self, slot: int, version: int) -> Sequence[int]:
-        """See `Values.sampled`; `version` is the one that is held."""
-        return [self._sampled[slot * self.metrics + metric] for metric in range(self.metrics)]
-
-    def identity(self, slot: int) -> Identity:
-        """See `Values.identity`. Raises `LookupError` while only the origin's key is known."""
-        identity = self._identities[slot]
-        if identity is None:
-            raise LookupError(f"origin {self.keys[slot]:08x} has not been introduced")
-        return identity
-
 
 class AgentReplica(Replica):
-    """The replica of an agent, whose set of origins grows and shrinks.
+    """The replica of an agent, whose slots are inserted and removed as origins come and go.
 
-    `disputed` says that others hold what the node itself never said: a later version of it, or
-    another address or description. `outdated` collects (identity, younger generation) of origins
-    that were refused because a younger generation is known; `Renewal.send_corrections` clears it.
-    `contested` are the keys of known origins that were introduced as somebody else. One of both is
-    false, because a generation never changes. Only the origin itself knows which, so
-    `Renewal.send_corrections` will ask it so many times. So it does with a generation that took the
-    place of another, unless it `trusts` all: a liar may have foretold it.
+    A digest can create a slot for a key, and an introduction then supplies the identity. A newer
+    generation of a name replaces the older one, even at another address, and the older one is never
+    accepted again.
+
+    The replica only records identity conflicts. conflicts.py resolves them, using these attributes:
+        disputed: Whether others have a version, address or description of this node that it never
+            published.
+        outdated: (identity, newer generation) of origins that were refused as too old.
+        contested: By key, how many more times to ask an origin to confirm its identity. An identity
+            never changes, so if two introductions differ, only the origin knows which is false. A
+            generation that replaces another is checked too, because it may have been forged.
+        trusts: Whether to skip that check of new generations.
     """
 
     def __init__(self, identity: Identity, metrics: Sequence[Metric]) -> None:
-        identity = replace(
-            identity,
-            about=format_description(metrics, identity.tags, identity.release, identity.budget),
-        )
+        about = format_description(metrics, identity.tags, identity.release, identity.budget)
+        identity = replace(identity, about=about)
         self.latest = LatestValues()
         self.latest.set_identity(self.latest.insert(identity.key), identity)
         self.disputed = False
@@ -558,145 +572,158 @@ class AgentReplica(Replica):
         super().__init__(self.latest, Row(1), 0)
 
     @property
+    def holdings(self) -> LatestValues:
+        """The name of `latest` in releases before 0.3.0."""
+        return self.latest
+
+    @property
     def identity(self) -> Identity:
-        """Who the node itself is."""
+        """The node's own identity."""
         return self.latest.identity(self.own)
 
+    # The `Directory` interface of relays.py
+
+    def key_at(self, peer: Address) -> int | None:
+        """Return the key of the origin at an address, or None if none is known."""
+        return self.latest.at(peer)
+
+    def peer_of(self, key: int) -> Address | None:
+        """Return the address of an origin, or None if it is unknown."""
+        slot = self.latest.find(key)
+        if slot is None or not self.versions[slot]:
+            return None
+        return self.latest.identity(slot).address
+
+    def home(self, key: int) -> bytes | None:
+        """Return the NAT group of an origin, or None if it is unknown or directly reachable."""
+        address = self.peer_of(key)
+        if address is None:
+            return None
+        return nat_group_of(address.host)
+
+    # Adding origins
+
     def slot(self, key: int) -> int | None:
-        """The slot of an origin, a new one if need be; None if the origin is refused or there is no
-        room.
-        """
+        """Return an origin's slot, creating it if needed. Return None if refused or full."""
         slot = self.latest.find(key)
         if slot is None and len(self.latest.keys) < MAX_ORIGINS and key not in self._refused:
             slot = self._insert(key)
         return slot
 
+    def introduce(self, identity: Identity) -> int | None:
+        """Record an identity that another node sent, and return its slot.
+
+        Returns None for this node itself, a refused origin, a known key with a different identity,
+        or an old generation, and if the replica is full.
+        """
+        key = identity.key
+        if key == self.key:
+            self.disputed |= identity != self.identity
+            return None
+        if key in self._refused:
+            return None
+        if self._differs_from_known(identity):
+            if len(self.contested) < MAX_EVENTS:
+                self.contested[key] = IDENTITY_CHECKS
+            return None
+        generations = self.latest.generations_of(identity)
+        newest = max((*generations, identity), key=lambda each: (each.generation, each.key))
+        if newest.key != key:
+            self._remove(key)
+            self.outdated.append((identity, newest))
+            return None
+
+        is_new_node = all(other.key in self._refused for other in generations)
+        self._remove_older_generations(identity)
+        slot = self.slot(key)
+        if slot is None:
+            return None
+        if not self.trusts and any(older.key != key for older in generations):
+            self.contested[key] = IDENTITY_CHECKS
+        if is_new_node:
+            self.arrived.append(identity)
+        previous_owner = self.latest.at(identity.address)
+        if previous_owner is not None and previous_owner not in (key, self.key):
+            self.displaced.append(previous_owner)
+        self.latest.set_identity(slot, identity)
+        return slot
+
+    def doubt(self, key: int) -> None:
+        """Schedule a check of an origin's identity, because it sent from an unexpected address."""
+        if len(self.contested) < MAX_EVENTS:
+            self.contested.setdefault(key, IDENTITY_CHECKS)
+
+    def become(self, identity: Identity) -> None:
+        """Give the node itself a new identity without any version. Other origins are kept."""
+        old_key = self.key
+        self._remove_older_generations(identity)
+        self._remove(identity.key)  # in the rare case that another node has the same key
+        self.own = self._insert(identity.key)
+        self.key = identity.key
+        self.disputed = False
+        self.latest.set_identity(self.own, identity)
+        self._remove(old_key)
+        self.survey()
+
+    def _differs_from_known(self, identity: Identity) -> bool:
+        slot = self.known(identity.key)
+        return slot is not None and self.latest.identity(slot) != identity
+
     def _insert(self, key: int) -> int:
         slot = self.latest.insert(key)
         self._resize(slot, 1)
-        self.own += slot <= self.own
+        if slot <= self.own:
+            self.own += 1
         return slot
 
     def _resize(self, slot: int, by: int) -> None:
         for row in (self.versions, *self.companions):
             row.resize(slot, by)
-        for audience in self.audiences:
-            audience.vacate(slot, by)
+        for group in self.audiences:
+            group.vacate(slot, by)
 
-    def introduce(self, identity: Identity) -> int | None:
-        """Take an introduction; returns the slot of the origin.
+    # Removing origins
 
-        None for the node itself, an older generation, a refused origin, one that is known as
-        somebody else, or if there is no room.
-        """
-        if identity.key == self.key:
-            self.disputed |= identity != self.identity
-            return None
-        if identity.key in self._refused:
-            return None
-        if self._contests(identity):
-            return None
-        known = self.latest.generations_of(identity)
-        youngest = max((*known, identity), key=lambda each: (each.generation, each.key))
-        if youngest.key != identity.key:
-            self._remove(identity.key)
-            self.outdated.append((identity, youngest))
-            return None
-        new = all(other.key in self._refused for other in known)
-        self._supersede(identity)
-        slot = self.slot(identity.key)
-        if slot is not None:
-            if not self.trusts and any(older.key != identity.key for older in known):
-                self.contested[identity.key] = IDENTITY_CHECKS
-            if new:
-                self.arrived.append(identity)
-            if (before := self.latest.at(identity.address)) not in (None, identity.key, self.key):
-                self.displaced.append(before)
-            self.latest.set_identity(slot, identity)
-        return slot
+    def forget(self, key: int) -> None:
+        """See `Replica.forget`."""
+        slot = self.latest.find(key)
+        if slot is None:
+            return
+        identity = self.latest.identity(slot)
+        self._refused[key] = identity
+        self._remove(key)
+        self.latest.remember_generation(identity)
 
-    def _contests(self, identity: Identity) -> bool:
-        """Whether an origin is known as somebody else."""
-        slot = self.latest.find(identity.key)
-        if slot is None or not self.versions[slot] or self.latest.identity(slot) == identity:
-            return False
-        if len(self.contested) < MAX_EVENTS:
-            self.contested[identity.key] = IDENTITY_CHECKS
-        return True
+    def admit(self, key: int) -> None:
+        """See `Replica.admit`."""
+        identity = self._refused.pop(key, None)
+        if identity is not None:
+            self.latest.forget_generation(identity)
 
-    def doubt(self, key: int) -> None:
-        """Let a known origin be asked who it is: it does not speak from the address that it is said
-        to have.
-        """
-        if len(self.contested) < MAX_EVENTS:
-            self.contested.setdefault(key, IDENTITY_CHECKS)
+    def tidy(self) -> None:
+        """See `Replica.tidy`."""
+        for slot in reversed(range(len(self.versions))):  # removing is cheapest at the end
+            if not self.versions[slot] and slot != self.own:
+                self._remove(self.latest.keys[slot])
 
-    def _supersede(self, identity: Identity) -> None:
-        """Drop the older generations of an identity, which is about to be introduced."""
+    def _remove_older_generations(self, identity: Identity) -> None:
         self.has_events = True
         for older in self.latest.generations_of(identity):
             if older.key not in (identity.key, self.key) and self._remove(older.key):
                 self.superseded.append((older.key, identity.key))
 
-    def become(self, identity: Identity) -> None:
-        """Take another identity, which has published nothing yet. What is known of others stays."""
-        former = self.key
-        self._supersede(identity)
-        # With a chance of one in four billion another node has this key; it will be introduced
-        # again.
-        self._remove(identity.key)
-        self.own = self._insert(identity.key)
-        self.key, self.disputed = identity.key, False
-        self.latest.set_identity(self.own, identity)
-        self._remove(former)
-        self.survey()
-
-    def forget(self, key: int) -> None:
-        """See `Replica.forget`."""
-        slot = self.latest.find(key)
-        if slot is not None:
-            self._refused[key] = self.latest.identity(slot)
-            self._remove(key)
-            self.latest.remember_generation(self._refused[key])
-
-    def admit(self, key: int) -> None:
-        """See `Replica.admit`."""
-        if (identity := self._refused.pop(key, None)) is not None:
-            self.latest.forget_generation(identity)
-
-    def tidy(self) -> None:
-        """See `Replica.tidy`."""
-        for slot in reversed(range(len(self.versions))):  # from the end, where removing costs least
-            if not self.versions[slot] and slot != self.own:
-                self._remove(self.latest.keys[slot])
-
-    def key_at(self, peer: Address) -> int | None:
-        """The key of the origin at an address, None if none is known."""
-        return self.latest.at(peer)
-
-    def peer_of(self, key: int) -> Address | None:
-        """The address of an origin, None if it was not introduced."""
-        slot = self.latest.find(key)
-        return (
-            None if slot is None or not self.versions[slot] else self.latest.identity(slot).address
-        )
-
-    def home(self, key: int) -> bytes | None:
-        """What a node is behind, None if everybody can reach it or it was not introduced."""
-        address = self.peer_of(key)
-        return None if address is None else nat_group_of(address.host)
-
     def _remove(self, key: int) -> bool:
-        """Remove an origin; returns whether anything was known of it."""
+        """Remove an origin with its slot. Return whether the node had a version of it."""
         slot = self.latest.find(key)
         if slot is None:
             return False
-        known = self.versions[slot] > 0
+        was_known = self.versions[slot] > 0
         self.contested.pop(key, None)
         self.latest.remove(slot)
         self._resize(slot, -1)
-        self.own -= slot < self.own
+        if slot < self.own:
+            self.own -= 1
         self.latest.reindex(self.identity)
-        if known:
+        if was_known:
             self.survey()
-        return known
+        return was_known

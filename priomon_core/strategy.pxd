@@ -1,4 +1,4 @@
-# Types for strategy.py, once it is compiled.
+# Cython declarations for strategy.py.
 
 from priomon_core.messages cimport Message
 from priomon_core.replica cimport Replica
@@ -13,6 +13,7 @@ cdef class Strategy(Receiver):
     cdef readonly list silent
     cdef public long long deadline
     cdef public int guests, thrift
+
     cpdef bint seeks(self, long long now) except -1
     cpdef long long step(self, long long due) except -1
     cpdef round(self, object peers, long long now)

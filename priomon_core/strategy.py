@@ -1,7 +1,4 @@
-"""The interface of a strategy: how knowledge travels between nodes.
-
-And the strategies by their names.
-"""
+"""The base class of dissemination strategies, which decide how updates spread between nodes."""
 
 from __future__ import annotations
 
@@ -13,17 +10,17 @@ from priomon_core.congestion import Congestion
 from priomon_core.messages import Buckets, Digest, Feedback, Message, Push, Selection, Summary
 from priomon_core.replica import Replica
 
-Peer = Any  # where a driver sends to: the index of a simulated node, or a network address
+Peer = Any  # a destination as the driver understands it: a simulated node's index, or an address
 Outbox = list[tuple[Peer, Message]]
 
 
 def no_peers() -> Sequence[Peer]:
-    """No peers: what `Strategy.choose` returns until the node sets it."""
+    """Return no peers. This is `Strategy.choose` until the node replaces it."""
     return ()
 
 
 class Receiver:
-    """Takes messages that arrive."""
+    """A part of a node that handles messages."""
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Handle a message that arrived from `source` at `now` (ns)."""
@@ -31,28 +28,29 @@ class Receiver:
 
 
 class Strategy(Receiver):
-    """Decides what to say to whom: it appends (peer, message) to `outbox`, changes `replica`, and
-    nothing else.
+    """Decides what to send to which peer. A node creates it as `Mine(replica, settings)`.
 
-    A strategy must define `round` and `receive`; one that works only in rounds and answers needs
-    nothing else. A round must begin with one message to each of its peers: the failure detector
-    uses it as a probe.
+    A strategy appends (peer, message) to `outbox` and updates `replica`, and has no other effects.
+    It must define `round` and `receive`. All times are in ns.
 
-    The node sets `choose`, which returns the peers for one more contact, and `departed`, the keys
-    of nodes that are dead or have left. `guests` is from behind how many NATs this node was called
-    lately; those nodes may have no other way into the cluster. `silent` holds the keys of nodes
-    from which too little was heard; the node finds out whether they live. `deadline` is when
-    `flush` has something to do (ns); the node reads it after each `wake`, not after a message.
+    Class attributes:
+        streams: Whether the strategy needs TCP. Only the simulator can run such a strategy.
+        adapts_rate: Whether it takes part in congestion control. It then reports lost or late
+            datagrams to `congestion` and asks it how much to send, and the node drops its digests
+            and deltas while the link is full.
 
-    A node that is ahead of its data budget sends news with every `thrift`-th pulse only; its driver
-    sets that, see `pace.throttle_factor`.
+    Attributes that the strategy sets:
+        deadline: The time at which to call `flush`. The node reads it after each `wake`, but not
+            after a message.
+        silent: The keys of nodes that have been too quiet. The node probes them.
 
-    A node makes its strategy as `Mine(replica, settings)`. One that needs connections (TCP) instead
-    of datagrams sets `streams = True`; only the simulator runs it.
-
-    A strategy that sets `adapts_rate = True` takes part in congestion control. It reports lost or
-    late datagrams to `congestion` and asks it how much to send, and the node drops its digests and
-    deltas while the line is full. Other strategies send whatever they like.
+    Attributes that the node or its driver sets:
+        choose: Returns the peers for one more exchange.
+        departed: The keys of the nodes that are dead or have left.
+        guests: The number of NAT groups that have contacted this node recently. Their nodes may
+            have no other way into the cluster.
+        thrift: A node that is overspending its data budget sends updates only with every n-th
+            pulse. This is n; see `data_budget.throttle_factor`.
     """
 
     streams = False
@@ -62,92 +60,76 @@ class Strategy(Receiver):
         self.replica = replica
         self.settings = settings
         self.outbox: Outbox = []
+        self.congestion = Congestion(replica)
         self.deadline = NEVER
+        self.silent: list[int] = []
         self.choose: Callable[[], Sequence[Peer]] = no_peers
         self.departed: Container[int] = ()
-        self.silent: list[int] = []
         self.guests = 0
         self.thrift = 1
-        self.congestion = Congestion(replica)
+
+    def round(self, peers: Sequence[Peer], now: int) -> None:
+        """Start a round with these peers.
+
+        The first messages must be one to each peer, because failure detection uses them as probes.
+        """
+        raise NotImplementedError
 
     def seeks(self, now: int) -> bool:
-        """Whether to contact peers in this round, even if no node is in doubt."""
+        """Return whether this round needs peers even if failure detection needs none."""
         return True
 
     def step(self, due: int) -> int:
-        """When the round that is due then (ns) should begin, at most half a period sooner or later."""
+        """Return when to start the round that is scheduled for `due`, within half a period."""
         return due
 
-    def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Begin a round with the peers chosen for it, at `now` (ns)."""
-        raise NotImplementedError
-
     def greet(self, peer: Peer, now: int) -> None:
-        """Begin an exchange with a node that has just become known.
-
-        Override it if a round does more than begin exchanges.
-        """
+        """Start an exchange with a new peer. Override this if `round` does more than that."""
         self.round((peer,), now)
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """Ask the node `key` at `peer` for everything about the origins in `slots` that it knows
-        and this node does not.
+        """Ask the node `key` at `peer` for any newer versions of the origins in `slots`.
 
-        A strategy that tells everything in each exchange can ignore it.
+        A strategy that sends everything in each exchange can ignore this.
         """
 
     def flush(self, now: int) -> None:
-        """Do what is due between rounds; called once `deadline` has passed."""
+        """Do the work that is due between rounds. The node calls this at `deadline`."""
 
     def gathers(self) -> bool:
-        """Whether to batch: news is under way in a quiet cluster, so values that must be
-        republished soon should go with it.
-        """
+        """Return whether to republish values early, to batch them with updates in flight."""
         return False
 
     def published(self, now: int) -> None:
-        """Called when the node itself has published."""
+        """React to a publication of the node itself."""
 
     def assume_told(self) -> None:
-        """Assume that everybody knows what this node knows now."""
+        """Assume that all other nodes already know everything that this node knows."""
 
 
 def create_strategy(replica: Replica, settings: GossipSettings) -> Strategy:
-    """The strategy of a node, as its settings name it.
-
-    Raises `SettingError` if it cannot be loaded.
-    """
+    """Create the strategy that the settings name. Raises `SettingError` if it cannot be loaded."""
     strategy: Strategy = STRATEGIES.load(settings.strategy)(replica, settings)
     return strategy
 
 
 def needs_streams(name: str) -> bool:
-    """Whether a strategy needs TCP (`streams = True`), which agents do not speak.
-
-    Raises `SettingError`.
-    """
+    """Return whether a strategy needs TCP. Raises `SettingError` if it cannot be loaded."""
     strategy: type[Strategy] = STRATEGIES.load(name)
     return strategy.streams
 
 
 def strategies_that_send(message: Any) -> tuple[str, ...]:
-    """The built-in strategies whose nodes may send this message; empty if the message does not
-    tell.
-
-    All strategies send deltas. A digest belongs to scuttlebutt only if it begins an exchange, which
-    it does as a probe.
-    """
+    """Return the built-in strategies that may have sent a message, or nothing if any may have."""
     match message:
-        case Push(begin=begin, prune=prune, pulse=pulse, got=got) if (
-            begin or prune or pulse is not None or got
-        ):
+        case Push() if message.begin or message.prune or message.got or message.pulse is not None:
             return ("tree",)
-        case Summary(pulse=pulse) if pulse is not None:
+        case Summary() if message.pulse is not None:
             return ("tree",)
         case Feedback() | Summary(checksum=None):
             return ("rumor",)
         case Push() | Summary() | Buckets() | Selection():
             return ("rumor", "tree")
-        case Digest(probe=True):
+        case Digest(probe=True):  # the others send digests too, but not to start a round
             return ("scuttlebutt",)
     return ()

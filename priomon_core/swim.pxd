@@ -1,4 +1,4 @@
-# Types for swim.py, once it is compiled.
+# Cython declarations for swim.py.
 
 cimport cython
 
@@ -6,6 +6,7 @@ cdef long long NEVER
 
 cdef class Awareness:
     cdef public int score
+
     cpdef improve(self)
     cpdef worsen(self, int by=*)
     cpdef long long scale(self, long long timeout) except -1
@@ -17,12 +18,13 @@ cdef class Probe:
     cdef readonly dict helpers
 
 cdef class Swim:
-    cdef object _means
-    cdef public object congestion
-    cdef long long _timeout, _patience
-    cdef int _helpers
-    cdef dict _open
     cdef public long long deadline
+    cdef public object congestion
+    cdef object _means
+    cdef long long _ack_timeout, _probe_duration
+    cdef int _helper_count
+    cdef dict _open
+
     @cython.locals(probe=Probe)
     cpdef heard(self, long long key, long long now)
     @cython.locals(probe=Probe)

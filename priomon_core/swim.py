@@ -1,26 +1,27 @@
-"""Probes with every exchange, and asks others before it suspects (SWIM: Das, Gupta, Motivala 2002;
-Lifeguard: Dadgar et al. 2017).
+"""The default failure detector, and the interface for writing another one.
 
-The digest that begins an exchange is the ping, and whatever comes from the partner is the ack. If
-nothing has come within half of the time-out, a datagram was probably lost, and the partner is
-pinged again. After the whole time-out it is pinged once more, and some helpers are asked to ping it
-too. The partner answers the helpers and, if it knows the address, also the node that asks. All this
-is repeated twice with newly drawn helpers, within the first half of what is left of the period,
-because an answer over a helper needs three or four hops. So neither a one-way link nor the loss of
-a few datagrams causes a suspicion: at 20 % loss one probe in 550,000 does, and more where answers
-take longer than a quarter of the period. If nothing has come by the end of the period, the partner
-is suspected.
+It follows SWIM (Das, Gupta and Motivala, 2002) and Lifeguard (Dadgar et al., 2017). The message
+that starts a gossip exchange serves as the ping, and any message from the partner as the ack. As
+long as no ack arrives, a probe goes through these steps:
 
-A helper confirms at once that it was reached. If most do not, the trouble is probably on this side,
-and the node uses longer time-outs from then on (`Awareness`).
+1. After half of the timeout, ping again, because a datagram was probably lost.
+2. After the whole timeout, ping again and ask some random *helpers* to ping too. The target replies
+   to the helpers, and also to the prober if it knows its address.
+3. Repeat step 2 twice with new helpers. This happens in the first half of the remaining period,
+   because a reply via a helper takes three or four hops.
+4. At the end of the period, suspect the target.
 
-On a slow line an answer may take seconds, and repeated pings would only lengthen the queue. So the
-time-outs grow with the time that congestion.py expects an answer to take, and only one helper is
-asked at a time.
+Neither a one-way link nor a few lost datagrams therefore cause a suspicion. At 20% packet loss, one
+probe in 550,000 does, and more if replies take longer than a quarter of the period.
 
-Any class with the methods of `Detector` may take the place of `Swim`. A detector only says whom to
-suspect. `Membership` decides what follows from a suspicion, and `Watch` whom to contact and how
-messages travel.
+Each helper acks the request at once. If most do not, the problem is probably local, and the node
+lengthens its timeouts (`Awareness`).
+
+On a slow link a reply may take seconds, and more pings would only lengthen the queue. The timeouts
+then grow with the response time that congestion.py expects, and only one helper is asked at a time.
+
+Any class with the methods of `Detector` can replace `Swim`. A detector only decides which nodes to
+suspect. liveness.py decides what follows from a suspicion, and detection.py sends the messages.
 """
 
 from __future__ import annotations
@@ -31,119 +32,112 @@ from priomon_core.config import NEVER, DetectionSettings
 from priomon_core.congestion import Congestion
 from priomon_core.replica import Replica
 
+MAX_AWARENESS_SCORE = 8  # as in Lifeguard: timeouts grow at most ninefold
+INDIRECT_ROUNDS = 3  # how often helpers are asked during one probe
+SLOW_PROBE_FACTOR = 5  # on a slow link, a probe lasts this many expected response times
+
 
 class Means(Protocol):
-    """What a detector may do. Nodes are named by the keys of their origins."""
+    """The actions that are available to a detector. Nodes are identified by their keys."""
 
     awareness: Awareness
+    """This node's estimate of its own health."""
     replica: Replica
-    """What this node knows of all others."""
+    """This node's copy of the state of all nodes."""
 
     def ping(self, key: int) -> None:
-        """Ask a node directly whether it is there."""
+        """Send a ping to a node."""
         ...
 
     def ask(self, helper: int, target: int) -> None:
-        """Ask the node `helper` to probe `target`."""
+        """Ask the node `helper` to ping `target`."""
         ...
 
     def helpers(self, target: int, count: int) -> list[int]:
-        """Up to `count` live nodes, at random, that may be asked about `target`."""
+        """Return up to `count` random live nodes that can be asked to ping `target`."""
         ...
 
     def accuse(self, key: int, now: int, rule: str) -> None:
-        """Suspect a node; `rule` says why, in plain words."""
+        """Suspect a node. `rule` is the reason that users will read."""
         ...
 
     def condemn(self, key: int, now: int, rule: str) -> None:
-        """Consider a node dead at once."""
+        """Declare a node dead without suspecting it first."""
         ...
 
 
 class Detector(Protocol):
-    """Finds out whom to suspect. All times are in ns. A node makes its detector as `Mine(means,
-    settings, period)`.
-
-    `probes` says whether partners of an exchange must answer in any case, `deadline` when `wake`
-    has to be called at the latest.
-    """
+    """A failure detector, created as `Mine(means, settings, period)`. All times are in ns."""
 
     probes: bool
+    """Whether the partner of an exchange must reply even if it has nothing to send."""
     deadline: int
+    """The latest time at which `wake` must be called."""
 
     def contacted(self, key: int, now: int) -> None:
-        """An exchange with a node has begun."""
+        """Handle the start of an exchange with a node."""
         ...
 
     def heard(self, key: int, now: int) -> None:
-        """A message came from a node, or another node reports that it has just heard it."""
+        """Handle a message from a node, or an indirect ack for it."""
         ...
 
     def wake(self, now: int) -> None:
-        """Time has passed. Called once a round, and when `deadline` has come."""
+        """Act on timeouts. This is called once per round, and at `deadline`."""
         ...
 
     def stalled(self, late: int) -> None:
-        """This node itself did not run for `late` ns, so what it did not hear in that time says
-        nothing about others.
-        """
+        """Handle a pause of this node for `late` ns, during which silence means nothing."""
         ...
 
 
-MAX_AWARENESS_SCORE = 8  # as in Lifeguard: time-outs grow at most ninefold
-
-
 class Awareness:
-    """How far a node trusts its own judgement, from 0 (healthy) to `MAX_AWARENESS_SCORE`: the local
-    health of Lifeguard.
+    """Lifeguard's local health score, from 0 (healthy) to `MAX_AWARENESS_SCORE`.
 
-    A node whose probes fail while those of others succeed is probably in trouble itself. It then
-    waits longer before it judges others.
+    A node whose probes fail while those of others succeed probably has a problem itself, so it
+    waits longer before it suspects others.
     """
 
     def __init__(self) -> None:
         self.score = 0
 
     def improve(self) -> None:
-        """A probe was answered."""
+        """Record a successful probe."""
         if self.score:
             self.score -= 1
 
     def worsen(self, by: int = 1) -> None:
-        """Something happened that is rare on a healthy node: a late timer, a suspicion against
-        itself, helpers that do not answer.
-        """
+        """Record a sign of a local problem: a late timer, being suspected, or silent helpers."""
         self.score = min(self.score + by, MAX_AWARENESS_SCORE)
 
     def scale(self, timeout: int) -> int:
-        """The time-out (ns) that this node should use now instead of `timeout`."""
+        """Return a timeout that is lengthened according to the score."""
         return timeout * (self.score + 1)
 
 
-INDIRECT_ROUNDS = 3  # how often others are asked about one probe
-SLOW_PROBE_FACTOR = 5  # on a slow line, a probe lasts so many times as long as an answer may take
-
-
 class Probe:
-    """An open probe: when its target is pinged next, from when on others are asked too, and when it
-    is judged.
+    """A probe that has not been answered yet. All times are in ns.
 
-    `pings` counts those sent, `rounds` how often others were asked. `helpers` are the nodes asked,
-    with True for those heard since.
+    Attributes:
+        ping_at: The time of the next ping.
+        ask_at: From this time on, each ping also goes through helpers.
+        expires_at: The time at which the target is suspected.
+        pings, rounds: The number of direct pings, and of rounds of indirect ones.
+        helpers: The nodes that were asked, with True for those that have replied.
     """
 
-    def __init__(self, ping_at: int, ask_at: int, judge_at: int, began_at: int = 0) -> None:
+    def __init__(self, ping_at: int, ask_at: int, expires_at: int, began_at: int = 0) -> None:
         self.began_at = began_at
         self.ping_at = ping_at
         self.ask_at = ask_at
-        self.expires_at = judge_at
+        self.expires_at = expires_at
         self.pings = 1
         self.rounds = 0
         self.is_slow = False
         self.helpers: dict[int, bool] = {}
 
     def slow_down(self, answer_time: int) -> None:
-        """Postpone the next steps as far as needed for answers that take `answer_time` ns."""
+        """Postpone the remaining steps to allow for replies that take `answer_time`."""
         self.is_slow = True
         self.ask_at = max(self.ask_at, self.began_at + 2 * answer_time)
         self.ping_at = max(self.ping_at, self.ask_at)
@@ -151,42 +145,43 @@ class Probe:
 
 
 class Swim:
-    """See the top of this file. A `Detector`."""
+    """The SWIM `Detector`, with Lifeguard's local health."""
 
     probes = True
 
     def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
-        self._means = means
-        self._timeout = settings.probe_timeout
-        self._patience = max(period, 2 * settings.probe_timeout)
-        self._helpers = settings.indirect_probes
-        self._open: dict[int, Probe] = {}
         self.deadline = NEVER
-        self.congestion: Congestion | None = None  # set by the watch
+        self.congestion: Congestion | None = None  # set by detection.py
+        self._means = means
+        self._ack_timeout = settings.probe_timeout
+        self._probe_duration = max(period, 2 * settings.probe_timeout)
+        self._helper_count = settings.indirect_probes
+        self._open: dict[int, Probe] = {}
 
     def contacted(self, key: int, now: int) -> None:
-        """See `Detector.contacted`. An open probe of the same node continues."""
-        if key not in self._open:
-            scale = self._means.awareness.scale
-            timeout = scale(self._timeout)
-            probe = self._open[key] = Probe(
-                now + timeout // 2, now + timeout, now + scale(self._patience), now
-            )
-            self.deadline = min(self.deadline, probe.ping_at)
+        """Start a probe of a node, unless one is already open."""
+        if key in self._open:
+            return
+        scale = self._means.awareness.scale
+        timeout = scale(self._ack_timeout)
+        probe = Probe(now + timeout // 2, now + timeout, now + scale(self._probe_duration), now)
+        self._open[key] = probe
+        self.deadline = min(self.deadline, probe.ping_at)
 
     def heard(self, key: int, now: int) -> None:
-        """See `Detector.heard`."""
-        if self.deadline != NEVER:  # else no probe is open
-            if self._open.pop(key, None) is not None:
-                self._means.awareness.improve()
-                if not self._open:
-                    self.deadline = NEVER
-            for probe in self._open.values():
-                if key in probe.helpers:
-                    probe.helpers[key] = True
+        """Close the probe of a node, and record its reply wherever it is a helper."""
+        if self.deadline == NEVER:  # no probe is open
+            return
+        if self._open.pop(key, None) is not None:
+            self._means.awareness.improve()
+            if not self._open:
+                self.deadline = NEVER
+        for probe in self._open.values():
+            if key in probe.helpers:
+                probe.helpers[key] = True
 
     def wake(self, now: int) -> None:
-        """See `Detector.wake`."""
+        """Take the next step of every probe that is due."""
         if now < self.deadline:
             return
         self.deadline = NEVER
@@ -194,54 +189,54 @@ class Swim:
             if now >= probe.ping_at and self.congestion is not None:
                 self.congestion.note_trouble(now)
                 answer_time = self.congestion.answer_time(key, now)
-                if 2 * answer_time > self._timeout:
+                if 2 * answer_time > self._ack_timeout:
                     probe.slow_down(answer_time)
             if now >= probe.expires_at:
                 del self._open[key]
-                self._judge(key, probe, now)
+                self._fail(key, probe, now)
                 continue
             if now >= probe.ping_at:
-                self._repeat(key, probe, now)
+                self._retry(key, probe, now)
             self.deadline = min(self.deadline, probe.ping_at)
 
-    def _repeat(self, key: int, probe: Probe, now: int) -> None:
-        """Ping a node again and, once the time-out is over, ask others to do so too."""
+    def stalled(self, late: int) -> None:
+        """Abandon all open probes."""
+        self._open.clear()
+        self.deadline = NEVER
+
+    def _retry(self, key: int, probe: Probe, now: int) -> None:
+        """Ping a node again and, after the timeout, ask helpers to do the same."""
         self._means.ping(key)
         probe.pings += 1
         if now < probe.ask_at:
             probe.ping_at = probe.ask_at
             return
         probe.rounds += 1
-        probe.ping_at = (
-            now + (probe.expires_at - now) // (INDIRECT_ROUNDS + 2 - probe.rounds)
-            if probe.rounds < INDIRECT_ROUNDS
-            else probe.expires_at
-        )
-        for helper in self._means.helpers(
-            key, min(self._helpers, 1) if probe.is_slow else self._helpers
-        ):
+        if probe.rounds < INDIRECT_ROUNDS:
+            # Space the rounds evenly, and leave two intervals for the replies to the last one.
+            intervals_left = INDIRECT_ROUNDS - probe.rounds + 2
+            probe.ping_at = now + (probe.expires_at - now) // intervals_left
+        else:
+            probe.ping_at = probe.expires_at
+        count = self._helper_count
+        if probe.is_slow:
+            count = min(count, 1)
+        for helper in self._means.helpers(key, count):
             probe.helpers.setdefault(helper, False)
             self._means.ask(helper, key)
 
-    def _judge(self, key: int, probe: Probe, now: int) -> None:
-        if not probe.rounds:  # this node woke too late to ask others, so the silence proves nothing
-            return
-        # The answers may be stuck in this node's own queue.
+    def _fail(self, key: int, probe: Probe, now: int) -> None:
+        """Suspect the target of an expired probe, unless this node is to blame."""
+        if not probe.rounds:
+            return  # this node woke too late to ask helpers
         if self.congestion is not None and self.congestion.is_blocked(now):
-            return
-        reached, asked = sum(probe.helpers.values()), len(probe.helpers)
+            return  # the replies may be stuck in this node's own queue
+        asked = len(probe.helpers)
+        reached = sum(probe.helpers.values())
         if 2 * reached <= asked:
             self._means.awareness.worsen()
-        self._means.accuse(
-            key,
-            now,
-            (
-                f"no answer to {probe.pings} pings, nor through helpers ({asked} asked, "
-                f"{reached} reached)"
-            ),
+        rule = (
+            f"no answer to {probe.pings} pings, "
+            f"nor through helpers ({asked} asked, {reached} reached)"
         )
-
-    def stalled(self, late: int) -> None:
-        """See `Detector.stalled`."""
-        self._open.clear()
-        self.deadline = NEVER
+        self._means.accuse(key, now, rule)

@@ -1,15 +1,15 @@
-"""What a node has to tell its neighbours: a log of news, and the lists of entries that pushes make
-of it.
+"""Logs of the updates that a node's neighbours still lack, and the entry lists of pushes.
 
-*Logs.* An `PeerGroup` holds all that the node holds, except what stands in two logs. Whenever the
-node takes a newer version, it appends a line to `unsent`. A push moves lines to `unacked`, where
-they stay until the audience has acknowledged it. So work and memory grow with the news, not with
-the number of origins, and a node without news has nothing to look at.
+*Logs.* A `PeerGroup` is a set of neighbours that are sent the same pushes. It is assumed to know
+everything that the node knows, except for the contents of two logs. Whenever the node learns a
+newer version, it appends a record to `unsent`. A push moves records to `unacked`, where they stay
+until the whole group has acknowledged the push. Work and memory therefore grow with the number of
+updates, not with the number of origins, and an idle node has nothing to scan.
 
-*Entries.* A push tells a list of `Entries`: slots in rising order, and beside each its *rank*, its
-place among the known origins, which names it where sender and receiver know the same ones. An entry
-carries what changed after its *base*, the version that the audience has for certain. So it applies
-whatever was lost in between. `apply_entries` alone decides which entries a node may take.
+*Entries.* A push carries a list of `Entries`, sorted by slot. Each entry has a *rank*, its index
+among the known origins, which identifies the origin if sender and receiver have the same roster.
+It carries all changes after its *base*, the version that the group certainly has, so it applies
+even if earlier pushes were lost. `apply_entries` decides which entries a receiver may apply.
 """
 
 from __future__ import annotations
@@ -37,139 +37,155 @@ if not cython.compiled:
         view_from,
     )
 
-INTRODUCED = -1  # in place of the base of an entry that also says who the origin is
-_OLD, _GAP = -1, -2  # what became of an entry that was not taken
-_INTRODUCED, _CLASSES = INTRODUCED, len(Priority)  # C integers, once compiled
-_SMALL = 64  # lines: a log with no more room than this is not worth shrinking
-# Lines per origin that are kept for an audience that acknowledges nothing; repair.py finds what it
-# lacks beyond.
-_UNCONFIRMED = 16
+INTRODUCED = -1  # the base of an entry that also carries the origin's identity
+
+# update_log.pxd declares the following names as C integers.
+_INTRODUCED = INTRODUCED
+_PRIORITY_CLASSES = len(Priority)
+_STALE = -1  # in `Entries.before`: the receiver already had this version
+_GAP = -2  # in `Entries.before`: the receiver lacks the entry's base
+_SMALL_LOG = 64  # records; a log of this size is not worth shrinking
+_MAX_UNACKED_PER_ORIGIN = 16  # older records are dropped, and repair.py makes up for them
 
 
 class UpdateLog:
-    """`count` lines, the oldest first. Each says that there is news of an origin.
+    """A queue of `count` records, oldest first, stored as four columns in one array.
 
-    Columns: the origin's slot, the version that the audience `had` before, the link that the news
-    came over (0: none), and the number of the push that told it (0: none yet).
+    Columns:
+        slots: The origin that has a new version.
+        previous: The version that the peer group had before.
+        sources: The link on which the update arrived, or 0.
+        numbers: The number of the push that carried it, or 0 while it is unsent.
     """
 
     def __init__(self) -> None:
         self.count = 0
         self._cells = alloc_uninitialized(0)
-        self._size = 0  # of a column in `_cells`
-        self._begin_at(0)
+        self._column_size = 0
+        self._set_head(0)
 
-    def _begin_at(self, line: int) -> None:
-        """Let the columns begin at a line of their memory."""
-        self.capacity = self._size - line
-        self.slots, self.previous = (
-            view_from(self._cells, line),
-            view_from(self._cells, self._size + line),
-        )
-        self.sources, self.numbers = (
-            view_from(self._cells, 2 * self._size + line),
-            view_from(self._cells, 3 * self._size + line),
-        )
-
-    def __dealloc__(self) -> None:  # called by compiled code only
+    def __dealloc__(self) -> None:  # called only in compiled code
         free_cells(self._cells)
 
-    def _move(self, more: int) -> None:
-        """Move the lines to new memory, which has room for `more`."""
+    def _set_head(self, offset: int) -> None:
+        """Make the columns start at an offset, which drops records without copying any."""
+        self.capacity = self._column_size - offset
+        self.slots = view_from(self._cells, offset)
+        self.previous = view_from(self._cells, self._column_size + offset)
+        self.sources = view_from(self._cells, 2 * self._column_size + offset)
+        self.numbers = view_from(self._cells, 3 * self._column_size + offset)
+
+    def _reallocate(self, more: int) -> None:
+        """Move the records to a new array that has space for at least `more` others."""
         size = self.count * 3 // 2 + more + 3
         cells = alloc_uninitialized(4 * size)
         for column in range(4):
-            copy_ints(self.slots, column * self._size, self.count, cells, column * size)
+            copy_ints(self.slots, column * self._column_size, self.count, cells, column * size)
         free_cells(self._cells)
-        self._cells, self._size = cells, size
-        self._begin_at(0)
+        self._cells = cells
+        self._column_size = size
+        self._set_head(0)
 
     def reserve(self, more: int) -> None:
-        """Make room for so many more lines at once."""
+        """Make space for `more` records."""
         if self.count + more > self.capacity:
-            self._move(more)
+            self._reallocate(more)
 
-    def append(self, slot: int, had: int, source: int, number: int) -> None:
-        """Add a line."""
-        n = self.count
-        if n == self.capacity:
-            self._move(1)
-        self.slots[n], self.previous[n], self.sources[n], self.numbers[n] = (
-            slot,
-            had,
-            source,
-            number,
+    def append(self, slot: int, previous: int, source: int, number: int) -> None:
+        """Append a record."""
+        index = self.count
+        if index == self.capacity:
+            self._reallocate(1)
+        self.slots[index] = slot
+        self.previous[index] = previous
+        self.sources[index] = source
+        self.numbers[index] = number
+        self.count = index + 1
+
+    def append_from(self, other: UpdateLog, index: int) -> None:
+        """Append a copy of a record.
+
+        To filter a log in place, set its `count` to 0 and append the records to keep from itself.
+        """
+        self.append(
+            other.slots[index], other.previous[index], other.sources[index], other.numbers[index]
         )
-        self.count = n + 1
-
-    def append_from(self, other: UpdateLog, j: int) -> None:
-        """Add a line of a log, which may be a later one of this log."""
-        self.append(other.slots[j], other.previous[j], other.sources[j], other.numbers[j])
 
     def drop_first(self, count: int) -> None:
-        """Drop the oldest lines. A log that has become much too large gives its memory back."""
+        """Drop the oldest records, and shrink the array if it has become much too large."""
         self.count -= count
-        self._begin_at(self._size - self.capacity + count if self.count else 0)
-        if self._size > 4 * self.count + _SMALL:
-            self._move(0)
+        if self.count:
+            self._set_head(self._column_size - self.capacity + count)
+        else:
+            self._set_head(0)
+        if self._column_size > 4 * self.count + _SMALL_LOG:
+            self._reallocate(0)
 
     def first_after(self, number: int) -> int:
-        """The first line that a push after this one told."""
+        """Return the index of the first record that was sent after push `number`."""
         return first_above(self.numbers, self.count, number)
 
     def vacate(self, slot: int, by: int) -> None:
-        """See `PeerGroup.vacate`."""
-        count, self.count = self.count, 0
-        for j in range(count):
-            if self.slots[j] != slot or by > 0:
-                self.slots[j] += by if self.slots[j] >= slot else 0
-                self.append_from(self, j)
+        """Adjust the records to a change of slots; see `PeerGroup.vacate`."""
+        count = self.count
+        self.count = 0
+        for index in range(count):
+            if self.slots[index] == slot and by <= 0:
+                continue
+            if self.slots[index] >= slot:
+                self.slots[index] += by
+            self.append_from(self, index)
 
 
 class Workspace:
-    """Memory for the work on logs of up to `room` origins.
+    """Scratch memory for up to `capacity` origins.
 
-    Simulated nodes share one, so it stays in the processor's cache.
+    All nodes of a simulation share one workspace, so that it stays in the processor's cache.
     """
 
-    def __init__(self, room: int) -> None:
-        self.capacity = room
-        self.entries = new_entries(room)
+    def __init__(self, capacity: int) -> None:
+        self.capacity = capacity
+        self.entries = new_entries(capacity)
         self.resent = UpdateLog()
-        self.bases = zero_row(room)
-        self._sources = zero_row(room)
-        # A bit for each origin, 32 in a number; all 0 between two calls.
-        self._marks = LongRow((room + 31) >> 5)
+        self.bases = zero_row(capacity)
+        self._sources = zero_row(capacity)
+        self._bitmap = LongRow((capacity + 31) >> 5)  # 32 slots per cell; all 0 between calls
 
     def record_bases(self, log: UpdateLog, begin: int, end: int) -> None:
-        """Write to `bases`, by slot, what the audience had before the oldest of some lines."""
-        bases, slots, had = self.bases.cells, log.slots, log.previous
-        for j in range(end - 1, begin - 1, -1):
-            bases[slots[j]] = had[j]
+        """Set `bases[slot]` to the `previous` of each origin's oldest record in `begin:end`."""
+        bases = self.bases.cells
+        slots = log.slots
+        previous = log.previous
+        for index in range(end - 1, begin - 1, -1):
+            bases[slots[index]] = previous[index]
 
     def condense(self, log: UpdateLog, begin: int, end: int, out: UpdateLog) -> None:
-        """Replace the lines of `out` by some of a log, which may be the same: one for each origin,
-        in the order of the slots.
+        """Merge the records `begin:end` into one per origin, and write these to `out` by slot.
+
+        A merged record has the oldest base and the newest source. `out` may be `log` itself.
         """
-        marks, sources, one = self._marks.cells, self._sources.cells, 1
+        bitmap = self._bitmap.cells
+        sources = self._sources.cells
+        one = 1  # a 64-bit variable when compiled, so that the shift cannot overflow
         self.record_bases(log, begin, end)
-        for j in range(begin, end):
-            i = log.slots[j]
-            marks[i >> 5] |= one << (i & 31)
-            sources[i] = log.sources[j]
+        for index in range(begin, end):
+            slot = log.slots[index]
+            bitmap[slot >> 5] |= one << (slot & 31)
+            sources[slot] = log.sources[index]
         out.count = 0
-        for word in range(self._marks.length):
-            left, marks[word] = marks[word], 0
-            while left:
-                i = (word << 5) + lowest_set_bit(left)
-                left &= left - 1
-                out.append(i, self.bases.cells[i], sources[i], 0)
+        for word in range(self._bitmap.length):
+            bits = bitmap[word]
+            bitmap[word] = 0
+            while bits:
+                slot = (word << 5) + lowest_set_bit(bits)
+                bits &= bits - 1
+                out.append(slot, self.bases.cells[slot], sources[slot], 0)
 
 
 class PeerGroup:
-    """Neighbours that are told the same by the node that holds `versions`.
+    """Neighbours that get the same pushes from the node with these `versions`.
 
-    A new audience lacks nothing; see the top of this file.
+    A new group lacks nothing.
     """
 
     def __init__(self, versions: Row, values: Values) -> None:
@@ -181,404 +197,451 @@ class PeerGroup:
     def _workspace(self) -> Workspace:
         workspace: Workspace | None = self._values.workspace
         if workspace is None or workspace.capacity < self._versions.length:
-            workspace = self._values.workspace = Workspace(self._versions.length)
+            workspace = Workspace(self._versions.length)
+            self._values.workspace = workspace
         return workspace
 
-    def _expect(self, lines: int) -> UpdateLog:
-        """The log of what is untold, with room for more.
-
-        It stays short even if the audience is never told.
-        """
+    def _unsent_with_space(self, records: int) -> UpdateLog:
+        """Return `unsent` with space for more records. It stays short even if nothing is sent."""
         log = self.unsent
         if log.count > 2 * self._versions.length:
             self._workspace().condense(log, 0, log.count, log)
-        log.reserve(lines)
+        log.reserve(records)
         return log
 
-    # What the node learns
+    # The node learns something
 
-    def log_published(self, slot: int, had: int) -> None:
-        """The node has published the version after `had`."""
-        self._expect(1).append(slot, had, 0, 0)
+    def log_published(self, slot: int, previous: int) -> None:
+        """Log that the node itself has published the version after `previous`."""
+        self._unsent_with_space(1).append(slot, previous, 0, 0)
 
-    def log_push(self, told: Entries, link: int) -> None:
-        """The node has just taken entries of a push that came over a link."""
-        log = self._expect(told.count)
-        for j in range(told.count):
-            if told.before[j] >= 0:
-                log.append(told.slots[j], told.before[j], link, 0)
+    def log_push(self, entries: Entries, link: int) -> None:
+        """Log the entries that the node has just applied from a push on `link`."""
+        log = self._unsent_with_space(entries.count)
+        for index in range(entries.count):
+            if entries.before[index] >= 0:
+                log.append(entries.slots[index], entries.before[index], link, 0)
 
     def log_delta(self, delta: Row, start: int) -> None:
-        """The node is about to take the news of a delta, whose row begins at slot `start`."""
-        log, told, held = self._expect(0), delta.cells, self._versions.cells
+        """Log the updates that the node is about to apply from a delta row at slot `start`."""
+        log = self._unsent_with_space(0)
+        entries = delta.cells
+        versions = self._versions.cells
         for i in range(delta.length):
-            if told[i] and held[start + i] < told[i] < REQUEST_FLAG:
-                log.append(start + i, held[start + i], 0, 0)
+            if entries[i] and versions[start + i] < entries[i] < REQUEST_FLAG:
+                log.append(start + i, versions[start + i], 0, 0)
 
-    def set_source(self, delta: Row, start: int, link: int, is_teller: bool) -> None:
-        """A delta that was taken came over a link.
+    def set_source(self, delta: Row, start: int, link: int, is_sender: bool) -> None:
+        """Record that an applied delta arrived on `link`, so that it is not sent back there.
 
-        If the audience consists of that neighbour, it has what it told.
+        `is_sender` means that the group is only that neighbour, which then lacks none of it.
         """
         log = self.unsent
-        for j in range(log.count):
-            i = log.slots[j] - start
+        for index in range(log.count):
+            i = log.slots[index] - start
             if 0 <= i < delta.length and delta.cells[i] == self._versions.cells[start + i]:
-                log.sources[j] = link
-                log.previous[j] = delta.cells[i] if is_teller else log.previous[j]
+                log.sources[index] = link
+                if is_sender:
+                    log.previous[index] = delta.cells[i]
 
     def vacate(self, slot: int, by: int) -> None:
-        """Nothing is known of the origin of a slot: it was inserted (`by` 1), dropped (0), or
-        removed with its slot (-1).
-        """
+        """Adjust the logs after a slot was inserted (`by` 1), cleared (0) or removed (-1)."""
         self.unsent.vacate(slot, by)
         self.unacked.vacate(slot, by)
 
-    # What the audience learns
+    # The group learns something
 
-    def mark_known(self, told: Entries) -> None:
-        """All of the audience hold the versions of these entries."""
+    def mark_known(self, entries: Entries) -> None:
+        """Record that the whole group has the versions in `entries`."""
         log = self.unsent
-        for j in range(log.count):
-            at = first_above(told.slots, told.count, log.slots[j]) - 1
-            if at >= 0 and told.slots[at] == log.slots[j]:
-                log.previous[j] = max(log.previous[j], told.versions[at])
+        for index in range(log.count):
+            found = first_above(entries.slots, entries.count, log.slots[index]) - 1
+            if found >= 0 and entries.slots[found] == log.slots[index]:
+                log.previous[index] = max(log.previous[index], entries.versions[found])
 
     def mark_all_known(self) -> None:
-        """The audience needs to be told of nothing that the node holds now."""
+        """Record that the group has everything that the node has."""
         self.unsent.drop_first(self.unsent.count)
 
     def acknowledge(self, number: int) -> None:
-        """All of the audience have the pushes up to this one."""
+        """Record that the whole group has received all pushes up to `number`."""
         log = self.unacked
-        count = max(
-            log.first_after(number), log.count - _UNCONFIRMED * self._versions.length - _SMALL
-        )
+        excess = log.count - _MAX_UNACKED_PER_ORIGIN * self._versions.length - _SMALL_LOG
+        count = max(log.first_after(number), excess)
         if count:
             log.drop_first(count)
 
     def split_from(self, others: PeerGroup, link: int) -> None:
-        """This audience becomes one of the neighbours of another, that at `link`."""
+        """Make this group the single neighbour on `link`, which was a member of `others`."""
         self._workspace().condense(others.unsent, 0, others.unsent.count, others.unsent)
         for mine, theirs in ((self.unsent, others.unsent), (self.unacked, others.unacked)):
             mine.count = 0
-            for j in range(theirs.count):
-                if theirs.sources[j] != link:
-                    mine.append_from(theirs, j)
+            for index in range(theirs.count):
+                if theirs.sources[index] != link:
+                    mine.append_from(theirs, index)
 
-    # What pushes tell. The lists are valid until the next one is made.
+    # Building pushes. A returned list lives in the workspace, so the next call overwrites it.
 
     def pending(
         self, withheld: Row | None, worst: int, now: int, ageing: int, keyed: bool
     ) -> Entries:
-        """What the audience was not told yet, of class `worst` or better (see `Values.weigh`).
+        """Return the unsent updates whose priority class is `worst` or more urgent.
 
-        Origins that are `withheld` wait.
+        Updates of `withheld` origins stay in the log. `Values.weigh` explains the classes.
         """
-        workspace, log, held = self._workspace(), self.unsent, self._versions.cells
+        workspace = self._workspace()
+        log = self.unsent
         workspace.condense(log, 0, log.count, log)
+        # An unacknowledged push may be lost, so an entry starts at the base of that push.
         workspace.record_bases(self.unacked, 0, self.unacked.count)
-        listed, time = workspace.entries, self._values.time(now)
-        listed.clear(keyed)
-        count, log.count = log.count, 0
-        for j in range(count):
-            i, had = log.slots[j], log.previous[j]
-            if held[i] <= had:
+        versions = self._versions.cells
+        time = self._values.time(now)
+        entries = workspace.entries
+        entries.clear(keyed)
+        count = log.count
+        log.count = 0
+        for index in range(count):
+            slot = log.slots[index]
+            previous = log.previous[index]
+            source = log.sources[index]
+            version = versions[slot]
+            if version <= previous:  # the group has learned it in another way
                 continue
-            log.append_from(log, j)
-            is_due = (
-                worst == _CLASSES - 1
-                or _urgency(self._values, i, had, held[i], time, ageing) <= worst
-            )
-            if is_due and (withheld is None or not withheld.cells[i]):
-                listed.before[listed.count] = had
-                _put(listed, self._values, i, workspace.bases.cells[i], held[i], log.sources[j])
-        return listed
+            log.append_from(log, index)  # it stays in the log until `mark_sent`
+            if withheld is not None and withheld.cells[slot]:
+                continue
+            if (
+                worst == _PRIORITY_CLASSES - 1
+                or _priority_class(self._values, slot, previous, version, time, ageing) <= worst
+            ):
+                entries.before[entries.count] = previous
+                base = workspace.bases.cells[slot]
+                _add_entry(entries, self._values, slot, base, version, source)
+        return entries
 
     def mark_sent(self, parts: list[Entries]) -> None:
-        """The audience was told these parts of what `pending` listed last."""
+        """Move the records of these parts of the last `pending` list to `unacked`."""
         log = self.unsent
-        count, log.count, j = log.count, 0, 0
+        count = log.count
+        log.count = 0
+        cursor = 0  # the log and the parts are both sorted by slot
         for part in parts:
             self.unacked.reserve(part.count)
-            for at in range(part.count):
-                while log.slots[j] != part.slots[at]:
-                    log.append_from(log, j)
-                    j += 1
-                self.unacked.append(log.slots[j], log.previous[j], log.sources[j], part.number)
-                j += 1
-        for at in range(j, count):
-            log.append_from(log, at)
+            for index in range(part.count):
+                while log.slots[cursor] != part.slots[index]:
+                    log.append_from(log, cursor)
+                    cursor += 1
+                self.unacked.append(
+                    log.slots[cursor], log.previous[cursor], log.sources[cursor], part.number
+                )
+                cursor += 1
+        for index in range(cursor, count):
+            log.append_from(log, index)
         if not log.count:
-            log.drop_first(0)
+            log.drop_first(0)  # frees the memory
 
     def retransmission(
         self, withheld: Row | None, acked: int, after: int, upto: int, keyed: bool
     ) -> Entries:
-        """The origins of the pushes after `after` up to `upto`, as they are now, for a neighbour
-        that has all pushes up to `acked`.
+        """Return the current state of each origin in the pushes (after, upto].
+
+        The entries are for a neighbour that has received all pushes up to `acked`.
         """
-        workspace, log, held = self._workspace(), self.unacked, self._versions.cells
-        lines, listed, begin = workspace.resent, workspace.entries, log.first_after(after)
-        workspace.condense(log, begin, log.first_after(upto), lines)
+        workspace = self._workspace()
+        log = self.unacked
+        resent = workspace.resent
+        begin = log.first_after(after)
+        workspace.condense(log, begin, log.first_after(upto), resent)
         workspace.record_bases(log, log.first_after(acked), begin)
-        listed.clear(keyed)
-        for j in range(lines.count):
-            i = lines.slots[j]
-            if withheld is None or not withheld.cells[i]:
-                _put(listed, self._values, i, workspace.bases.cells[i], held[i], lines.sources[j])
-        return listed
+        versions = self._versions.cells
+        entries = workspace.entries
+        entries.clear(keyed)
+        for index in range(resent.count):
+            slot = resent.slots[index]
+            if withheld is None or not withheld.cells[slot]:
+                base = workspace.bases.cells[slot]
+                _add_entry(entries, self._values, slot, base, versions[slot], resent.sources[index])
+        return entries
 
     def middle_push(self, after: int, upto: int) -> int:
-        """A push that cuts those after `after` up to `upto` in two, both with lines; 0 if all lines
-        are of one push.
+        """Return a push number that splits the records of the pushes (after, upto] in two.
 
-        There must be some.
+        There must be at least one record. Returns 0 if all records belong to a single push.
         """
         log = self.unacked
-        begin, end = log.first_after(after), log.first_after(upto)
-        first, last = log.numbers[begin], log.numbers[end - 1]
-        return 0 if first == last else min(log.numbers[(begin + end - 1) // 2], last - 1)
+        begin = log.first_after(after)
+        end = log.first_after(upto)
+        last: int = log.numbers[end - 1]
+        if log.numbers[begin] == last:
+            return 0
+        middle: int = log.numbers[(begin + end - 1) // 2]
+        return min(middle, last - 1)
 
 
 class Entries:
-    """A list of `count` origins that somebody is told of, in the order of their slots, and the
-    bytes it takes in a push (`size`).
+    """The `count` entries of push `number`, sorted by slot and stored as columns in one array.
 
-    Each has a line in these columns: its slot and its rank, its version and the base of that, the
-    most bytes it takes, and over which link the version came. `number` is that of the push. Entries
-    are `keyed` unless all neighbours know the same origins: then ranks name them.
+    `size` is their size on the wire. `keyed` entries identify their origins by key. If all
+    recipients have the same roster, ranks identify them instead.
 
-    One more column says what the other side held `before`. `apply_entries` writes `_OLD` there if
-    the entry is no news, or `_GAP`.
+    Columns:
+        slots, ranks: The origin's slot, and its index among the known origins.
+        versions, bases: The entry carries the changes after the base, up to the version.
+        sizes: The entry's size in bytes, with one byte for its rank.
+        sources: The link on which the sender received the version, or 0.
+        before: The version that the receiver had before, or `_STALE` or `_GAP`.
     """
 
-    def __init__(self, room: int) -> None:
-        self.allocate(room)
+    def __init__(self, capacity: int) -> None:
+        self.allocate(capacity)
 
-    def allocate(self, room: int) -> None:
-        """Make an empty list with room for so many."""
-        self.capacity = room
-        self.slots = alloc_uninitialized(7 * room)
-        self.ranks, self.versions = view_from(self.slots, room), view_from(self.slots, 2 * room)
-        self.bases, self.sizes = view_from(self.slots, 3 * room), view_from(self.slots, 4 * room)
-        self.sources, self.before = view_from(self.slots, 5 * room), view_from(self.slots, 6 * room)
+    def __dealloc__(self) -> None:  # called only in compiled code
+        free_cells(self.slots)
+
+    def allocate(self, capacity: int) -> None:
+        """Initialize an empty list with space for `capacity` entries."""
+        self.capacity = capacity
+        self.slots = alloc_uninitialized(7 * capacity)
+        self.ranks = view_from(self.slots, capacity)
+        self.versions = view_from(self.slots, 2 * capacity)
+        self.bases = view_from(self.slots, 3 * capacity)
+        self.sizes = view_from(self.slots, 4 * capacity)
+        self.sources = view_from(self.slots, 5 * capacity)
+        self.before = view_from(self.slots, 6 * capacity)
         self.clear(False)
 
     def clear(self, keyed: bool) -> None:
-        """Empty the list."""
-        self.count = self.size = self.number = 0
+        """Remove all entries."""
+        self.count = 0
+        self.size = 0
+        self.number = 0
         self.keyed = keyed
 
-    def __dealloc__(self) -> None:  # called by compiled code only
-        free_cells(self.slots)
-
     def __iter__(self) -> Iterator[tuple[int, int, int, int, int, int]]:
-        lines = [
-            (
-                self.slots[j],
-                self.ranks[j],
-                self.versions[j],
-                self.bases[j],
-                self.sizes[j],
-                self.sources[j],
-            )
-            for j in range(self.count)
-        ]
-        return iter(lines)
+        """Iterate over (slot, rank, version, base, size, source)."""
+        return iter([self._as_tuple(index) for index in range(self.count)])
+
+    def _as_tuple(self, index: int) -> tuple[int, int, int, int, int, int]:
+        return (
+            self.slots[index],
+            self.ranks[index],
+            self.versions[index],
+            self.bases[index],
+            self.sizes[index],
+            self.sources[index],
+        )
 
     def put(
         self, slot: int, rank: int, version: int, base: int, size: int = 0, source: int = 0
     ) -> None:
-        """Add one."""
-        n = self.count
-        self.slots[n] = slot
-        self.ranks[n] = rank
-        self.versions[n] = version
-        self.bases[n] = base
-        self.sizes[n] = size
-        self.sources[n] = source
-        self.count = n + 1
+        """Append an entry. There must be space for it."""
+        index = self.count
+        self.slots[index] = slot
+        self.ranks[index] = rank
+        self.versions[index] = version
+        self.bases[index] = base
+        self.sizes[index] = size
+        self.sources[index] = source
+        self.count = index + 1
 
-    def put_from(self, other: Entries, j: int) -> None:
-        """Add one of another list."""
+    def put_from(self, other: Entries, index: int) -> None:
+        """Append a copy of an entry."""
         self.put(
-            other.slots[j],
-            other.ranks[j],
-            other.versions[j],
-            other.bases[j],
-            other.sizes[j],
-            other.sources[j],
+            other.slots[index],
+            other.ranks[index],
+            other.versions[index],
+            other.bases[index],
+            other.sizes[index],
+            other.sources[index],
         )
 
     def update_size(self) -> None:
-        """Work `size` out. The distance between two ranks may take more than the byte that was
-        counted.
-        """
+        """Recompute `size`, including the extra bytes for long distances between ranks."""
         size = 0
-        previous = -1
-        for j in range(self.count):
-            size += self.sizes[j]
-            if not self.keyed and self.ranks[j] - previous > 64:
-                size += varint_size((self.ranks[j] - previous - 1) * 2) - 1
-            previous = self.ranks[j]
+        previous_rank = -1
+        for index in range(self.count):
+            size += self.sizes[index]
+            skipped = self.ranks[index] - previous_rank - 1
+            if not self.keyed and skipped >= 64:  # the wire has twice this number, as a varint
+                size += varint_size(skipped * 2) - 1
+            previous_rank = self.ranks[index]
         self.size = size
 
     def part(self, begin: int, count: int) -> Entries:
-        """Some of the lines, as a list of their own."""
+        """Return a copy of `count` entries from index `begin` on."""
         part = new_entries(count)
-        part.count, part.keyed = count, self.keyed
-        for column in range(6):
+        part.count = count
+        part.keyed = self.keyed
+        for column in range(6):  # all but `before`
             copy_ints(self.slots, column * self.capacity + begin, count, part.slots, column * count)
         part.update_size()
         return part
 
     def without(self, link: int) -> Entries:
-        """The entries that did not come over a link, which are all of them in most cases."""
-        n = 0
-        for j in range(self.count):
-            n += self.sources[j] != link
-        if n == self.count:
+        """Return the entries that did not arrive on `link`. Usually that is this same list."""
+        count = 0
+        for index in range(self.count):
+            count += self.sources[index] != link
+        if count == self.count:
             return self
-        rest = new_entries(n)
-        rest.number, rest.keyed = self.number, self.keyed
-        for j in range(self.count):
-            if self.sources[j] != link:
-                rest.put_from(self, j)
+        rest = new_entries(count)
+        rest.number = self.number
+        rest.keyed = self.keyed
+        for index in range(self.count):
+            if self.sources[index] != link:
+                rest.put_from(self, index)
         rest.update_size()
         return rest
 
 
-def new_entries(room: int) -> Entries:
-    """An empty list. Compiled it takes a fifth of the time of `Entries(room)`."""
-    listed = Entries.__new__(Entries)
-    listed.allocate(room)
-    return listed
+def new_entries(capacity: int) -> Entries:
+    """Return an empty list. Compiled, this is five times as fast as `Entries(capacity)`."""
+    entries = Entries.__new__(Entries)
+    entries.allocate(capacity)
+    return entries
 
 
-def _put(listed: Entries, values: Values, slot: int, base: int, version: int, source: int) -> None:
-    """Add an entry to a list, with the most bytes that it takes. Without a base it carries all
-    values.
+# Sending
 
-    A keyed entry names its origin by the key, or introduces it if there is no base. Any other names
-    it by the distance from the rank before, of which one byte is counted here; see
-    `max_rank_overhead`. It leaves the number of versions since the base out if that is 1.
-    """
+
+def _add_entry(
+    entries: Entries, values: Values, slot: int, base: int, version: int, source: int
+) -> None:
+    """Append an entry with its size. With base 0, the entry carries all values."""
     steps = version - base if base else 0
     size = values.size_of_changes(slot, base, version) + varint_size(version)
-    if listed.keyed:
-        size += KEY_BYTES + varint_size(steps) + (0 if base else values.introduction.cells[slot])
+    if entries.keyed:
+        size += KEY_BYTES + varint_size(steps)
+        if not base:
+            size += values.introduction.cells[slot]
+            base = _INTRODUCED
     else:
-        size += 1 if steps == 1 else 1 + varint_size(steps)
-    listed.put(slot, 0, version, _INTRODUCED if listed.keyed and not base else base, size, source)
-    listed.size += size
+        size += 1  # the distance from the previous rank; see `max_rank_overhead`
+        if steps != 1:  # a single step is implied
+            size += varint_size(steps)
+    entries.put(slot, 0, version, base, size, source)
+    entries.size += size
 
 
-def _urgency(values: Values, slot: int, had: int, version: int, time: int, ageing: int) -> int:
-    """The class of news. An origin that the audience does not know is most urgent."""
-    return values.weigh(slot, had, version, time, ageing)[0] if had else 0
+def _priority_class(
+    values: Values, slot: int, previous: int, version: int, time: int, ageing: int
+) -> int:
+    """Return the priority class of an update. An introduction is always critical."""
+    if not previous:
+        return 0
+    return values.weigh(slot, previous, version, time, ageing)[0]
 
 
-def classify_entries(listed: Entries, values: Values, now: int, ageing: int) -> Row:
-    """The class of each entry of a list by `PeerGroup.pending`."""
-    classes, time = zero_row(listed.count), values.time(now)
-    for j in range(listed.count):
-        classes.cells[j] = _urgency(
-            values, listed.slots[j], listed.before[j], listed.versions[j], time, ageing
+def classify_entries(entries: Entries, values: Values, now: int, ageing: int) -> Row:
+    """Return the priority class of each entry in a list from `PeerGroup.pending`."""
+    classes = zero_row(entries.count)
+    time = values.time(now)
+    for i in range(entries.count):
+        classes.cells[i] = _priority_class(
+            values, entries.slots[i], entries.before[i], entries.versions[i], time, ageing
         )
     return classes
 
 
-def assign_ranks(listed: Entries, versions: Row, known: int) -> None:
-    """Write the ranks of a list. Of the origins in `versions` so many are known."""
-    place = counted = 0
-    for j in range(listed.count):
+def assign_ranks(entries: Entries, versions: Row, known: int) -> None:
+    """Fill in the ranks of a list. `known` is the number of known origins in `versions`."""
+    rank = 0
+    previous_slot = 0
+    for index in range(entries.count):
+        slot = entries.slots[index]
         if known == versions.length:
-            listed.ranks[j] = listed.slots[j]
+            rank = slot
         else:
-            place += count_nonzero(versions.cells, counted, listed.slots[j])
-            counted = listed.slots[j]
-            listed.ranks[j] = place
+            rank += count_nonzero(versions.cells, previous_slot, slot)
+            previous_slot = slot
+        entries.ranks[index] = rank
 
 
 def max_rank_overhead(known: int) -> int:
-    """The most bytes by which the ranks in a push exceed one byte per entry, among so many known
-    origins.
+    """Return the most bytes that the ranks in a push can take beyond one byte per entry.
 
-    Distances between ranks add up to less than that number, so only few of them can be long.
+    The distances between ranks add up to less than `known`, so only a few can need more bytes.
     """
     return known // 64 + known // 8192
 
 
-def trim_to_budget(listed: Entries, classes: Row, budget: int) -> None:
-    """Keep of a list what fits in `budget` bytes, the most urgent classes first."""
-    left, count = budget, listed.count
-    for wanted in range(_CLASSES):
-        for j in range(count):
-            if classes.cells[j] == wanted:
-                if listed.sizes[j] <= left:
-                    left -= listed.sizes[j]
-                else:
-                    classes.cells[j] = _CLASSES
-    listed.count = 0
-    for j in range(count):
-        if classes.cells[j] < _CLASSES:
-            listed.put_from(listed, j)
+def trim_to_budget(entries: Entries, classes: Row, budget: int) -> None:
+    """Keep the entries that fit in `budget` bytes, most urgent first. This overwrites `classes`."""
+    dropped = _PRIORITY_CLASSES  # not a valid class
+    count = entries.count
+    remaining = budget
+    for priority_class in range(_PRIORITY_CLASSES):
+        for index in range(count):
+            if classes.cells[index] != priority_class:
+                continue
+            if entries.sizes[index] <= remaining:
+                remaining -= entries.sizes[index]
+            else:
+                classes.cells[index] = dropped
+    entries.count = 0
+    for index in range(count):
+        if classes.cells[index] < dropped:
+            entries.put_from(entries, index)
 
 
-def take_part(listed: Entries, begin: int, budget: int) -> Entries:
-    """The longest part of a list from entry `begin` on that fits in `budget` bytes; the first entry
-    always fits.
-    """
-    total, end = listed.sizes[begin], begin + 1
-    while end < listed.count and total + listed.sizes[end] <= budget:
-        total += listed.sizes[end]
+def take_part(entries: Entries, begin: int, budget: int) -> Entries:
+    """Return the longest part from index `begin` on that fits in `budget`, at least one entry."""
+    size = entries.sizes[begin]
+    end = begin + 1
+    while end < entries.count and size + entries.sizes[end] <= budget:
+        size += entries.sizes[end]
         end += 1
-    return listed.part(begin, end - begin)
+    return entries.part(begin, end - begin)
 
 
-def apply_entries(own: Row, told: Entries) -> tuple[int, int, int]:
-    """Take the entries of a push that are newer and leave no gap.
+# Receiving
 
-    An entry leaves no gap if it introduces its origin, or if the node holds its base or a newer
-    version; base 0 stands for all values of a known origin. Returns (entries taken, origins not
-    known before, gaps).
+
+def apply_entries(own: Row, entries: Entries) -> tuple[int, int, int]:
+    """Apply the entries of a push that are newer than `own` and leave no gap.
+
+    An entry leaves no gap if it introduces its origin, or if the origin is known at the entry's
+    base or a later version. The result for each entry is written to its `before`.
+
+    Returns the numbers of applied entries, of origins that were unknown before, and of gaps.
     """
-    useful = discovered = gaps = 0
-    for j in range(told.count):
-        i = told.slots[j]
-        o = own.cells[i]
-        v = told.versions[j]
-        if v <= o:
-            told.before[j] = _OLD
-        elif told.bases[j] <= o and (o > 0 or told.bases[j] == _INTRODUCED):
-            told.before[j] = o
-            own.cells[i] = v
-            useful += 1
-            discovered += o == 0
+    applied = 0
+    discovered = 0
+    gaps = 0
+    for index in range(entries.count):
+        slot = entries.slots[index]
+        version = entries.versions[index]
+        mine = own.cells[slot]
+        if version <= mine:
+            entries.before[index] = _STALE
+        elif entries.bases[index] <= mine and (mine > 0 or entries.bases[index] == _INTRODUCED):
+            entries.before[index] = mine
+            own.cells[slot] = version
+            applied += 1
+            discovered += mine == 0
         else:
-            told.before[j] = _GAP
+            entries.before[index] = _GAP
             gaps += 1
-    return useful, discovered, gaps
+    return applied, discovered, gaps
 
 
-def gap_slots(told: Entries, gaps: int) -> Row:
-    """The slots of the entries that were not taken because they would leave a gap, of which there
-    are `gaps`.
-    """
+def gap_slots(entries: Entries, gaps: int) -> Row:
+    """Return the slots of the `gaps` entries that `apply_entries` skipped because of a gap."""
     slots = zero_row(gaps)
-    n = 0
-    for j in range(told.count):
-        if told.before[j] == _GAP:
-            slots.cells[n] = told.slots[j]
-            n += 1
+    count = 0
+    for index in range(entries.count):
+        if entries.before[index] == _GAP:
+            slots.cells[count] = entries.slots[index]
+            count += 1
     return slots
 
 
-def has_alarm(told: Entries, values: Values) -> bool:
-    """Whether an entry of a push says that a value has crossed its alarm."""
-    for j in range(told.count if values.has_crossed else 0):
-        line = told.slots[j] * values.depth + told.versions[j] * values.step
-        if values.crossed.cells[line] > max(told.bases[j], 0):
+def has_alarm(entries: Entries, values: Values) -> bool:
+    """Return whether any entry carries a value that has crossed its alarm threshold."""
+    if not values.has_crossed:
+        return False
+    for index in range(entries.count):
+        line = entries.slots[index] * values.depth + entries.versions[index] * values.step
+        if values.crossed.cells[line] > max(entries.bases[index], 0):
             return True
     return False

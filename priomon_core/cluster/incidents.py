@@ -32,8 +32,10 @@ from priomon_core.shared.stores import Stores
 
 DOWN = "down"  # the rule for a node that is dead or does not come back
 CUT_OFF = "cut-off"  # the incident of a node that sees no majority; its key names no node
-MACHINES, CLUSTER = "", "cluster "  # the audiences
-MACHINE, FILESYSTEM = "machine", "filesystem"  # kinds of subjects
+MACHINES = ""  # the audience of channels that are configured on single machines
+CLUSTER = "cluster "  # the audience of the cluster's shared channels
+MACHINE = "machine"  # kinds of subjects
+FILESYSTEM = "filesystem"
 
 MAX_SUBJECT_BYTES = 80  # of a subject's name in a key
 # Lifetime of a resolved incident's record; that of an open one is permanent.
@@ -53,9 +55,7 @@ class HasStores(Protocol):
 
 
 class Subject(NamedTuple):
-    """The thing that an incident is about: the machine `node` itself, or the part of it that has
-    this `kind` and `name`.
-    """
+    """The subject of an incident: the machine `node`, or its part with this `kind` and `name`."""
 
     node: str
     kind: str = MACHINE
@@ -70,10 +70,8 @@ class Subject(NamedTuple):
         if name.isprintable() and len(_escape(name).encode()) <= MAX_SUBJECT_BYTES:
             return cls(node, kind, name)
         suffix = "~" + blake2b(name.encode(errors="backslashreplace"), digest_size=4).hexdigest()
-        prefix = truncate_utf8(
-            "".join(character if character.isprintable() else "?" for character in name),
-            MAX_SUBJECT_BYTES,
-        )
+        printable = "".join(character if character.isprintable() else "?" for character in name)
+        prefix = truncate_utf8(printable, MAX_SUBJECT_BYTES)
         while len(_escape(prefix + suffix).encode()) > MAX_SUBJECT_BYTES:
             prefix = prefix[:-1]
         return cls(node, kind, prefix + suffix)
@@ -87,9 +85,7 @@ class Incident(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The name of the incident: "RULE NODE" for a machine, as in all releases, and
-        "RULE:KIND:NAME NODE" for a part of one.
-        """
+        """The incident's name: "RULE NODE" for a machine, "RULE:KIND:NAME NODE" for a part."""
         node, kind, name = self.subject
         if kind == MACHINE:
             return f"{self.rule} {node}".removesuffix(" ")
@@ -116,7 +112,7 @@ def rule_of(incident: str) -> str:
 
 
 class RecordState(StrEnum):
-    """What an audience knows about an incident."""
+    """The state of an incident as its audience knows it. The values are stored and shared."""
 
     FIRING = "firing"  # it fires, and the writer of the record will send the resolution
     UNOWNED = "handed-on"  # it fires, and any node may send the resolution
@@ -135,8 +131,9 @@ class RecordState(StrEnum):
 
 
 class AlertDetails(NamedTuple):
-    """The severity and start time (Unix seconds) in an incident's first notification, and the node
-    if the key does not name one.
+    """The details that an incident's first notification gave, and that later ones repeat.
+
+    `since` is in Unix seconds. `node` is set only if the incident's key names no node.
     """
 
     severity: str
@@ -145,32 +142,32 @@ class AlertDetails(NamedTuple):
 
 
 class IncidentRecord(NamedTuple):
-    """The content of a record: its state, how many `times` the incident has fired lately, and what
-    the first notification `said`.
-    """
+    """A parsed record. `times` counts how often the incident has fired recently."""
 
     state: RecordState = RecordState.RESOLVED
     times: int = 0
     details: AlertDetails | None = None
 
 
-def parse_record(note: Entry | None) -> IncidentRecord:
+def parse_record(entry: Entry | None) -> IncidentRecord:
     """Return the content of a record."""
-    if note is None:
+    if entry is None:
         return IncidentRecord()
-    return _parse(note.text)
+    return _parse(entry.text)
 
 
 @lru_cache(maxsize=4096)  # the same records are read every second
 def _parse(text: str) -> IncidentRecord:
     state, times, severity, since, node = [*text.split(" ", 4), "", "", "", ""][:5]
-    said = AlertDetails(severity, int(since), node) if severity and since.isdecimal() else None
-    return IncidentRecord(RecordState(state), int(times) if times.isdecimal() else 0, said)
+    details = None
+    if severity and since.isdecimal():
+        details = AlertDetails(severity, int(since), node)
+    return IncidentRecord(RecordState(state), int(times) if times.isdecimal() else 0, details)
 
 
-def record_age(note: Entry) -> int:
+def record_age(entry: Entry) -> int:
     """Return the time since a record was written (ns)."""
-    return note.age * SECOND
+    return entry.age * SECOND
 
 
 def open_incidents(node: HasStores, now: int) -> dict[str, Entry]:
@@ -190,9 +187,9 @@ class NotificationLog:
         """Return the records of the incidents that the audience may believe to fire."""
         start = len(self._record_prefix) + 1
         return {
-            note.key[start:]: note
-            for note in self._store.find(self._record_prefix, now)
-            if parse_record(note).state != RecordState.RESOLVED
+            entry.key[start:]: entry
+            for entry in self._store.find(self._record_prefix, now)
+            if parse_record(entry).state != RecordState.RESOLVED
         }
 
     def get(self, incident: str, now: int) -> IncidentRecord:
@@ -208,59 +205,49 @@ class NotificationLog:
         """Record the new states of some incidents, and what the notifications about them `said`."""
         open_texts: dict[str, str] = {}
         resolved_texts: dict[str, str] = {}
-        for incident, known in incidents.items():
-            record = self._record(incident, now)
-            before = parse_record(record)
+        for incident, state in incidents.items():
+            entry = self._record(incident, now)
+            before = parse_record(entry)
             times = before.times
-            if (
-                record is not None
-                and before.state == RecordState.RESOLVED
-                and record_age(record) >= FLAP_WINDOW_NS
-            ):
+            was_resolved = before.state == RecordState.RESOLVED
+            if entry is not None and was_resolved and record_age(entry) >= FLAP_WINDOW_NS:
                 times = 0
-            if known == RecordState.FIRING and not before.state.is_firing:
+            if state == RecordState.FIRING and not before.state.is_firing:
                 times += 1
-            first = (said or {}).get(incident, before.details)
-            if known == RecordState.RESOLVED:
-                first = None
-            elif first is not None and before.details is not None:
-                # Only the severity can change later.
-                first = before.details._replace(severity=first.severity)
-            texts = resolved_texts if known == RecordState.RESOLVED else open_texts
-            texts[_entry_key(self._record_prefix, incident)] = " ".join(
-                [known, str(times), *map(str, first or ())]
-            ).rstrip()
+            key = _entry_key(self._record_prefix, incident)
+            if state == RecordState.RESOLVED:
+                resolved_texts[key] = f"{state} {times}"
+                continue
+            details = (said or {}).get(incident, before.details)
+            if details is not None and before.details is not None:
+                # Only the severity can change after the first notification.
+                details = before.details._replace(severity=details.severity)
+            open_texts[key] = " ".join([state, str(times), *map(str, details or ())]).rstrip()
         self._store.put(resolved_texts, now, RESOLVED_TTL_NS)
         self._store.put(open_texts, now, None)
 
-    def take_over(self, incidents: Iterable[str], known: RecordState, now: int) -> None:
+    def take_over(self, incidents: Iterable[str], state: RecordState, now: int) -> None:
         """Change the state of some records and become their writer.
 
         Their age stays the same, because nothing was sent.
         """
         texts_by_age: dict[int, dict[str, str]] = {}
         for incident in incidents:
-            if (record := self._record(incident, now)) is not None:
-                texts_by_age.setdefault(record.age, {})[record.key] = (
-                    f"{known} {record.text.partition(' ')[2]}".rstrip()
-                )
+            entry = self._record(incident, now)
+            if entry is not None:
+                _, _, rest = entry.text.partition(" ")
+                texts_by_age.setdefault(entry.age, {})[entry.key] = f"{state} {rest}".rstrip()
+        lifetime = RESOLVED_TTL_NS if state == RecordState.RESOLVED else None
         for seconds, texts in texts_by_age.items():
-            self._store.put(
-                texts, now, RESOLVED_TTL_NS if known == RecordState.RESOLVED else None, age=seconds
-            )
+            self._store.put(texts, now, lifetime, age=seconds)
 
     def announce_resolution(self, incidents: Iterable[str], now: int) -> None:
         """Announce that this node is about to send the resolutions of some incidents."""
-        self._store.put(
-            {_entry_key(self._ending_prefix, incident): "soon" for incident in incidents},
-            now,
-            ANNOUNCEMENT_TTL_NS,
-        )
+        texts = {_entry_key(self._ending_prefix, incident): "soon" for incident in incidents}
+        self._store.put(texts, now, ANNOUNCEMENT_TTL_NS)
 
     def announcer_of(self, incident: str, now: int) -> int | None:
-        """Return the key of the node that announced an incident's resolution, or None if none did
-        since the record was written.
-        """
+        """Return the key of the node that announced a resolution after the record, or None."""
         ending = self._store.get(_entry_key(self._ending_prefix, incident), now)
         if ending is None:
             return None
@@ -278,12 +265,12 @@ class NotificationLog:
         )
 
     def last_sender(self, now: int) -> int | None:
-        """Return the key of the node that sent the latest notification, or None if there was none."""
+        """Return the key of the node that sent the latest notification, or None."""
         records = self._store.find(self._record_prefix, now)
         sent = [
-            (note.counter, note.writer)
-            for note in records
-            if parse_record(note).state in (RecordState.FIRING, RecordState.RESOLVED)
+            (entry.counter, entry.writer)
+            for entry in records
+            if parse_record(entry).state in (RecordState.FIRING, RecordState.RESOLVED)
         ]
         return max(sent)[1] if sent else None
 
@@ -303,22 +290,19 @@ def _entry_key(prefix: str, incident: str) -> str:
 
 
 def live_keys(node: GossipNode) -> list[int]:
-    """Return the keys of the nodes that `node` neither suspects nor considers gone, including its
-    own.
-    """
-    replica, watch = node.replica, node.detection
+    """Return the keys of all nodes that `node` considers alive, including its own."""
+    replica = node.replica
     keys = [
         key
         for key, version in zip(replica.values.keys, replica.present(), strict=True)
         if version or key == replica.key
     ]
-    if watch is None or not watch.membership.has_unhealthy:
+    if node.detection is None or not node.detection.membership.has_unhealthy:
         return keys
-    return [key for key in keys if watch.membership.state(key) == State.ALIVE]
+    membership = node.detection.membership
+    return [key for key in keys if membership.state(key) == State.ALIVE]
 
 
 def is_missed(state: State, since: int, now: int) -> bool:
-    """Return whether a member that has been in `state` since `since` (ns) should no longer be shown
-    as fine.
-    """
+    """Return whether to show a member as a problem, given its state and its start (ns)."""
     return state >= State.DEAD or (state == State.SUSPECT and now - since >= SUSPECT_GRACE_NS)

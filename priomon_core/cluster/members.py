@@ -1,61 +1,57 @@
-"""The roll: which machines belong to the cluster, whether they are there or not.
+"""The member registry: the machines that belong to the cluster, whether they are present or not.
 
-The protocol forgets a node some time after it died, and after a restart it knows nobody. People
-must still hear that a machine is missing. So each node keeps a roll of all members, which its
-driver stores. Whoever is heard becomes a member, and stays one until a person ends that.
+The gossip protocol forgets a node some time after its death, and knows no nodes after a restart.
+But users must still learn that a machine is missing. So each node keeps a registry, which its
+driver saves. A machine becomes a member when it is first seen, and stays one until it is removed.
 
-*While all are there* nothing is sent, because the protocol knows them. A member that is missing
-gets an entry in the member store (shared/stores.py), so that new nodes, and nodes without a state
-folder, learn of it. The member removes that entry when it returns.
+*Missing members.* While all members are present, nothing is sent. A missing member gets an entry in
+the member store (shared/stores.py), so that new nodes and nodes without a state folder learn of it.
+The member deletes that entry when it returns.
 
-*Removing a member* writes an entry too. It names the last generation that is meant and lasts for a
-year, so an old list of members cannot bring the machine back, but its next start does. A live node
-that finds itself removed deletes the entry.
+*Removals* are entries too. A removal names the last generation that it applies to and lasts for a
+year. An old member list therefore cannot bring the machine back, but its next start does. A live
+node that finds its own removal deletes it.
 
-*Guests* come and go by design: they have the tag `guest=yes`. A goodbye ends their membership, and
-so does an absence of an hour. Every node applies that by itself, and entries about guests last no
-longer.
+*Guests* are ephemeral members, with the tag `guest=yes`. Their membership ends when they leave or
+have been absent for an hour. Every node applies this rule by itself, and entries about guests
+expire by then.
 
-*Missing or down.* After a power cut machines come back one after the other. So a member that has
-not been heard since this node started is only missed at first, and counts as down after
-`RETURN_TIMEOUT_SECONDS`, or if others have missed it for as long or told people.
+*Missing or down.* After a power cut, machines come back one by one. So a member that has not been
+seen since this node started is only suspect at first. It counts as down after
+`RETURN_TIMEOUT_SECONDS`, or earlier if other nodes have missed it for that long or reported it.
 
-Times here are seconds of the calendar (Unix), because they outlive a restart. Clocks that differ by
-minutes do no harm.
+Members have Unix times in seconds, because these survive a restart. Clocks may differ by minutes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable
-from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
 from priomon_core.cluster.incidents import CLUSTER, DOWN, MACHINES, NotificationLog, RecordState
-from priomon_core.compat.notes import MAX_NOTE_BYTES, MAX_NOTE_LIFE_SECONDS
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.identity import Address, Identity
 from priomon_core.messages import State
 from priomon_core.node import GossipNode
-from priomon_core.shared.store import Change
+from priomon_core.shared.entry import MAX_LIFE_SECONDS
+from priomon_core.shared.store import PIECE_BYTES, Change
 from priomon_core.shared.stores import MISSING, REMOVED
 
-GUEST_TAG = "guest=yes"  # the tag of machines that come and go
-GUEST_TIMEOUT_SECONDS = 3600  # seconds after which a silent guest is no member any more
-MAX_MEMBERS = 20_000  # beyond, those that have been missing for longest are dropped
-RETURN_TIMEOUT_SECONDS = 180  # seconds that a member may take to come back after a power cut
-# Seconds for which a member has been missing when the first node writes a note about it,.
-SHARE_DELAY_SECONDS = 60
-SHARE_JITTER_SECONDS = 60  # and in which all others would follow
+GUEST_TAG = "guest=yes"
+GUEST_TIMEOUT_SECONDS = 3600
+MAX_MEMBERS = 20_000  # beyond this, the members that have been missing longest are dropped
+RETURN_TIMEOUT_SECONDS = 180  # for a member to come back after a power cut
+SHARE_DELAY_SECONDS = 60  # until the first node writes the entry for a missing member
+SHARE_JITTER_SECONDS = 60  # the other nodes are due within this time, unless the entry exists
 
 
 class Member(NamedTuple):
-    """A machine by its name, with its highest `generation`, where it was, and its tags, such as
-    role=db.
+    """A machine, with its highest generation, last address and tags (such as "role=db").
 
-    It joined the cluster at `joined`, and was there until `heard`. `away` says that it said
-    goodbye.
+    It joined the cluster at `joined` and was last seen at `heard`. `away` means that it left
+    cleanly.
     """
 
     name: str
@@ -68,174 +64,155 @@ class Member(NamedTuple):
 
     @property
     def parsed_address(self) -> Address:
-        """Its address in two parts. Raises `ValueError` if it is none."""
+        """The address as host and port. Raises `ValueError` if it is invalid."""
         host, _, port = self.address.rpartition(":")
         return Address(str(ip_address(host.strip("[]"))), int(port))
 
     def to_text(self) -> str:
-        """What a note says of it. Tags that do not fit are left out."""
-        words = [
-            str(self.generation),
-            str(self.joined),
-            str(self.heard),
-            "away" if self.away else "silent",
-            self.address,
-        ]
-        room = MAX_NOTE_BYTES - len(f"{MISSING}{self.name} {' '.join(words)}".encode())
+        """Return the text of the member's entry, without the tags that do not fit."""
+        status = "away" if self.away else "silent"
+        fields = [str(self.generation), str(self.joined), str(self.heard), status, self.address]
+        space = PIECE_BYTES - len(f"{MISSING}{self.name} {' '.join(fields)}".encode())
         for tag in sorted(self.tags, key=lambda tag: tag != GUEST_TAG):  # the guest tag must fit
             size = len(f" {tag}".encode())
-            if " " not in tag and size <= room:
-                words.append(tag)
-                room -= size
-        return " ".join(words)
+            if " " not in tag and size <= space:
+                fields.append(tag)
+                space -= size
+        return " ".join(fields)
 
     @classmethod
     def from_text(cls, name: str, text: str) -> Member | None:
-        """The member that a note describes, None if it makes no sense."""
-        words = text.split(" ")
-        if len(words) < 5 or not all(word.isdecimal() for word in words[:3]):
+        """Parse the text of an entry. Return None if it is invalid."""
+        fields = text.split(" ")
+        if len(fields) < 5 or not all(field.isdecimal() for field in fields[:3]):
             return None
-        member = cls(
-            name,
-            int(words[0]),
-            words[4],
-            tuple(words[5:]),
-            int(words[1]),
-            int(words[2]),
-            words[3] == "away",
-        )
-        with suppress(ValueError):
-            return member if member.parsed_address else None
-        return None
+        generation, joined, heard, status, address, *tags = fields
+        is_away = status == "away"
+        member = cls(name, int(generation), address, tuple(tags), int(joined), int(heard), is_away)
+        try:
+            _ = member.parsed_address
+        except ValueError:
+            return None
+        return member
 
 
 class MemberRegistry:
     """The `members` that `node` knows, by name.
 
-    Below, `now` is the time of the node (ns), and `clock` that of the calendar (s).
+    In all methods, `now` is the node's time (ns) and `clock` the Unix time (s).
     """
 
     def __init__(self, node: GossipNode, members: Iterable[Member] = ()) -> None:
         self.members = {member.name: member for member in members}
         self._node = node
-        self._states: dict[str, State] = {}  # of all whom the protocol knows, by name
-        self._census: object = None  # from what they were made
-        self._began: int | None = None  # when it looked first (ns),
-        self._looked = 0, 0  # and last, in both times
-        # When to write a note about each missing member, unless there is one (s).
-        self._due: dict[str, int] = {}
+        self._states: dict[str, State] = {}  # of the nodes that the protocol knows, by name
+        self._inputs: object = None  # of the last `_refresh`
+        self._started_at: int | None = None  # `now` of the first update
+        self._now = 0  # of the last update
+        self._clock = 0
+        self._share_at: dict[str, int] = {}  # when to write the entry of each missing member (s)
+
+    # Updating
 
     def update(self, now: int, clock: int, tells: bool = True) -> bool:
-        """Bring the roll up to date; to be called about once a second. Returns whether there is
-        something new to store.
+        """Update the registry, and return whether it has changed. Call this about once a second.
 
-        A node that sees no majority does not know who is missing, and `tells` nobody.
+        Pass `tells=False` while the node sees no majority: it cannot know who is missing.
         """
-        self._began = now if self._began is None else self._began
-        self._looked = now, clock
+        if self._started_at is None:
+            self._started_at = now
+        self._now = now
+        self._clock = clock
         stores = self._node.stores
         stores.set_wall_clock(clock * SECOND, now)
-        replica, watch, before = self._node.replica, self._node.detection, dict(self.members)
-        beliefs = {} if watch is None else watch.membership.peer_states
-        census = (
-            replica.key,
-            replica.roster,
-            stores.members.changes,
-            [(key, belief.state) for key, belief in beliefs.items()],
-        )
-        if census != self._census:
-            self._census = census
-            slots = [
-                slot
-                for slot, version in enumerate(replica.versions)
-                if version or slot == replica.own
-            ]
-            known = sorted(
-                [replica.values.identity(slot) for slot in slots],
-                key=lambda identity: identity.generation,
-            )
-            states = {
-                identity.name: State.ALIVE
-                if watch is None
-                else watch.membership.state(identity.key)
-                for identity in known
-            }
-            for identity in known:
-                self._meet(identity, states[identity.name], clock)
-            self._states = states
-            self._heed(now)
-            missing = [name for name in self.members if not self.is_present(name)]
-            missing.sort(key=lambda name: self.members[name].heard)
-            while missing and len(self.members) > MAX_MEMBERS:
-                del self.members[missing.pop(0)]
-            self._due = {
-                name: self._due.get(
-                    name, clock + SHARE_DELAY_SECONDS + replica.key % SHARE_JITTER_SECONDS
-                )
-                for name in missing
-            }
-        # After a mass failure, one message instead of one for each member.
-        with stores.replicator.batch():
-            for name, due in list(self._due.items()):
-                member = self.members.get(name)
-                if member is None:
-                    del self._due[name]
-                elif GUEST_TAG in member.tags and (
-                    member.away or clock - member.heard >= GUEST_TIMEOUT_SECONDS
-                ):
-                    del self.members[name], self._due[name]
-                elif clock >= due and tells:
-                    self._share(member, now)
+        before = dict(self.members)
+        inputs = self._current_inputs()
+        if inputs != self._inputs:
+            self._inputs = inputs
+            self._refresh(now, clock)
+        with stores.replicator.batch():  # one message after a mass failure, not one per member
+            self._handle_missing(now, clock, tells)
         stores.status.table.retain({*self.members, stores.status.own_name()})
         return self.members != before
 
-    def _meet(self, identity: Identity, state: State, clock: int) -> None:
-        """Take a node for a member, and note when it has gone.
+    def _current_inputs(self) -> object:
+        """Return a value that changes whenever `_refresh` could have a different result."""
+        node = self._node
+        states = []
+        if node.detection is not None:
+            peers = node.detection.membership.peer_states
+            states = [(key, peer.state) for key, peer in peers.items()]
+        return node.replica.key, node.replica.roster, node.stores.members.changes, states
 
-        A guest is one only while it lives, or was met then.
-        """
-        name, known = identity.name, self.members.get(identity.name)
-        tags = tuple(f"{tag}={value}" for tag, value in identity.tags.items())
-        if known is None and (state < State.DEAD or GUEST_TAG not in tags):
-            known = self.members[name] = Member(
-                name, identity.generation, str(identity.address), tags, clock, clock
-            )
-        if state < State.DEAD:
-            assert known is not None
-            self.members[name] = Member(
-                name, identity.generation, str(identity.address), tags, known.joined, known.heard
-            )
-        elif known is not None and known.generation <= identity.generation:
-            heard = clock if self.is_present(name) else known.heard
-            self.members[name] = known._replace(
-                generation=identity.generation, heard=heard, away=state == State.LEFT
-            )
-
-    def _heed(self, now: int) -> None:
-        """Apply the member store: drop members that were removed, and add missing members that only
-        other nodes know.
-        """
-        store, own = self._node.stores.members, self._node.replica
-        own_name = own.values.identity(own.own).name
-        about_self = (store.get(REMOVED + own_name, now), store.get(MISSING + own_name, now))
-        obsolete = [
-            entry.key for entry in about_self if entry is not None and entry.writer != own.key
+    def _refresh(self, now: int, clock: int) -> None:
+        replica = self._node.replica
+        detection = self._node.detection
+        identities = [
+            replica.values.identity(slot)
+            for slot, version in enumerate(replica.versions)
+            if version or slot == replica.own
         ]
+        identities.sort(key=lambda identity: identity.generation)  # so that the newest one wins
+        states = dict.fromkeys((identity.name for identity in identities), State.ALIVE)
+        if detection is not None:
+            states = {each.name: detection.membership.state(each.key) for each in identities}
+        for identity in identities:
+            self._register(identity, states[identity.name], clock)
+        self._states = states
+        self._apply_store(now)
+
+        missing = [name for name in self.members if not self.is_present(name)]
+        missing.sort(key=lambda name: self.members[name].heard)
+        while missing and len(self.members) > MAX_MEMBERS:
+            del self.members[missing.pop(0)]
+        due = clock + SHARE_DELAY_SECONDS + replica.key % SHARE_JITTER_SECONDS
+        self._share_at = {name: self._share_at.get(name, due) for name in missing}
+
+    def _register(self, identity: Identity, state: State, clock: int) -> None:
+        """Add or update the member for a known node."""
+        name = identity.name
+        tags = tuple(f"{tag}={value}" for tag, value in identity.tags.items())
+        current = Member(name, identity.generation, str(identity.address), tags, clock, clock)
+        known = self.members.get(name)
+        if known is None:
+            if state >= State.DEAD and GUEST_TAG in tags:
+                return  # a guest becomes a member only while it is alive
+            known = current
+        if state < State.DEAD:
+            self.members[name] = current._replace(joined=known.joined, heard=known.heard)
+        elif known.generation <= identity.generation:
+            has_just_departed = self.is_present(name)  # `_states` is still the previous one
+            self.members[name] = known._replace(
+                generation=identity.generation,
+                heard=clock if has_just_departed else known.heard,
+                away=state == State.LEFT,
+            )
+
+    def _apply_store(self, now: int) -> None:
+        """Drop the members that were removed, and add missing ones that only other nodes know."""
+        store = self._node.stores.members
+        own_name = self._node.stores.status.own_name()
+        obsolete = []
+        for key in (REMOVED + own_name, MISSING + own_name):
+            entry = store.get(key, now)
+            if entry is not None and entry.writer != self._node.replica.key:
+                obsolete.append(key)
+
         removed = {
             entry.key.removeprefix(REMOVED): int(entry.text)
             for entry in store.find(REMOVED, now)
             if entry.text.isdecimal()
         }
         for name, generation in removed.items():
-            if (
-                name in self.members
-                and self.members[name].generation <= generation
-                and not self.is_present(name)
-            ):
+            member = self.members.get(name)
+            if member is not None and member.generation <= generation and not self.is_present(name):
                 del self.members[name]
+
         for entry in store.find(MISSING, now):
             name = entry.key.removeprefix(MISSING)
-            member = None if name in self.members else Member.from_text(name, entry.text)
+            if name in self.members:
+                continue
+            member = Member.from_text(name, entry.text)
             if member is None:
                 continue
             if member.generation > removed.get(name, -1):
@@ -244,99 +221,99 @@ class MemberRegistry:
                 obsolete.append(entry.key)
         store.remove(obsolete, now)
 
-    def _share(self, member: Member, now: int) -> None:
-        """Write an entry for a missing member, unless there is one.
+    def _handle_missing(self, now: int, clock: int, tells: bool) -> None:
+        """Drop the guests that are gone, and write the entries that are due."""
+        for name, due in list(self._share_at.items()):
+            member = self.members.get(name)
+            if member is None:
+                del self._share_at[name]
+                continue
+            has_timed_out = clock - member.heard >= GUEST_TIMEOUT_SECONDS
+            if GUEST_TAG in member.tags and (member.away or has_timed_out):
+                del self.members[name]
+                del self._share_at[name]
+            elif clock >= due and tells:
+                self._share(member, now, clock)
 
-        Nodes are due at different times, so usually only one writes.
-        """
+    def _share(self, member: Member, now: int, clock: int) -> None:
+        """Write the entry of a missing member, unless another node has already done so."""
         store = self._node.stores.members
         entry = store.get(MISSING + member.name, now)
         if entry is not None:
             generation = entry.text.partition(" ")[0]
             if generation.isdecimal() and int(generation) >= member.generation:
                 return
-        seconds = MAX_NOTE_LIFE_SECONDS
+        seconds = MAX_LIFE_SECONDS
         if GUEST_TAG in member.tags:
-            _, clock = self._looked
-            seconds = min(GUEST_TIMEOUT_SECONDS, member.heard + GUEST_TIMEOUT_SECONDS - clock)
+            seconds = GUEST_TIMEOUT_SECONDS - max(0, clock - member.heard)
         store.put({MISSING + member.name: member.to_text()}, now, seconds * SECOND)
 
+    def remove(self, name: str, now: int) -> None:
+        """Remove a machine that is not present, or this one when it is about to leave.
+
+        The driver must then send the outbox. Raises `MemberError`.
+        """
+        member = self.members.get(name)
+        if member is None:
+            raise MemberError(
+                f"{name!r} is not a member of this cluster; `priomon nodes` lists the members"
+            )
+        if self.is_present(name) and name != self._node.stores.status.own_name():
+            raise MemberError(
+                f"{name} is still running and would rejoin at once; "
+                f"first stop its agent with `priomon down` on {name}"
+            )
+        store = self._node.stores.members
+        seconds = GUEST_TIMEOUT_SECONDS if GUEST_TAG in member.tags else MAX_LIFE_SECONDS
+        removal = Change(REMOVED + name, str(member.generation), seconds)
+        store.write([removal, *store.tombstones([MISSING + name], now)], now)
+        del self.members[name]
+
+    # Queries
+
     def is_present(self, name: str) -> bool:
-        """Whether the protocol holds a node alive, or only suspects it."""
+        """Return whether the protocol considers a node alive or suspect."""
         return self._states.get(name, State.DEAD) < State.DEAD
 
     def absent(self) -> list[Member]:
-        """The members that the protocol does not know: it has forgotten them, or never met them
-        since this node started.
-        """
+        """Return the members that the protocol has forgotten, or has not seen since the start."""
         return [member for name, member in self.members.items() if name not in self._states]
 
     def state(self, member: Member, now: int) -> State:
-        """What to make of an absent member: it left, is down, or is still expected back."""
+        """Return the state of an absent member: left, dead, or suspect while it may yet return."""
         if member.away:
             return State.LEFT
-        listened = 0 if self._began is None else now - self._began
-        return (
-            State.DEAD
-            if listened >= RETURN_TIMEOUT_SECONDS * SECOND or self.is_missed(member.name, now)
-            else State.SUSPECT
-        )
+        waited = 0 if self._started_at is None else now - self._started_at
+        if waited >= RETURN_TIMEOUT_SECONDS * SECOND or self.is_missed(member.name, now):
+            return State.DEAD
+        return State.SUSPECT
 
     def is_missed(self, name: str, now: int) -> bool:
-        """Whether a member counts as down, whatever this node has seen itself: others have missed
-        it for long, or told people.
-        """
-        notes = self._node.notes
-        told = [
-            NotificationLog(notes, audience).get(f"{DOWN} {name}", now).state
-            for audience in (MACHINES, CLUSTER)
-        ]
+        """Return whether other nodes have reported a member as down, or missed it for long."""
+        for audience in (MACHINES, CLUSTER):
+            record = NotificationLog(self._node, audience).get(f"{DOWN} {name}", now)
+            if record.state == RecordState.FIRING:
+                return True
         entry = self._node.stores.members.get(MISSING + name, now)
-        return RecordState.FIRING in told or (
-            entry is not None and entry.age >= RETURN_TIMEOUT_SECONDS
-        )
+        return entry is not None and entry.age >= RETURN_TIMEOUT_SECONDS
 
     def last_seen(self, member: Member) -> int:
-        """When an absent member was there last, in the time of the node (ns); below 0 if that was
-        before its clock began.
-        """
-        now, clock = self._looked
-        # This clock is behind, and nobody may count as down from tomorrow on.
-        if clock < member.heard:
-            return now if self._began is None else self._began
-        return now - (clock - member.heard) * SECOND
+        """Return when an absent member was last seen, on the node's clock. It may be negative."""
+        if self._clock < member.heard:  # this machine's clock is behind; avoid a future time
+            return self._now if self._started_at is None else self._started_at
+        return self._now - (self._clock - member.heard) * SECOND
 
     def is_removed(self, name: str, now: int) -> bool:
-        """Whether a machine has gone for good, though the protocol or a note may still know it."""
+        """Return whether a machine was a member and no longer is."""
         if name in self.members or self.is_present(name):
             return False
-        return (
-            name in self._states or self._node.stores.members.get(REMOVED + name, now) is not None
-        )
+        if name in self._states:
+            return True
+        return self._node.stores.members.get(REMOVED + name, now) is not None
 
     def snapshot(self, clock: int) -> list[Member]:
-        """All members, for the driver to store; those that are there were heard just now."""
+        """Return all members for saving, with the present ones marked as seen at `clock`."""
         return [
             member._replace(heard=clock) if self.is_present(member.name) else member
             for member in self.members.values()
         ]
-
-    def remove(self, name: str, now: int) -> None:
-        """End the membership of a machine that is not there, or of this one, which is about to
-        leave. The driver has to send the outbox.
-
-        Raises `MemberError`.
-        """
-        member, own = self.members.get(name), self._node.replica
-        if member is None:
-            raise MemberError(f"{name!r} is no member of this cluster; `priomon nodes` shows all")
-        if self.is_present(name) and name != own.values.identity(own.own).name:
-            raise MemberError(
-                f"{name} is there, so it would be back at once; end its agent first: "
-                f"`priomon down`, on {name} itself"
-            )
-        store = self._node.stores.members
-        seconds = GUEST_TIMEOUT_SECONDS if GUEST_TAG in member.tags else MAX_NOTE_LIFE_SECONDS
-        removal = Change(REMOVED + name, str(member.generation), seconds)
-        store.write([removal, *store.tombstones([MISSING + name], now)], now)
-        del self.members[name]

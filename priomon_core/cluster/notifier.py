@@ -1,8 +1,8 @@
 """Decides which node sends which notification, by comparing what is true now with what was sent.
 
-Every node has an *opinion* of each incident: it fires, it does not, or the node cannot tell. If the
-opinion differs from the incident's record (incidents.py), one node has to send a notification, and
-another one if that fails. No step depends on a node having seen the change happen.
+Every node *evaluates* each incident: it fires, it does not, or the node cannot tell. If the result
+differs from the incident's record (incidents.py), one node has to send a notification, and another
+one if that fails. No step depends on a node having seen the change happen.
 
 1. *Rank.* The node that sent the last notification comes first, because its channels work. The
    others follow by the distance of their keys from a hash of the rule. The first acts at once, the
@@ -73,7 +73,7 @@ RANK_STEP_NS = 2 * SECOND  # longer than a lease takes to reach all nodes
 LEASE_PREFIX = "telling "
 LEASE_TIME_NS = 4 * SECOND
 LEASE_RENEWAL_SECONDS = 2  # before it expires
-SETTLE_TIME_NS = SECOND // 2  # minimum age of a lease and of an opinion
+SETTLE_TIME_NS = SECOND // 2  # minimum age of a lease and of a change
 PING_TIME_NS = 3 * SETTLE_TIME_NS  # how long a node must ignore pings before it is reported as down
 PING_TIMEOUT_NS = 6 * SECOND  # how long resolutions wait for all returned nodes to answer
 SEND_TIMEOUT_NS = 60 * SECOND
@@ -86,7 +86,7 @@ MAX_BATCH_WAIT_NS = 20 * SECOND
 MASS_FAILURE = 10  # new and undecided incidents of one rule
 
 RESOLVE_DELAY_NS = 60 * SECOND
-MAX_DOUBLINGS = 5  # of RESOLVE_DELAY: 32 minutes
+MAX_DOUBLINGS = 5  # of RESOLVE_DELAY_NS: 32 minutes
 RESOLVE_WINDOW_NS = 60 * SECOND  # resolutions that fall due within this time share a message
 
 # After the owner disappeared; long enough for a minority to notice that it is one.
@@ -99,8 +99,8 @@ LONG_GRACE_PERIOD_NS = 300 * SECOND
 class Difference(NamedTuple):
     """A notification that is due at `at` (ns): the incident fires, or it is resolved.
 
-    `is_own` means that this node owns the incident. `is_noted` is False for a resolution that this
-    node has not announced yet.
+    `is_own` means that this node owns the incident. `is_announced` is False for a resolution that
+    this node has not announced yet.
     """
 
     incident: str
@@ -125,9 +125,9 @@ class RuleState:
 
 
 class Notifier:
-    """Decides what `node` has to send to an `audience`.
+    """Decides which notifications `node` has to send to an `audience` (see incidents.py).
 
-    Call `due` and `adopt` about once a second, also while a message is being sent.
+    Call `due_changes` and `adopt` about once a second, also while a message is being sent.
     """
 
     def __init__(self, node: GossipNode, outages: Outages, audience: str = MACHINES) -> None:
@@ -138,27 +138,30 @@ class Notifier:
         self._outages = outages
         self._started: int | None = None
         self._rules: dict[str, RuleState] = {}
-        # When this node's opinion began to differ from the record.
+        # When this node's evaluation began to differ from the record.
         self._differs_since: dict[Change, int] = {}
         self._ownerless_since: dict[str, int] = {}  # by incident
         self._adoptable_since: int | None = None
 
     def due_changes(
         self,
-        opinions: Mapping[str, bool | None],
+        evaluations: Mapping[str, bool | None],
         now: int,
         worse: Container[str] = (),
         unwitnessed: Container[str] = (),
         last_held: Mapping[str, int] | None = None,
     ) -> list[Change]:
-        """Return the changes that this node has to send now. The caller must report each of them to
-        `mark_sent` or `mark_failed`.
+        """Return the changes to send now. Report each one to `mark_sent` or `mark_failed`.
 
-        An opinion is True if the incident fires and False if it does not. It is None or missing if
-        the node cannot tell. `worse` has the incidents that are more severe than reported, and
-        `unwitnessed` those that this node never saw fire. `last_held` says when (ns) the condition
-        of each resolved incident last held, if the caller knows that from before a restart. Raises
-        `SettingError` if an incident's key is too long to record.
+        Args:
+            evaluations: Whether each incident fires. None or no entry if the node cannot tell.
+            worse: The incidents that are more severe than was reported.
+            unwitnessed: The incidents that this node never saw fire.
+            last_held: When (ns) the condition of each resolved incident last held, if the caller
+                knows that from before a restart.
+
+        Raises:
+            SettingError: An incident's key is too long to record.
         """
         if self._started is None:
             self._started = now
@@ -171,12 +174,12 @@ class Notifier:
         by_rule: dict[str, list[Difference]] = {
             rule: [] for rule, state in self._rules.items() if state.sending
         }
-        for difference in self._differences(opinions, now, worse, unwitnessed, last_held or {}):
+        for difference in self._differences(evaluations, now, worse, unwitnessed, last_held or {}):
             by_rule.setdefault(rule_of(difference.incident), []).append(difference)
         if not by_rule:
             return []
         undecided = Counter(
-            rule_of(incident) for incident, opinion in opinions.items() if opinion is None
+            rule_of(incident) for incident, firing in evaluations.items() if firing is None
         )
         changes: list[Change] = []
         for rule, differences in by_rule.items():
@@ -188,14 +191,11 @@ class Notifier:
     ) -> None:
         """Record that these changes were sent, and what the message `said` about each incident."""
         self._finish(changes, now)
-        self.log.record(
-            {
-                incident: RecordState.FIRING if firing else RecordState.RESOLVED
-                for incident, firing in changes
-            },
-            now,
-            said,
-        )
+        states = {
+            incident: RecordState.FIRING if firing else RecordState.RESOLVED
+            for incident, firing in changes
+        }
+        self.log.record(states, now, said)
 
     def mark_failed(self, changes: Collection[Change], now: int) -> None:
         """Record that these changes could not be sent, and let another node try."""
@@ -216,51 +216,41 @@ class Notifier:
         self._leases.remove([self._lease_prefix + rule for rule in rules], now)
 
     def adopt(self, active: Container[str], now: int) -> None:
-        """Become the owner of the `active` incidents whose owner has disappeared, unless a node of
-        a higher rank does so first.
-        """
-        records = {
-            incident: note for incident, note in self.log.open(now).items() if incident in active
-        }
+        """Take over the `active` incidents without an owner, unless another node is faster."""
+        records = {key: record for key, record in self.log.open(now).items() if key in active}
         alive = set(live_keys(self._node)) if records else set()
         orphans = [
             incident
-            for incident, note in records.items()
-            # Adoption would hide the announcement.
-            if _is_orphan(note, alive) and self.log.announcer_of(incident, now) is None
+            for incident, record in records.items()
+            # Adoption would hide an announced resolution.
+            if _is_orphan(record, alive) and self.log.announcer_of(incident, now) is None
         ]
         if not orphans or self._outages.lacks_majority:
             self._adoptable_since = None
-        elif self._adoptable_since is None:
+            return
+        if self._adoptable_since is None:
             self._adoptable_since = now
-        elif (
-            now - self._adoptable_since
-            >= ADOPTION_DELAY_NS
-            + RANK_STEP_NS * self._rank(rule_of(orphans[0]), None, now).bit_length()
-        ):
+            return
+        rank = self._rank(rule_of(orphans[0]), None, now)
+        if now - self._adoptable_since >= ADOPTION_DELAY_NS + RANK_STEP_NS * rank.bit_length():
             self.log.take_over(orphans, RecordState.FIRING, now)
             self._adoptable_since = None
 
     def owned(self, now: int) -> list[str]:
         """Return the open incidents that this node owns."""
         own = self._node.replica.key
-        records = self.log.open(now).items()
         return [
             incident
-            for incident, note in records
-            if note.writer == own and parse_record(note).state == RecordState.FIRING
+            for incident, record in self.log.open(now).items()
+            if record.writer == own and parse_record(record).state == RecordState.FIRING
         ]
 
     def release(self, now: int) -> None:
-        """Give up all incidents that this node owns, because it has no channel to send their
-        resolutions through.
-        """
+        """Give up this node's incidents, because it has no channel for their resolutions."""
         self.log.take_over(self.owned(now), RecordState.UNOWNED, now)
 
     def adopt_all(self, now: int) -> list[str]:
-        """Adopt all incidents without an owner, whether they fire or not, and return those that
-        this node owns.
-        """
+        """Adopt all incidents without an owner, firing or not, and return `owned`."""
         self.adopt(self.log.open(now), now)
         return self.owned(now)
 
@@ -276,61 +266,59 @@ class Notifier:
 
     def _differences(
         self,
-        opinions: Mapping[str, bool | None],
+        evaluations: Mapping[str, bool | None],
         now: int,
         worse: Container[str],
         unwitnessed: Container[str],
         last_held: Mapping[str, int],
     ) -> list[Difference]:
-        """Return the notifications that are due now or later, except those that another node is
-        responsible for.
-        """
-        own, records = self._node.replica.key, self.log.open(now)
+        """Return the current and upcoming notifications that no other node is responsible for."""
+        own = self._node.replica.key
+        records = self.log.open(now)
         alive = set(live_keys(self._node)) if records else set()
         self._ownerless_since = {
             incident: self._ownerless_since.get(incident, now)
-            for incident, note in records.items()
-            if note.writer not in alive
+            for incident, record in records.items()
+            if record.writer not in alive
         }
         differs_since: dict[Change, int] = {}
-        differences, withdrawn = [], []
-        for incident, firing in opinions.items():
+        differences = []
+        withdrawn = []
+        for incident, firing in evaluations.items():
             record = records.get(incident)
-            known, times, _ = parse_record(record)
-            if firing is None or (known == RecordState.RESOLVED and not firing):
+            state, times, _ = parse_record(record)
+            if firing is None or (state == RecordState.RESOLVED and not firing):
                 continue
             announcer = self.log.announcer_of(incident, now)
             if firing and announcer == own:
                 withdrawn.append(incident)
             elif firing and announcer is not None and announcer not in alive:
-                # It may have sent the resolution before it disappeared.
-                known = RecordState.UNCERTAIN
-            if firing and known.is_firing and not _needs_reminder(incident, record, worse):
+                # The announcer may have sent the resolution before it disappeared.
+                state = RecordState.UNCERTAIN
+            if firing and state.is_firing and not _needs_reminder(incident, record, worse):
                 continue
 
-            at = differs_since[incident, firing] = self._differs_since.get((incident, firing), now)
+            at = self._differs_since.get((incident, firing), now)
+            differs_since[incident, firing] = at
             if not firing:
                 # This node must see the recovery for the basic delay. The longer delay of a
                 # flapping incident counts from the end of the condition, even across a restart.
                 flap_delay = RESOLVE_DELAY_NS << min(max(times - 1, 0), MAX_DOUBLINGS)
                 at = max(at + RESOLVE_DELAY_NS, last_held.get(incident, at) + flap_delay)
-                at = max(at, self._end_of_grace(incident, known, unwitnessed))
-            owner = _owner(record, known)
+                at = max(at, self._end_of_grace(incident, state, unwitnessed))
+            owner = _owner(record, state)
             if owner is None or owner == own or owner not in alive:
-                differences.append(
-                    Difference(incident, firing, at, owner == own, firing or announcer == own)
-                )
+                is_announced = firing or announcer == own
+                differences.append(Difference(incident, firing, at, owner == own, is_announced))
         self._differs_since = differs_since
         if withdrawn:
             self.log.withdraw(withdrawn, now)
         return differences
 
-    def _end_of_grace(self, incident: str, known: RecordState, unwitnessed: Container[str]) -> int:
-        """Return the time (ns) until which another node may still adopt an incident that this node
-        considers resolved.
-        """
+    def _end_of_grace(self, incident: str, state: RecordState, unwitnessed: Container[str]) -> int:
+        """Return until when (ns) to hold back a resolution, in case another node adopts it."""
         since = self._ownerless_since.get(incident)
-        if since is None or known != RecordState.FIRING:
+        if since is None or state != RecordState.FIRING:
             return 0
         if incident in unwitnessed:
             return since + LONG_GRACE_PERIOD_NS
@@ -357,20 +345,11 @@ class Notifier:
         if not self._hold_lease(rule, state, due, now) or state.sending:
             return []
 
-        if unannounced := [each.incident for each in due if not each.is_announced]:
-            interrupted = [
-                incident
-                for incident in unannounced
-                if self.log.announcer_of(incident, now) is not None
-            ]
-            # A node that has gone began to resolve these.
-            self.log.record(dict.fromkeys(interrupted, RecordState.UNCERTAIN), now)
-            self.log.announce_resolution(unannounced, now)
-            state.announced_at = now
+        self._announce_resolutions(state, due, now)
 
-        is_ready = self._is_ready(rule, state, due, now) and not _new_incidents_wait(
-            due, undecided, now
-        )
+        is_ready = self._is_ready(rule, state, due, now)
+        if _new_incidents_wait(due, undecided, now):
+            is_ready = False
         # Nodes that are back are pinged ahead of time, so that all their answers are in when the
         # message is ready.
         pinged = [each for each in due if is_ready or not each.firing]
@@ -385,30 +364,36 @@ class Notifier:
         settled = [each for each in due if each.is_announced and now - each.at >= SETTLE_TIME_NS]
         changes = {each.incident: each.firing for each in settled if each.incident in verified}
         only_resolutions = not any(each.firing for each in due)
-        if (
-            only_resolutions
-            and len(changes) < len(due)
-            and now < state.leased_at + PING_TIMEOUT_NS + extra_time
-        ):
+        may_still_answer = now < state.leased_at + PING_TIMEOUT_NS + extra_time
+        if only_resolutions and len(changes) < len(due) and may_still_answer:
             return []
 
-        news = [
+        except_reminders = [
             incident
             for incident, firing in changes.items()
             if not (firing and self._was_sent(incident, now))
         ]
-        self.log.record(dict.fromkeys(news, RecordState.UNCERTAIN), now)
-        state.sending, state.sending_since = changes, now
+        self.log.record(dict.fromkeys(except_reminders, RecordState.UNCERTAIN), now)
+        state.sending = changes
+        state.sending_since = now
         return list(changes.items())
 
-    def _hold_lease(self, rule: str, state: RuleState, due: Sequence[Difference], now: int) -> bool:
-        """Take or renew the lease on a rule if it is this node's turn.
+    def _announce_resolutions(self, state: RuleState, due: Sequence[Difference], now: int) -> None:
+        unannounced = [each.incident for each in due if not each.is_announced]
+        if not unannounced:
+            return
+        # A node that has since disappeared began to resolve these.
+        interrupted = [key for key in unannounced if self.log.announcer_of(key, now) is not None]
+        self.log.record(dict.fromkeys(interrupted, RecordState.UNCERTAIN), now)
+        self.log.announce_resolution(unannounced, now)
+        state.announced_at = now
 
-        Return whether this node holds it.
-        """
+    def _hold_lease(self, rule: str, state: RuleState, due: Sequence[Difference], now: int) -> bool:
+        """Take or renew a rule's lease if it is this node's turn. Return whether it holds it."""
         lease = self._leases.get(self._lease_prefix + rule, now)
         if lease is not None and lease.writer != self._node.replica.key:
-            state.other_lease_at, state.other_holder = now, lease.writer
+            state.other_lease_at = now
+            state.other_holder = lease.writer
             return False
         if lease is None and not state.sending:
             first = min(each.at for each in due)
@@ -425,68 +410,57 @@ class Notifier:
         return True
 
     def _is_ready(self, rule: str, state: RuleState, due: Sequence[Difference], now: int) -> bool:
-        """Return whether the lease has settled, pings had time to return and, for outages, a
-        majority has answered the roll call.
-        """
-        first, last = min(each.at for each in due), max(each.at for each in due)
-        roll_call_began = max(
-            state.leased_at, state.announced_at, min(last, state.leased_at + BATCH_WAIT_NS)
-        )
+        """Return whether the lease has settled, and the pings and any roll call are complete."""
+        first = min(each.at for each in due)
+        last = max(each.at for each in due)
+        last_in_batch = min(last, state.leased_at + BATCH_WAIT_NS)
+        roll_call_began = max(state.leased_at, state.announced_at, last_in_batch)
         if rule == DOWN and not self._outages.confirm_majority(roll_call_began, now):
             return False
-        return now >= max(
-            min(last + PING_TIME_NS, first + BATCH_WAIT_NS), state.leased_at + SETTLE_TIME_NS
-        )
+        pings_done_at = min(last + PING_TIME_NS, first + BATCH_WAIT_NS)
+        return now >= max(pings_done_at, state.leased_at + SETTLE_TIME_NS)
 
     def _rank(self, rule: str, skipped: int | None, now: int) -> int:
-        """Return how many living nodes, apart from `skipped`, come before this one."""
+        """Return how many live nodes, apart from `skipped`, come before this one."""
         position = int.from_bytes(blake2b(rule.encode(), digest_size=KEY_BYTES).digest(), "big")
-        last_sender, own = self.log.last_sender(now), self._node.replica.key
-        own_order = own != last_sender, own ^ position
-        return sum(
-            (key != last_sender, key ^ position) < own_order
-            for key in live_keys(self._node)
-            if key != skipped
-        )
+        last_sender = self.log.last_sender(now)
+
+        def order(key: int) -> tuple[bool, int]:
+            return key != last_sender, key ^ position
+
+        own_order = order(self._node.replica.key)
+        return sum(order(key) < own_order for key in live_keys(self._node) if key != skipped)
 
     def _self_doubt(self) -> int:
-        """Return the failure detector's score for this node's own health, which rises when the node
-        is cut off.
-        """
+        """Return this node's local health score, which rises when it is cut off."""
         return 0 if self._node.detection is None else self._node.detection.awareness.score
 
 
 def _is_orphan(record: Entry, alive: Container[int]) -> bool:
-    known = parse_record(record).state
-    return known == RecordState.UNOWNED or (
-        known == RecordState.FIRING and record.writer not in alive
-    )
+    state = parse_record(record).state
+    if state == RecordState.FIRING:
+        return record.writer not in alive
+    return state == RecordState.UNOWNED
 
 
-def _owner(record: Entry | None, known: RecordState) -> int | None:
-    """Return the key of the node that will send an incident's resolution, or that is sending a
-    notification about it now.
-    """
-    if record is not None and (
-        known == RecordState.FIRING
-        or (known == RecordState.UNCERTAIN and record_age(record) <= SEND_TIMEOUT_NS)
-    ):
+def _owner(record: Entry | None, state: RecordState) -> int | None:
+    """Return the key of the node that is notifying about an incident or will resolve it."""
+    if record is None:
+        return None
+    is_sending = state == RecordState.UNCERTAIN and record_age(record) <= SEND_TIMEOUT_NS
+    if state == RecordState.FIRING or is_sending:
         return record.writer
     return None
 
 
 def _needs_reminder(incident: str, record: Entry | None, worse: Container[str]) -> bool:
-    return (
-        record is not None
-        and rule_of(incident) == DOWN
-        and (record_age(record) >= REMINDER_INTERVAL_NS or incident in worse)
-    )
+    if record is None or rule_of(incident) != DOWN:
+        return False
+    return record_age(record) >= REMINDER_INTERVAL_NS or incident in worse
 
 
 def _resolutions_wait(resolutions: Sequence[Difference], undecided: int, now: int) -> bool:
-    """Return whether resolutions are due but should wait, because more of their rule may follow
-    soon.
-    """
+    """Return whether due resolutions should wait, because more of their rule may follow soon."""
     first = min((each.at for each in resolutions), default=None)
     if first is None or first > now:
         return False

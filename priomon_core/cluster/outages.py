@@ -27,7 +27,7 @@ they must hear from the one that is left.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from priomon_core.cluster.incidents import (
     CUT_OFF,
@@ -38,13 +38,11 @@ from priomon_core.cluster.incidents import (
     open_incidents,
     rule_of,
 )
+from priomon_core.cluster.members import MemberRegistry
 from priomon_core.config import SECOND
 from priomon_core.identity import KEY_BITS, origin_key
 from priomon_core.messages import State
 from priomon_core.node import GossipNode
-
-if TYPE_CHECKING:
-    from priomon_core.cluster.members import MemberRegistry
 
 MAX_QUIET_PERIODS = 10  # after a node sees a majority again
 CUT_OFF_PERIODS = 15  # without a majority, before a node reports that it is cut off
@@ -67,65 +65,52 @@ class Missing(NamedTuple):
 
 
 class Outages:
-    """The outages that `node` sees.
+    """The outages that `node` sees. Without a failure detector it sees none.
 
-    `roll` adds the members that it has not heard from. Without a failure detector it sees none.
+    `registry` adds the members that the node has not heard from.
     """
 
-    def __init__(self, node: GossipNode, roll: MemberRegistry | None = None) -> None:
+    def __init__(self, node: GossipNode, registry: MemberRegistry | None = None) -> None:
         self._node = node
-        self._roll = roll
+        self._registry = registry
         self.lacks_majority = False
-        """Whether this node saw no majority at the last call of `opinions`."""
-        self._lost_since = 0
+        """Whether this node saw no majority at the last call of `evaluate`."""
+        self._minority_since = 0
         self._quiet_until = 0
         self._settled: set[int] = set()  # dead nodes that no longer count
-        # When each node that is being verified last answered (ns).
-        self._answers: dict[int, int] = {}
-        # The number of the call of `verify` that last pinged it.
-        self._pinged_in: dict[int, int] = {}
+        self._answers: dict[int, int] = {}  # the last answer of each node being verified (ns)
+        self._pinged_in: dict[int, int] = {}  # the number of the `verify` call that last pinged it
 
     def evaluate(self, now: int) -> dict[str, bool | None]:
-        """Return whether nodes are down ("down NAME") and whether this node is "cut-off". None
-        means that it cannot tell.
+        """Return whether each incident "down NAME" and "cut-off" fires, or None if undecided.
 
         The result covers the nodes that are not alive and those with an open incident.
         """
         if self._node.detection is None:
             return {}
-        membership, missing = self._node.detection.membership, self._missing(now)
+        membership = self._node.detection.membership
+        missing = self._missing(now)
         self._settled &= missing.keys()
-        opinions: dict[str, bool | None] = {}
+        results: dict[str, bool | None] = {}
         for name, state, since in missing.values():
             is_down = state == State.DEAD or (state == State.LEFT and now - since >= MAX_AWAY_NS)
-            opinions[f"{DOWN} {name}"] = True if is_down else None
-        reported = {
-            incident for incident in open_incidents(self._node, now) if rule_of(incident) == DOWN
-        }
+            results[f"{DOWN} {name}"] = True if is_down else None
+        reported = {key for key in open_incidents(self._node, now) if rule_of(key) == DOWN}
         alive = live_keys(self._node) if missing or reported else []
-        if not opinions.keys() >= reported:
+        if not results.keys() >= reported:
             back = {f"{DOWN} {membership.name(key)}" for key in alive}
-            opinions |= dict.fromkeys(reported & back, False)
+            results |= dict.fromkeys(reported & back, False)
 
-        lost = bool(missing) and not _is_majority(alive, self._counted(alive, missing, now))
-        if lost and not self.lacks_majority and now >= self._quiet_until:
-            self._lost_since = now
-        if self.lacks_majority and not lost:
-            self._quiet_until = now + min(
-                now - self._lost_since, MAX_QUIET_PERIODS * membership.period
-            )
-        self.lacks_majority = lost
-        if lost or now < self._quiet_until:
+        has_majority = not missing or _is_majority(alive, self._counted(alive, missing, now))
+        self._track_majority(has_majority, membership.period, now)
+        if not has_majority or now < self._quiet_until:
             others_may_be_booting = any(
                 each.state == State.SUSPECT and key not in membership.peer_states
                 for key, each in missing.items()
             )
-            is_cut_off = (
-                lost
-                and not others_may_be_booting
-                and now - self._lost_since >= CUT_OFF_PERIODS * membership.period
-            )
-            return dict.fromkeys(opinions) | {CUT_OFF: True if is_cut_off else None}
+            has_lasted = now - self._minority_since >= CUT_OFF_PERIODS * membership.period
+            is_cut_off = not has_majority and has_lasted and not others_may_be_booting
+            return dict.fromkeys(results) | {CUT_OFF: True if is_cut_off else None}
 
         settled_before = now - SETTLED_PERIODS * membership.period
         self._settled = {
@@ -133,38 +118,43 @@ class Outages:
             for key, each in missing.items()
             if each.state == State.DEAD and each.since <= settled_before
         }
-        if self._roll is not None:
-            opinions |= {
-                incident: False
-                for incident in reported
-                if self._roll.is_removed(Incident.parse(incident).subject.node, now)
-            }
-        return opinions | {CUT_OFF: False}
+        if self._registry is not None:
+            for incident in reported:
+                if self._registry.is_removed(Incident.parse(incident).subject.node, now):
+                    results[incident] = False
+        return results | {CUT_OFF: False}
+
+    def _track_majority(self, has_majority: bool, period: int, now: int) -> None:
+        if self.lacks_majority and has_majority:
+            self._quiet_until = now + min(now - self._minority_since, MAX_QUIET_PERIODS * period)
+        elif not self.lacks_majority and not has_majority and now >= self._quiet_until:
+            self._minority_since = now
+        self.lacks_majority = not has_majority
 
     def sees_all(self, now: int) -> bool:
         """Return whether all members are present, as far as this node can tell."""
-        return not any(
-            is_missed(each.state, each.since, now) for each in self._missing(now).values()
-        )
+        missing = self._missing(now).values()
+        return not any(is_missed(each.state, each.since, now) for each in missing)
 
     def confirm_majority(self, since: int, now: int) -> bool:
         """Return whether a majority has answered since `since` (ns).
 
         Ping the rest, so that a later call can succeed.
         """
-        watch = self._node.detection
-        if watch is None:
+        detection = self._node.detection
+        if detection is None:
             return True
         alive = set(live_keys(self._node))
         counted = self._counted(alive, self._missing(now), now)
-        called = sorted(counted, key=lambda key: key ^ since % (1 << KEY_BITS))[:MAX_ROLL_CALL]
+        salt = since % (1 << KEY_BITS)  # each roll call has its own fixed sample
+        called = sorted(counted, key=lambda key: key ^ salt)[:MAX_ROLL_CALL]
         heard = [
             key
             for key in called
-            if key == self._node.replica.key or watch.direct.get(key, -1) >= since
+            if key == self._node.replica.key or detection.direct.get(key, -1) >= since
         ]
         for key in PINGS * [key for key in called if key not in heard]:
-            watch.ping(key)
+            detection.ping(key)
         if len(called) == len(counted):
             return _is_majority(heard, called)
         # With nearly half of the nodes dead, a majority of the sample would be a matter of luck. So
@@ -176,26 +166,28 @@ class Outages:
         return 2 * answering_share * len(alive) > len(counted)
 
     def verify(self, changes: Mapping[str, tuple[bool, int]]) -> set[str]:
-        """Return the incidents that pings confirm, and ping up to `MAX_PINGED` of their nodes for
-        the next call.
+        """Return the incidents that pings confirm, and send more pings for the next call.
 
         `changes` maps each incident to whether it fires and a time (ns). A node that is down must
         have been silent since that time, and a node that is back must have answered. Incidents of
         other rules need no confirmation.
         """
-        watch = self._node.detection
-        if watch is None or not any(rule_of(incident) == DOWN for incident in changes):
+        detection = self._node.detection
+        if detection is None or not any(rule_of(incident) == DOWN for incident in changes):
             return set(changes)
+        membership = detection.membership
         alive = set(live_keys(self._node))
         keys_by_incident: dict[str, list[int]] = {}
-        for key in sorted((alive | watch.membership.peer_states.keys()) - {self._node.replica.key}):
-            keys_by_incident.setdefault(f"{DOWN} {watch.membership.name(key)}", []).append(key)
+        for key in sorted((alive | membership.peer_states.keys()) - {self._node.replica.key}):
+            keys_by_incident.setdefault(f"{DOWN} {membership.name(key)}", []).append(key)
 
-        confirmed, answers, candidates = set(), {}, []
+        confirmed = set()
+        answers = {}
+        candidates = []
         for incident, (firing, since) in changes.items():
             keys = [key for key in keys_by_incident.get(incident, ()) if firing or key in alive]
             for key in keys:
-                answers[key] = max(watch.direct.get(key, -1), self._answers.get(key, -1))
+                answers[key] = max(detection.direct.get(key, -1), self._answers.get(key, -1))
                 candidates.append((answers[key] >= since, self._pinged_in.get(key, 0), key))
             answered = [answers[key] >= since for key in keys]
             is_contradicted = any(answered) if firing else not all(answered)
@@ -205,11 +197,11 @@ class Outages:
         self._answers = answers
         self._pinged_in = {key: call for _, call, key in candidates}
         this_call = 1 + max(self._pinged_in.values(), default=0)
-        # Those that have not answered come first, and take turns.
+        # Nodes that have not answered come first, and take turns.
         for _, _, key in sorted(candidates)[:MAX_PINGED]:
             self._pinged_in[key] = this_call
             for _ in range(PINGS):
-                watch.ping(key)
+                detection.ping(key)
         return confirmed
 
     def verify_one(self, incident: str, firing: bool, since: int) -> bool:
@@ -219,23 +211,22 @@ class Outages:
     def _missing(self, now: int) -> dict[int, Missing]:
         """Return the members that are not alive, by key."""
         assert self._node.detection is not None
-        membership, roll = self._node.detection.membership, self._roll
-        beliefs = [
-            (key, belief)
-            for key, belief in membership.peer_states.items()
-            if belief.state != State.ALIVE
-        ]
-        found = {
-            key: Missing(membership.name(key), belief.state, belief.since)
-            for key, belief in beliefs
+        membership = self._node.detection.membership
+        missing = {
+            key: Missing(membership.name(key), peer.state, peer.since)
+            for key, peer in membership.peer_states.items()
+            if peer.state != State.ALIVE
         }
-        if roll is None:
-            return found
-        for each in roll.absent():
-            found[origin_key(each.name, each.generation)] = Missing(
-                each.name, roll.state(each, now), roll.last_seen(each)
-            )
-        return {key: each for key, each in found.items() if not roll.is_removed(each.name, now)}
+        registry = self._registry
+        if registry is None:
+            return missing
+        for member in registry.absent():
+            key = origin_key(member.name, member.generation)
+            state = registry.state(member, now)
+            missing[key] = Missing(member.name, state, registry.last_seen(member))
+        return {
+            key: each for key, each in missing.items() if not registry.is_removed(each.name, now)
+        }
 
     def _counted(
         self, alive: Collection[int], missing: Mapping[int, Missing], now: int
@@ -246,20 +237,18 @@ class Outages:
         missed it for a long time.
         """
         assert self._node.detection is not None
-        recent = [
-            (key, each.name)
-            for key, each in missing.items()
-            if each.state != State.LEFT and key not in self._settled
-        ]
-        heard, roll = self._node.detection.membership.peer_states, self._roll
-        return [
-            *alive,
-            *(
-                key
-                for key, name in recent
-                if key in heard or roll is None or not roll.is_missed(name, now)
-            ),
-        ]
+        seen = self._node.detection.membership.peer_states
+        counted = list(alive)
+        for key, each in missing.items():
+            if each.state == State.LEFT or key in self._settled:
+                continue
+            if (
+                key in seen
+                or self._registry is None
+                or not self._registry.is_missed(each.name, now)
+            ):
+                counted.append(key)
+        return counted
 
 
 def _is_majority(seen: Collection[int], counted: Collection[int]) -> bool:

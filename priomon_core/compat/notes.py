@@ -1,80 +1,53 @@
-"""The single table in which releases before 0.3.0 share all their state, and its protocol.
+"""The single table of *notes* in which releases before 0.3.0 share their state, and its protocol.
 
-Today's nodes use the stores in cluster/. They keep a copy of this table only while old agents are
-in the cluster; see compat/notes_bridge.py.
+Current nodes use the stores in shared/. They keep a copy of this table only while old agents are in
+the cluster; see notes_bridge.py.
 
-*The last writer wins.* A note's counter is one more than the highest that its writer had seen
-(Lamport's clock), and the writer's key decides between equal counters. So notes merge in any order.
-No clocks are compared: a note travels with the seconds that it has left, and every node forgets it
-by itself.
+*The last writer wins.* A note's counter is a Lamport clock, and the writer's key breaks ties, so
+notes merge in any order. No wall clocks are compared: a note travels with its remaining lifetime,
+and every node expires it by itself.
 
-*Spreading.* A node that learns a note passes it on at once to `FANOUT` random nodes, which takes a
-few hops to reach nearly all. Comparing finds what that missed: nodes send the round's partner a
-hash of their notes, in every round after notes or members have changed, else seldom. Two nodes
-whose hashes differ send each other their notes. A node that hears an old note answers with the
-newer one.
+*Spreading.* A node that learns a note forwards it at once to `FANOUT` random nodes, which reaches
+nearly all of them in a few hops. To repair the rest, a node sends its gossip partner a hash of its
+notes: in every round after notes or members have changed, and otherwise rarely. Two nodes whose
+hashes differ exchange their notes. A node that receives an outdated note replies with the new one.
 
-*Long texts* are cut into several notes, "KEY 0" and so on, each of which begins with their number.
-They belong together if they have the same counter and writer, so nobody reads a mixture of two
-texts.
+*Long texts* are split into the notes "KEY 0", "KEY 1" and so on, each of which starts with the
+number of pieces. Pieces belong together if they have the same counter and writer, so a reader never
+sees a mixture of two texts.
 
-A node that has just started asks in its first rounds whether there are notes. While there are none,
-nothing else is sent or done. Whatever peers send, there are at most `MAX_NOTES`.
+A new node asks for notes in its first rounds. While there are none, nothing else is sent.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from hashlib import blake2b
-from typing import NamedTuple
 
 from priomon_core.config import SECOND, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.identity import KEY_BYTES
 from priomon_core.messages import HEADER_BYTES, Message, Notes
+from priomon_core.messages import Note as Note
 from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver
-from priomon_core.table import varint_size
 
-MAX_NOTES = 1024  # beyond, those that end first are dropped
-MAX_NOTE_BYTES = 192  # bytes of key and text, so that a note fits even the smallest datagram limit
-MAX_PIECES = 16  # notes of a long text
-MAX_NOTE_LIFE_SECONDS = 366 * 24 * 3600  # seconds
+MAX_NOTES = 1024  # when the table is full, the note that expires first is dropped
+MAX_NOTE_BYTES = 192  # of key and text, so that a note fits the smallest datagram limit
+MAX_PIECES = 16  # of a long text
+MAX_NOTE_LIFE_SECONDS = 366 * 24 * 3600
 MAX_COUNTER = (1 << 35) - 1
-OVERHEAD_BYTES = HEADER_BYTES + 1 + KEY_BYTES + 2  # bytes of a datagram beside its notes
-FANOUT = 6  # with a fifth of the datagrams lost, the first wave reaches 99 % of all nodes
-EAGER_ROUNDS = 4  # rounds with a comparison after a change
-# Rounds in which a new node asks whether there are notes, until it hears of some.
-STARTUP_ROUNDS = 8
-IDLE_COMPARE_ROUNDS = 16  # rounds between two comparisons when nothing changes
-# Before its end a note is not compared any more, because nodes do not forget it at the same
-# instant.
+OVERHEAD_BYTES = HEADER_BYTES + 1 + KEY_BYTES + 2  # of a message without notes
+FANOUT = 6  # reaches 99% of the nodes with 20% packet loss
+EAGER_ROUNDS = 4  # with a comparison, after a change
+STARTUP_ROUNDS = 8  # in which a new node asks for notes, until it receives some
+IDLE_COMPARE_ROUNDS = 16  # between two comparisons while nothing changes
+# A note that expires this soon is not compared, because nodes do not drop it at the same instant.
 EXPIRY_MARGIN_NS = 10 * SECOND
 
 
-class Note(NamedTuple):
-    """What all nodes share under `key`: `text` (empty: removed), written by the node `writer` (a
-    key).
-
-    Of two notes with one key the one with the higher (`counter`, `writer`) is newer. `life` is how
-    many seconds it has left.
-    """
-
-    key: str
-    text: str
-    counter: int
-    writer: int
-    life: int
-
-    @property
-    def size(self) -> int:
-        """Bytes on the wire."""
-        texts = len(self.key.encode()) + len(self.text.encode())
-        return 2 + texts + varint_size(self.counter) + KEY_BYTES + varint_size(self.life)
-
-
 def note_error(note: Note) -> str:
-    """What is wrong with a note, in words; empty if nothing is."""
+    """Return why a note is invalid, or an empty string."""
     if not (note.key + note.text).isprintable():
         return f"note {note.key!r}: expected printable characters, found {note.text!r}"
     length = len(note.key.encode()) + len(note.text.encode())
@@ -96,10 +69,9 @@ def note_error(note: Note) -> str:
 
 
 class NoteTable(Receiver):
-    """The notes of the node that owns `replica`. Messages go to `outbox`; `others(n)` returns up to
-    n random live peers.
+    """The notes of the node that owns `replica`. All times are in ns of the node's clock.
 
-    All times are ns of the node's clock.
+    `others(n)` returns up to n random live peers. After a write, the driver must send `outbox`.
     """
 
     def __init__(
@@ -109,86 +81,67 @@ class NoteTable(Receiver):
         others: Callable[[int], Sequence[Peer]],
         settings: GossipSettings,
     ) -> None:
+        self.entries: dict[str, Note] = {}
+        self.changes = 0
+        """Grows whenever a note is stored or dropped."""
+        self.young = 0
+        """For how many more rounds the node asks for notes; see `STARTUP_ROUNDS`."""
         self._replica = replica
         self._outbox = outbox
-        self._others = others
-        self._limit = settings.datagram_limit
+        self._random_peers = others
+        self._datagram_limit = settings.datagram_limit
         self._burst = settings.burst
-        self.entries: dict[str, Note] = {}
-        self._ends: dict[str, int] = {}
-        self._counter = 0  # the highest that was seen
-        self.changes = 0
-        """How often a note was taken or dropped."""
-        # Keys by their beginning, and the changes until then.
-        self._found: dict[str, tuple[int, list[str]]] = {}
+        self._expiry: dict[str, int] = {}
+        self._highest_counter = 0
+        self._find_cache: dict[str, tuple[int, list[str]]] = {}  # by prefix: `changes` and keys
         self._roster = replica.roster
-        self._rounds = 0  # since the last change
-        self.young = 0
-        """Rounds in which it will still ask whether there are notes; a new agent begins with
-        `STARTUP_ROUNDS`.
-        """
-        self._turn = 0  # where the next long answer begins
+        self._rounds_since_change = 0
+        self._resume_at = 0  # the first note that did not fit in the last burst
 
     def __len__(self) -> int:
         return len(self.entries)
 
     def get(self, key: str, now: int) -> Note | None:
-        """The note under a key, None if there is none."""
+        """Return the note with this key, or None if there is none."""
         note = self.entries.get(key)
-        return (
-            None
-            if note is None or not note.text or self._ends[key] <= now
-            else self._aged(note, now)
-        )
+        if note is None or not note.text or self._expiry[key] <= now:
+            return None
+        return self._aged(note, now)
 
     def find(self, prefix: str, now: int) -> list[Note]:
-        """The notes whose keys begin with `prefix`, in the order of their keys."""
-        changes, keys = self._found.get(prefix, (-1, []))
-        if changes != self.changes:  # the same is looked for every second
-            keys = sorted(
-                [key for key, note in self.entries.items() if note.text and key.startswith(prefix)]
-            )
-            self._found[prefix] = self.changes, keys
-        return [self._aged(self.entries[key], now) for key in keys if self._ends[key] > now]
+        """Return the notes whose keys start with `prefix`, sorted by key."""
+        changes, keys = self._find_cache.get(prefix, (-1, []))
+        if changes != self.changes:
+            keys = [
+                key for key, note in self.entries.items() if note.text and key.startswith(prefix)
+            ]
+            keys.sort()
+            self._find_cache[prefix] = self.changes, keys
+        return [self._aged(self.entries[key], now) for key in keys if self._expiry[key] > now]
 
     def put(self, texts: Mapping[str, str], now: int, lifetime: int) -> None:
-        """Write a text under each key, and tell others. Raises `SettingError` before anything
-        changes.
-
-        The driver has to send what is in the outbox then.
-        """
+        """Write a text under each key. Raises `SettingError`, and then changes nothing."""
         self._write([(key, text, lifetime // SECOND) for key, text in texts.items()], now)
 
     def remove(self, keys: Iterable[str], now: int) -> None:
-        """Remove notes, and tell others.
-
-        An empty note takes the place of each until that would have ended everywhere.
-        """
-        self._write(
-            [
-                (note.key, "", min(note.life + 1, MAX_NOTE_LIFE_SECONDS))
-                for key in keys
-                if (note := self.get(key, now)) is not None
-            ],
-            now,
-        )
+        """Replace notes with empty ones, which last until the originals would have expired."""
+        tombstones = []
+        for key in keys:
+            note = self.get(key, now)
+            if note is not None:
+                tombstones.append((key, "", min(note.life + 1, MAX_NOTE_LIFE_SECONDS)))
+        self._write(tombstones, now)
 
     def put_long(self, key: str, text: str, now: int, lifetime: int) -> None:
-        """Write a text of ASCII characters that may be too long for a note.
-
-        Raises `SettingError` before anything changes.
-        """
-        room = MAX_NOTE_BYTES - len(key.encode()) - len(" 99") - len("99 ")
-        pieces = [text[i : i + room] for i in range(0, len(text), room)]
+        """Write an ASCII text in pieces. Raises `SettingError`, and then changes nothing."""
+        size = MAX_NOTE_BYTES - len(key.encode()) - len(" 99") - len("99 ")
+        pieces = [text[start : start + size] for start in range(0, len(text), size)]
         if len(pieces) > MAX_PIECES:
             raise SettingError(
-                f"expected at most {MAX_PIECES * room} characters, found {len(text)}"
+                f"expected at most {MAX_PIECES * size} characters, found {len(text)}"
             )
-        self.put(
-            {f"{key} {i}": f"{len(pieces)} {piece}" for i, piece in enumerate(pieces)},
-            now,
-            lifetime,
-        )
+        texts = {f"{key} {i}": f"{len(pieces)} {piece}" for i, piece in enumerate(pieces)}
+        self.put(texts, now, lifetime)
         self.remove([f"{key} {i}" for i in range(len(pieces), MAX_PIECES)], now)
 
     def remove_long(self, key: str, now: int) -> None:
@@ -196,160 +149,152 @@ class NoteTable(Receiver):
         self.remove([f"{key} {i}" for i in range(MAX_PIECES)], now)
 
     def find_long(self, prefix: str, now: int) -> dict[str, Note | None]:
-        """The long texts whose keys begin with `prefix`, each as one note; None for one of which a
-        piece is still on its way.
-        """
-        found: dict[str, list[Note]] = {}
+        """Return the long texts under `prefix`, each as one note, or None if it is incomplete."""
+        pieces_by_key: dict[str, list[Note]] = {}
         for note in self.find(prefix, now):
-            found.setdefault(note.key.rpartition(" ")[0], []).append(note)
-        texts: dict[str, Note | None] = {}
-        for key, notes in found.items():
-            first = max(notes, key=lambda note: (note.counter, note.writer))
-            pieces = {
-                note.key: note.text.partition(" ")
-                for note in notes
-                if (note.counter, note.writer) == (first.counter, first.writer)
-            }
-            wanted = [f"{key} {i}" for i in range(len(pieces))]
-            is_whole = pieces.keys() == {*wanted} and all(
-                count == str(len(pieces)) for count, _, _ in pieces.values()
-            )
-            texts[key] = (
-                first._replace(key=key, text="".join(pieces[name][2] for name in wanted))
-                if is_whole
-                else None
-            )
-        return texts
+            pieces_by_key.setdefault(note.key.rpartition(" ")[0], []).append(note)
+        return {key: _join_pieces(key, pieces) for key, pieces in pieces_by_key.items()}
 
     def _write(self, entries: Iterable[tuple[str, str, int]], now: int) -> None:
-        counter = min(self._counter + 1, MAX_COUNTER)
+        counter = min(self._highest_counter + 1, MAX_COUNTER)
         notes = [Note(key, text, counter, self._replica.key, life) for key, text, life in entries]
         for note in notes:
-            if wrong := note_error(note):
-                raise SettingError(wrong)
+            if error := note_error(note):
+                raise SettingError(error)
         for note in notes:
-            self._keep(note, now)
+            self._store(note, now)
         if notes:
-            self._send(self._others(FANOUT), notes, self.checksum(now))
+            self._send(self._random_peers(FANOUT), notes, self.checksum(now))
 
     def spread(self, notes: Sequence[Note], now: int) -> None:
         """Store valid notes that already have a version, and send them to peers."""
         for note in notes:
-            self._keep(note, now)
+            self._store(note, now)
         if notes:
-            self._send(self._others(FANOUT), notes)
+            self._send(self._random_peers(FANOUT), notes)
 
     def restore(self, note: Note, now: int) -> None:
-        """Take a note that an earlier life of this node had, unless something is wrong with it."""
+        """Store a note that was saved before a restart, unless it is invalid."""
         if not note_error(note):
-            self._keep(note, now)
+            self._store(note, now)
 
     def round(self, partners: Sequence[Peer], now: int) -> None:
-        """Forget what has ended, and compare with the partners of this round if it is time.
-
-        Called while there are notes, or `young`.
-        """
-        for key in [key for key, end in self._ends.items() if end <= now]:
+        """Drop expired notes, and start a comparison with the round's partners if one is due."""
+        for key in [key for key, expiry in self._expiry.items() if expiry <= now]:
             self._drop(key)
         if self._roster != self._replica.roster:
-            self._roster, self._rounds = self._replica.roster, 0
-        self._rounds += 1
-        if self.young or self._rounds <= EAGER_ROUNDS or self._rounds % IDLE_COMPARE_ROUNDS == 0:
+            self._roster = self._replica.roster
+            self._rounds_since_change = 0
+        self._rounds_since_change += 1
+        rounds = self._rounds_since_change
+        if self.young or rounds <= EAGER_ROUNDS or rounds % IDLE_COMPARE_ROUNDS == 0:
             self._send(partners, (), self.checksum(now))
         self.young = max(0, self.young - 1)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Take newer notes and pass them on; send back what the sender lacks."""
+        """Store and forward newer notes, and reply with those that the sender lacks."""
         assert isinstance(message, Notes)
         self.young = 0
-        fresh, better = [], {}
+        stored = []
+        reply = {}
         for note in message.notes:
-            held = self.entries.get(note.key)
-            if held is None or (held.counter, held.writer) < (note.counter, note.writer):
-                if self._keep(note, now):
-                    fresh.append(note)
-            elif (held.counter, held.writer) > (note.counter, note.writer):
-                better[note.key] = self._aged(held, now)
-        if fresh:
-            self._send([peer for peer in self._others(FANOUT) if peer != source], fresh)
-        if message.checksum is None or message.checksum == self.checksum(now):
-            self._send((source,), better.values())
-        else:
-            # A question is answered with a hash too, so that its sender knows whether this node
-            # lacks something.
-            better |= {note.key: note for note in self.lasting(now)}
-            self._send((source,), better.values(), None if message.notes else self.checksum(now))
+            own = self.entries.get(note.key)
+            if own is None or _version(own) < _version(note):
+                if self._store(note, now):
+                    stored.append(note)
+            elif _version(own) > _version(note):
+                reply[note.key] = self._aged(own, now)
+        if stored:
+            self._send([peer for peer in self._random_peers(FANOUT) if peer != source], stored)
+        checksum = None
+        if message.checksum is not None and message.checksum != self.checksum(now):
+            reply |= {note.key: note for note in self.lasting(now)}
+            if not message.notes:  # so that the sender learns whether this node lacks anything
+                checksum = self.checksum(now)
+        self._send((source,), reply.values(), checksum)
 
     def checksum(self, now: int) -> int:
-        """A hash of all notes."""
+        """Return the 32-bit hash of the notes that nodes compare."""
         text = "\n".join([f"{note.key} {note.counter} {note.writer}" for note in self.lasting(now)])
         return int.from_bytes(blake2b(text.encode(), digest_size=KEY_BYTES).digest(), "big")
 
     def lasting(self, now: int) -> list[Note]:
-        """What nodes compare, in the order of the keys."""
-        ends = now + EXPIRY_MARGIN_NS
+        """Return the notes that nodes compare, sorted by key."""
         return [
             self._aged(note, now)
             for key, note in sorted(self.entries.items())
-            if self._ends[key] > ends
+            if self._expiry[key] > now + EXPIRY_MARGIN_NS
         ]
 
     def _aged(self, note: Note, now: int) -> Note:
-        """A note with the whole seconds that it has left.
-
-        Rounded down, or it could live on by travelling.
-        """
-        life = (self._ends[note.key] - now) // SECOND
-        if life != note.life:  # keep it, because everything is read several times a second
-            note = self.entries[note.key] = Note(
-                note.key, note.text, note.counter, note.writer, life
-            )
+        """Return a note with its remaining life, rounded down so that forwarding cannot add any."""
+        life = (self._expiry[note.key] - now) // SECOND
+        if life != note.life:
+            note = note._replace(life=life)
+            self.entries[note.key] = note  # it is read several times a second
         return note
 
-    def _keep(self, note: Note, now: int) -> bool:
-        """Store a note; returns False if there is no room, because all others last longer."""
-        end = now + note.life * SECOND
+    def _store(self, note: Note, now: int) -> bool:
+        """Store a note. Return False if the table is full of notes that last longer."""
+        expiry = now + note.life * SECOND
         if note.key not in self.entries and len(self.entries) >= MAX_NOTES:
-            first = min(self._ends, key=self._ends.__getitem__)
-            if self._ends[first] >= end:
+            victim = min(self._expiry, key=self._expiry.__getitem__)
+            if self._expiry[victim] >= expiry:
                 return False
-            self._drop(first)
-        self.entries[note.key], self._ends[note.key] = note, end
+            self._drop(victim)
+        self.entries[note.key] = note
+        self._expiry[note.key] = expiry
         self.changes += 1
-        self._counter = max(self._counter, note.counter)
-        self._rounds = 0
+        self._highest_counter = max(self._highest_counter, note.counter)
+        self._rounds_since_change = 0
         return True
 
     def _drop(self, key: str) -> None:
-        del self.entries[key], self._ends[key]
+        del self.entries[key]
+        del self._expiry[key]
         self.changes += 1
 
     def _send(
         self, peers: Sequence[Peer], notes: Iterable[Note], checksum: int | None = None
     ) -> None:
-        """Send notes, the checksum with the last of them."""
-        parts = self._parts([note for note in notes if note.life > 0])
+        """Send notes to peers, with the checksum in the last datagram."""
+        parts = self._split([note for note in notes if note.life > 0])
         if checksum is not None and not parts:
             parts.append([])
-        for i, part in enumerate(parts, 1):
-            message = Notes(
-                self._replica.key, tuple(sorted(part)), checksum if i == len(parts) else None
-            )
+        for part in parts:
+            is_last = part is parts[-1]
+            message = Notes(self._replica.key, tuple(sorted(part)), checksum if is_last else None)
             self._outbox += [(peer, message) for peer in peers]
 
-    def _parts(self, notes: Sequence[Note]) -> list[list[Note]]:
-        """Notes in datagrams, as many as the burst limit allows; the next call goes on with those
-        that did not fit.
-        """
+    def _split(self, notes: Sequence[Note]) -> list[list[Note]]:
+        """Split notes into one burst of datagrams. The next call resumes where this one stops."""
+        start = self._resume_at if self._resume_at < len(notes) else 0
         parts: list[list[Note]] = []
-        room, start = 0, self._turn if self._turn < len(notes) else 0
-        for i, note in enumerate((*notes[start:], *notes[:start])):
-            if note.size > room:
+        space = 0
+        for index, note in enumerate((*notes[start:], *notes[:start])):
+            if note.size > space:
                 if len(parts) == self._burst:
-                    self._turn = start + i
+                    self._resume_at = start + index
                     break
                 parts.append([])
-                room = self._limit - OVERHEAD_BYTES
+                space = self._datagram_limit - OVERHEAD_BYTES
             parts[-1].append(note)
-            room -= note.size
+            space -= note.size
         return parts
+
+
+def _version(note: Note) -> tuple[int, int]:
+    return note.counter, note.writer
+
+
+def _join_pieces(key: str, pieces: Sequence[Note]) -> Note | None:
+    """Return the newest version of a long text as one note, or None if a piece is missing."""
+    newest = max(pieces, key=_version)
+    texts = {piece.key: piece.text for piece in pieces if _version(piece) == _version(newest)}
+    parts = []
+    for index in range(len(texts)):
+        count, _, part = texts.get(f"{key} {index}", "").partition(" ")
+        if count != str(len(texts)):
+            return None
+        parts.append(part)
+    return newest._replace(key=key, text="".join(parts))

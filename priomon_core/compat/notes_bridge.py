@@ -36,11 +36,11 @@ from priomon_core.strategy import Outbox, Peer
 # has left.
 _SETTING = "alerting "
 _CONFIG = (_SETTING, "silence ")
-_TOLD = ("told ", "cluster told ")
-_INCIDENTS = (*_TOLD, "ending ", "cluster ending ")
+_RECORDS = ("told ", "cluster told ")
+_INCIDENTS = (*_RECORDS, "ending ", "cluster ending ")
 _LEASES = ("telling ", "cluster telling ")
 _MEMBERS = (MISSING, REMOVED)
-_TOLD_SECONDS = 7 * 24 * 3600
+_RECORD_LIFE_SECONDS = 7 * 24 * 3600
 _GUEST_TAG, _GUEST_SECONDS = "guest=yes", 3600
 
 # A store's new keys are exported while the table has fewer notes than this. The rest is left for
@@ -66,8 +66,8 @@ def store_for(stores: Stores, key: str) -> Store:
 def to_note(entry: Entry) -> Note:
     """Return an entry as an old release would have written it."""
     life = min(entry.life, MAX_NOTE_LIFE_SECONDS)
-    if entry.life == FOREVER and entry.key.startswith(_TOLD):
-        life = max(_TOLD_SECONDS - entry.age, 24 * 3600)
+    if entry.life == FOREVER and entry.key.startswith(_RECORDS):
+        life = max(_RECORD_LIFE_SECONDS - entry.age, 24 * 3600)
     return Note(entry.key, entry.text, entry.counter, entry.writer, life)
 
 
@@ -78,9 +78,9 @@ def to_entry(note: Note) -> Entry:
         return entry
     if note.key.startswith(_SETTING):
         return entry._replace(life=FOREVER)
-    if note.key.startswith(_TOLD):
+    if note.key.startswith(_RECORDS):
         life = note.life if note.text.partition(" ")[0] == "over" else FOREVER
-        return entry._replace(life=life, age=max(0, _TOLD_SECONDS - note.life))
+        return entry._replace(life=life, age=max(0, _RECORD_LIFE_SECONDS - note.life))
     if note.key.startswith(MISSING):
         age = MAX_NOTE_LIFE_SECONDS - note.life
         life = _GUEST_SECONDS - age if _GUEST_TAG in note.text.split(" ") else note.life

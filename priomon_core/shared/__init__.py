@@ -1,1 +1,12 @@
-"""TODO: say what shared is about."""
+"""Replicated key-value stores. docs/shared-state.md lists them with their limits.
+
+stores.py       the stores of one node, each with its own limits; start here
+store.py        a replicated key-value store in which the last write wins
+status.py       the store in which each machine describes itself
+filesystems.py  file systems, a topic of the status store
+replication.py  pushes changes to peers, and compares stores to repair what was lost
+peers.py        chooses the peers to talk to
+ranges.py       hashes of ranges of a store
+entry.py        one version of one key
+sync.py         the message that carries entries and hashes, and its encoding
+"""

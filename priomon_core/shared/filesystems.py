@@ -21,12 +21,12 @@ MAX_MOUNT_BYTES = 180  # what is left of a key after the longest machine name
 
 
 class FileSystem(NamedTuple):
-    """A mounted file system. `size` and `used` are bytes, without the blocks that are reserved for
-    root.
+    """A mounted file system.
 
-    `percent` is the share of bytes or of inodes in use, whichever is higher, as in the `storage`
-    metric. `inodes_percent` is None if the file system has no fixed number of inodes. `metric`
-    names its own metric, such as storage_home, and is empty if it has none.
+    `size` and `used` are bytes, without the blocks that are reserved for root. `percent` is the
+    share of bytes or of inodes in use, whichever is higher, as in the `storage` metric.
+    `inodes_percent` is None if the file system has no fixed number of inodes. `metric` names its
+    own metric, such as storage_home, and is empty if it has none.
     """
 
     mount: str

@@ -74,11 +74,10 @@ class Allowance:
 
 
 class Replicator:
-    """Replicates `stores`, whose positions are their numbers on the wire. Comparisons go through
-    them in that order.
+    """Replicates `stores`, whose positions are their numbers on the wire.
 
-    `transient` stores are never compared. `optional` stores are compared only while the data budget
-    allows it.
+    Comparisons go through the stores in that order. `transient` stores are never compared.
+    `optional` stores are compared only while the data budget allows it.
     """
 
     def __init__(
@@ -187,7 +186,7 @@ class Replicator:
                 self._own_allowance.spend(message.size, self._budget, now)
 
     def _item(self, number: int, key: str, now: int) -> EntryItem | None:
-        """Return the current entry of a key for sending, or None if it is gone or about to expire."""
+        """Return the entry of a key for sending, or None if it is gone or about to expire."""
         entry = self._stores[number].get_raw(key, now)
         if entry is None or entry.life == 0:
             return None
@@ -267,9 +266,7 @@ class Replicator:
             self._answer(message.ranges, source, now)
 
     def _correct(self, items: Sequence[EntryItem], source: Peer, now: int) -> None:
-        """Send the newer version of each outdated entry back, so that a node quickly learns that it
-        has lost a lease.
-        """
+        """Reply with newer versions, so that a node quickly learns that it has lost a lease."""
         newer = []
         for number, entry in items:
             held = self._item(number, entry.key, now)

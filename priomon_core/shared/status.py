@@ -107,9 +107,7 @@ class StatusTable(Store):
 
 
 class StatusStore:
-    """Publishes the status of the local machine, whose name `own_name` returns, and reads that of
-    all machines.
-    """
+    """Publishes the status of the machine named `own_name()`, and reads that of all machines."""
 
     def __init__(self, writer: Writer, own_name: Callable[[], str]) -> None:
         self.table = StatusTable(writer)

@@ -90,10 +90,10 @@ class _Record(NamedTuple):
 
 
 class Store:
-    """One node's copy of a store. Subclasses set the limits. `now` and lifetimes are in ns of the
-    node's clock.
+    """One node's copy of a store. Subclasses set the limits.
 
-    Writes put messages into the node's outbox, which the driver then has to send.
+    `now` and lifetimes are in ns of the node's clock. Writes put messages into the node's outbox,
+    which the driver then has to send.
     """
 
     name = ""
@@ -164,14 +164,12 @@ class Store:
         ]
 
     def dump(self, now: int) -> list[Entry]:
-        """Return all entries that last at least another second, tombstones included, sorted by key."""
+        """Return all entries and tombstones that last at least another second, sorted by key."""
         entries = (self.get_raw(key, now) for key in self._sorted_keys)
         return [entry for entry in entries if entry is not None and entry.life > 0]
 
     def find_long(self, prefix: str, now: int) -> dict[str, Entry | None]:
-        """Return the long texts whose keys start with `prefix`, each as one entry, or as None while
-        a piece is missing.
-        """
+        """Return the long texts under `prefix`, each as one entry, or None if it is incomplete."""
         pieces_by_key: dict[str, list[Entry]] = {}
         for piece in self.find(prefix, now):
             pieces_by_key.setdefault(piece.key.rpartition(" ")[0], []).append(piece)
@@ -193,10 +191,10 @@ class Store:
     # Writing
 
     def put(self, texts: Mapping[str, str], now: int, lifetime: int | None, age: int = 0) -> None:
-        """Write a text under each key. Without a `lifetime` the entries are permanent. `age`
-        backdates them, in seconds.
+        """Write a text under each key.
 
-        Raises `SettingError` or its subclass `StoreFullError`, and then changes nothing.
+        Without a `lifetime` the entries are permanent. `age` backdates them, in seconds. Raises
+        `SettingError` or its subclass `StoreFullError`, and then changes nothing.
         """
         life = _life_of(lifetime)
         self.write([Change(key, text, life, age) for key, text in texts.items()], now)

@@ -178,9 +178,7 @@ class Stores(Receiver):
         self._writer.set_wall_clock(unix_ns, now)
 
     def start(self, comparisons: int) -> None:
-        """Compare with peers in so many rounds even if the stores are empty, as a node has to after
-        it starts.
-        """
+        """Compare with peers in the next `comparisons` rounds, even if the stores are empty."""
         self.replicator.startup_comparisons = comparisons
         self.is_active = comparisons > 0 or any(self.all)
 
@@ -199,11 +197,7 @@ class Stores(Receiver):
         self.is_active |= bool(message.entries)
 
     def merge(self, store: Store, entries: Iterable[Entry], now: int) -> list[Entry]:
-        """Merge entries from another source than a `Sync` message, and return those that were
-        stored.
-
-        Invalid ones are skipped.
-        """
+        """Merge entries from a file or an old agent, skip invalid ones, and return the new ones."""
         merged = [
             entry
             for entry in entries

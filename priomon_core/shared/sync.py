@@ -52,7 +52,7 @@ class EntryItem(NamedTuple):
 class Sync(Message):
     """Steps of a comparison, and entries.
 
-    The entries of a `push` are news, which the recipient passes on. An `urgent` message should be
+    The entries of a `push` are new, and the recipient forwards them. An `urgent` message should be
     sent before others. Any other one `is_bulk`: it may be dropped on a congested line, because the
     next comparison repairs the loss.
     """
@@ -184,12 +184,12 @@ def _decode_range(reader: Reader) -> RangeItem:
 def _decode_entry(reader: Reader, previous: Entry) -> EntryItem:
     flags, shared = reader.byte("store"), reader.byte("shared bytes of a key")
     key = _decode_text(
-        previous.key.encode()[:shared] + _read_bytes(reader, reader.byte("length of a key"))
+        previous.key.encode()[:shared] + reader.raw(reader.byte("length of a key"), "entry")
     )
     entry = previous._replace(key=key)
     if not flags & _SAME_TEXT:
         entry = entry._replace(
-            text=_decode_text(_read_bytes(reader, reader.varint("length of a text")))
+            text=_decode_text(reader.raw(reader.varint("length of a text"), "entry"))
         )
     if not flags & _SAME_VERSION:
         counter, writer, life, age = (
@@ -202,11 +202,6 @@ def _decode_entry(reader: Reader, previous: Entry) -> EntryItem:
     if error := validation_error(entry):
         raise WireError(f"entry {key!r}: {error}")
     return EntryItem(flags & ~(_SAME_TEXT | _SAME_VERSION), entry)
-
-
-def _read_bytes(reader: Reader, length: int) -> bytes:
-    start = reader.skip(length, "entry")
-    return reader.data[start : start + length]
 
 
 def _decode_text(data: bytes) -> str:

@@ -8,8 +8,9 @@ from hypothesis import strategies as st
 
 from priomon_core import replica as replica_module
 from priomon_core.config import SECOND
+from priomon_core.description import format_description
 from priomon_core.errors import VersionOverflowError
-from priomon_core.identity import Address, Identity, format_description
+from priomon_core.identity import Address, Identity
 from priomon_core.messages import Push, Update, decode_age, introduction_overhead
 from priomon_core.metrics import BUILT_IN, CPU, Metric
 from priomon_core.replica import AgentReplica
@@ -300,12 +301,18 @@ def test_a_younger_node_of_the_same_name_leaves_no_gap_when_it_goes() -> None:
 def sizes(replica: AgentReplica) -> list[int]:
     """How much an agent holds, by everything that a peer can make grow."""
     held = replica.latest
-    names = len(held._generations) // 2  # each origin has a name and a full name
+    names = len(held._by_name) // 2  # each origin has a name and a full name
     return [
         names,
         *(
             len(each)
-            for each in (replica.versions, held.keys, held._identities, held._at, replica._refused)
+            for each in (
+                replica.versions,
+                held.keys,
+                held._identities,
+                held._by_address,
+                replica._refused,
+            )
         ),
     ]
 

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.liveness import MAX_CLAIMS, ClaimQueue
+from priomon_core.claims import MAX_CLAIMS, ClaimQueue
 from priomon_core.messages import Claim, State, claim_size, claims_size
 
 ROOM = 1000

@@ -12,7 +12,8 @@ import pytest
 from priomon_core import conflicts
 from priomon_core.config import SECOND, STRATEGIES, GossipSettings
 from priomon_core.conflicts import NAMESAKE_TIMEOUT_NS, RENEWAL_BURST, RENEWAL_INTERVAL_NS
-from priomon_core.identity import MAX_GENERATION, Address, Identity, format_description, origin_key
+from priomon_core.description import format_description
+from priomon_core.identity import MAX_GENERATION, Address, Identity, origin_key
 from priomon_core.messages import MAX_INCARNATION, Ask, Call, Claim, Correction, State, Update
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.strategy import create_strategy
@@ -48,7 +49,7 @@ def seen(cluster: CoreCluster) -> set[frozenset[tuple[str, str]]]:
     """The (name, host) of the living nodes, as each running node sees them."""
     views = set()
     for member in (member for member in cluster.everybody if member.up):
-        replica, state = member.replica, member.watch.membership.state
+        replica, state = member.replica, member.detection.membership.state
         known = [
             replica.values.identity(slot)
             for slot, version in enumerate(replica.versions)
@@ -88,7 +89,7 @@ def test_a_version_that_was_never_published_does_not_silence_a_node(strategy: st
     assert victim.renewals == [
         (
             Identity("n2", 2, victim.identity.address, victim.identity.about),
-            "others held what it never said",
+            "other nodes had data that it never published",
         )
     ]
     cluster.until(lambda: alike(cluster) and cluster.well(), SOON)
@@ -118,7 +119,9 @@ def test_a_start_with_the_clock_ahead_does_not_hide_the_next_one(
     member = cluster.start("n2", generation=20, host=host)
     cluster.until(lambda: alike(cluster) and cluster.well(), SOON + 10)
     assert (member.identity.name, member.identity.generation) == ("n2", 1001)
-    assert [reason for _, reason in member.renewals] == ["others knew a younger generation of it"]
+    assert [reason for _, reason in member.renewals] == [
+        "other nodes knew a newer generation of it"
+    ]
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
@@ -205,7 +208,7 @@ def test_a_node_that_moves_is_found_at_its_new_address() -> None:
         SOON,
     )
     moved = Identity("n2", 2, Address("10.9.9.9", 7946), cluster.members["n2"].identity.about)
-    assert cluster.members["n2"].renewals == [(moved, "it is reached at another address")]
+    assert cluster.members["n2"].renewals == [(moved, "its address has changed")]
 
 
 # Of a node that others leave alone, to spare its data budget.
@@ -302,7 +305,7 @@ def test_a_node_hears_who_took_its_place_though_only_others_speak_of_it() -> Non
     victim, deceived, other = (cluster.members[name].identity for name in ("n2", "n0", "n1"))
     member, ghost = cluster.members["n0"], Identity("n2", 1000, Address("10.9.9.9", 7946), GHOST)
     hear(cluster, member, delta(deceived.key, {ghost: Update(1, 0, ((0, 0),))}, sender=other.key))
-    member.watch.membership.apply_claim(Claim(ghost.key, State.LEFT, 0), cluster.now)
+    member.detection.membership.apply_claim(Claim(ghost.key, State.LEFT, 0), cluster.now)
     hear(cluster, member, delta(deceived.key, {victim: Update(1, 0, ((0, 0),))}, sender=other.key))
     member.replica.outdated.append((other, ghost))  # the one that speaks was replaced, too
     member.node.outbox.clear()
@@ -331,7 +334,7 @@ def test_a_node_is_asked_a_few_times_whether_it_is_who_others_take_it_for() -> N
         asked += [message for _, message in deceived.node.outbox]
     assert len(asked) == 5
     hear(cluster, victim, CODEC.encode(asked[0], deceived.replica, 0))
-    assert victim.renewal.renew(cluster.now) == "others held what it never said"
+    assert victim.renewal.renew(cluster.now) == "other nodes had data that it never published"
 
 
 def test_a_lie_about_a_node_that_is_known_changes_nothing() -> None:
@@ -441,7 +444,7 @@ def test_a_node_that_can_refute_no_more_begins_anew() -> None:
     call = Call(cluster.members["n1"].identity.key, Ask.ACK, claims=(accusation,))
     hear(cluster, victim, CODEC.encode(call, victim.replica, 0))
     cluster.until(lambda: bool(victim.renewals) and cluster.well(), SOON)
-    assert victim.watch.membership.incarnation == 0
+    assert victim.detection.membership.incarnation == 0
 
 
 def test_a_long_name_leaves_room_for_its_address() -> None:

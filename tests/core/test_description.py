@@ -9,9 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core import __version__, identity
-from priomon_core.errors import SettingError
-from priomon_core.identity import (
+from priomon_core import __version__, description
+from priomon_core.description import (
     MAX_DESCRIPTION_BYTES,
     THIS_RELEASE,
     UNKNOWN_RELEASE,
@@ -19,6 +18,7 @@ from priomon_core.identity import (
     format_description,
     parse_description,
 )
+from priomon_core.errors import SettingError
 from priomon_core.metrics import (
     BUILT_IN,
     CPU,
@@ -63,7 +63,7 @@ def test_a_data_budget_travels_with_the_rest() -> None:
         10_000_000,
         {"role": "db"},
     )
-    with pytest.raises(SettingError, match="describes nothing"):
+    with pytest.raises(SettingError, match="invalid line"):
         parse_description("d\tmuch")
 
 
@@ -159,7 +159,7 @@ def test_names_stand_for_the_same_in_all_releases() -> None:
 
 def test_a_usual_metric_of_a_later_release_is_written_out(monkeypatch: pytest.MonkeyPatch) -> None:
     """So releases that have never heard of it show it like one that people declared."""
-    monkeypatch.setattr(identity, "DESCRIBED_IN_FULL", {"swap"})
+    monkeypatch.setattr(description, "DESCRIBED_IN_FULL", {"swap"})
     text = format_description(
         metrics := (*BUILT_IN, LOAD, SWAP, TEMPERATURE), release=UNKNOWN_RELEASE
     )
@@ -175,19 +175,19 @@ def test_nothing_is_read_behind_an_unknown_name() -> None:
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("m\tqueue\tjobs", "describes nothing"),
-        ("m\tqueue\tjobs\tfive\t1", "describes nothing: could not convert"),
+        ("m\tqueue\tjobs", "invalid line"),
+        ("m\tqueue\tjobs\tfive\t1", "invalid line .*: could not convert"),
         ("m\tqueue\tjobs\tnan\t1", "the bound must be above 0, got nan"),
-        ("m\tqueue\tjobs\t1\t9", "describes nothing: 9 is not a valid Priority"),
-        ("t\trole", "describes nothing"),
+        ("m\tqueue\tjobs\t1\t9", "invalid line .*: 9 is not a valid Priority"),
+        ("t\trole", "invalid line"),
         (
             "v\t2.0\t2\t3",
-            "describes nothing: expected a release, its highest format and its lowest",
+            "invalid line .*: expected a printable version",
         ),
-        ("v\t2.0", "describes nothing"),
+        ("v\t2.0", "invalid line"),
         ("t\t1\tdb", "tag '1': expected letters"),
         ("t\trole\t\x07", "tag role: expected some printable text"),
-        ("b\nm\tcpu\t%\t5\t1", "with names of their own, found cpu, memory, network, storage, cpu"),
+        ("b\nm\tcpu\t%\t5\t1", "with distinct names, found cpu, memory, network, storage, cpu"),
         (
             "x" * (MAX_DESCRIPTION_BYTES + 1),
             (

@@ -5,8 +5,7 @@ from itertools import pairwise
 import pytest
 
 from priomon_core.config import SECOND, STRATEGIES, GossipSettings
-from priomon_core.identity import Address
-from priomon_core.liveness import (
+from priomon_core.events import (
     Died,
     Flapping,
     Forgotten,
@@ -17,6 +16,7 @@ from priomon_core.liveness import (
     Stalled,
     Suspected,
 )
+from priomon_core.identity import Address
 from priomon_core.messages import Ask, Call, Claim, Digest, State
 from priomon_core.strategy import create_strategy
 from tests.support.core_cluster import CoreCluster
@@ -111,7 +111,7 @@ def test_who_hears_nothing_kills_nobody_but_is_held_dead() -> None:
 def test_an_accusation_is_refuted_before_it_kills() -> None:
     cluster = settled(10)
     for accuser in ("n1", "n2", "n5", "n6"):
-        cluster.members[accuser].watch.accuse(
+        cluster.members[accuser].detection.accuse(
             cluster.members["n3"].identity.key, cluster.now, "a grudge"
         )
     assert cluster.state("n1", "n3") == State.SUSPECT
@@ -161,7 +161,9 @@ def test_who_stalled_accuses_nobody(detector: str) -> None:
 
 def test_a_stall_in_the_middle_of_a_suspicion_holds_the_verdict() -> None:
     cluster = settled(10)
-    cluster.members["n2"].watch.accuse(cluster.members["n3"].identity.key, cluster.now, "a grudge")
+    cluster.members["n2"].detection.accuse(
+        cluster.members["n3"].identity.key, cluster.now, "a grudge"
+    )
     cluster.cut = lambda source, target: source == "n2"
     cluster.pause("n2", 30)
     cluster.run(31)
@@ -210,7 +212,8 @@ def test_a_restarted_node_is_taken_at_once(rest: float) -> None:
     cluster.start("n5", 2, host="10.0.7.7")
     cluster.until(cluster.well, 10)
     assert all(
-        cluster.members[name].watch.membership.peer_state(before) is None for name in cluster.live()
+        cluster.members[name].detection.membership.peer_state(before) is None
+        for name in cluster.live()
     )
     restarts = {observer for observer, event in cluster.events(Restarted, "n5")}
     assert restarts == (set(cluster.live()) - {"n5"} if rest < 60 else set())
@@ -270,7 +273,7 @@ def test_what_departed_is_forgotten_by_all_and_does_not_come_back() -> None:
     assert cluster.all_hold(None, "n3", "n8")
     assert len(cluster.events(Forgotten, "n3")) == len(cluster.events(Forgotten, "n8")) == 8
     for name in cluster.live():
-        membership = cluster.members[name].watch.membership
+        membership = cluster.members[name].detection.membership
         assert not (membership.departed or membership.refused or membership.claims.count)
         assert len(cluster.members[name].replica.versions) == 8
 
@@ -402,7 +405,7 @@ def test_who_missed_a_refutation_learns_of_it_from_the_next_partner() -> None:
     key = cluster.members["n5"].identity.key
     cluster.cut = lambda source, target: "n5" in (source, target)
     for name in cluster.live():
-        membership = cluster.members[name].watch.membership
+        membership = cluster.members[name].detection.membership
         if name == "n0":
             membership.declare_dead(key, cluster.now, "a mistake")
         elif name != "n5":
@@ -432,7 +435,7 @@ def test_churn_leaves_memory_flat() -> None:
         cluster.crash(f"n{100 + i}")
         sizes.append(
             len(cluster.members["n0"].replica.versions)
-            + len(cluster.members["n0"].watch.membership.peer_states)
+            + len(cluster.members["n0"].detection.membership.peer_states)
         )
     assert max(sizes[30:]) <= max(sizes[:30]) + 2
     cluster.run(120)

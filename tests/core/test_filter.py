@@ -259,8 +259,8 @@ def test_what_was_never_measured_is_missed_only_if_it_should_be() -> None:
         ((1.0, 2.0, 3.0), "expected 2 values, one per metric, found 3"),
         ((90.0, -1.0), "metric 'traffic': -1.0 B/s is below 0"),
         ((-0.5, 900.0), "metric 'cpu': -0.5 % is below 0; declare it with `signed: true`"),
-        ((1e300, 900.0), "metric 'cpu': 1e[+]300 % is too many bounds from 0; widen its bound"),
-        ((90.0, 1.7e308), "metric 'traffic': .* is too many bounds from 0"),
+        ((1e300, 900.0), "metric 'cpu': 1e[+]300 % is too large for its bound; widen its bound"),
+        ((90.0, 1.7e308), "metric 'traffic': .* is too large for its bound"),
     ],
 )
 def test_a_refused_sample_changes_nothing(values: tuple[float, ...], said: str) -> None:

@@ -8,20 +8,18 @@ from hypothesis import strategies as st
 
 from priomon_core import liveness as module
 from priomon_core.config import SECOND, DetectionSettings
-from priomon_core.identity import Address, Identity
-from priomon_core.liveness import (
-    FLAP_DECAY_NS,
-    SELF_DOUBT_PERIODS,
+from priomon_core.events import (
     Died,
     Event,
     Flapping,
     Forgotten,
     Left,
-    Membership,
     Refuted,
     Restarted,
     Suspected,
 )
+from priomon_core.identity import Address, Identity
+from priomon_core.liveness import FLAP_DECAY_NS, SELF_DOUBT_PERIODS, Membership
 from priomon_core.messages import MAX_INCARNATION, Claim, Delta, State
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
@@ -406,7 +404,7 @@ def test_flapping_is_counted_and_lengthens_suspicion() -> None:
         one.suspect(A, 0, "silent")
         suspicion = one.peer_state(A).suspicion  # type: ignore[union-attr]
         assert suspicion is not None
-        lasted.append(suspicion.least // SECOND)
+        lasted.append(suspicion.min_timeout // SECOND)
         one.apply_claim(Claim(A, DEAD, i, B), 0)
         one.apply_claim(Claim(A, ALIVE, i + 1), 0)
     assert lasted == [3, 6, 9, 12, 15, 18, 18, 18]
@@ -420,7 +418,7 @@ def test_flapping_is_counted_and_lengthens_suspicion() -> None:
         8,
     ]
     one.suspect(A, 6 * FLAP_DECAY_NS, "silent")
-    assert one.peer_state(A).suspicion.least == (1 + 2) * 3 * SECOND  # type: ignore[union-attr]
+    assert one.peer_state(A).suspicion.min_timeout == (1 + 2) * 3 * SECOND  # type: ignore[union-attr]
 
 
 def test_postponing_holds_verdicts() -> None:
@@ -476,7 +474,7 @@ def test_many_lives_and_deaths_leave_nothing_behind() -> None:
         one.suspect(key, i * SECOND, "silent")
         one.expire(i * SECOND)
         one.events.clear()
-    names = list(one.replica.latest._generations)[::2]  # type: ignore[attr-defined]  # each origin has a name and a full name
+    names = list(one.replica.latest._by_name)[::2]  # type: ignore[attr-defined]  # each origin has a name and a full name
     held = [
         one.departed,
         one.refused,

@@ -118,10 +118,10 @@ def test_the_largest_linear_level_is_an_exact_double() -> None:
         ({"silence": math.nan}, "the longest silence"),
         ({"alarm": math.nan}, "the alarm must be a number, got nan"),
         ({"alarm": math.inf}, "the alarm must be a number, got inf"),
-        ({"alarm": -1e16}, "the alarm -1e[+]16 is too many bounds from 0; widen the bound"),
+        ({"alarm": -1e16}, "the alarm -1e[+]16 is too large for the bound; widen the bound"),
         (
             {"alarm": 1.7e308, "bound": 2, "scale": "log"},
-            "the alarm 1.7e[+]308 is too many bounds from 0",
+            "the alarm 1.7e[+]308 is too large for the bound",
         ),
     ],
 )

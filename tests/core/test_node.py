@@ -402,7 +402,7 @@ def test_without_a_watch_there_is_no_goodbye() -> None:
 def test_no_detector_needs_no_watch() -> None:
     gossip, diary = node()
     assert gossip.detection is None
-    with pytest.raises(SettingError, match="detector: none needs no watch"):
+    with pytest.raises(SettingError, match="detector: none needs no failure detection"):
         FailureDetection(
             gossip.replica,
             diary,

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from priomon_core.description import UNKNOWN_RELEASE, format_description
 from priomon_core.identity import (
-    UNKNOWN_RELEASE,
     Address,
     Identity,
     describe_router,
-    format_description,
     hashed_address,
     local_address_of,
     nat_address,

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core.liveness import MAX_CONFIRMATIONS, Suspicion
+from priomon_core.suspicion import MAX_CONFIRMATIONS, Suspicion
 
 LEAST, MOST = 10_000, 60_000
 

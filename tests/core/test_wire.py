@@ -12,11 +12,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_core.compat.notes import MAX_COUNTER, MAX_NOTE_LIFE_SECONDS, Note
+from priomon_core.description import format_description
 from priomon_core.echoes import Echo
 from priomon_core.encoding import Reader, put_identity, put_integer, put_varint
 from priomon_core.errors import SettingError, WireError
 from priomon_core.filter import Change
-from priomon_core.identity import MAX_GENERATION, Address, Identity, format_description
+from priomon_core.identity import MAX_GENERATION, Address, Identity
 from priomon_core.line_reports import MAX_RATE, LineReport
 from priomon_core.messages import (
     MAX_INCARNATION,
@@ -445,7 +446,7 @@ ONE = (7).to_bytes(4, "big") + b"\x01"  # key 7, version 1
         (b"", "format: expected 1 B at byte 0, found the end"),
         (
             b"\x11" + DIGEST[1:],
-            "this release knows no messages of kind 0x11; their sender runs another one",
+            "unknown message kind 0x11; the sender runs another release",
         ),
         (b"\x11\0\0" + DIGEST[3:], "no message begins with 0x11"),
         (b"\x47" + DIGEST[1:7] + b"\0", "read: expected 2 B at byte 7"),
@@ -495,7 +496,7 @@ ONE = (7).to_bytes(4, "big") + b"\x01"  # key 7, version 1
             HEAD + bytes(4) + b"\x01\0\0" + b"\x01a\0\x04" + bytes(9),
             "identity at byte .*: node 'a': expected a generation from 1",
         ),
-        (PING + b"\0", "claims announced, and none found"),
+        (PING + b"\0", "the list of claims is empty"),
         (PING + b"\x02\0" + ONE, "claims: 2 cannot fit in the 6 B that are left"),
         (PING + b"\x01\x04" + ONE, "unknown state 4 in a claim"),
         (
@@ -511,7 +512,7 @@ ONE = (7).to_bytes(4, "big") + b"\x01"  # key 7, version 1
         (PUSH + bytes([1]) + bytes(4) + bytes([5, 6, 0, 0]), "cannot come 6 after another"),
         (
             PUSH + bytes([1]) + bytes(4) + bytes([5, 1, 0, 1]) + bytes([1, 1, 9, 0, 0]),
-            "not written out",
+            "must not be written out",
         ),
         (
             PUSH + bytes([1]) + bytes(4) + bytes([5, 1, 0, 1]) + bytes([1, 9, 9, 0, 0]),

@@ -10,11 +10,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from priomon_core import encoding, identity, messages, metrics, table, wire
+from priomon_core import description, encoding, identity, messages, metrics, table, wire
 from priomon_core.compat import notes
 from priomon_core.compat.notes import NoteTable
 from priomon_core.config import SECOND, GossipSettings
-from priomon_core.identity import THIS_RELEASE
+from priomon_core.description import THIS_RELEASE
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 from priomon_node.network import handshake, other_releases
@@ -82,7 +82,7 @@ def test_a_datagram_of_every_kind_with_every_flag_is_recorded() -> None:
     [
         ("name of a node", identity.MAX_NAME_BYTES),
         ("generation", identity.MAX_GENERATION),
-        ("description", identity.MAX_DESCRIPTION_BYTES),
+        ("description", description.MAX_DESCRIPTION_BYTES),
         ("metrics of a node", metrics.MAX_METRICS),
         ("version", table.MAX_VERSION),
         ("level", encoding.NEGATIVE_FLAG - 1),
@@ -113,7 +113,7 @@ def test_the_first_bytes_of_other_datagrams() -> None:
 
 
 def test_every_line_of_a_description_is_on_the_page() -> None:
-    read = re.findall(r'kind == "(.)"', inspect.getsource(identity))
+    read = re.findall(r'kind == "(.)"', inspect.getsource(description))
     rows = re.findall(r"^\| `(.)` \|", PAGE.read_text("utf-8"), re.MULTILINE)
     assert read
     assert sorted(read) == sorted(rows)

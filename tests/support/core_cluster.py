@@ -16,9 +16,10 @@ from random import Random
 from priomon_core.compat.notes import STARTUP_ROUNDS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import ConflictResolver
+from priomon_core.description import THIS_RELEASE, Release, format_description
 from priomon_core.detection import FailureDetection
-from priomon_core.identity import THIS_RELEASE, Address, Identity, Release, format_description
-from priomon_core.liveness import Event
+from priomon_core.events import Event
+from priomon_core.identity import Address, Identity
 from priomon_core.messages import Call, State
 from priomon_core.metrics import BUILT_IN
 from priomon_core.node import GossipNode
@@ -41,7 +42,7 @@ class CoreMember:
 
     replica: AgentReplica
     node: GossipNode
-    watch: FailureDetection
+    detection: FailureDetection
     renewal: ConflictResolver
     up: bool = True
     resumes: int = 0
@@ -191,7 +192,7 @@ class CoreCluster:
     def state(self, observer: str, target: str) -> State | None:
         """For what a node holds the newest start of another, None if it does not know it."""
         member, key = self.members[observer], self.members[target].identity.key
-        return None if member.replica.known(key) is None else member.watch.membership.state(key)
+        return None if member.replica.known(key) is None else member.detection.membership.state(key)
 
     def all_hold(self, state: State | None, *targets: str) -> bool:
         """Whether all nodes that run, other than the targets, hold each target for this."""
@@ -278,5 +279,5 @@ class CoreCluster:
                 lambda to=there, data=payload: self._arrive(to, member.identity.address, data),
             )  # type: ignore[misc]
         member.node.outbox.clear()
-        member.events += member.watch.events
-        member.watch.events.clear()
+        member.events += member.detection.events
+        member.detection.events.clear()

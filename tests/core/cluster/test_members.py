@@ -132,12 +132,12 @@ def test_who_was_removed_stays_away_though_an_old_roll_returns_and_is_back_once_
     it.run(20)
     it.cluster.crash("n3", "n4")
     it.run(20)
-    with pytest.raises(MemberError, match="n1 is there"):
+    with pytest.raises(MemberError, match="n1 is still running"):
         it.rolls["n0"].remove("n1", it.cluster.now)
     it.rolls["n0"].remove("n4", it.cluster.now)
     it.run(10)
     assert it.agree("n0", "n1", "n2", "n3")
-    with pytest.raises(MemberError, match="no member"):
+    with pytest.raises(MemberError, match="not a member"):
         it.rolls["n1"].remove("n4", it.cluster.now)
     it.start("n3", generation=2)  # it did not hear of that, and its roll has all five
     it.run(20)

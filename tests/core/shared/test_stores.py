@@ -9,8 +9,9 @@ import pytest
 from priomon_core.compat.notes import STARTUP_ROUNDS, NoteTable
 from priomon_core.compat.notes_bridge import EXPORT_LIMITS
 from priomon_core.config import SECOND, GossipSettings
+from priomon_core.description import Release
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity, Release
+from priomon_core.identity import Address, Identity
 from priomon_core.messages import Notes
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
@@ -236,7 +237,9 @@ def test_invalid_file_system_is_ignored(text):
 def start_old_agent(cluster, name):
     """Start a node that shares state as 0.2.0 does, and return its table."""
     member = cluster.start(name, release=Release("0.2.0", 1, 2))
-    table = NoteTable(member.replica, member.node.outbox, member.detection.others, cluster.gossip)
+    table = NoteTable(
+        member.replica, member.node.outbox, member.detection.random_live_peers, cluster.gossip
+    )
     table.young = STARTUP_ROUNDS
     member.node.notes.receive, member.node.notes.round = table.receive, table.round
     member.node.stores.receive = None  # fails the test if it is sent a Sync message

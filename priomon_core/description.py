@@ -1,0 +1,262 @@
+"""A node's description: its release, tags, metrics and data budget, as text.
+
+The description travels with every introduction of the node, and is forwarded unchanged. Each line
+has tab-separated fields:
+
+    v  0.2.0  2                the release, its highest wire format, and the lowest unless it is 1
+    t  role  db                a tag
+    b                          the built-in metrics
+    m  queue  jobs  5  1  a90  a metric: name, unit, bound, priority, and options
+    u  load  temperature=98    standard metrics by name, with the alarm if it is not the default
+    d  10000000                the data budget in bytes per month (see data_budget.py)
+
+Metrics are listed in the order of their levels. A node that lists none has the built-in ones.
+Unknown lines and trailing fields are ignored, so that later releases can add them. The meaning of
+`b` and of the names in `u` never changes. A standard metric that a later release adds gets an `m`
+line, so that older releases can show it too.
+
+A node that changes its description continues as a new generation, so a level is never decoded with
+the wrong metrics. Sending only a hash of the metrics, and the list on request, would save a few
+dozen bytes once per node. But metrics that a node stores without knowing their definition would
+then have to be hidden everywhere.
+
+*Wire formats* are numbered, and each one only adds message kinds and flags. Two nodes therefore use
+the lower of their highest formats. A node without a `v` line predates the numbering and supports
+format 1. The line adds 10 B to every introduction. A version number in every datagram would cost a
+byte each and tell a sender nothing about its recipient, and negotiating would cost a round trip.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import lru_cache
+from itertools import groupby
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+from priomon_core import __version__
+from priomon_core.errors import SettingError
+from priomon_core.metrics import BUILT_IN, MAX_METRICS, STANDARD_METRICS, STORAGE, Metric, Priority
+
+MAX_DESCRIPTION_BYTES = 800  # so that an introduction fits in a datagram
+MAX_BUDGET_BYTES = 1 << 62  # per month
+TAG_NAME = re.compile(r"[A-Za-z_][\w.-]*")
+STORAGE_PREFIX = f"{STORAGE.name}_"  # of the metric of a single file system
+STANDARD_BY_NAME = {metric.name: metric for metric in STANDARD_METRICS}
+# Every release that reads descriptions knows the first eight standard metrics by name.
+DESCRIBED_IN_FULL = {metric.name for metric in STANDARD_METRICS[8:]}
+
+_Line = tuple[str, ...]
+
+
+class Release(NamedTuple):
+    """A PrioMon `version` (empty if unknown), and the range of wire formats that it supports."""
+
+    version: str
+    lowest: int
+    highest: int
+
+    def shares(self, other: Release) -> int:
+        """Return the highest format that both releases support, or 0 if there is none."""
+        highest = min(self.highest, other.highest)
+        if highest < max(self.lowest, other.lowest):
+            return 0
+        return highest
+
+
+UNKNOWN_RELEASE = Release("", 1, 1)
+THIS_RELEASE = Release(__version__, 1, 3)
+
+
+class Description(NamedTuple):
+    """A parsed description. `budget` is in bytes per month, and 0 if the node has none."""
+
+    metrics: tuple[Metric, ...]
+    tags: Mapping[str, str]
+    release: Release = UNKNOWN_RELEASE
+    budget: int = 0
+
+
+def validate_tag(name: str, value: str) -> str:
+    """Return the value of a tag. Raises `SettingError` if its name or value is invalid."""
+    if not TAG_NAME.fullmatch(name):
+        raise SettingError(
+            f"tag {name!r}: expected letters, digits, underscores, dots and hyphens, "
+            "beginning with a letter"
+        )
+    if not value or not value.isprintable() or value != value.strip():
+        raise SettingError(f"tag {name}: expected some printable text, found {value!r}")
+    return value
+
+
+def abbreviate_metric(metric: Metric) -> str:
+    """Return a standard metric as NAME or NAME=ALARM, and any other metric as an empty string."""
+    candidates = [metric.name]
+    if metric.alarm is not None:
+        candidates.append(f"{metric.name}={_format_number(metric.alarm)}")
+    for candidate in candidates:
+        standard = standard_metric(candidate)
+        if standard is not None and _metric_line(standard) == _metric_line(metric):
+            return candidate
+    return ""
+
+
+def standard_metric(word: str) -> Metric | None:
+    """Return the standard metric that NAME or NAME=ALARM stands for, or None if there is none."""
+    name, _, alarm = word.partition("=")
+    metric = STANDARD_BY_NAME.get(name)
+    if name.startswith(STORAGE_PREFIX):
+        metric = replace(STORAGE, name=name)
+    if metric is not None and alarm:
+        return replace(metric, alarm=float(alarm))
+    return metric
+
+
+# Formatting
+
+
+def format_description(
+    metrics: Sequence[Metric],
+    tags: Mapping[str, str] | None = None,
+    release: Release = THIS_RELEASE,
+    budget: int = 0,
+) -> str:
+    """Return the description of a node. Raises `SettingError` if it is invalid or too long."""
+    lines: list[_Line] = []
+    if release != UNKNOWN_RELEASE:
+        lines.append(_release_line(release))
+    for name, value in sorted((tags or {}).items()):
+        lines.append(("t", name, validate_tag(name, value)))
+    lines += _metric_lines(metrics)
+    if budget:
+        lines.append(("d", str(budget)))
+    text = "\n".join("\t".join(line) for line in lines)
+    parse_description(text)  # checks the limits
+    return text
+
+
+def _release_line(release: Release) -> _Line:
+    line = ("v", release.version, str(release.highest))
+    if release.lowest > 1:
+        return (*line, str(release.lowest))
+    return line
+
+
+def _metric_lines(metrics: Sequence[Metric]) -> list[_Line]:
+    """Return the shortest lines that list these metrics in order."""
+    lines: list[_Line] = []
+    leading = metrics[: len(BUILT_IN)]
+    if list(map(_metric_line, leading)) == list(map(_metric_line, BUILT_IN)):
+        metrics = metrics[len(BUILT_IN) :]
+        if metrics:  # the built-in metrics alone need no line
+            lines.append(("b",))
+    for is_known_by_name, group in groupby(metrics, _is_known_by_name):
+        if is_known_by_name:
+            lines.append(("u", *map(abbreviate_metric, group)))
+        else:
+            lines += map(_metric_line, group)
+    return lines
+
+
+def _is_known_by_name(metric: Metric) -> bool:
+    return bool(abbreviate_metric(metric)) and metric.name not in DESCRIBED_IN_FULL
+
+
+def _metric_line(metric: Metric) -> _Line:
+    """Return the `m` line of a metric. Of the filter, it says only whether it keeps the bound."""
+    line = ["m", metric.name, metric.unit, _format_number(metric.bound), str(int(metric.priority))]
+    if metric.scale == "log":
+        line.append(f"l{_format_number(metric.floor)}")
+    if metric.signed:
+        line.append("s")
+    if metric.silence is not None:
+        line.append(f"q{_format_number(metric.silence)}")
+    if metric.alarm is not None:
+        line.append(f"a{_format_number(metric.alarm)}")
+    if not metric.keeps_bound:
+        line.append("f")
+    return tuple(line)
+
+
+def _format_number(number: float) -> str:
+    return repr(float(number)).removesuffix(".0")
+
+
+# Parsing
+
+
+@lru_cache(maxsize=1024)  # most nodes share a few descriptions, and so share their Metric objects
+def parse_description(text: str) -> Description:
+    """Parse a description. Raises `SettingError` if it is invalid or too long."""
+    size = len(text.encode())
+    if size > MAX_DESCRIPTION_BYTES:
+        raise SettingError(
+            f"metrics and tags: expected at most {MAX_DESCRIPTION_BYTES} B to describe them, "
+            f"found {size}; use fewer"
+        )
+    metrics: list[Metric] = []
+    tags: dict[str, str] = {}
+    release = UNKNOWN_RELEASE
+    budget = 0
+    for line in text.split("\n"):
+        kind, *fields = line.split("\t")
+        try:
+            if kind == "t":
+                name, value = fields[:2]
+                tags[name] = validate_tag(name, value)
+            elif kind == "v":
+                release = _parse_release(*fields[:3])
+            elif kind == "b":
+                metrics += BUILT_IN
+            elif kind == "d":
+                budget = min(max(int(fields[0]), 1), MAX_BUDGET_BYTES)
+            elif kind == "m":
+                metrics.append(_parse_metric(*fields))
+            elif kind == "u":
+                metrics += _parse_standard_metrics(fields)
+        except (ValueError, TypeError) as error:
+            raise SettingError(f"invalid line {line!r} in a node's description: {error}") from None
+    names = [metric.name for metric in metrics]
+    if len(names) > MAX_METRICS or len(set(names)) < len(names):
+        raise SettingError(
+            f"expected at most {MAX_METRICS} metrics with distinct names, found {', '.join(names)}"
+        )
+    return Description(tuple(metrics) or BUILT_IN, MappingProxyType(tags), release, budget)
+
+
+def _parse_release(version: str, highest: str, lowest: str = "1") -> Release:
+    if not version.isprintable() or not 0 < int(lowest) <= int(highest):
+        raise ValueError("expected a printable version and a valid range of wire formats")
+    return Release(version, int(lowest), int(highest))
+
+
+def _parse_standard_metrics(words: Sequence[str]) -> list[Metric]:
+    """Return the metrics of a `u` line, up to the first name that this release does not know."""
+    metrics = []
+    for word in words:
+        metric = standard_metric(word)
+        if metric is None:
+            break
+        metrics.append(metric)
+    return metrics
+
+
+def _parse_metric(name: str, unit: str, bound: str, priority: str, *options: str) -> Metric:
+    fields: dict[str, Any] = {}
+    for option in options:
+        argument = option[1:]
+        match option[:1]:
+            case "l":
+                fields["scale"] = "log"
+                fields["floor"] = float(argument)
+            case "s":
+                fields["signed"] = True
+            case "q":
+                fields["silence"] = float(argument)
+            case "a":
+                fields["alarm"] = float(argument)
+            case "f":
+                fields["filter"] = "schedule"  # stands in for any filter that keeps no bound
+    return Metric(name, unit, float(bound), Priority(int(priority)), **fields)

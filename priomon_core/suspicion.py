@@ -1,0 +1,66 @@
+"""The timeout of a suspicion, which shrinks as other nodes confirm it (Lifeguard, section IV-B).
+
+The timeout falls logarithmically from its maximum with one accuser to its minimum with
+`MAX_CONFIRMATIONS` more, so the first confirmation counts most. A single accuser may be cut off or
+slow itself, and the long timeout gives the suspect time to refute.
+"""
+
+from __future__ import annotations
+
+from math import log
+
+MAX_CONFIRMATIONS = 3
+
+
+class Suspicion:
+    """A suspicion that started at `began` and times out at `deadline`. All times are in ns.
+
+    `accusers` maps each accuser's key to the time at which its accusation arrived. `needed`
+    confirmations reduce the timeout to its minimum. That is at most `possible`, the number of nodes
+    that could confirm, so in a cluster of two the timeout starts at its minimum.
+    """
+
+    __slots__ = ("accusers", "began", "deadline", "factor", "max_timeout", "min_timeout", "needed")
+
+    def __init__(
+        self, accuser: int, began: int, min_timeout: int, max_timeout: int, possible: int
+    ) -> None:
+        self.accusers = {accuser: began}
+        self.began = began
+        self.min_timeout = min_timeout
+        self.max_timeout = max(min_timeout, max_timeout)
+        self.factor = 1.0
+        self.needed = max(0, min(MAX_CONFIRMATIONS, possible))
+        self.deadline = began + self._timeout()
+
+    @property
+    def confirmations(self) -> int:
+        """The number of accusers after the first."""
+        return len(self.accusers) - 1
+
+    def confirm(self, accuser: int, now: int) -> bool:
+        """Record an accuser. Return whether it is new and shortened the timeout."""
+        if accuser in self.accusers or self.confirmations >= self.needed:
+            return False
+        self.accusers[accuser] = now
+        # With a deadline in the past, the node would conclude that it had stalled.
+        self.deadline = max(self.began + self._timeout(), now)
+        return True
+
+    def postpone(self, by: int) -> None:
+        """Delay the deadline by a time in which this node could not receive a refutation."""
+        self.began += by
+        self.deadline += by
+
+    def extend(self, factor: float) -> None:
+        """Make the timeout at least `factor` times as long as usual."""
+        if factor > self.factor:
+            self.factor = factor
+            self.deadline = max(self.deadline, self.began + self._timeout())
+
+    def _timeout(self) -> int:
+        if not self.needed:
+            return round(self.min_timeout * self.factor)
+        progress = log(self.confirmations + 1) / log(self.needed + 1)
+        reduction = round((self.max_timeout - self.min_timeout) * progress)
+        return round((self.max_timeout - reduction) * self.factor)
