@@ -1,7 +1,8 @@
-"""Compare the peak memory of a long and a short run of loss20 with 200 nodes, and each with the
-estimate of `validate`.
+"""Compare the peak memory of a 600 s and a 20 s run of loss20 with 200 nodes.
 
-python benchmarks/simulator_memory.py
+It also prints the estimate that `validate` gives for each.
+
+    python benchmarks/simulator_memory.py
 """
 
 import os
@@ -28,10 +29,8 @@ def measure(seconds: int) -> float:
     if status:
         sys.exit("the run failed")
     peak = usage.ru_maxrss * 1024 / 1e6
-    print(
-        f"{seconds} s: peak {peak:.0f} MB, estimate "
-        f"{re.findall(r'([0-9,]+) MB of memory', validated)[0]} MB"
-    )
+    estimate = re.findall(r"([0-9,]+) MB of memory", validated)[0]
+    print(f"{seconds} s: peak {peak:.0f} MB, estimate {estimate} MB")
     return peak
 
 

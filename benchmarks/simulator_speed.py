@@ -1,7 +1,8 @@
-"""Compare the processor time of `bench exchange` and of loss20 with that in another compiled
-checkout, which has its own .venv.
+"""Compare the processor time of `bench exchange` and of loss20 with another checkout's.
 
-python benchmarks/simulator_speed.py ../priomon-0.2.0 [REPEATS]
+The other checkout must be compiled and have its own .venv.
+
+    python benchmarks/simulator_speed.py ../priomon-0.2.0 [REPEATS]
 """
 
 import resource
@@ -28,17 +29,13 @@ def processor_seconds(checkout: Path, arguments: list[str]) -> float:
 
 def compare(other: Path, arguments: list[str], repeats: int) -> None:
     """Run a command in both checkouts in turn, and print the best times and their ratio."""
-    with TemporaryDirectory() as folder:
-        times = [
-            [
-                processor_seconds(
-                    checkout, [word.format(output=f"{folder}/{side}-{turn}") for word in arguments]
-                )
-                for side, checkout in enumerate((other, HERE))
-            ]
-            for turn in range(repeats)
-        ]
-    theirs, ours = map(min, zip(*times, strict=True))
+    times: dict[Path, list[float]] = {other: [], HERE: []}
+    for _ in range(repeats):
+        for checkout, seconds in times.items():
+            with TemporaryDirectory() as folder:
+                command = [word.format(output=folder) for word in arguments]
+                seconds.append(processor_seconds(checkout, command))
+    theirs, ours = min(times[other]), min(times[HERE])
     print(
         f"{' '.join(arguments[:2])}: {theirs:.2f} s there, {ours:.2f} s here, "
         f"ratio {ours / theirs:.2f}"

@@ -1,10 +1,9 @@
-"""A strategy of one's own: nodes exchange what changed up to four times a period, and rest while
-nothing does.
+"""A custom strategy: exchange changes up to four times per period, and stay quiet otherwise.
 
-python -m priomon_sim scenarios/quick.yaml --set gossip.strategy=examples.eager:Eager
+    python -m priomon_sim scenarios/quick.yaml --set gossip.strategy=examples.eager:Eager
 
-Scuttlebutt begins an exchange once a period: both sides tell what the other lacks. This strategy
-begins another one soon after the node has published or learnt something.
+Scuttlebutt starts one exchange per period, in which each side sends what the other lacks. This
+strategy starts an extra exchange soon after the node has published or received an update.
 """
 
 from priomon_core.config import GossipSettings
@@ -13,19 +12,19 @@ from priomon_core.replica import Replica
 
 
 class Eager(Scuttlebutt):
-    """See the top of this file."""
+    """Scuttlebutt with extra exchanges after a change."""
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
-        self.deadline = 0  # the node calls `flush` when this time has come
-        self._told = (0, 0)
+        self.deadline = 0  # the node calls `flush` at this time
+        self._last_state = (0, 0)
 
     def flush(self, now: int) -> None:
-        """Begin an exchange if there is something to tell."""
+        """Start an exchange if anything has changed since the last call."""
         self.deadline = now + self.settings.period // 4
         replica = self.replica
-        # How much the node has learnt and published.
-        news = replica.useful, replica.versions[replica.own]
-        if news != self._told:
-            self._told = news
+        # The number of updates received, and the node's own version.
+        state = replica.useful, replica.versions[replica.own]
+        if state != self._last_state:
+            self._last_state = state
             self.send_digest(self.choose())

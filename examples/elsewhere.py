@@ -1,4 +1,4 @@
-"""Run a command on the machine that has most to spare: python examples/elsewhere.py make -j8"""
+"""Run a command on the least busy machine: python examples/elsewhere.py make -j8"""
 
 import shlex
 import subprocess
@@ -7,5 +7,5 @@ import sys
 import priomon
 
 node = priomon.pick("memory < 80", by="cpu")
-print(f"{node.name} is {node.cpu:.0f} % busy and runs: {shlex.join(sys.argv[1:])}", file=sys.stderr)
+print(f"{node.name} is {node.cpu:.0f}% busy and runs: {shlex.join(sys.argv[1:])}", file=sys.stderr)
 sys.exit(subprocess.run(["ssh", node.host, shlex.join(sys.argv[1:])]).returncode)

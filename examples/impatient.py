@@ -1,7 +1,9 @@
-"""A detector of one's own: it suspects a node that has not answered within two periods, and asks
-nobody else.
+"""A custom failure detector: suspect a node after two periods without an answer.
 
-python -m priomon_sim scenarios/failures.yaml --set detection.detector=examples.impatient:Impatient
+Unlike SWIM, it does not ask other nodes to probe first.
+
+    python -m priomon_sim scenarios/failures.yaml \\
+        --set detection.detector=examples.impatient:Impatient
 """
 
 from priomon_core.config import NEVER, DetectionSettings
@@ -9,30 +11,33 @@ from priomon_core.swim import Means
 
 
 class Impatient:
-    """See the top of this file."""
+    """A detector with a fixed timeout and no indirect probes."""
 
-    probes = True  # whoever is contacted must answer
+    probes = True  # every contacted node must answer
 
     def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
         self._means = means
-        self._patience = 2 * period
-        self._due: dict[int, int] = {}  # when the answer of a node is late, by its key
+        self._timeout = 2 * period
+        self._due: dict[int, int] = {}  # by node key: the deadline for its answer
         self.deadline = NEVER
 
     def contacted(self, key: int, now: int) -> None:
-        """An exchange with a node has begun."""
-        self._due.setdefault(key, now + self._patience)
+        """Start the timeout when an exchange with a node begins."""
+        self._due.setdefault(key, now + self._timeout)
 
     def heard(self, key: int, now: int) -> None:
-        """A node lives."""
+        """Cancel the timeout when a message from the node arrives."""
         self._due.pop(key, None)
 
     def wake(self, now: int) -> None:
-        """Called once a round, and at the deadline if there is one."""
+        """Suspect the nodes that have timed out.
+
+        This is called once per round and at `deadline`.
+        """
         for key in [key for key, due in self._due.items() if due <= now]:
             del self._due[key]
             self._means.accuse(key, now, "it did not answer within two periods")
 
     def stalled(self, late: int) -> None:
-        """This node did not run: answers may have come and gone."""
+        """Cancel all timeouts, because this node was paused and may have missed the answers."""
         self._due.clear()

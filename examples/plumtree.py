@@ -1,5 +1,6 @@
-"""Plumtree (Leitão, Pereira and Rodrigues, Epidemic Broadcast Trees, 2007): an example of timers
-and custom measures.
+"""Plumtree, as an example of timers and custom measures.
+
+See Leitão, Pereira and Rodrigues, Epidemic Broadcast Trees (2007).
 
 A node pushes new values to its eager neighbours and only announces them to the others. A duplicate
 turns its link lazy (prune), so the eager links shrink to a spanning tree. If announced values do
@@ -21,15 +22,15 @@ CONTROL_BYTES = 16  # the size of an announcement, a graft or a prune
 
 
 class Plumtree(Protocol):
-    """Broadcasts each node's values along a spanning tree that repairs itself."""
+    """A protocol that broadcasts each node's values along a self-repairing spanning tree."""
 
     timeout = "300 ms"  # how long to wait for announced values
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        # By origin; all other neighbours are eager.
+        # The lazy neighbours, by origin. All other neighbours are eager.
         self.lazy: defaultdict[int, set[int]] = defaultdict(set)
-        # By origin: how far the values that this node holds have travelled.
+        # By origin: the number of hops that its latest values took to reach this node.
         self.hops: dict[int, int] = {}
 
     def begin(self, peers: Sequence[int]) -> None:

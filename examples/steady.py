@@ -1,19 +1,24 @@
-"""A filter of one's own: a change is published once two samples in a row show it, so that a short
-spike costs nothing.
+"""A custom filter: publish a change only when two consecutive samples show it.
 
-python -m priomon_sim scenarios/quick.yaml --set filter=examples.steady:Steady
+A short spike then costs no traffic.
+
+    python -m priomon_sim scenarios/quick.yaml --set filter=examples.steady:Steady
 """
 
 from priomon_core.metrics import Metric
 
 
 class Steady:
-    """See the top of this file. Each metric of each node has its own."""
+    """A filter that ignores one-sample spikes. Each metric of each node has its own instance."""
 
     def __init__(self, metric: Metric) -> None:
         self._moved = False
 
     def worth(self, position: float, held: float, now: int) -> bool:
-        """Whether this sample and the one before are a bound or more away from what observers hold."""
-        before, self._moved = self._moved, abs(position - held) >= 1
-        return before and self._moved
+        """Return whether this sample and the previous one both differ from the published value.
+
+        `position` (the sample) and `held` (the published value) are in units of the error bound.
+        """
+        moved_before = self._moved
+        self._moved = abs(position - held) >= 1
+        return moved_before and self._moved

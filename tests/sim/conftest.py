@@ -1,4 +1,4 @@
-"""Scenarios for tests of what runs them."""
+"""Fixtures for the simulator's tests."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ measure: {every: 1 s}
 
 @pytest.fixture
 def small(tmp_path: Path) -> Path:
-    """The file of a scenario that runs in a moment."""
+    """Return the path of a scenario that runs in a fraction of a second."""
     path = tmp_path / "small.yaml"
     path.write_text(SMALL)
     return path
@@ -32,22 +32,18 @@ def small(tmp_path: Path) -> Path:
 
 @pytest.fixture
 def scenario(small: Path) -> Callable[..., Scenario]:
-    """A function that loads the small scenario with `path=value` settings changed."""
+    """Return a function that loads the small scenario with `path=value` overrides."""
 
-    def change(*settings: str) -> Scenario:
-        return load(
-            small,
-            [(path, value) for path, _, value in (setting.partition("=") for setting in settings)],
-        )
+    def load_with(*settings: str) -> Scenario:
+        overrides = [setting.partition("=") for setting in settings]
+        return load(small, [(path, value) for path, _, value in overrides])
 
-    return change
+    return load_with
 
 
 @pytest.fixture
 def record(tmp_path: Path) -> Callable[[str, float], None]:
-    """A function that writes a recording of ten seconds, in which cpu jumps up and down by a number
-    of points.
-    """
+    """Return a function that writes a 10 s recording in which cpu alternates by `jump` points."""
 
     def write(name: str, jump: float) -> None:
         columns = "time_s,cpu_percent,memory_percent,network_bytes_per_second,storage_percent"
@@ -60,21 +56,20 @@ def record(tmp_path: Path) -> Callable[[str, float], None]:
 
 @pytest.fixture(scope="session")
 def in_plain_python() -> Iterator[Callable[..., Any]]:
-    """Calls a function of a module in a process where nothing is compiled: to compare, or to break
-    what it likes.
+    """Return a function that calls a module-level function in a process without compiled modules.
+
+    Use it to compare with compiled results, or to patch what cannot be patched in compiled code.
     """
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("PRIOMON_PURE", "1")
             pool.submit(int).result()  # the process has started
-        yield lambda function, *arguments: pool.submit(function, *arguments).result()
+            pool.submit(int).result()  # start the process while the variable is set
 
 
 @pytest.fixture
 def dask() -> Iterator[None]:
-    """For tests that start Dask: it leaves sockets to the garbage collector, which must not be told
-    of another test.
-    """
+    """Collect the sockets that Dask leaves open, so that later tests get no warnings."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", ResourceWarning)
         yield

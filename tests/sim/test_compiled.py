@@ -1,4 +1,4 @@
-"""One source, two speeds: a run comes to the same bits compiled and as plain Python."""
+"""Compiled and plain Python modules produce identical runs."""
 
 from __future__ import annotations
 
@@ -11,15 +11,19 @@ from priomon_core import IS_COMPILED
 from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import load
 
-WEATHER = (
+FAULTS = (
+    "{kind: crash, at: 3 s, nodes: 2, back_after: 4 s}",
+    "{kind: pause, at: 4 s, lasts: 3 s, nodes: 2}",
+    "{kind: skew, at: 2 s, nodes: 2, rate: 1.2}",
+    "{kind: partition, at: 5 s, lasts: 3 s, nodes: 50%}",
+    "{kind: leave, at: 9 s, nodes: 1}",
+)
+CONDITIONS = (
     "nodes=16",
     "duration=16 s",
-    "network={latency: {kind: lognormal, median: 20 ms, sigma: 0.5}, loss: 10 %, duplicate: 5 %}",
+    "network={latency: {kind: lognormal, median: 20 ms, sigma: 0.5}, loss: 10%, duplicate: 5%}",
     "queries={rate: 5, level: majority}",
-    "faults=[{kind: crash, at: 3 s, nodes: 2, back_after: 4 s}, {kind: pause, at: 4 s, lasts: "
-    "3 s, nodes: 2}, "
-    "{kind: skew, at: 2 s, nodes: 2, rate: 1.2}, {kind: partition, at: 5 s, lasts: 3 s, nodes: "
-    "50 %}, {kind: leave, at: 9 s, nodes: 1}]",
+    f"faults=[{', '.join(FAULTS)}]",
 )
 RUNS = {
     "scuttlebutt": ("detection.detector=swim",),
@@ -34,9 +38,9 @@ RUNS = {
 }
 
 
-def played(path: Path, name: str) -> tuple[bool, str]:
-    """Whether a run is compiled, and the hash of all its deliveries."""
-    settings = (*WEATHER, f"gossip.strategy={name.split()[0]}", *RUNS[name])
+def run_trace(path: Path, name: str) -> tuple[bool, str]:
+    """Run a scenario, and return whether the modules were compiled and the trace hash."""
+    settings = (*CONDITIONS, f"gossip.strategy={name.split()[0]}", *RUNS[name])
     scenario = load(
         path, [(key, value) for key, _, value in (setting.partition("=") for setting in settings)]
     )
@@ -46,12 +50,12 @@ def played(path: Path, name: str) -> tuple[bool, str]:
 
 
 @pytest.mark.parametrize("name", RUNS)
-def test_compiled_and_plain_runs_come_to_the_same_bits(
+def test_compiled_and_plain_runs_have_the_same_trace_hash(
     small: Path, in_plain_python: Callable[..., tuple[bool, str]], name: str
 ) -> None:
-    is_compiled, trace = played(small, name)
+    is_compiled, trace = run_trace(small, name)
     assert is_compiled, (
         "the core runs as plain Python, so there is nothing to compare: unset PRIOMON_PURE, "
         "and run `make compile`"
     )
-    assert in_plain_python(played, small, name) == (False, trace)
+    assert in_plain_python(run_trace, small, name) == (False, trace)

@@ -1,6 +1,4 @@
-"""Protocols of one's own: what they are told, what they may send, and the examples against what
-their papers promise.
-"""
+"""`sim.Protocol`: messages, timers, custom measures, the examples, and old subclasses."""
 
 from __future__ import annotations
 
@@ -18,7 +16,7 @@ from examples.protocols import Feedback, Median, Push, PushSum, Views
 from priomon_core.errors import SettingError
 from priomon_results.measure.custom import CustomMeasures
 
-WORLD: dict[str, Any] = {
+CLUSTER: dict[str, Any] = {
     "nodes": 20,
     "duration": "20 s",
     "network": {"latency": "20 ms"},
@@ -26,8 +24,8 @@ WORLD: dict[str, Any] = {
 }
 
 
-class Talk(sim.Protocol):
-    """Sends its number once, and keeps what it hears."""
+class Greeter(sim.Protocol):
+    """A protocol that sends its number to each neighbour once, and records what it receives."""
 
     heard: ClassVar[list[tuple[int, int, Any, int]]] = []
     size = 100
@@ -41,55 +39,50 @@ class Talk(sim.Protocol):
         self.heard.append((self.me, peer, message, self.now))
 
 
-def test_a_protocol_sends_anything_to_any_neighbour_with_its_size(
+def test_send_delivers_any_object_and_counts_its_size(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    Talk.heard.clear()
-    run = sim.run(
-        **WORLD | {"duration": "1 s"}, topology={"kind": "ring"}, gossip={"strategy": Talk}
-    )
-    assert {(me, peer) for me, peer, *_ in Talk.heard} == {
-        (node, (node + step) % 20) for node in range(20) for step in (1, 19)
-    }
-    assert all(
-        message["from"] == peer and now == 20_000_000 for _, peer, message, now in Talk.heard
-    )
-    monkeypatch.setattr(Talk, "size", 600)
-    larger = sim.run(
-        **WORLD | {"duration": "1 s"}, topology={"kind": "ring"}, gossip={"strategy": Talk}
-    )
-    assert larger.bytes_per_node_per_second - run.bytes_per_node_per_second == pytest.approx(
-        2 * 500
-    )
+    ring = CLUSTER | {"duration": "1 s", "topology": {"kind": "ring"}}
+    Greeter.heard.clear()
+    run = sim.run(**ring, gossip={"strategy": Greeter})
+    neighbours = {(node, (node + step) % 20) for node in range(20) for step in (1, 19)}
+    assert {(me, peer) for me, peer, *_ in Greeter.heard} == neighbours
+    for _, peer, message, now in Greeter.heard:
+        assert (message["from"], now) == (peer, 20_000_000)
+
+    monkeypatch.setattr(Greeter, "size", 600)
+    larger = sim.run(**ring, gossip={"strategy": Greeter})
+    extra = larger.bytes_per_node_per_second - run.bytes_per_node_per_second
+    assert extra == pytest.approx(2 * 500)
 
 
 @pytest.mark.parametrize("protocol", [Push, Feedback, Views])
-def test_examples_spread_values(protocol: type) -> None:
-    one, again = (sim.run(**WORLD, seed=3, gossip={"strategy": protocol}) for _ in range(2))
+def test_example_protocols_reach_every_node_deterministically(protocol: type) -> None:
+    one, again = (sim.run(**CLUSTER, seed=3, gossip={"strategy": protocol}) for _ in range(2))
     assert one.coverage_final == 1
     assert one.trace_hash == again.trace_hash
     assert one.dissemination_seconds["t50"] < 5
 
 
-def test_partial_views_lead_out_of_a_ring() -> None:
-    run = sim.run(**WORLD | {"nodes": 60}, topology={"kind": "ring"}, gossip={"strategy": Views})
-    assert run.convergence_seconds < 15  # half way round, one neighbour at a time, takes longer
+def test_partial_views_converge_faster_than_a_ring_allows() -> None:
+    run = sim.run(**CLUSTER | {"nodes": 60}, topology={"kind": "ring"}, gossip={"strategy": Views})
+    assert run.convergence_seconds < 15  # going halfway round the ring would take longer
 
 
-def test_examples_aggregate_values() -> None:
+def test_median_and_push_sum_examples_agree_on_a_value() -> None:
     Median.values.clear()
     PushSum.means.clear()
-    sim.run(**WORLD | {"duration": "40 s"}, gossip={"strategy": Median})
+    sim.run(**CLUSTER | {"duration": "40 s"}, gossip={"strategy": Median})
     assert len({*Median.values.values()}) == 1
     sim.run(
-        **WORLD | {"duration": "40 s"},
+        **CLUSTER | {"duration": "40 s"},
         workload={"kind": "synthetic", "cpu": {"model": "constant", "value": 42}},
         gossip={"strategy": PushSum},
     )
     assert [*PushSum.means.values()] == pytest.approx([42] * 20)
 
 
-def test_results_keep_the_source_and_can_be_run_again(tmp_path: Path) -> None:
+def test_results_include_the_protocol_source_and_run_again(tmp_path: Path) -> None:
     (tmp_path / "own.py").write_text(
         "import priomon_sim as sim\n\n\nclass Silent(sim.Protocol):\n    def begin(self, peers):\n"
         "        pass\n"
@@ -109,8 +102,8 @@ def test_results_keep_the_source_and_can_be_run_again(tmp_path: Path) -> None:
     assert (tmp_path / "results/again/inputs/own.py").is_file()
 
 
-class Alarm(sim.Protocol):
-    """Sets three timers in its first round and cancels one of them."""
+class TimerProtocol(sim.Protocol):
+    """A protocol that sets three timers in its first round and cancels one of them."""
 
     fired: ClassVar[list[tuple[int, str, int]]] = []
     heard: ClassVar[list[tuple[int, int]]] = []
@@ -139,16 +132,22 @@ class Alarm(sim.Protocol):
     ids=["running", "paused", "restarted"],
 )
 def test_timers_fire_on_time_wait_during_a_pause_and_end_with_the_node(faults, rings_at):
-    Alarm.fired.clear()
-    Alarm.heard.clear()
-    sim.run(**WORLD | {"nodes": 2, "duration": "4 s"}, gossip={"strategy": Alarm}, faults=faults)
+    TimerProtocol.fired.clear()
+    TimerProtocol.heard.clear()
+    sim.run(
+        **CLUSTER | {"nodes": 2, "duration": "4 s"},
+        gossip={"strategy": TimerProtocol},
+        faults=faults,
+    )
     expected = [("text", 250_000_000), *(("seconds", at) for at in rings_at)]
-    assert [(label, at) for me, label, at in Alarm.fired if me == 0] == expected
-    # Sent at once.
-    assert [at for me, at in Alarm.heard if me == 1] == [at + 20_000_000 for _, at in expected]
+    assert [(label, at) for me, label, at in TimerProtocol.fired if me == 0] == expected
+    # A message that a timer sends leaves at once.
+    assert [at for me, at in TimerProtocol.heard if me == 1] == [
+        at + 20_000_000 for _, at in expected
+    ]
 
 
-class Recording(sim.Protocol):
+class MeasuringProtocol(sim.Protocol):
     def begin(self, peers):
         if self.now == 0:
             self.record_value("offset", self.me - 1, unit="m")
@@ -157,7 +156,9 @@ class Recording(sim.Protocol):
 
 
 def test_custom_measures_reach_the_summary_the_tables_and_the_plots():
-    run = sim.run(nodes=4, duration="2 s", gossip={"strategy": Recording, "fanout": 3}, quiet=True)
+    run = sim.run(
+        nodes=4, duration="2 s", gossip={"strategy": MeasuringProtocol, "fanout": 3}, quiet=True
+    )
     assert run.custom_measures == {
         "extra peers": {"kind": "counter", "unit": "", "total": 8},
         "offset": {
@@ -184,7 +185,7 @@ def test_sweep_reports_zero_for_a_counter_that_a_run_never_touched():
     sweep = sim.sweep(
         nodes=4,
         duration="2 s",
-        gossip={"strategy": Recording},
+        gossip={"strategy": MeasuringProtocol},
         grid={"gossip.fanout": [1, 3, 2]},
         seeds=1,
         quiet=True,
@@ -229,18 +230,15 @@ def test_plumtree_builds_shortest_path_trees_and_repairs_them_under_loss():
     assert reliable.coverage_final == 1
     assert reliable.custom_measures["hops"]["max"] == 6  # the diameter of the grid
     assert "grafts" not in reliable.custom_measures
-    assert (
-        reliable.db.execute(
-            "SELECT max(t) FROM custom_sample WHERE measure = 'duplicates'"
-        ).fetchone()[0]
-        < 2
-    )
+    query = "SELECT max(t) FROM custom_sample WHERE measure = 'duplicates'"
+    (last_duplicate,) = reliable.db.execute(query).fetchone()
+    assert last_duplicate < 2
     lossy = sim.run(**grid, network={"latency": "20 ms", "loss": "10%"})
     assert lossy.custom_measures["grafts"]["total"] > 0
 
 
 class WrittenForFirstRelease(sim.Protocol):
-    """Uses names that `Protocol` took later, and overrides `send` with its signature of 0.1.0."""
+    """A 0.1.0 subclass: it uses names that `Protocol` took later, and the old `send` signature."""
 
     views: ClassVar[list[int]] = []
     deltas: ClassVar[list[int]] = []
@@ -270,7 +268,7 @@ class WrittenForFirstRelease(sim.Protocol):
 
 def test_subclass_written_for_0_1_keeps_its_attributes_and_its_send():
     sim.run(
-        **WORLD | {"duration": "5 s"}, start="known", gossip={"strategy": WrittenForFirstRelease}
+        **CLUSTER | {"duration": "5 s"}, start="known", gossip={"strategy": WrittenForFirstRelease}
     )
     assert max(WrittenForFirstRelease.views) == 2
     assert WrittenForFirstRelease.deltas

@@ -1,6 +1,4 @@
-"""Strategies that build everything they say, so that a simulated message weighs what it would in a
-network.
-"""
+"""Wraps a strategy to check that each simulated message has the size of its real encoding."""
 
 from __future__ import annotations
 
@@ -13,38 +11,38 @@ from priomon_core.replica import AgentReplica
 from priomon_core.strategy import Peer
 from tests.support.lossy_network import CODEC, METRICS
 
-STRANGER = Identity("stranger", 1, Address("10.9.9.9", 7946))
+RECEIVER = Identity("stranger", 1, Address("10.9.9.9", 7946))
 
 
-def weighed(
+def with_encoding_checks(
     strategy: type[Any],
     kind: Callable[[Any, int], str] = lambda message, origins: type(message).__name__,
 ) -> Any:
-    """A strategy whose messages are encoded and decoded.
+    """Return a subclass of `strategy` that encodes and decodes every message that it sends.
 
-    `counts` are of all its nodes, by `kind` of message and number of origins.
+    Its `counts` has the number of messages of all nodes, by `kind(message, number of origins)`.
     """
 
-    class Weighed(strategy):  # type: ignore[misc]
+    class CheckedStrategy(strategy):  # type: ignore[misc]
         counts: ClassVar[Counter[str]] = Counter()
 
         def round(self, peers: Sequence[Peer], now: int) -> None:
             super().round(peers, now)
-            self.weigh(now)
+            self.check_outbox(now)
 
         def flush(self, now: int) -> None:
             super().flush(now)
-            self.weigh(now)
+            self.check_outbox(now)
 
         def receive(self, message: Any, source: Peer, now: int) -> None:
             super().receive(message, source, now)
-            self.weigh(now)
+            self.check_outbox(now)
 
-        def weigh(self, now: int) -> None:
+        def check_outbox(self, now: int) -> None:
             for _, message in self.outbox:
                 data = CODEC.encode(message, self.replica, now)
                 assert len(data) == message.size <= self.settings.datagram_limit
-                assert type(CODEC.decode(data, AgentReplica(STRANGER, METRICS))) is type(message)
+                assert type(CODEC.decode(data, AgentReplica(RECEIVER, METRICS))) is type(message)
                 self.counts[kind(message, len(self.replica.versions))] += 1
 
-    return Weighed
+    return CheckedStrategy

@@ -1,4 +1,4 @@
-"""Clusters with data budgets in virtual time: they hold, and alarms do not wait."""
+"""Clusters with data budgets stay within them, and still deliver alarms promptly."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ data: {budget: 10 MB/month, nodes: all}
 gossip: {sealed: true}
 detection: {detector: swim}
 metrics: {memory: {alarm: 90}}
-network: {latency: 40 ms, loss: 5 %}
+network: {latency: 40 ms, loss: 5%}
 workload: {kind: trace, path: calm.csv}
 """
 HOUR = 3600
@@ -32,7 +32,7 @@ CALM, ALARM = 40.0, 95.0
 
 @pytest.fixture
 def start(tmp_path: Path) -> Callable[..., Driver]:
-    """A function that builds the cluster, with settings changed."""
+    """Return a function that builds the metered cluster with some settings overridden."""
     columns = "time_s,cpu_percent,memory_percent,network_bytes_per_second,storage_percent"
     (tmp_path / "calm.csv").write_text(
         "\n".join([columns, *(f"{t},{5 + 30 * (t % 7 == 0)},{CALM},0,30" for t in range(60))])
@@ -51,25 +51,22 @@ def run(driver: Driver, seconds: float) -> None:
     driver.clock.run_to(driver.now + round(seconds * SECOND))
 
 
-def spending(driver: Driver, seconds: float) -> Sequence[float]:
-    """What each node spends from now on, as a share of what its budget gives meanwhile; 0 without a
-    budget.
-    """
-    traffic, nodes = driver.traffic, range(len(driver.nodes))
-    before = [
-        (traffic.budget_spent(node), traffic.budget_allowance(node, driver.now)) for node in nodes
-    ]
+def budget_usage(driver: Driver, seconds: float) -> Sequence[float]:
+    """Run on, and return the fraction of its allowance that each node used; 0 if it has none."""
+
+    def totals() -> np.ndarray:
+        traffic = driver.traffic
+        nodes = range(len(driver.nodes))
+        spent = [traffic.budget_spent(node) for node in nodes]
+        return np.array([spent, [traffic.budget_allowance(node, driver.now) for node in nodes]])
+
+    before = totals()
     run(driver, seconds)
-    after = [
-        (traffic.budget_spent(node), traffic.budget_allowance(node, driver.now)) for node in nodes
-    ]
-    return [
-        (b[0] - a[0]) / (b[1] - a[1]) if b[1] else 0.0 for a, b in zip(before, after, strict=True)
-    ]
+    return [spent / allowed if allowed else 0.0 for spent, allowed in (totals() - before).T]
 
 
 def raise_alarm(driver: Driver, node: int) -> int:
-    """Let the memory of a node cross its alarm, and return the version that says so."""
+    """Make a node's memory cross its alarm threshold, and return the version that shows it."""
     driver.series[node][:, 1] = ALARM if driver.series[node][0, 1] < ALARM else CALM
     before = driver.publications.newest[node]
     run(driver, 2)
@@ -77,26 +74,26 @@ def raise_alarm(driver: Driver, node: int) -> int:
     return int(before + np.flatnonzero(np.diff(crossings))[0] + 1)
 
 
-def test_a_budget_is_spent_by_what_a_node_sends_and_by_what_it_receives() -> None:
-    """With 14 bytes of Ethernet around each datagram, as a network interface counts."""
+def test_budget_counts_sent_and_received_bytes() -> None:
+    """Each datagram includes 14 bytes of Ethernet header, as on a network interface."""
     traffic = Traffic([10_000, 10_000])
     traffic.count_datagram(0, 100)
     traffic.count_received(1, 100)
     assert [traffic.budget_spent(node) for node in (0, 1)] == [114, 114]
 
 
-def test_nobody_exceeds_the_budget_and_everybody_knows_everybody(
+def test_metered_cluster_converges_within_its_budget(
     start: Callable[..., Driver],
 ) -> None:
     driver = start()
     run(driver, HOUR)
     assert (driver.versions > 0).all()
-    assert max(spending(driver, 6 * HOUR)) < 1
+    assert max(budget_usage(driver, 6 * HOUR)) < 1
     ages = driver.now - driver.publications.times[np.arange(12), driver.versions]
     assert np.median(ages) < 2 * max(node.replica.pace(node.replica.key) for node in driver.nodes)
 
 
-def test_an_alarm_is_known_everywhere_within_a_minute_even_below_a_node_that_has_just_died(
+def test_alarm_reaches_all_nodes_within_a_minute_even_after_parent_crashes(
     start: Callable[..., Driver],
 ) -> None:
     driver = start()
@@ -111,25 +108,23 @@ def test_an_alarm_is_known_everywhere_within_a_minute_even_below_a_node_that_has
     driver.stop(dead)
     version = raise_alarm(driver, child)
     run(driver, 58)
-    living = [node for node in range(12) if node != dead]
-    assert (driver.versions[living, child] >= version).all()
+    survivors = [node for node in range(12) if node != dead]
+    assert (driver.versions[survivors, child] >= version).all()
 
 
-def lose_first(driver: Driver, is_wanted: Callable[[Message], bool]) -> set[int]:
-    """From now on, lose the first such message of each node.
+def drop_first_match(driver: Driver, is_wanted: Callable[[Message], bool]) -> set[int]:
+    """Drop each node's first matching message. Return a set that collects those nodes."""
+    senders: set[int] = set()
+    all_nodes = set(range(len(driver.nodes)))
 
-    Returns the set that collects these nodes.
-    """
-    losers: set[int] = set()
-    everybody = set(range(len(driver.nodes)))
+    def on_send(source: int, message: Message, now: int) -> None:
+        is_lost = is_wanted(message) and source not in senders
+        driver.links.cut(0, {source} if is_lost else set(), all_nodes)
+        if is_lost:
+            senders.add(source)
 
-    def show(source: int, message: Message, now: int) -> None:
-        is_lost = is_wanted(message) and source not in losers
-        driver.links.cut(0, {source} if is_lost else set(), everybody)
-        losers.update([source] * is_lost)
-
-    driver.on_send = show
-    return losers
+    driver.on_send = on_send
+    return senders
 
 
 LOSSES = {
@@ -141,40 +136,44 @@ LOSSES = {
 
 
 @pytest.mark.parametrize("lost", LOSSES)
-@pytest.mark.parametrize("seed", range(16))
-def test_a_loss_while_the_tree_heals_holds_no_alarm_up(
+@pytest.mark.parametrize(
+    "seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.verify) for seed in range(4, 16))]
+)
+def test_lost_message_during_tree_repair_does_not_delay_an_alarm(
     start: Callable[..., Driver], lost: str, seed: int
 ) -> None:
-    driver = start(seed=str(seed), duration="1 h", **{"network.loss": "0 %"})
+    driver = start(seed=str(seed), duration="1 h", **{"network.loss": "0%"})
     run(driver, HOUR / 2)
-    losers = lose_first(driver, LOSSES[lost])
+    senders = drop_first_match(driver, LOSSES[lost])
     child = max(driver.nodes[0].strategy.links)
     driver.stop(0)
     version = raise_alarm(driver, child)
     run(driver, 58)
-    assert losers
+    assert senders
     assert (driver.versions[1:, child] >= version).all()
     links = {(node, peer) for node in range(1, 12) for peer in driver.nodes[node].strategy.links}
     assert links == {(peer, node) for node, peer in links}
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_nodes_that_start_together_soon_hear_of_every_alarm(
+def test_alarms_spread_quickly_in_a_newly_started_cluster(
     start: Callable[..., Driver], seed: int
 ) -> None:
-    driver = start(nodes="20", seed=str(seed), **{"network.latency": "1 ms", "network.loss": "0 %"})
-    run(driver, 240)  # less than a pace
+    driver = start(nodes="20", seed=str(seed), **{"network.latency": "1 ms", "network.loss": "0%"})
+    run(driver, 240)  # less than one send interval
     for node in (0, 10, 19):
         version = raise_alarm(driver, node)
         run(driver, 10)
         assert (driver.versions[:, node] >= version).all()
 
 
-def test_the_others_spare_one_metered_node_and_notice_its_end(start: Callable[..., Driver]) -> None:
-    driver = start(**{"data.nodes": "1", "network.loss": "0 %"})
+def test_single_metered_node_stays_in_budget_and_its_crash_is_detected(
+    start: Callable[..., Driver],
+) -> None:
+    driver = start(**{"data.nodes": "1", "network.loss": "0%"})
     (metered,) = [node for node, budget in enumerate(driver.traffic.budgets) if budget]
     run(driver, 600)
-    assert 0 < spending(driver, HOUR)[metered] < 1
+    assert 0 < budget_usage(driver, HOUR)[metered] < 1
     assert (
         driver.traffic.bytes_sent[(metered + 1) % 12] > 50 * driver.traffic.bytes_sent[metered]
     ), "the others gossip as usual"
@@ -186,16 +185,17 @@ def test_the_others_spare_one_metered_node_and_notice_its_end(start: Callable[..
     } == {State.DEAD}
 
 
-def test_a_value_that_crosses_its_alarm_all_the_time_does_not_exhaust_the_budget(
+@pytest.mark.verify
+def test_flapping_alarm_does_not_exhaust_the_budget(
     start: Callable[..., Driver],
 ) -> None:
-    driver = start(**{"network.loss": "0 %"})
+    driver = start(**{"network.loss": "0%"})
     for node in range(12):
         driver.series[node][::2, 1] = ALARM
     run(driver, 6 * HOUR)
-    assert max(spending(driver, 18 * HOUR)) < 1
+    assert max(budget_usage(driver, 18 * HOUR)) < 1
 
 
-def test_only_the_tree_keeps_to_a_budget(start: Callable[..., Driver]) -> None:
+def test_budget_requires_the_tree_strategy(start: Callable[..., Driver]) -> None:
     with pytest.raises(ScenarioError, match="expected tree"):
         start(**{"gossip.strategy": "rumor"})

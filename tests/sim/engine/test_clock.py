@@ -1,4 +1,4 @@
-"""The clock: SimPy's semantics, an inclusive horizon, timers that go off again."""
+"""The simulation clock: event order, the inclusive horizon, and SimPy processes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import simpy
 from priomon_sim.engine.clock import Clock
 
 
-def test_events_at_the_horizon_are_worked_off_and_later_ones_are_not() -> None:
+def test_run_to_fires_events_up_to_and_including_the_horizon() -> None:
     clock = Clock()
     seen: list[int] = []
     for time in (30, 10, 20, 21):
@@ -22,7 +22,7 @@ def test_events_at_the_horizon_are_worked_off_and_later_ones_are_not() -> None:
     assert (seen, clock.now) == ([10, 20, 21, 30], 40)
 
 
-def test_events_of_one_time_keep_the_order_in_which_they_were_put() -> None:
+def test_simultaneous_events_fire_in_scheduling_order() -> None:
     clock = Clock()
     seen: list[str] = []
     for name in "abc":
@@ -31,7 +31,7 @@ def test_events_of_one_time_keep_the_order_in_which_they_were_put() -> None:
     assert seen == ["a", "b", "c"]
 
 
-def test_an_event_may_be_put_again_by_its_own_callback() -> None:
+def test_callback_can_reschedule_its_own_event() -> None:
     clock = Clock()
     seen: list[int] = []
 
@@ -44,7 +44,7 @@ def test_an_event_may_be_put_again_by_its_own_callback() -> None:
     assert seen == [3, 13, 23, 33]
 
 
-def test_processes_and_timeouts_work_beside_timers() -> None:
+def test_simpy_timeouts_interleave_with_queued_events() -> None:
     clock = Clock()
     seen: list[tuple[str, int]] = []
 
@@ -59,14 +59,14 @@ def test_processes_and_timeouts_work_beside_timers() -> None:
     assert seen == [("process", 4), ("timer", 5), ("process", 8)]
 
 
-def test_an_error_in_a_process_ends_the_run_where_it_happened() -> None:
+def test_error_in_a_process_stops_the_clock_at_that_time() -> None:
     clock = Clock()
 
     def process() -> Generator[simpy.Event, Any, None]:
         yield clock.timeout(4)
-        raise ValueError("told")
+        raise ValueError("process failed")
 
     clock.process(process())
-    with pytest.raises(ValueError, match="told"):
+    with pytest.raises(ValueError, match="process failed"):
         clock.run_to(9)
     assert clock._now == 4

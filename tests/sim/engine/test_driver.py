@@ -1,6 +1,4 @@
-"""The driver: when nodes sample and speak, what becomes of a message, and that every byte is
-accounted for.
-"""
+"""The driver: sampling, round timing, message delivery and byte accounting."""
 
 from __future__ import annotations
 
@@ -20,8 +18,8 @@ from priomon_core.replica import Replica
 from priomon_core.strategy import Peer, Strategy
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver, StrategyFactory
-from priomon_sim.engine.generations import node_identities
 from priomon_sim.engine.traffic import Traffic
+from priomon_sim.network.identities import node_identities
 from priomon_sim.network.links import MAX_NODES, LinkModel, Links, Loss
 from priomon_sim.strategies.demon import Demon
 from tests.delays import constant, uniform
@@ -30,23 +28,23 @@ MILLISECOND = 1_000_000
 SERIES = np.array([[10.0, 20.0], [30.0, 20.0], [50.0, 80.0]])
 
 
-class Note(Message):
-    """A message with nothing but a size."""
+class Ping(Message):
+    """An empty message of 100 bytes."""
 
     def __init__(self) -> None:
         super().__init__(sender=0, size=100)
 
 
-class Letter(Note):
-    """One that goes over TCP."""
+class StreamPing(Ping):
+    """An empty message that is sent over TCP."""
 
     stream = True
 
 
-class Talker(Strategy):
-    """A strategy that sends a note to its peers and keeps what it gets: (time, source)."""
+class Pinger(Strategy):
+    """A strategy that pings its peers and records the (time, source) of each ping it receives."""
 
-    note = Note
+    note = Ping
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
@@ -61,14 +59,14 @@ class Talker(Strategy):
         self.received.append((now, source))
 
 
-class Connected(Talker):
-    """Sends over TCP."""
+class StreamPinger(Pinger):
+    """A `Pinger` that uses TCP."""
 
-    note = Letter
+    note = StreamPing
 
 
-class Ledgered(Links):
-    """Links that keep books: wire bytes given, and wire bytes that will arrive, by when."""
+class CountingLinks(Links):
+    """Links that count the bytes sent, and record the time and size of each arrival."""
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
@@ -82,14 +80,14 @@ class Ledgered(Links):
         return found
 
     def stream_arrival(self, source: int, target: int, size: int, now: int) -> tuple[int, int]:
-        arrival, again = super().stream_arrival(source, target, size, now)
-        self.given += size + again
+        arrival, retransmitted = super().stream_arrival(source, target, size, now)
+        self.given += size + retransmitted
         self.arriving += [(arrival, size)]
-        return arrival, again
+        return arrival, retransmitted
 
 
-def driver(
-    strategy: StrategyFactory = Talker,
+def make_driver(
+    strategy: StrategyFactory = Pinger,
     nodes: int = 4,
     model: LinkModel | None = None,
     **changes: Any,
@@ -98,7 +96,7 @@ def driver(
         "metrics": (CPU, MEMORY),
         "settings": GossipSettings(),
         "peers": [[peer for peer in range(nodes) if peer != node] for node in range(nodes)],
-        "links": Ledgered(nodes, 1, model or LinkModel(constant(MILLISECOND))),
+        "links": CountingLinks(nodes, 1, model or LinkModel(constant(MILLISECOND))),
         "series": [SERIES] * nodes,
         "sample_every": SECOND,
         "seed": 1,
@@ -106,12 +104,12 @@ def driver(
     return Driver(Clock(), strategy=strategy, **arguments | changes)
 
 
-def talkers(of: Driver) -> list[Any]:
-    return [node.strategy for node in of.nodes]
+def pingers(cluster: Driver) -> list[Any]:
+    return [node.strategy for node in cluster.nodes]
 
 
 @pytest.mark.parametrize("count", [2, 11, 1000])
-def test_identities_are_distinct_and_in_the_order_of_their_keys(count: int) -> None:
+def test_node_identities_are_distinct_and_sorted_by_key(count: int) -> None:
     found = node_identities(count)
     keys = [identity.key for identity in found]
     assert keys == sorted(set(keys))
@@ -123,121 +121,131 @@ def test_identities_are_distinct_and_in_the_order_of_their_keys(count: int) -> N
     assert len({len(identity.name) for identity in found}) == 1
 
 
-def test_a_node_speaks_once_per_period_from_a_phase_of_its_own() -> None:
-    it = driver(nodes=20)
-    it.clock.run_to(10 * SECOND - 1)
-    assert {talker.rounds[0] for talker in talkers(it)} == {0}
-    phases = [talker.rounds[1] for talker in talkers(it)]
+def test_each_node_runs_one_round_per_period_at_its_own_phase() -> None:
+    driver = make_driver(nodes=20)
+    driver.clock.run_to(10 * SECOND - 1)
+    assert {pinger.rounds[0] for pinger in pingers(driver)} == {0}
+    phases = [pinger.rounds[1] for pinger in pingers(driver)]
     assert len(set(phases)) == 20
     assert SECOND / 2 <= min(phases) < max(phases) < SECOND * 3 / 2
-    for talker in talkers(it):
-        assert set(np.diff(talker.rounds[1:])) == {SECOND}
+    for pinger in pingers(driver):
+        assert set(np.diff(pinger.rounds[1:])) == {SECOND}
 
 
-def test_phases_are_another_seeds_own() -> None:
+def test_round_phases_depend_on_the_seed() -> None:
     def second_rounds(seed: int) -> list[int]:
-        it = driver(seed=seed)
-        it.clock.run_to(2 * SECOND)
-        return [talker.rounds[1] for talker in talkers(it)]
+        driver = make_driver(seed=seed)
+        driver.clock.run_to(2 * SECOND)
+        return [pinger.rounds[1] for pinger in pingers(driver)]
 
     assert second_rounds(1) == second_rounds(1) != second_rounds(2)
 
 
-def test_together_all_nodes_speak_at_once() -> None:
-    it = driver(together=True)
-    it.clock.run_to(3 * SECOND)
-    assert [talker.rounds for talker in talkers(it)] == [[SECOND, 2 * SECOND, 3 * SECOND]] * 4
+def test_together_synchronises_all_rounds() -> None:
+    driver = make_driver(together=True)
+    driver.clock.run_to(3 * SECOND)
+    assert [pinger.rounds for pinger in pingers(driver)] == [[SECOND, 2 * SECOND, 3 * SECOND]] * 4
 
 
-def test_fanout_peers_are_contacted_and_told_the_sender() -> None:
-    it = driver(settings=GossipSettings(fanout=3), together=True)
-    it.clock.run_to(SECOND + MILLISECOND)
-    for index, talker in enumerate(talkers(it)):
-        assert sorted(talker.received) == [
+def test_round_contacts_fanout_peers_and_passes_the_source() -> None:
+    driver = make_driver(settings=GossipSettings(fanout=3), together=True)
+    driver.clock.run_to(SECOND + MILLISECOND)
+    for index, pinger in enumerate(pingers(driver)):
+        assert sorted(pinger.received) == [
             (SECOND + MILLISECOND, peer) for peer in range(4) if peer != index
         ]
 
 
-def test_samples_may_come_more_often_than_rounds() -> None:
-    it = driver(sample_every=SECOND // 4, together=True)
-    it.clock.run_to(2 * SECOND)
-    assert it.samples == [5] * 4
-    assert [len(talker.rounds) for talker in talkers(it)] == [2] * 4
+def test_sampling_can_be_faster_than_rounds() -> None:
+    driver = make_driver(sample_every=SECOND // 4, together=True)
+    driver.clock.run_to(2 * SECOND)
+    assert driver.samples == [5] * 4
+    assert [len(pinger.rounds) for pinger in pingers(driver)] == [2] * 4
 
 
-def test_truth_is_the_newest_sample_and_the_series_starts_again() -> None:
-    it = driver(together=True)
-    assert np.isnan(it.true_values()).all()
+def test_true_values_follow_the_series_and_wrap_around() -> None:
+    driver = make_driver(together=True)
+    assert np.isnan(driver.true_values()).all()
     for second in range(1, 8):
-        it.clock.run_to(second * SECOND)
-        assert (it.true_values() == SERIES[(second - 1) % 3]).all()
+        driver.clock.run_to(second * SECOND)
+        assert (driver.true_values() == SERIES[(second - 1) % 3]).all()
 
 
-def test_what_is_sampled_is_published_as_the_filter_says() -> None:
-    it = driver(together=True)
-    it.clock.run_to(3 * SECOND)
-    # cpu moves by 20 points each time; memory first rests, then jumps
-    assert it.publications.newest.tolist() == [3] * 4
-    assert it.publications.changes(0, 0, 3) == ((0, CPU.level(50.0)), (1, MEMORY.level(80.0)))
-    assert it.publications.changes(0, 1, 2) == ((0, CPU.level(30.0)),)
-    assert [node.publisher.filtered for node in it.nodes] == [[0, 1]] * 4
-    assert it.versions.diagonal().tolist() == [3] * 4
+def test_filter_decides_which_samples_are_published() -> None:
+    driver = make_driver(together=True)
+    driver.clock.run_to(3 * SECOND)
+    # cpu changes by 20 points in each sample. Memory is constant at first, and then jumps.
+    assert driver.publications.newest.tolist() == [3] * 4
+    assert driver.publications.changes(0, 0, 3) == ((0, CPU.level(50.0)), (1, MEMORY.level(80.0)))
+    assert driver.publications.changes(0, 1, 2) == ((0, CPU.level(30.0)),)
+    assert [node.publisher.filtered for node in driver.nodes] == [[0, 1]] * 4
+    assert driver.versions.diagonal().tolist() == [3] * 4
 
 
-def test_introduced_nodes_know_everybodys_first_publication_at_once() -> None:
-    it = driver(Scuttlebutt)
-    it.introduce_all()
-    assert (it.versions == 1).all()
-    assert len({node.replica.roster for node in it.nodes}) == 1
-    assert it.nodes[0].replica.roster_size == 4
+def test_introduce_all_gives_every_node_all_first_versions() -> None:
+    driver = make_driver(Scuttlebutt)
+    driver.introduce_all()
+    assert (driver.versions == 1).all()
+    assert len({node.replica.roster for node in driver.nodes}) == 1
+    assert driver.nodes[0].replica.roster_size == 4
 
 
-def test_a_lost_message_is_sent_but_not_received() -> None:
-    it = driver(model=LinkModel(constant(MILLISECOND), Loss(1.0)), together=True)
-    it.clock.run_to(5 * SECOND)
-    assert sum(it.traffic.datagrams_sent) == it.traffic.messages_sent == it.links.lost["loss"] == 20
-    assert it.traffic.bytes_received == [0] * 4
-    assert all(not talker.received for talker in talkers(it))
+def test_lost_message_counts_as_sent_but_not_received() -> None:
+    driver = make_driver(model=LinkModel(constant(MILLISECOND), Loss(1.0)), together=True)
+    driver.clock.run_to(5 * SECOND)
+    assert (
+        sum(driver.traffic.datagrams_sent)
+        == driver.traffic.messages_sent
+        == driver.links.lost["loss"]
+        == 20
+    )
+    assert driver.traffic.bytes_received == [0] * 4
+    assert all(not pinger.received for pinger in pingers(driver))
 
 
-def test_a_doubled_message_arrives_twice_and_is_sent_once() -> None:
-    it = driver(model=LinkModel(constant(MILLISECOND), duplicate=1.0), together=True)
-    it.clock.run_to(SECOND + MILLISECOND)
-    assert it.traffic.messages_sent == 4
-    assert sum(len(talker.received) for talker in talkers(it)) == 8
+def test_duplicated_message_counts_as_sent_once_and_arrives_twice() -> None:
+    driver = make_driver(model=LinkModel(constant(MILLISECOND), duplicate=1.0), together=True)
+    driver.clock.run_to(SECOND + MILLISECOND)
+    assert driver.traffic.messages_sent == 4
+    assert sum(len(pinger.received) for pinger in pingers(driver)) == 8
 
 
-def test_headers_are_counted_for_datagrams_and_lie_in_a_streams_size() -> None:
-    for strategy, headers in ((Talker, UDP_IPV4_HEADERS), (Connected, 0)):
-        it = driver(strategy, together=True)
-        it.clock.run_to(SECOND + MILLISECOND)
-        assert it.traffic.bytes_sent == [100 + headers] * 4
-        assert sum(it.traffic.datagrams_sent) == (4 if headers else 0)
+def test_header_overhead_is_added_to_datagrams_but_not_to_streams() -> None:
+    for strategy, headers in ((Pinger, UDP_IPV4_HEADERS), (StreamPinger, 0)):
+        driver = make_driver(strategy, together=True)
+        driver.clock.run_to(SECOND + MILLISECOND)
+        assert driver.traffic.bytes_sent == [100 + headers] * 4
+        assert sum(driver.traffic.datagrams_sent) == (4 if headers else 0)
 
 
-def test_the_overhead_of_datagrams_counts_in_all_bytes_and_on_links() -> None:
-    bandwidth = 8 * (UDP_IPV4_HEADERS + 133)  # a note with this overhead takes a second
-    it = driver(
+def test_datagram_overhead_counts_in_traffic_and_transmission_time() -> None:
+    bandwidth = 8 * (UDP_IPV4_HEADERS + 133)  # one ping with this overhead per second
+    driver = make_driver(
         overhead=UDP_IPV4_HEADERS + 33,
         model=LinkModel(constant(MILLISECOND), bandwidth=bandwidth),
         together=True,
     )
-    it.clock.run_to(3 * SECOND + MILLISECOND - 1)
-    assert it.traffic.bytes_sent == [3 * (133 + UDP_IPV4_HEADERS)] * 4
-    assert sum(it.traffic.bytes_received) == 0
-    # A second out of the sender's line, and one into the receiver's.
-    it.clock.run_to(3 * SECOND + MILLISECOND)
-    assert sum(it.traffic.bytes_received) >= 133 + UDP_IPV4_HEADERS
+    driver.clock.run_to(3 * SECOND + MILLISECOND - 1)
+    assert driver.traffic.bytes_sent == [3 * (133 + UDP_IPV4_HEADERS)] * 4
+    assert sum(driver.traffic.bytes_received) == 0
+    # It takes one second on the sender's uplink and one on the receiver's downlink.
+    driver.clock.run_to(3 * SECOND + MILLISECOND)
+    assert sum(driver.traffic.bytes_received) >= 133 + UDP_IPV4_HEADERS
 
 
-def test_a_stream_arrives_although_the_network_loses_half() -> None:
-    it = driver(Connected, model=LinkModel(constant(MILLISECOND), Loss(0.5)), together=True)
-    it.clock.run_to(300 * SECOND)
-    assert it.traffic.messages_sent == 4 * 300
-    # The rest is under way.
-    assert sum(len(talker.received) for talker in talkers(it)) > 0.95 * it.traffic.messages_sent
-    # What is lost is sent again, with headers of its own.
-    assert sum(it.traffic.bytes_sent) > 1.9 * 100 * it.traffic.messages_sent
+def test_stream_messages_arrive_despite_50_percent_loss() -> None:
+    driver = make_driver(
+        StreamPinger, model=LinkModel(constant(MILLISECOND), Loss(0.5)), together=True
+    )
+    driver.clock.run_to(300 * SECOND)
+    assert driver.traffic.messages_sent == 4 * 300
+    # The rest are still in flight.
+    assert (
+        sum(len(pinger.received) for pinger in pingers(driver))
+        > 0.95 * driver.traffic.messages_sent
+    )
+    # Lost segments are retransmitted with their own headers.
+    assert sum(driver.traffic.bytes_sent) > 1.9 * 100 * driver.traffic.messages_sent
 
 
 @settings(max_examples=25)
@@ -247,23 +255,25 @@ def test_a_stream_arrives_although_the_network_loses_half() -> None:
     st.floats(0, 0.3),
     st.integers(0, 2**63 - 1),
 )
-def test_bytes_sent_are_those_delivered_lost_or_under_way(
+def test_traffic_counters_match_the_bytes_on_the_links(
     strategy: StrategyFactory, loss: float, duplicate: float, seed: int
 ) -> None:
-    links = Ledgered(
+    links = CountingLinks(
         6, seed, LinkModel(uniform(MILLISECOND, SECOND), Loss(loss), duplicate=duplicate)
     )
-    it = driver(strategy, nodes=6, links=links, seed=seed, settings=GossipSettings(fanout=2))
-    it.clock.run_to(8 * SECOND)
-    assert sum(it.traffic.bytes_sent) == links.given
-    assert sum(it.traffic.bytes_received) == sum(
-        size for at, size in links.arriving if 0 <= at <= it.now
+    driver = make_driver(
+        strategy, nodes=6, links=links, seed=seed, settings=GossipSettings(fanout=2)
     )
-    assert links.sent == it.traffic.messages_sent
+    driver.clock.run_to(8 * SECOND)
+    assert sum(driver.traffic.bytes_sent) == links.given
+    assert sum(driver.traffic.bytes_received) == sum(
+        size for at, size in links.arriving if 0 <= at <= driver.now
+    )
+    assert links.sent == driver.traffic.messages_sent
 
 
-def test_every_delivery_counts_in_the_trace_and_the_hash_goes_on() -> None:
-    whole, parts = driver(Scuttlebutt), driver(Scuttlebutt)
+def test_trace_hash_does_not_depend_on_when_it_is_read() -> None:
+    whole, parts = make_driver(Scuttlebutt), make_driver(Scuttlebutt)
     empty = whole.traffic.trace_hash()
     whole.clock.run_to(6 * SECOND)
     for second in range(7):
@@ -272,7 +282,7 @@ def test_every_delivery_counts_in_the_trace_and_the_hash_goes_on() -> None:
     assert whole.traffic.trace_hash() == parts.traffic.trace_hash() != empty
 
 
-def test_the_largest_cluster_has_a_trace() -> None:
+def test_trace_hash_distinguishes_the_highest_node_index() -> None:
     hashes = set()
     for source, target in ((0, 1), (MAX_NODES - 1, 1), (0, MAX_NODES - 1)):
         traffic = Traffic([0] * MAX_NODES)

@@ -1,6 +1,4 @@
-"""Faults in virtual time: what stops, stands still, comes back or is cut off, and what is counted
-meanwhile.
-"""
+"""Faults in the driver: crashes, restarts, pauses and link changes."""
 
 from __future__ import annotations
 
@@ -11,7 +9,8 @@ import pytest
 from priomon_core.liveness import Died, Left, Restarted, Suspected
 from priomon_core.messages import Message
 from priomon_sim.engine.driver import Driver
-from priomon_sim.engine.generations import SOCKET_BUFFER_BYTES, Backlog, node_identities
+from priomon_sim.engine.generations import SOCKET_BUFFER_BYTES, Backlog
+from priomon_sim.network.identities import node_identities
 from priomon_sim.runner import probes
 from priomon_sim.runner.build import build_simulation
 from priomon_sim.scenario.document import Scenario
@@ -20,12 +19,12 @@ MakeScenario = Callable[..., Scenario]
 SECOND = 1_000_000_000
 ALL = {*range(8)}
 NAMES = [identity.name for identity in node_identities(8)]
-X, OTHER = NAMES.index("node3"), NAMES.index("node4")
+VICTIM, OTHER = NAMES.index("node3"), NAMES.index("node4")
 
 
 @pytest.fixture
 def run(scenario: MakeScenario) -> Callable[..., Driver]:
-    """A function that makes the driver of 8 nodes that know each other, with faults as in YAML."""
+    """Return a function that builds a warm-started cluster of 8 nodes with faults in YAML."""
 
     def make(*faults: str, **changes: str) -> Driver:
         settings = {
@@ -41,39 +40,39 @@ def run(scenario: MakeScenario) -> Callable[..., Driver]:
     return make
 
 
-def to(driver: Driver, second: float) -> Driver:
+def advance(driver: Driver, second: float) -> Driver:
     driver.clock.run_to(round(second * SECOND))
     return driver
 
 
-def test_a_crashed_node_says_and_hears_nothing(run: Callable[..., Driver]) -> None:
-    driver = to(run("{kind: crash, at: 5 s, nodes: node3}"), 5)
-    sent, row = driver.traffic.bytes_sent[X], driver.versions[X].copy()
-    to(driver, 30)
-    assert driver.traffic.bytes_sent[X] == sent
-    assert (driver.versions[X] == row).all()
-    assert driver.traffic.bytes_received[X] > 0  # what was sent to it still cost the network
-    assert driver.awake_mask().tolist() == [node != X for node in range(8)]
+def test_crashed_node_stops_sending_and_receiving(run: Callable[..., Driver]) -> None:
+    driver = advance(run("{kind: crash, at: 5 s, nodes: node3}"), 5)
+    sent, row = driver.traffic.bytes_sent[VICTIM], driver.versions[VICTIM].copy()
+    advance(driver, 30)
+    assert driver.traffic.bytes_sent[VICTIM] == sent
+    assert (driver.versions[VICTIM] == row).all()
+    assert driver.traffic.bytes_received[VICTIM] > 0  # traffic to it still crosses the network
+    assert driver.awake_mask().tolist() == [node != VICTIM for node in range(8)]
     assert {type(event) for _, _, event in driver.take_membership_events()} == {Suspected, Died}
 
 
-def test_a_node_that_leaves_says_so(run: Callable[..., Driver]) -> None:
-    driver = to(run("{kind: leave, at: 5 s, nodes: node3}"), 15)
+def test_graceful_leave_is_seen_by_all_other_nodes(run: Callable[..., Driver]) -> None:
+    driver = advance(run("{kind: leave, at: 5 s, nodes: node3}"), 15)
     left = [slot for _, slot, event in driver.take_membership_events() if isinstance(event, Left)]
-    assert sorted(left) == sorted(ALL - {X})
+    assert sorted(left) == sorted(ALL - {VICTIM})
 
 
-def test_a_restarted_node_is_its_next_generation_and_knows_nothing(
+def test_restarted_node_is_a_new_generation_with_an_empty_replica(
     run: Callable[..., Driver],
 ) -> None:
-    driver = to(run("{kind: crash, at: 5 s, nodes: node3, back_after: 4 s}"), 8.999)
-    first, second = driver.generations.slots[X]
-    assert (driver.slots[X], driver.samples[X]) == (first, 5)
-    to(driver, 9)
-    assert driver.slots[X] == second
+    driver = advance(run("{kind: crash, at: 5 s, nodes: node3, back_after: 4 s}"), 8.999)
+    first, second = driver.generations.slots[VICTIM]
+    assert (driver.slots[VICTIM], driver.samples[VICTIM]) == (first, 5)
+    advance(driver, 9)
+    assert driver.slots[VICTIM] == second
     assert [slot for slot, version in enumerate(driver.versions[second]) if version] == [second]
-    assert driver.samples[X] == 10  # its workload went on without it, and it has just measured
-    to(driver, 30)
+    assert driver.samples[VICTIM] == 10  # the workload ran on, and the node has just sampled
+    advance(driver, 30)
     for node in ALL:
         row = driver.versions[driver.slots[node]]
         assert row[driver.slots].all()
@@ -81,95 +80,95 @@ def test_a_restarted_node_is_its_next_generation_and_knows_nothing(
     assert {type(event) for _, _, event in driver.take_membership_events()} >= {Restarted}
 
 
-def test_a_node_that_is_down_has_no_timers_left_that_move_its_next_life(
+def test_timers_of_a_stopped_generation_do_not_wake_the_next(
     run: Callable[..., Driver],
 ) -> None:
-    driver = to(
-        run(
-            "{kind: crash, at: 5500 ms, nodes: node3, back_after: 100 ms}",
-            **{"detection.detector": "none", "gossip.strategy": "scuttlebutt"},
-        ),
-        20,
-    )
-    before = driver.traffic.datagrams_sent[X], driver.samples[X]
-    to(driver, 30)
-    assert driver.samples[X] - before[1] == 10  # one a second, not one for each life
-    assert driver.traffic.datagrams_sent[X] - before[0] == pytest.approx(
-        driver.traffic.datagrams_sent[OTHER] / 3, rel=0.6
-    )
+    fault = "{kind: crash, at: 5500 ms, nodes: node3, back_after: 100 ms}"
+    driver = run(fault, **{"detection.detector": "none", "gossip.strategy": "scuttlebutt"})
+    advance(driver, 20)
+    datagrams = driver.traffic.datagrams_sent[VICTIM]
+    samples = driver.samples[VICTIM]
+    advance(driver, 30)
+    assert driver.samples[VICTIM] - samples == 10  # one per second, not one per generation
+    sent = driver.traffic.datagrams_sent
+    assert sent[VICTIM] - datagrams == pytest.approx(sent[OTHER] / 3, rel=0.6)
 
 
-def test_a_frozen_node_finds_its_datagrams_and_samples_once_when_it_goes_on(
+def test_resumed_node_handles_buffered_datagrams_and_samples_once(
     run: Callable[..., Driver],
 ) -> None:
-    driver = to(run("{kind: pause, at: 5 s, lasts: 10 s, nodes: node3}"), 14.999)
-    sent, row, samples = driver.traffic.bytes_sent[X], driver.versions[X].copy(), driver.samples[X]
+    driver = advance(run("{kind: pause, at: 5 s, lasts: 10 s, nodes: node3}"), 14.999)
+    sent, row, samples = (
+        driver.traffic.bytes_sent[VICTIM],
+        driver.versions[VICTIM].copy(),
+        driver.samples[VICTIM],
+    )
     assert samples == 5
-    assert not driver.awake_mask()[X]
-    to(driver, 15)
+    assert not driver.awake_mask()[VICTIM]
+    advance(driver, 15)
     assert driver.awake_mask().all()
-    assert driver.traffic.bytes_sent[X] > sent  # it answers
-    to(driver, 15.1)
-    assert driver.versions[X].sum() > row.sum()
-    assert driver.samples[X] == 6  # its timer was late, and is not doubled
-    to(driver, 25)
-    assert driver.samples[X] == 16
+    assert driver.traffic.bytes_sent[VICTIM] > sent  # it answers
+    advance(driver, 15.1)
+    assert driver.versions[VICTIM].sum() > row.sum()
+    assert driver.samples[VICTIM] == 6  # the overdue timer fires only once
+    advance(driver, 25)
+    assert driver.samples[VICTIM] == 16
 
 
-def test_a_socket_holds_no_more_than_its_buffer() -> None:
+def test_backlog_drops_messages_beyond_the_socket_buffer() -> None:
     waiting = Backlog()
     for _ in range(500):
         waiting.receive(Message(sender=0, size=1_000), 0, 0)
     assert len(waiting.messages) == SOCKET_BUFFER_BYTES // 1_000
 
 
-def test_a_node_that_crashes_while_it_stands_still_stays_down(run: Callable[..., Driver]) -> None:
-    pause, crash = (
-        "{kind: pause, at: 5 s, lasts: 10 s, nodes: node3}",
-        "{kind: crash, at: 8 s, nodes: node3, back_after: 20 s}",
-    )
-    driver = to(run(pause, crash), 20)
-    assert (driver.running[X], driver.awake_mask()[X]) == (False, False)
-    to(driver, 30)
-    assert (driver.running[X], driver.awake_mask()[X]) == (True, True)
+def test_node_that_crashes_while_paused_stays_down(run: Callable[..., Driver]) -> None:
+    pause = "{kind: pause, at: 5 s, lasts: 10 s, nodes: node3}"
+    crash = "{kind: crash, at: 8 s, nodes: node3, back_after: 20 s}"
+    driver = advance(run(pause, crash), 20)
+    assert (driver.running[VICTIM], driver.awake_mask()[VICTIM]) == (False, False)
+    advance(driver, 30)
+    assert (driver.running[VICTIM], driver.awake_mask()[VICTIM]) == (True, True)
 
 
-def test_links_are_cut_and_mended(run: Callable[..., Driver]) -> None:
+def test_one_way_partition_blocks_incoming_traffic_until_it_heals(
+    run: Callable[..., Driver],
+) -> None:
     cut = "{kind: partition, at: 5 s, lasts: 20 s, nodes: node3, direction: in}"
-    driver = to(run(cut, **{"detection.detector": "none"}), 5.01)
-    received, sent = driver.traffic.bytes_received[X], driver.traffic.bytes_sent[X]
-    to(driver, 25)
-    assert driver.traffic.bytes_received[X] == received
-    assert driver.traffic.bytes_sent[X] > sent
-    to(driver, 30)
-    assert driver.traffic.bytes_received[X] > received
+    driver = advance(run(cut, **{"detection.detector": "none"}), 5.01)
+    received, sent = driver.traffic.bytes_received[VICTIM], driver.traffic.bytes_sent[VICTIM]
+    advance(driver, 25)
+    assert driver.traffic.bytes_received[VICTIM] == received
+    assert driver.traffic.bytes_sent[VICTIM] > sent
+    advance(driver, 30)
+    assert driver.traffic.bytes_received[VICTIM] > received
 
 
-def test_links_get_other_conditions_and_their_own_back(run: Callable[..., Driver]) -> None:
-    lossy = "{kind: degrade, at: 5 s, lasts: 20 s, nodes: node3, conditions: {loss: 100 %}}"
-    driver = to(run(lossy, **{"detection.detector": "none"}), 5.01)
-    received = driver.traffic.bytes_received[X]
-    to(driver, 25)
-    assert driver.traffic.bytes_received[X] == received
+def test_degraded_links_are_restored_afterwards(run: Callable[..., Driver]) -> None:
+    lossy = "{kind: degrade, at: 5 s, lasts: 20 s, nodes: node3, conditions: {loss: 100%}}"
+    driver = advance(run(lossy, **{"detection.detector": "none"}), 5.01)
+    received = driver.traffic.bytes_received[VICTIM]
+    advance(driver, 25)
+    assert driver.traffic.bytes_received[VICTIM] == received
     assert driver.links.lost["loss"] > 20
     lost = driver.links.lost["loss"]
-    to(driver, 30)
-    assert driver.traffic.bytes_received[X] > received
+    advance(driver, 30)
+    assert driver.traffic.bytes_received[VICTIM] > received
     assert driver.links.lost["loss"] == lost
 
 
-def test_what_lives_that_are_over_counted_is_not_lost(run: Callable[..., Driver]) -> None:
+def test_counters_include_stopped_generations(run: Callable[..., Driver]) -> None:
     driver = run("{kind: churn, at: 1 s, per_minute: 40, down: 2 s}", duration="40 s")
-    before, delivered, down = driver.sample_counts(), driver.updates_delivered(), 0
+    before = driver.sample_counts()
+    delivered = driver.updates_delivered()
+    down = 0  # node-seconds
     for second in range(1, 41):
-        counts = to(driver, second).sample_counts()
+        counts = advance(driver, second).sample_counts()
         assert (counts >= before).all()
         assert driver.updates_delivered() >= delivered
-        before, delivered, down = (
-            counts,
-            driver.updates_delivered(),
-            down + driver.running.count(False),
-        )
+        before = counts
+        delivered = driver.updates_delivered()
+        down += driver.running.count(False)
     stops = sum(len(slots) - 1 for slots in driver.generations.slots)
     assert stops > 7
     # Each sample counts in every metric.
@@ -178,37 +177,41 @@ def test_what_lives_that_are_over_counted_is_not_lost(run: Callable[..., Driver]
     assert taken.sum() == pytest.approx(8 * 41 - down, abs=stops)
 
 
-def test_what_was_noticed_in_lives_that_are_over_is_told_once(run: Callable[..., Driver]) -> None:
+def test_membership_events_of_stopped_generations_are_returned_once(
+    run: Callable[..., Driver],
+) -> None:
     faults = (
         "{kind: crash, at: 5 s, nodes: node3}",
         "{kind: crash, at: 30 s, nodes: node4, back_after: 2 s}",
     )
-    driver = to(run(*faults), 40)
-    noticed = driver.take_membership_events()
+    driver = advance(run(*faults), 40)
+    events = driver.take_membership_events()
     first = driver.generations.slots[OTHER][0]
-    assert {type(event) for _, slot, event in noticed if slot == first} >= {Died}
+    assert {type(event) for _, slot, event in events if slot == first} >= {Died}
     assert driver.take_membership_events() == []
 
 
-def test_nodes_that_do_not_judge_notice_and_believe_nothing(run: Callable[..., Driver]) -> None:
-    driver = to(run("{kind: crash, at: 5 s, nodes: node3}", **{"detection.detector": "none"}), 30)
+def test_no_membership_events_without_a_detector(run: Callable[..., Driver]) -> None:
+    driver = advance(
+        run("{kind: crash, at: 5 s, nodes: node3}", **{"detection.detector": "none"}), 30
+    )
     assert driver.take_membership_events() == []
     assert probes.live_counts(driver) is None
 
 
-def test_nodes_believe_in_those_that_live(run: Callable[..., Driver]) -> None:
-    driver = to(run("{kind: crash, at: 5 s, nodes: '2 of node4, node5, node6'}"), 4)
-    believed = probes.live_counts(driver)
-    assert believed is not None and believed.tolist() == [8] * 8
-    to(driver, 30)
-    believed = probes.live_counts(driver)
-    assert believed is not None and set(believed[driver.awake_mask()].tolist()) == {6}
+def test_live_counts_drop_after_crashes(run: Callable[..., Driver]) -> None:
+    driver = advance(run("{kind: crash, at: 5 s, nodes: '2 of node4, node5, node6'}"), 4)
+    counts_alive = probes.live_counts(driver)
+    assert counts_alive is not None and counts_alive.tolist() == [8] * 8
+    advance(driver, 30)
+    counts_alive = probes.live_counts(driver)
+    assert counts_alive is not None and set(counts_alive[driver.awake_mask()].tolist()) == {6}
 
 
-def test_the_same_seed_gives_the_same_run_with_faults(run: Callable[..., Driver]) -> None:
+def test_run_with_faults_is_deterministic_for_a_seed(run: Callable[..., Driver]) -> None:
     faults = (
         "{kind: churn, at: 1 s, per_minute: 30, down: 3 s}",
         "{kind: starve, at: 5 s, nodes: 2, blocked: 2 s, running: 1 s}",
     )
-    hashes = [to(run(*faults, seed=seed), 40).traffic.trace_hash() for seed in ("1", "1", "2")]
+    hashes = [advance(run(*faults, seed=seed), 40).traffic.trace_hash() for seed in ("1", "1", "2")]
     assert hashes[0] == hashes[1] != hashes[2]

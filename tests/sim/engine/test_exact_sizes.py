@@ -1,6 +1,4 @@
-"""Bytes in the simulator are the bytes of the network: every simulated message is built and
-weighed.
-"""
+"""The size of every simulated message equals the length of its real encoding."""
 
 from collections import Counter
 from dataclasses import replace
@@ -17,24 +15,23 @@ from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
 from tests.delays import constant
-from tests.support.encoding_strategies import weighed
+from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS
 
 LINK = LinkModel(constant(SECOND // 20), Loss(0.2), duplicate=0.1)
 
 
-def part(message: Digest | Delta | Echo, origins: int) -> str:
-    """What a message is, and whether of the whole roster."""
+def message_kind(message: Digest | Delta | Echo, origins: int) -> str:
+    """Classify a message by its type, and by whether it covers all origins or only a part."""
     if isinstance(message, Echo):
         return "echo"
-    whole = "whole" if message.count == origins else "part"
-    return (
-        f"{whole} "
-        f"{'delta' if isinstance(message, Delta) else 'explicit' if message.roster is None else 'positional'}"
-    )
+    extent = "whole" if message.count == origins else "part"
+    if isinstance(message, Delta):
+        return f"{extent} delta"
+    return f"{extent} explicit" if message.roster is None else f"{extent} positional"
 
 
-def driver(count: int, gossip: GossipSettings, filter_name: Any, links: Links) -> Driver:
+def make_driver(count: int, gossip: GossipSettings, filter_name: Any, links: Links) -> Driver:
     random = np.random.default_rng(count)
     metrics = [replace(metric, filter=filter_name) for metric in METRICS]
     walk = np.cumsum(random.normal(0, [3, 1, 30_000, 0.2, 2], (count, 8, len(METRICS))), axis=1)
@@ -47,7 +44,7 @@ def driver(count: int, gossip: GossipSettings, filter_name: Any, links: Links) -
         Clock(),
         metrics,
         gossip,
-        weighed(Scuttlebutt, part),
+        with_encoding_checks(Scuttlebutt, message_kind),
         peers,
         links,
         list(values),
@@ -64,8 +61,8 @@ def counts(run: Driver) -> Counter[str]:
 
 @pytest.mark.parametrize("filter_name", ["none", "bounded"])
 @pytest.mark.parametrize("warm", [False, True])
-def test_sixty_nodes(filter_name: str, warm: bool) -> None:
-    run = driver(60, GossipSettings(), filter_name, Links(60, 1, LINK))
+def test_sizes_are_exact_with_60_nodes(filter_name: str, warm: bool) -> None:
+    run = make_driver(60, GossipSettings(), filter_name, Links(60, 1, LINK))
     if warm:
         run.introduce_all()
     run.clock.run_to(20 * SECOND)
@@ -74,9 +71,9 @@ def test_sixty_nodes(filter_name: str, warm: bool) -> None:
     assert warm or found["whole explicit"] > 100
 
 
-def test_publications_that_are_all_alike() -> None:
-    """The ledger then spares the look at every value: see `Values.uniform`."""
-    run = driver(60, GossipSettings(datagram_limit=600), "none", Links(60, 1, LINK))
+def test_sizes_are_exact_when_all_publications_have_one_size() -> None:
+    """This takes the fast path that skips the individual values; see `Values.uniform`."""
+    run = make_driver(60, GossipSettings(datagram_limit=600), "none", Links(60, 1, LINK))
     for series in run.series:
         series[:] = [[10, 10, 1e5, 10, 1], [11, 9, 2e5, 12, 2]] * 4
     run.clock.run_to(10 * SECOND)
@@ -86,30 +83,23 @@ def test_publications_that_are_all_alike() -> None:
 
 
 @pytest.mark.parametrize("filter_name", ["none", "bounded"])
-def test_sixty_nodes_through_small_datagrams(filter_name: str) -> None:
-    run = driver(60, GossipSettings(datagram_limit=256, burst=3), filter_name, Links(60, 1, LINK))
+def test_sizes_are_exact_when_messages_are_split(filter_name: str) -> None:
+    run = make_driver(
+        60, GossipSettings(datagram_limit=256, burst=3), filter_name, Links(60, 1, LINK)
+    )
     run.clock.run_to(20 * SECOND)
     found = counts(run)
-    assert (
-        min(
-            found["part explicit"],
-            found["part delta"],
-            found["whole delta"],
-            found["whole positional"],
-        )
-        > 10
-    )
+    for kind in ("part explicit", "part delta", "whole delta", "whole positional"):
+        assert found[kind] > 10, kind
 
 
 @pytest.mark.parametrize("filter_name", ["none", "bounded"])
 @pytest.mark.parametrize("missing", [1.0, 0.5, 0.02, 0.0])
-def test_two_thousand_nodes(
-    two_thousand: dict[str, Driver], filter_name: str, missing: float
+def test_sizes_are_exact_with_2000_nodes(
+    large_clusters: dict[str, Driver], filter_name: str, missing: float
 ) -> None:
-    """An exchange between a node that knows all and one that lacks a share of the origins, and some
-    versions of the rest.
-    """
-    run = two_thousand[filter_name]
+    """One node is up to date. The other lacks `missing` of the origins, and some versions."""
+    run = large_clusters[filter_name]
     count = len(run.nodes)
     random = np.random.default_rng(3)
     newest = run.versions.diagonal().copy()
@@ -120,11 +110,12 @@ def test_two_thousand_nodes(
     )
     run.versions[1000, 1000] = newest[1000]
     now = 9 * SECOND
-    for beginner, other in ((a, b), (b, a)) * 2:  # rosters count as stable from the second round on
+    # Rosters count as stable from the second round on.
+    for initiator, other in ((a, b), (b, a)) * 2:
         for node in (a, b):
             node.replica.survey()
-        beginner.strategy.round([other.replica.own], now)
-        for source, target in ((beginner, other), (other, beginner)) * 2:
+        initiator.strategy.round([other.replica.own], now)
+        for source, target in ((initiator, other), (other, initiator)) * 2:
             sent = list(source.outbox)
             source.outbox.clear()
             for _, message in sent:
@@ -136,11 +127,11 @@ def test_two_thousand_nodes(
 
 
 @pytest.fixture(scope="module")
-def two_thousand() -> dict[str, Driver]:
-    """Clusters in which every node has sampled eight times; nobody has said anything yet."""
+def large_clusters() -> dict[str, Driver]:
+    """Return clusters in which every node has sampled eight times and sent nothing."""
     runs = {}
     for name in ("none", "bounded"):
-        run = driver(2000, GossipSettings(settling=1), name, Links(2000, 1, LINK))
+        run = make_driver(2000, GossipSettings(settling=1), name, Links(2000, 1, LINK))
         for index, node in enumerate(run.nodes):
             for taken, values in enumerate(run.series[index].tolist()):
                 node.sample(values, taken * SECOND)

@@ -1,4 +1,4 @@
-"""Workloads: determinism, the statistics of each model, and how a recording is shared out."""
+"""Workloads: determinism, the statistics of each model, and the replay of recordings."""
 
 import math
 from pathlib import Path
@@ -20,7 +20,7 @@ ADAPTER: TypeAdapter[MetricModel] = TypeAdapter(Model)
 
 
 def model(name: str, **settings: Any) -> MetricModel:
-    """A model as a scenario describes it."""
+    """Return a metric model from its scenario settings."""
     return ADAPTER.validate_python({"model": name, **settings})
 
 
@@ -46,16 +46,16 @@ def series(
         (
             "period",
             [1, 2, 3, 1, 2, 3],
-            "3 times as fast as it was recorded: a row lasts 1 s and lasted 3 s",
+            "3 times faster than the recording: one row every 1 s instead of every 3 s",
         ),
         (
             "6 s",
             [1, 1, 1, 1, 1, 1],
-            "2 times as slow as it was recorded: a row lasts 6 s and lasted 3 s",
+            "2 times slower than the recording: one row every 6 s instead of every 3 s",
         ),
     ],
 )
-def test_a_recording_is_replayed_at_its_own_pace_or_says_at_which(
+def test_replay_speed_follows_the_setting_and_is_noted(
     tmp_path: Path, every: str, steps: list[int], note: str
 ) -> None:
     (tmp_path / "t.csv").write_text("time,cpu\n0,1\n3,2\n6,3\n")
@@ -67,14 +67,14 @@ def test_a_recording_is_replayed_at_its_own_pace_or_says_at_which(
     )
     scenario = load(file)
     assert scenario.workload is not None
-    values, told = true_values(scenario, scenario.workload, scenario.enabled_metrics(), SECOND)
+    values, notes = true_values(scenario, scenario.workload, scenario.enabled_metrics(), SECOND)
     assert values[0][:, 0].tolist() == steps
-    assert note in told and ("as it was recorded" in told) == bool(note)
+    assert note in notes and ("than the recording" in notes) == bool(note)
     assert load(file, [("workload.every", scenario.dump()["workload"]["every"])]) == scenario
 
 
 @given(st.integers(0, 2**63), st.integers(0, 20_000), st.integers(0, 40), st.integers(0, 40))
-def test_a_series_is_a_function_of_seed_and_node_and_extends_itself(
+def test_longer_series_starts_with_the_shorter_one(
     seed: int, node: int, steps: int, more: int
 ) -> None:
     shorter, longer = (
@@ -84,7 +84,7 @@ def test_a_series_is_a_function_of_seed_and_node_and_extends_itself(
     assert np.array_equal(shorter, longer[:steps])
 
 
-def test_seeds_nodes_and_metrics_differ() -> None:
+def test_series_differ_by_seed_node_and_metric() -> None:
     walks = [model("random-walk", deviation=3.0)] * 2
     first = synthetic_series(walks, 1.0, 1, 0, 50)
     others = [
@@ -95,12 +95,12 @@ def test_seeds_nodes_and_metrics_differ() -> None:
     assert not any(np.array_equal(first[:, 0], other) for other in others)
 
 
-def test_constant_stays() -> None:
+def test_constant_model_returns_its_value() -> None:
     assert series(model("constant", value=42.0), 3).tolist() == [42.0] * 3
 
 
 @given(st.integers(0, 2**32), st.floats(0, 500), st.floats(-50, 50), st.floats(1, 80))
-def test_a_walk_stays_inside_and_moves_no_further_than_its_steps(
+def test_random_walk_stays_in_range_and_reflection_adds_no_distance(
     seed: int, deviation: float, low: float, width: float
 ) -> None:
     walk = series(
@@ -111,27 +111,27 @@ def test_a_walk_stays_inside_and_moves_no_further_than_its_steps(
     assert (np.abs(np.diff(walk)) <= np.abs(free) + 1e-6).all()
 
 
-def test_a_walk_away_from_its_walls_is_free() -> None:
+def test_random_walk_far_from_its_limits_has_normal_steps() -> None:
     steps = np.diff(series(model("random-walk", deviation=2.0, low=-1e6, high=1e6), 20_000))
     assert abs(steps.mean()) < 4 * 2 / math.sqrt(20_000)
     assert abs(steps.std() / 2 - 1) < 4 / math.sqrt(2 * 20_000)
 
 
 @pytest.mark.parametrize("interval", [1.0, 15.0])
-def test_ornstein_uhlenbeck_has_its_mean_deviation_and_memory(interval: float) -> None:
+def test_ornstein_uhlenbeck_has_its_mean_deviation_and_autocorrelation(interval: float) -> None:
     path = series(
         model("ornstein-uhlenbeck", mean=40.0, deviation=5.0, relaxation=30), 50_000, interval
     )
-    keep = math.exp(-interval / 30)
-    effective = 50_000 * (1 - keep) / (1 + keep)
+    correlation = math.exp(-interval / 30)
+    effective = 50_000 * (1 - correlation) / (1 + correlation)
     assert abs(path.mean() - 40) < 4 * 5 / math.sqrt(effective)
     assert abs(path.var() / 25 - 1) < 4 * math.sqrt(2 / effective)
-    assert abs(np.corrcoef(path[:-1], path[1:])[0, 1] - keep) < 4 * math.sqrt(
-        (1 - keep**2) / 50_000
+    assert abs(np.corrcoef(path[:-1], path[1:])[0, 1] - correlation) < 4 * math.sqrt(
+        (1 - correlation**2) / 50_000
     )
 
 
-def test_ornstein_uhlenbeck_begins_in_its_stationary_law() -> None:
+def test_ornstein_uhlenbeck_starts_in_its_stationary_distribution() -> None:
     slow = model("ornstein-uhlenbeck", mean=40.0, deviation=5.0, relaxation=1e6)
     starts = np.array([series(slow, 1, node=node)[0] for node in range(2000)])
     assert abs(starts.std() / 5 - 1) < 4 / math.sqrt(4000)
@@ -147,7 +147,7 @@ def test_clipped_models_stay_in_range() -> None:
         assert path.min() == 2.0 and path.max() == 9.0
 
 
-def test_diurnal_follows_the_clock() -> None:
+def test_diurnal_model_is_a_sine_with_noise() -> None:
     path = series(model("diurnal", mean=50.0, amplitude=20.0, period=240), 4, interval=60.0)
     assert path.tolist() == pytest.approx([50.0, 70.0, 50.0, 30.0])
     noise = series(model("diurnal", mean=50.0, amplitude=0.0, noise=2.0), 20_000) - 50
@@ -155,7 +155,7 @@ def test_diurnal_follows_the_clock() -> None:
 
 
 @pytest.mark.parametrize("interval", [1.0, 30.0])
-def test_bursts_have_their_share_and_length(interval: float) -> None:
+def test_bursts_have_the_configured_frequency_and_length(interval: float) -> None:
     path = series(model("bursts", base=1e4, peak=1e7, on=20, off=60, spread=0.0), 50_000, interval)
     busy = path > 1e6
     assert set(np.unique(path)) == {1e4, 1e7}
@@ -175,7 +175,7 @@ def test_burst_levels_are_lognormal() -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "settings", "said"),
+    ("name", "settings", "message"),
     [
         ("random-walk", {"deviation": -1.0}, "greater than or equal to 0"),
         (
@@ -202,12 +202,14 @@ def test_burst_levels_are_lognormal() -> None:
         ("bursts", {"base": 0.0, "peak": 1.0}, "greater than 0"),
     ],
 )
-def test_settings_out_of_range_are_refused(name: str, settings: dict[str, Any], said: str) -> None:
-    with pytest.raises(ValidationError, match=said):
+def test_out_of_range_model_settings_are_refused(
+    name: str, settings: dict[str, Any], message: str
+) -> None:
+    with pytest.raises(ValidationError, match=message):
         model(name, **settings)
 
 
-def recording(*lengths: int, held: int = 0) -> Trace:
+def recording(*lengths: int, filled: int = 0) -> Trace:
     return Trace(
         [f"m{at}" for at in range(len(lengths))],
         [
@@ -215,30 +217,30 @@ def recording(*lengths: int, held: int = 0) -> Trace:
             for at, length in enumerate(lengths)
         ],
         1.0,
-        held,
+        filled,
     )
 
 
-def test_the_first_nodes_replay_their_own_series_and_wrap_round() -> None:
+def test_first_nodes_replay_one_machine_each_and_wrap_around() -> None:
     first, second = replay_series(recording(3, 5), 2, 1, 7)
     assert first[:, 0].tolist() == [0, 1, 2, 0, 1, 2, 0]
     assert second[:4, 0].tolist() == [1000, 1001, 1002, 1003]
 
 
-def test_reused_machines_start_at_offsets_of_their_own() -> None:
-    played = [series[:, 0] for series in replay_series(recording(50), 50, 1, 60)]
-    assert sorted(int(row[0]) for row in played) == list(range(50))
-    assert all((np.diff(row) % 50 == 1).all() for row in played)
-    assert np.array_equal(replay_series(recording(50), 50, 1, 9)[7][:, 0], played[7][:9])
+def test_nodes_that_share_a_machine_start_at_distinct_offsets() -> None:
+    replayed = [series[:, 0] for series in replay_series(recording(50), 50, 1, 60)]
+    assert sorted(int(row[0]) for row in replayed) == list(range(50))
+    assert all((np.diff(row) % 50 == 1).all() for row in replayed)
+    assert np.array_equal(replay_series(recording(50), 50, 1, 9)[7][:, 0], replayed[7][:9])
     assert [series[0, 0] for series in replay_series(recording(50), 50, 2, 1)] != [
-        row[0] for row in played
+        row[0] for row in replayed
     ]
 
 
-def test_reuse_goes_round_the_machines_and_survives_short_ones() -> None:
-    begun = [int(series[0, 0]) for series in replay_series(recording(1, 4), 9, 1, 1)]
-    assert [value // 1000 for value in begun] == [0, 1, 0, 1, 0, 1, 0, 1, 0]
-    assert {begun[node] for node in (3, 5, 7)} == {1001, 1002, 1003}
+def test_machines_are_reused_round_robin_even_with_one_row() -> None:
+    first_values = [int(series[0, 0]) for series in replay_series(recording(1, 4), 9, 1, 1)]
+    assert [value // 1000 for value in first_values] == [0, 1, 0, 1, 0, 1, 0, 1, 0]
+    assert {first_values[node] for node in (3, 5, 7)} == {1001, 1002, 1003}
 
 
 @pytest.mark.parametrize(
@@ -256,19 +258,21 @@ def test_reuse_goes_round_the_machines_and_survives_short_ones() -> None:
             2,
             85,
             (
-                "2 nodes replay 2 recorded machines; 85 samples are asked of a recording of 80, "
-                "so it wraps round"
+                "2 nodes replay 2 recorded machines; the run needs 85 rows and the recording has "
+                "80, so it repeats"
             ),
         ),
         (
-            recording(5, held=3),
+            recording(5, filled=3),
             7,
             5,
             "7 nodes replay 1 recorded machine: 6 of them with a random offset; "
             "the shortest recording has 5 rows, so some of its "
-            "offsets repeat; 3 values bridge gaps of the recording",
+            "offsets repeat; 3 values were filled in where the recording has gaps",
         ),
     ],
 )
-def test_the_note_says_what_was_reused(trace: Trace, nodes: int, steps: int, note: str) -> None:
+def test_replay_note_reports_reuse_repetition_and_gaps(
+    trace: Trace, nodes: int, steps: int, note: str
+) -> None:
     assert replay_note(trace, nodes, steps) == note

@@ -1,4 +1,4 @@
-"""Rows of faults: each with its end, if another action brought it."""
+"""Fault intervals, as they appear in the rows of the `fault` table."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ NAMES = ["a", "b", "c", "d", "e"]
 
 
 def rows(*actions: Action) -> list[tuple[float, float | None, str, str]]:
-    """The rows of actions of which one happens each second, from 1 s on."""
+    """Return the fault rows, without their numbers, for actions at 1 s, 2 s and so on."""
     found = fault_rows(
         [(second * SECOND, action) for second, action in enumerate(actions, 1)], NAMES
     )
@@ -31,7 +31,7 @@ def rows(*actions: Action) -> list[tuple[float, float | None, str, str]]:
     return [row[1:] for row in found]
 
 
-def test_a_stop_lasts_until_the_node_starts() -> None:
+def test_crash_or_leave_ends_when_the_node_starts() -> None:
     assert rows(StopNode(1), StopNode(2, True), StartNode(1, 2), StopNode(1)) == [
         (1.0, 3.0, "crash", "b"),
         (2.0, None, "leave", "c"),
@@ -39,7 +39,7 @@ def test_a_stop_lasts_until_the_node_starts() -> None:
     ]
 
 
-def test_a_standstill_lasts_until_the_node_goes_on_or_stops() -> None:
+def test_pause_ends_when_the_node_resumes_or_stops() -> None:
     assert rows(PauseNode(0), ResumeNode(0), PauseNode(0, "starve"), PauseNode(1), StopNode(0)) == [
         (1.0, 2.0, "pause", "a"),
         (3.0, 5.0, "starve", "a"),
@@ -48,7 +48,7 @@ def test_a_standstill_lasts_until_the_node_goes_on_or_stops() -> None:
     ]
 
 
-def test_faults_of_links_end_by_their_numbers_and_name_few_nodes_or_count_many() -> None:
+def test_link_faults_end_by_id_and_list_only_small_groups() -> None:
     model = LinkModel(constant(1))
     few, many = frozenset([2, 0]), frozenset([1, 2, 3, 4])
     assert rows(
@@ -65,7 +65,7 @@ def test_faults_of_links_end_by_their_numbers_and_name_few_nodes_or_count_many()
     ]
 
 
-def test_a_skew_lasts_until_the_next() -> None:
+def test_skew_ends_at_the_next_skew_of_the_same_node() -> None:
     assert rows(SkewClock(0, 1.25), SkewClock(1, 0.9), SkewClock(0, 1.0)) == [
         (1.0, 3.0, "skew", "a at rate 1.25"),
         (2.0, None, "skew", "b at rate 0.9"),

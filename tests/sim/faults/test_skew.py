@@ -1,4 +1,4 @@
-"""Skewed clocks: a node's time runs at its rate, and never backwards."""
+"""Clock skew: a node's clock runs at its own rate and never goes backwards."""
 
 from __future__ import annotations
 
@@ -20,23 +20,23 @@ TIMES = st.integers(0, 10_000 * SECOND)
 
 
 @given(RATES, TIMES, TIMES, TIMES)
-def test_a_local_time_comes_at_the_first_moment_that_shows_it(
+def test_to_global_returns_the_earliest_matching_time(
     rate: float, since: int, local: int, ahead: int
 ) -> None:
-    it = SkewedClock(rate, since, local)
-    moment = it.to_global(local + ahead)
+    clock = SkewedClock(rate, since, local)
+    moment = clock.to_global(local + ahead)
     # Floats of this size are exact to a nanosecond.
-    assert it.to_local(moment) >= local + ahead > it.to_local(moment - 1) - 2
+    assert clock.to_local(moment) >= local + ahead > clock.to_local(moment - 1) - 2
 
 
 @given(RATES, RATES, TIMES, st.integers(0, 3600 * SECOND), st.integers(0, 3600 * SECOND))
-def test_a_new_rate_goes_on_from_where_the_clock_was(
+def test_rate_change_continues_from_the_current_reading(
     first: float, second: float, since: int, length: int, later: int
 ) -> None:
-    it = SkewedClock(first, since, since)
-    changed = SkewedClock(second, since + length, it.to_local(since + length))
-    assert changed.to_local(since + length) == it.to_local(since + length)
-    assert changed.to_local(since + length + later) >= it.to_local(since + length)
+    clock = SkewedClock(first, since, since)
+    changed = SkewedClock(second, since + length, clock.to_local(since + length))
+    assert changed.to_local(since + length) == clock.to_local(since + length)
+    assert changed.to_local(since + length + later) >= clock.to_local(since + length)
 
 
 @pytest.fixture
@@ -46,13 +46,7 @@ def driver(scenario: Callable[..., Scenario]) -> Driver:
     ).driver
 
 
-def rounds(driver: Driver, node: int, seconds: int) -> int:
-    before = driver.traffic.datagrams_sent[node]
-    driver.clock.run_to(driver.now + seconds * SECOND)
-    return driver.traffic.datagrams_sent[node] - before
-
-
-def test_a_fast_node_takes_more_rounds_and_samples(driver: Driver) -> None:
+def test_node_with_a_fast_clock_samples_more_often(driver: Driver) -> None:
     driver.clock.run_to(SECOND)
     before = list(driver.samples)
     driver.set_clock_rate(3, 1.5)
@@ -63,19 +57,17 @@ def test_a_fast_node_takes_more_rounds_and_samples(driver: Driver) -> None:
     assert driver.clocks.to_local(2, driver.now) == 61 * SECOND
 
 
-def test_a_wrong_clock_makes_no_update_younger_or_less_urgent(driver: Driver) -> None:
+def test_skew_does_not_affect_the_age_of_updates(driver: Driver) -> None:
     driver.set_clock_rate(3, 0.6)
     driver.clock.run_to(30 * SECOND)
-    ledger, newest, own = (
-        driver.publications,
-        int(driver.publications.newest[2]),
-        driver.clocks.to_local(3, driver.now),
-    )
-    assert ledger.age(2, newest, own) == driver.now - max(ledger.sampled(2, newest))
-    assert ledger.time(own) == driver.now
+    log = driver.publications
+    newest = int(log.newest[2])
+    local = driver.clocks.to_local(3, driver.now)
+    assert log.age(2, newest, local) == driver.now - max(log.sampled(2, newest))
+    assert log.time(local) == driver.now
 
 
-def test_a_second_skew_replaces_the_first_without_a_jump(driver: Driver) -> None:
+def test_second_skew_replaces_the_first_without_a_jump(driver: Driver) -> None:
     driver.clock.run_to(SECOND)
     driver.set_clock_rate(3, 1.5)
     driver.clock.run_to(41 * SECOND)
@@ -86,7 +78,7 @@ def test_a_second_skew_replaces_the_first_without_a_jump(driver: Driver) -> None
     assert driver.clocks.to_local(3, driver.now) == (1 + 60 + 30) * SECOND
 
 
-def test_a_node_keeps_its_bad_clock_over_a_restart_and_a_standstill(
+def test_skew_applies_after_a_restart_and_a_pause(
     scenario: Callable[..., Scenario],
 ) -> None:
     faults = (
@@ -112,17 +104,17 @@ def test_a_node_keeps_its_bad_clock_over_a_restart_and_a_standstill(
     assert driver.samples[3] - before == pytest.approx(90, abs=2)
 
 
-def test_what_a_skewed_node_notices_is_told_in_everybodys_time(
+def test_membership_events_of_skewed_nodes_use_simulation_time(
     scenario: Callable[..., Scenario],
 ) -> None:
     faults = "[{kind: skew, at: 1 s, nodes: all, rate: 1.5}, {kind: crash, at: 20 s, nodes: node3}]"
     driver = build_simulation(
         scenario("duration=60 s", "detection.detector=swim", "start=known", f"faults={faults}")
     ).driver
-    noticed = []
+    events = []
     for second in range(1, 61):
         driver.clock.run_to(second * SECOND)
-        noticed += [(at, second * SECOND) for at, _, _ in driver.take_membership_events()]
-    assert noticed
-    ats, looks = np.array(noticed).T
-    assert ((looks - SECOND <= ats) & (ats <= looks)).all()
+        events += [(at, second * SECOND) for at, _, _ in driver.take_membership_events()]
+    assert events
+    event_times, poll_times = np.array(events).T
+    assert ((poll_times - SECOND <= event_times) & (event_times <= poll_times)).all()

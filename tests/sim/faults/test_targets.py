@@ -1,4 +1,4 @@
-"""Targets of faults: what people write is who is struck."""
+"""Node selectors: parsing, random selection and error messages."""
 
 from __future__ import annotations
 
@@ -32,17 +32,18 @@ def chosen(text: str, seed: int = 1) -> list[int]:
         ("all", [*range(20)]),
         ("down", [3, 4, 15]),
         ("0", []),
-        ("100 % of node0[5-7]", [5, 6, 7]),
+        ("100 % of node0[5-7]", [5, 6, 7]),  # the space is optional
+        ("100% of node0[5-7]", [5, 6, 7]),
         ("2 of node03, node05, node06", [5, 6]),
         ("3 of down", [3, 4, 15]),
     ],
 )
-def test_what_is_written_is_who_is_meant(text: str, nodes: list[int]) -> None:
+def test_selector_matches_the_expected_nodes(text: str, nodes: list[int]) -> None:
     assert chosen(text) == nodes
 
 
 @given(st.integers(0, 17), st.integers(0, 2**32))
-def test_a_number_is_drawn_by_the_seed_among_those_that_run(count: int, seed: int) -> None:
+def test_count_picks_running_nodes_deterministically(count: int, seed: int) -> None:
     nodes = chosen(str(count), seed)
     assert nodes == sorted(set(nodes)) == chosen(str(count), seed)
     assert len(nodes) == count
@@ -51,13 +52,13 @@ def test_a_number_is_drawn_by_the_seed_among_those_that_run(count: int, seed: in
 
 @pytest.mark.parametrize(
     ("text", "count"),
-    [("24 %", 4), ("100 %", 17), ("50 % of node0*", 4), ("34 % of down", 1), ("0 %", 0)],
+    [("24%", 4), ("100%", 17), ("50% of node0*", 4), ("34% of down", 1), ("0%", 0)],
 )
-def test_a_share_is_one_of_those_that_run_or_are_down(text: str, count: int) -> None:
+def test_percentage_applies_to_the_running_or_the_down_nodes(text: str, count: int) -> None:
     assert len(chosen(text)) == count
 
 
-def test_another_seed_draws_others() -> None:
+def test_different_seeds_pick_different_nodes() -> None:
     assert len({tuple(chosen("5", seed)) for seed in range(10)}) > 5
 
 
@@ -65,7 +66,7 @@ def test_another_seed_draws_others() -> None:
     ("text", "message"),
     [
         ("", "expected nodes such as"),
-        ("120 %", "expected at most 100 %"),
+        ("120%", "expected at most 100%"),
         ("2.5", "expected nodes such as"),
         ("2.5 of node0*", "expected nodes such as"),
         ("node0 node1", "expected nodes such as"),
@@ -75,10 +76,10 @@ def test_another_seed_draws_others() -> None:
         ("nodes3", "no node is called 'nodes3'; did you mean node"),
         ("host*", r"no node is called 'host\*'; names go from node00 to node19"),
         ("node01, 5 of x", "expected nodes such as"),
-        ("18", "found 18 nodes to draw, but only 17 of them run then"),
-        ("4 of down", "found 4 nodes to draw, but only 3 of them are down then"),
+        ("18", "cannot pick 18 nodes: only 17 are running at that time"),
+        ("4 of down", "cannot pick 4 nodes: only 3 are down at that time"),
     ],
 )
-def test_what_cannot_be_meant_is_told(text: str, message: str) -> None:
+def test_invalid_selector_is_refused_with_a_reason(text: str, message: str) -> None:
     with pytest.raises(SettingError, match=message):
         chosen(text)

@@ -1,4 +1,4 @@
-"""The distributions of delays: their quantiles, and what is none."""
+"""Latency distributions: their quantiles and their validation."""
 
 import math
 from collections.abc import Callable
@@ -16,12 +16,12 @@ from tests.delays import constant, empirical, lognormal, normal, uniform
 
 
 @given(st.floats(1e-16, 1 - 1e-16))
-def test_normal_quantile(u: float) -> None:
+def test_normal_quantile_matches_the_standard_library(u: float) -> None:
     assert normal_quantile(u) == pytest.approx(NormalDist().inv_cdf(u), rel=2e-9, abs=1e-12)
 
 
 @pytest.mark.parametrize(
-    ("row", "quantile"),
+    ("distribution", "quantile"),
     [
         (constant(7), lambda u: 7),
         (uniform(10, 90), lambda u: 10 + 80 * u),
@@ -31,14 +31,14 @@ def test_normal_quantile(u: float) -> None:
     ],
 )
 def test_delays_have_the_quantiles_of_their_distribution(
-    row: Distribution, quantile: Callable[[float], float]
+    distribution: Distribution, quantile: Callable[[float], float]
 ) -> None:
     for u in (1e-9, 0.001, 0.02, 0.3, 0.5, 0.9, 0.98, 0.999, 1 - 1e-9, math.nextafter(1, 0)):
-        assert delay_quantile(row, u) == pytest.approx(quantile(u), rel=1e-6, abs=1)
+        assert delay_quantile(distribution, u) == pytest.approx(quantile(u), rel=1e-6, abs=1)
 
 
 @pytest.mark.parametrize(
-    "row",
+    "distribution",
     [
         (),
         (0,),
@@ -61,6 +61,6 @@ def test_delays_have_the_quantiles_of_their_distribution(
         lognormal(5, 2.5),
     ],
 )
-def test_what_is_no_row_of_a_distribution_is_refused(row: Distribution) -> None:
+def test_invalid_distribution_is_refused(distribution: Distribution) -> None:
     with pytest.raises(SettingError, match=r"latency: found .*, expected in ns \[0, value\]"):
-        check_distribution(row)
+        check_distribution(distribution)

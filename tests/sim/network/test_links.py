@@ -1,4 +1,4 @@
-"""Links: every way to be lost, late or doubled, TCP, and models as documents."""
+"""The link model: loss, bursts, latency, bandwidth, duplication, reordering and TCP."""
 
 import math
 from collections.abc import Callable, Iterable
@@ -50,34 +50,35 @@ MODELS = st.builds(
 )
 
 
-def fates(
+def send_many(
     links: Links, datagrams: int, size: int = 100, step: int = MILLISECOND
 ) -> list[tuple[int, ...]]:
-    """What one link does to datagrams sent a `step` apart: the delays of their copies."""
+    """Send datagrams `step` ns apart on one link, and return the delays of each one's copies."""
     return [
         tuple(at - n * step for at in links.arrivals(0, 1, size, n * step))
         for n in range(datagrams)
     ]
 
 
-def test_delays_of_a_link_fill_the_distribution_evenly() -> None:
+def test_uniform_latency_passes_a_chi_square_test() -> None:
     drawn = [
-        taken for (taken,) in fates(Links(2, 1, LinkModel(uniform(0, 1000 * MILLISECOND))), 10_000)
+        delay
+        for (delay,) in send_many(Links(2, 1, LinkModel(uniform(0, 1000 * MILLISECOND))), 10_000)
     ]
     counts = np.histogram(drawn, bins=20, range=(0, 1000 * MILLISECOND))[0]
-    assert ((counts - 500) ** 2 / 500).sum() < 43.8  # chi-square, 19 degrees of freedom, 0.1 %
+    assert ((counts - 500) ** 2 / 500).sum() < 43.8  # chi-square, 19 degrees of freedom, 0.1%
 
 
 @pytest.mark.parametrize("share", [0.0, 0.01, 0.2, 1.0])
-def test_bernoulli_loses_its_share(share: float) -> None:
+def test_independent_loss_has_the_configured_rate(share: float) -> None:
     links = Links(2, 1, LinkModel(constant(5), Loss(share)))
-    got = fates(links, 20_000)
+    got = send_many(links, 20_000)
     assert abs(got.count(()) / 20_000 - share) <= 4 * math.sqrt(share * (1 - share) / 20_000)
     assert links.lost == {"loss": got.count(()), "queue": 0, "unreachable": 0}
     assert links.sent == 20_000
 
 
-def test_fates_do_not_depend_on_the_order_of_calls() -> None:
+def test_outcomes_do_not_depend_on_the_order_in_which_links_are_used() -> None:
     model = LinkModel(
         lognormal(MILLISECOND, 1.0),
         Loss(0.1, 0.6, SECOND, SECOND),
@@ -97,36 +98,37 @@ def test_fates_do_not_depend_on_the_order_of_calls() -> None:
         for pair in sorted(calls, reverse=True):
             back[pair].append(backward.arrivals(*pair, 100, 0))
         assert there == back
-        assert len({tuple(fate) for fate in there.values()}) == 12  # every link has luck of its own
+        assert len({tuple(delays) for delays in there.values()}) == 12  # links are independent
 
 
-def test_another_seed_is_another_luck() -> None:
+def test_delays_are_deterministic_for_a_seed() -> None:
     model = LinkModel(uniform(0, 10**9))
     assert (
-        fates(Links(2, 1, model), 20)
-        == fates(Links(2, 1, model), 20)
-        != fates(Links(2, 2, model), 20)
+        send_many(Links(2, 1, model), 20)
+        == send_many(Links(2, 1, model), 20)
+        != send_many(Links(2, 2, model), 20)
     )
 
 
-def test_bursts_have_their_lengths_and_their_share_however_much_is_sent() -> None:
+def test_bursts_do_not_depend_on_the_sending_rate() -> None:
     model = Loss(heavy=1.0, lasts=SECOND, apart=4 * SECOND)
     assert model.mean_loss(0, 1) == pytest.approx(1 - 0.8**2)
     seen = {}
     for step in (SECOND // 100, SECOND // 20):
         count = 100_000 * SECOND // 100 // step
         lost = [
-            not fate for fate in fates(Links(2, 3, LinkModel(constant(1), model)), count, step=step)
+            not delays
+            for delays in send_many(Links(2, 3, LinkModel(constant(1), model)), count, step=step)
         ]
         assert sum(lost) / count == pytest.approx(model.mean_loss(0, 1), abs=0.04)
         seen[step] = lost
     every_fifth = seen[SECOND // 100][::5]
-    assert every_fifth == seen[SECOND // 20]  # the same bursts for who sends less
-    ends = sum(BurstSchedule(seed, model).in_burst(0) for seed in range(1_000))
-    assert ends == pytest.approx(200, abs=4 * math.sqrt(160))  # as many as ever begin in a burst
+    assert every_fifth == seen[SECOND // 20]  # a slower sender sees the same bursts
+    starting_in_burst = sum(BurstSchedule(seed, model).in_burst(0) for seed in range(1_000))
+    assert starting_in_burst == pytest.approx(200, abs=4 * math.sqrt(160))
 
 
-def test_spells_are_the_same_in_whichever_order_times_are_asked_for() -> None:
+def test_burst_schedule_can_be_queried_in_any_order() -> None:
     model, times = Loss(lasts=SECOND, apart=SECOND), range(0, 60 * SECOND, SECOND // 7)
     forward, backward = BurstSchedule(5, model), BurstSchedule(5, model)
     assert [forward.in_burst(now) for now in times] == [
@@ -135,25 +137,28 @@ def test_spells_are_the_same_in_whichever_order_times_are_asked_for() -> None:
 
 
 @pytest.mark.parametrize(("to_bad", "to_good"), [(0.05, 0.2), (0.5, 0.5), (0.0, 1.0)])
-def test_a_gilbert_elliott_link_changes_with_its_datagrams_and_not_with_time(
+def test_gilbert_elliott_state_changes_per_datagram_and_not_with_time(
     to_bad: float, to_good: float
 ) -> None:
     model = GilbertElliott(kind="gilbert-elliott", to_bad=to_bad, to_good=to_good).model([])
     lost = [
-        not fate for fate in fates(Links(2, 1, LinkModel(constant(1), model)), 20_000, step=SECOND)
+        not delays
+        for delays in send_many(Links(2, 1, LinkModel(constant(1), model)), 20_000, step=SECOND)
     ]
     assert lost == [
-        not fate for fate in fates(Links(2, 1, LinkModel(constant(1), model)), 20_000, step=1)
+        not delays
+        for delays in send_many(Links(2, 1, LinkModel(constant(1), model)), 20_000, step=1)
     ]
-    for before, chance in ((False, to_bad), (True, 1 - to_good)):
+    for before, probability in ((False, to_bad), (True, 1 - to_good)):
         after = [is_lost for was_lost, is_lost in pairwise(lost) if was_lost == before]
         assert sum(after) == pytest.approx(
-            chance * len(after), abs=4 * math.sqrt(len(after) * chance * (1 - chance)) + 1e-9
+            probability * len(after),
+            abs=4 * math.sqrt(len(after) * probability * (1 - probability)) + 1e-9,
         )
 
 
 def losses(model: Loss, *pairs: tuple[int, int]) -> dict[tuple[int, int], Any]:
-    """Per link, whether each datagram was lost, of one sent every half a second for an hour."""
+    """Send two datagrams a second on each link for an hour, and return which ones were lost."""
     links = Links(6, 5, LinkModel(constant(1), model))
     rows = [
         [not links.arrivals(*pair, 100, step * SECOND // 2) for pair in pairs]
@@ -162,30 +167,30 @@ def losses(model: Loss, *pairs: tuple[int, int]) -> dict[tuple[int, int], Any]:
     return dict(zip(pairs, np.array(rows, float).T, strict=True))
 
 
-def test_a_burst_hits_a_nodes_line_or_a_link_or_a_group_alone_or_all_together() -> None:
-    rhythm: dict[str, Any] = {"lasts": SECOND, "apart": 9 * SECOND}
+def test_bursts_are_correlated_by_node_link_or_group() -> None:
+    bursts: dict[str, Any] = {"lasts": SECOND, "apart": 9 * SECOND}
 
     def together(
         lost: dict[tuple[int, int], Any], one: tuple[int, int], other: tuple[int, int]
     ) -> float:
         return float(np.corrcoef(lost[one], lost[other])[0, 1])
 
-    by_line = losses(Loss(**rhythm), (0, 1), (0, 2), (2, 0), (2, 3))
+    by_node = losses(Loss(**bursts), (0, 1), (0, 2), (2, 0), (2, 3))
     # Both cross the line of node 0.
-    assert together(by_line, (0, 1), (0, 2)) == pytest.approx(0.9 * 0.1 / 0.19, abs=0.1)
-    # It is the same in either direction.
-    assert together(by_line, (0, 1), (2, 0)) == pytest.approx(0.9 * 0.1 / 0.19, abs=0.1)
-    assert together(by_line, (0, 1), (2, 3)) == pytest.approx(0, abs=0.1)
-    by_link = losses(Loss(**rhythm, of="link"), (0, 1), (0, 2), (1, 0))
+    assert together(by_node, (0, 1), (0, 2)) == pytest.approx(0.9 * 0.1 / 0.19, abs=0.1)
+    # A node's bursts affect both directions.
+    assert together(by_node, (0, 1), (2, 0)) == pytest.approx(0.9 * 0.1 / 0.19, abs=0.1)
+    assert together(by_node, (0, 1), (2, 3)) == pytest.approx(0, abs=0.1)
+    by_link = losses(Loss(**bursts, of="link"), (0, 1), (0, 2), (1, 0))
     assert by_link[0, 1].mean() == pytest.approx(0.1, abs=0.03)
     assert together(by_link, (0, 1), (0, 2)) == pytest.approx(0, abs=0.1)
     assert together(by_link, (0, 1), (1, 0)) == pytest.approx(0, abs=0.1)
     groups = frozenset({0, 1}), frozenset({2, 3})
-    by_group = losses(Loss(**rhythm, groups=groups), (0, 4), (5, 1), (2, 4), (4, 5))
+    by_group = losses(Loss(**bursts, groups=groups), (0, 4), (5, 1), (2, 4), (4, 5))
     assert not by_group[4, 5].any()  # in no group
     assert together(by_group, (0, 4), (5, 1)) == pytest.approx(1)
     assert together(by_group, (0, 4), (2, 4)) == pytest.approx(0, abs=0.1)
-    at_once = losses(Loss(**rhythm, of="link", together=True), (0, 1), (4, 3))
+    at_once = losses(Loss(**bursts, of="link", together=True), (0, 1), (4, 3))
     assert together(at_once, (0, 1), (4, 3)) == pytest.approx(1)
 
 
@@ -198,75 +203,72 @@ def test_a_burst_hits_a_nodes_line_or_a_link_or_a_group_alone_or_all_together() 
         Loss(0.0, 0.8, SECOND, 3 * SECOND, groups=(frozenset({0}), frozenset({1, 2}))),
     ],
 )
-def test_the_mean_loss_of_a_link_is_what_it_loses(model: Loss) -> None:
+def test_mean_loss_matches_the_measured_loss(model: Loss) -> None:
     assert losses(model, (0, 1))[0, 1].mean() == pytest.approx(model.mean_loss(0, 1), abs=0.03)
 
 
-def crossing(links: Links, sendings: list[tuple[int, int, int, int]]) -> dict[int, list[int]]:
-    """When datagrams (when, source, target, size) arrive, by their index, if each step happens in
-    its time, as in a run.
+def deliver_all(
+    links: Links, datagrams_sent: list[tuple[int, int, int, int]]
+) -> dict[int, list[int]]:
+    """Deliver (time, source, target, size) datagrams step by step.
+
+    Return arrival times by index.
     """
-    agenda = [
+    pending = [
         (now, index, source, links.next_number(source, target))
-        for index, (now, source, target, _) in enumerate(sendings)
+        for index, (now, source, target, _) in enumerate(datagrams_sent)
     ]
-    arrived: dict[int, list[int]] = {index: [] for index in range(len(sendings))}
-    heapify(agenda)
-    while agenda:
-        now, index, place, number = heappop(agenda)
-        _, source, target, size = sendings[index]
-        if place == target:
+    arrived: dict[int, list[int]] = {index: [] for index in range(len(datagrams_sent))}
+    heapify(pending)
+    while pending:
+        now, index, position, number = heappop(pending)
+        _, source, target, size = datagrams_sent[index]
+        if position == target:
             arrived[index].append(now)
         else:
-            for at, onward in links.cross(source, target, number, place, size, now):
-                heappush(agenda, (at, index, onward, number))
+            for at, next_position in links.cross(source, target, number, position, size, now):
+                heappush(pending, (at, index, next_position, number))
     return arrived
 
 
 SLOW = LinkModel(constant(50), bandwidth=8_000_000)  # one byte per microsecond
 
 
-def test_all_that_a_node_sends_shares_its_line_and_all_that_it_receives_another() -> None:
-    sent = crossing(
+def test_traffic_shares_the_uplink_and_the_downlink_of_a_node() -> None:
+    sent = deliver_all(
         Links(4, 1, SLOW), [(0, 0, 1, 1000), (0, 0, 2, 1000), (0, 0, 3, 1000), (0, 1, 0, 500)]
     )
-    # Into the network, and out of it.
+    # Each datagram crosses an uplink and then a downlink.
     assert sent == {0: [2_000_050], 1: [3_000_050], 2: [4_000_050], 3: [1_000_050]}
-    received = crossing(
+    received = deliver_all(
         Links(4, 1, SLOW),
         [(0, 1, 0, 1000), (0, 2, 0, 1000), (0, 3, 0, 1000), (9_000_000, 1, 0, 1000)],
     )
-    # Idle again.
+    # The last datagram finds the downlink idle again.
     assert received == {0: [2_000_050], 1: [3_000_050], 2: [4_000_050], 3: [11_000_050]}
 
 
-def test_a_full_queue_drops_exactly_what_does_not_fit() -> None:
+def test_queue_drops_only_datagrams_that_do_not_fit() -> None:
     links = Links(2, 1, LinkModel(constant(0), bandwidth=8_000_000, queue=3000))
-    assert [bool(links.arrivals(0, 1, 1000, 0)) for _ in range(5)] == [
-        True,
-        True,
-        True,
-        False,
-        False,
-    ]
+    assert [bool(links.arrivals(0, 1, 1000, 0)) for _ in range(5)] == [True] * 3 + [False] * 2
     assert not links.arrivals(0, 1, 1000, 999_000)  # 2,001 bytes are unsent
     assert links.arrivals(0, 1, 1000, 1_000_000) == (4_000_000,)  # exactly 2,000 are
-    assert links.unsent_bytes(0, 1_000_000) == 3_000 + 3_000  # those that wait, and those dropped
+    assert links.unsent_bytes(0, 1_000_000) == 3_000 + 3_000  # queued and dropped
     assert links.arrivals(0, 1, 5000, 4_000_000) == (9_000_000,)  # an idle line takes any size
     assert links.lost == {"loss": 0, "queue": 3, "unreachable": 0}
 
 
-def test_lines_of_their_own() -> None:
+def test_line_and_link_overrides_have_their_own_bandwidth() -> None:
     fast = LinkModel(constant(50), bandwidth=80_000_000)
     links = Links(4, 1, SLOW, {(0, 3): fast}, lines={0: fast, ~1: LinkModel(constant(50))})
-    sendings = [(0, 0, 1, 1000), (0, 0, 2, 1000), (0, 0, 3, 1000)]
-    # Node 0 sends fast, node 1 receives at once, node 2 as all others do, and nobody else uses the
-    # line from 0 to 3.
-    assert crossing(links, sendings) == {0: [100_050], 1: [1_200_050], 2: [100_050]}
+    datagrams_sent = [(0, 0, 1, 1000), (0, 0, 2, 1000), (0, 0, 3, 1000)]
+    # Node 0 has a fast uplink, node 1 an unlimited downlink, and node 2 the default. The link from
+    # 0 to 3 has a dedicated line.
+    assert deliver_all(links, datagrams_sent) == {0: [100_050], 1: [1_200_050], 2: [100_050]}
     links.degrade(1, {2}, fast)
-    assert crossing(links, [(9_000_000, 0, 2, 1000)]) == {0: [9_200_050]}
+    assert deliver_all(links, [(9_000_000, 0, 2, 1000)]) == {0: [9_200_050]}
     links.restore(1)
-    assert crossing(links, [(19_000_000, 0, 2, 1000)]) == {0: [20_100_050]}
+    assert deliver_all(links, [(19_000_000, 0, 2, 1000)]) == {0: [20_100_050]}
 
 
 def underlay(model: LinkModel, edges: Iterable[tuple[int, int]], nodes: int) -> Links:
@@ -274,19 +276,19 @@ def underlay(model: LinkModel, edges: Iterable[tuple[int, int]], nodes: int) -> 
     return Links(nodes, 1, model, hops=hop_counts(graph).item, neighbours=graph.neighbours)
 
 
-def test_cables_pass_on_what_they_have_in_full_and_are_shared_by_all_that_crosses_them() -> None:
+def test_underlay_cables_store_and_forward_and_share_bandwidth() -> None:
     line = [(node, node + 1) for node in range(10)]
-    assert crossing(underlay(SLOW, line, 11), [(0, 0, 10, 1000)]) == {0: [10 * 1_000_050]}
-    # All cross the cable from 5 to 6, whoever they are for.
-    got = crossing(underlay(SLOW, line, 11), [(0, 5, 6 + n % 5, 1000) for n in range(20)])
+    assert deliver_all(underlay(SLOW, line, 11), [(0, 0, 10, 1000)]) == {0: [10 * 1_000_050]}
+    # All of these cross the cable from 5 to 6, whatever their target.
+    got = deliver_all(underlay(SLOW, line, 11), [(0, 5, 6 + n % 5, 1000) for n in range(20)])
     assert sorted(at[0] - (n % 5) * 1_000_050 for n, at in got.items()) == [
         n * 1_000_000 + 50 for n in range(1, 21)
     ]
-    both = crossing(underlay(SLOW, line, 11), [(0, 5, 6, 1000), (0, 6, 5, 1000)])
+    both = deliver_all(underlay(SLOW, line, 11), [(0, 5, 6, 1000), (0, 6, 5, 1000)])
     assert both == {0: [1_000_050], 1: [1_000_050]}  # each direction is a line
 
 
-def test_a_link_keeps_to_one_of_several_shortest_paths_and_links_share_them() -> None:
+def test_each_link_keeps_one_of_several_shortest_paths() -> None:
     square = [(0, 1), (1, 3), (0, 2), (2, 3), (3, 4), (3, 5), (3, 6), (3, 7), (3, 8)]
     links = underlay(SLOW, square, 9)
     first = {target: links.cross(0, target, 0, 0, 100, 0)[0][1] for target in range(3, 9)}
@@ -303,16 +305,12 @@ def test_a_link_keeps_to_one_of_several_shortest_paths_and_links_share_them() ->
         LinkModel(constant(10**5), Loss(0.05, 0.5, SECOND, SECOND)),
     ],
 )
-def test_whether_cables_are_followed_one_by_one_changes_no_fate(model: LinkModel) -> None:
-    line, sendings = (
-        [(node, node + 1) for node in range(5)],
-        [(n * SECOND, 0, 5, 100) for n in range(500)],
-    )
-    at_once, by_cable = (
-        underlay(model, line, 6),
-        underlay(replace(model, bandwidth=10**15), line, 6),
-    )
-    whole, steps = crossing(at_once, sendings), crossing(by_cable, sendings)
+def test_hop_by_hop_delivery_matches_end_to_end_delivery(model: LinkModel) -> None:
+    line = [(node, node + 1) for node in range(5)]
+    datagrams_sent = [(n * SECOND, 0, 5, 100) for n in range(500)]
+    at_once = underlay(model, line, 6)
+    by_cable = underlay(replace(model, bandwidth=10**15), line, 6)
+    whole, steps = deliver_all(at_once, datagrams_sent), deliver_all(by_cable, datagrams_sent)
     assert [len(at) for at in whole.values()] == [len(at) for at in steps.values()]
     assert all(
         abs(one[0] - other[0]) < 100
@@ -322,12 +320,12 @@ def test_whether_cables_are_followed_one_by_one_changes_no_fate(model: LinkModel
     assert at_once.lost == by_cable.lost
 
 
-def test_a_long_message_over_tcp_flows_through_all_lines_at_once() -> None:
+def test_long_tcp_message_is_pipelined_across_hops() -> None:
     def takes(size: int) -> int:
         links = underlay(SLOW, [(node, node + 1) for node in range(10)], 11)
-        now, place = 0, 0
-        while place != 10:
-            ((now, place),) = links.cross(0, 10, STREAM, place, size, now)
+        now, position = 0, 0
+        while position != 10:
+            ((now, position),) = links.cross(0, 10, STREAM, position, size, now)
         return now
 
     assert takes(1_500) == 10 * 1_500_000
@@ -335,28 +333,30 @@ def test_a_long_message_over_tcp_flows_through_all_lines_at_once() -> None:
 
 
 @given(st.integers(0, 1000), st.integers(1, 4000), st.floats(0, 1))
-def test_what_is_sent_arrives_or_is_lost_for_one_cause(seed: int, queue: int, loss: float) -> None:
+def test_every_datagram_arrives_or_is_counted_as_lost_once(
+    seed: int, queue: int, loss: float
+) -> None:
     links = Links(
         2, seed, LinkModel(uniform(0, 9), Loss(loss), bandwidth=10**7, queue=queue, duplicate=0.3)
     )
-    got = fates(links, 50, size=1300)
+    got = send_many(links, 50, size=1300)
     assert links.sent == 50 == sum(map(bool, got)) + sum(links.lost.values())
 
 
-def test_duplicates_arrive_twice_at_times_of_their_own() -> None:
-    got = fates(Links(2, 1, LinkModel(uniform(0, 10**9), duplicate=1.0)), 100)
-    assert all(len(fate) == 2 and fate[0] != fate[1] for fate in got)
-    got = fates(Links(2, 1, LinkModel(constant(1), duplicate=0.2)), 10_000)
+def test_duplicates_have_independent_delays() -> None:
+    got = send_many(Links(2, 1, LinkModel(uniform(0, 10**9), duplicate=1.0)), 100)
+    assert all(len(delays) == 2 and delays[0] != delays[1] for delays in got)
+    got = send_many(Links(2, 1, LinkModel(constant(1), duplicate=0.2)), 10_000)
     assert abs(got.count((1, 1)) / 10_000 - 0.2) < 4 * math.sqrt(0.16 / 10_000)
 
 
 def test_reordered_datagrams_are_late_by_the_delay() -> None:
-    got = fates(Links(2, 1, LinkModel(constant(10), reorder=0.25, reorder_delay=5)), 10_000)
+    got = send_many(Links(2, 1, LinkModel(constant(10), reorder=0.25, reorder_delay=5)), 10_000)
     assert set(got) == {(10,), (15,)}
     assert abs(got.count((15,)) / 10_000 - 0.25) < 4 * math.sqrt(0.1875 / 10_000)
 
 
-def test_an_override_holds_for_one_direction() -> None:
+def test_override_applies_to_one_direction() -> None:
     links = Links(
         3, 1, LinkModel(constant(10)), {(0, 1): LinkModel(constant(99), bandwidth=8 * 10**9)}
     )
@@ -364,13 +364,13 @@ def test_an_override_holds_for_one_direction() -> None:
     assert links.arrivals(1, 0, 7, 0) == links.arrivals(0, 2, 7, 0) == (10,)
 
 
-def test_every_hop_has_a_latency_and_a_loss_of_its_own() -> None:
+def test_each_hop_draws_its_own_latency_and_loss() -> None:
     def hops(source: int, target: int) -> int:
         return {(0, 1): 3, (1, 0): UNREACHABLE}[source, target]
 
     assert Links(2, 1, LinkModel(constant(10)), hops=hops).arrivals(0, 1, 9, 0) == (30,)
     links = Links(2, 1, LinkModel(uniform(0, 1000), Loss(0.2)), hops=hops)
-    got = [fate[0] for fate in fates(links, 20_000) if fate]
+    got = [delays[0] for delays in send_many(links, 20_000) if delays]
     lost = 1 - 0.8**3
     assert abs(1 - len(got) / 20_000 - lost) < 4 * math.sqrt(lost * (1 - lost) / 20_000)
     assert abs(np.var(got) / (3 * 1000**2 / 12) - 1) < 0.05  # three draws, not one draw times three
@@ -378,16 +378,16 @@ def test_every_hop_has_a_latency_and_a_loss_of_its_own() -> None:
     assert links.stream_arrival(1, 0, 9, 0) == (-1, 0)
 
 
-def test_a_stream_without_loss_takes_one_latency() -> None:
+def test_lossless_tcp_message_takes_one_latency() -> None:
     assert Links(2, 1, LinkModel(constant(10))).stream_arrival(0, 1, 500_000, 5) == (15, 0)
 
 
-def waited(retries: int) -> int:
-    """Nanoseconds of time-outs before the last try: doubling from 200 ms up to 120 s."""
+def backoff_time(retries: int) -> int:
+    """Return the total timeout (ns) before the last attempt. It doubles from 200 ms up to 120 s."""
     return sum(min(200 * MILLISECOND * 2**k, 120_000 * MILLISECOND) for k in range(retries))
 
 
-def test_a_stream_sends_a_lost_segment_again_after_doubling_time_outs() -> None:
+def test_tcp_retransmits_with_exponential_backoff() -> None:
     links = Links(2, 1, LinkModel(constant(10), Loss(0.75)))
     tries = []
     for n in range(4000):
@@ -395,7 +395,7 @@ def test_a_stream_sends_a_lost_segment_again_after_doubling_time_outs() -> None:
         arrival, extra = links.stream_arrival(0, 1, 100, now)
         retries, rest = divmod(extra, 152)
         assert rest == 0
-        assert arrival == (now + 10 + waited(retries)) or (arrival == -1 and retries == 15)
+        assert arrival == (now + 10 + backoff_time(retries)) or (arrival == -1 and retries == 15)
         tries.append(retries)
     for count in (0, 1, 5):
         share = 0.25 * 0.75**count
@@ -403,12 +403,12 @@ def test_a_stream_sends_a_lost_segment_again_after_doubling_time_outs() -> None:
     assert 11 < max(tries) <= 15
 
 
-def test_a_stream_of_many_segments_arrives_with_its_last() -> None:
+def test_tcp_message_arrives_with_its_slowest_segment() -> None:
     links = Links(2, 1, LinkModel(constant(10), Loss(0.1)))
     extras = []
     for _ in range(300):
         arrival, extra = links.stream_arrival(0, 1, 1448 * 100, 0)
-        assert arrival in [10 + waited(retries) for retries in range(9)]
+        assert arrival in [10 + backoff_time(retries) for retries in range(9)]
         assert extra % 1500 == 0
         extras.append(extra // 1500)
     variance = 100 * 0.1 / 0.81  # of a sum of 100 independent geometric numbers
@@ -417,15 +417,13 @@ def test_a_stream_of_many_segments_arrives_with_its_last() -> None:
     assert links.lost["loss"] == 0
 
 
-def test_a_stream_gives_up_in_the_end() -> None:
-    assert Links(2, 1, LinkModel(constant(10), Loss(1.0))).stream_arrival(0, 1, 100, 0) == (
-        -1,
-        15 * 152,
-    )
+def test_tcp_gives_up_after_15_retries() -> None:
+    links = Links(2, 1, LinkModel(constant(10), Loss(1.0)))
+    assert links.stream_arrival(0, 1, 100, 0) == (-1, 15 * 152)
 
 
-def treated(model: LinkModel, seed: int) -> tuple[list[Any], dict[str, int]]:
-    """What becomes of some datagrams and streams."""
+def send_mixed(model: LinkModel, seed: int) -> tuple[list[Any], dict[str, int]]:
+    """Send some datagrams and TCP messages, and return their arrivals and the loss counts."""
     links = Links(
         3, seed, model, {(1, 2): LinkModel(constant(5))}, lambda source, target: source + target
     )
@@ -436,22 +434,22 @@ def treated(model: LinkModel, seed: int) -> tuple[list[Any], dict[str, int]]:
 
 
 @given(MODELS, st.integers(0, 2**64 - 1))
-def test_links_treat_datagrams_alike_compiled_and_plain(
+def test_compiled_and_plain_links_give_the_same_arrivals(
     in_plain_python: InPlainPython, model: LinkModel, seed: int
 ) -> None:
-    assert treated(model, seed) == in_plain_python(treated, model, seed)
+    assert send_mixed(model, seed) == in_plain_python(send_mixed, model, seed)
 
 
 @pytest.mark.parametrize(
-    ("make", "said"),
+    ("make", "message"),
     [
-        (lambda: Loss(1.01), "share from 0 to 1, got 1.01"),
-        (lambda: Loss(math.nan), "share from 0 to 1"),
-        (lambda: Loss(heavy=1.2), "heavy is a share"),
+        (lambda: Loss(1.01), "between 0 and 1, got 1.01"),
+        (lambda: Loss(math.nan), "between 0 and 1"),
+        (lambda: Loss(heavy=1.2), "heavy must be between"),
         (lambda: LinkModel(constant(1), bandwidth=0), "above 0 bit/s"),
         (lambda: LinkModel(constant(1), queue=-1), "at least 0 bytes"),
         (lambda: LinkModel(constant(1), reorder=0.1), "reordering needs a delay"),
-        (lambda: LinkModel(constant(1), duplicate=2.0), "duplicate is a share"),
+        (lambda: LinkModel(constant(1), duplicate=2.0), "duplicate must be between"),
         (lambda: Links(70_000, 1, LinkModel(constant(1))), "1 to 65536 nodes, got 70000"),
         (
             lambda: Links(2, 1, LinkModel(constant(1)), {(0, 2): LinkModel(constant(1))}),
@@ -459,6 +457,6 @@ def test_links_treat_datagrams_alike_compiled_and_plain(
         ),
     ],
 )
-def test_settings_out_of_range_are_refused(make: Callable[[], object], said: str) -> None:
-    with pytest.raises(SettingError, match=said):
+def test_out_of_range_link_settings_are_refused(make: Callable[[], object], message: str) -> None:
+    with pytest.raises(SettingError, match=message):
         make()

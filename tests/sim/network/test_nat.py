@@ -1,4 +1,4 @@
-"""Nodes behind routers: what gets through, and what a cluster of them knows."""
+"""Nodes behind NAT: which datagrams get through, and how relays keep the cluster connected."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from priomon_sim.scenario.errors import ScenarioError
 SERVER, EAST, EAST_TOO, WEST = range(4)
 
 
-def test_a_router_lets_answers_in_for_a_while_and_nothing_else() -> None:
+def test_nat_admits_only_replies_until_its_timeout() -> None:
     links = Links(4, 1, LinkModel((CONSTANT, 1)), nat_groups=[0, 1, 1, 2])
 
     def arrives(source: int, target: int, now: int) -> bool:
@@ -28,7 +28,7 @@ def test_a_router_lets_answers_in_for_a_while_and_nothing_else() -> None:
     assert arrives(EAST, EAST_TOO, 0)
     assert not arrives(SERVER, EAST, 0)
     assert not arrives(EAST, WEST, 0)
-    assert not arrives(WEST, EAST, 0)  # a call that went nowhere opened no hole
+    assert not arrives(WEST, EAST, 0)  # a blocked datagram does not open the sender's NAT
     assert arrives(EAST, SERVER, 1)
     assert arrives(SERVER, EAST, NAT_TIMEOUT_NS)
     assert not arrives(SERVER, EAST_TOO, NAT_TIMEOUT_NS)
@@ -36,7 +36,7 @@ def test_a_router_lets_answers_in_for_a_while_and_nothing_else() -> None:
     assert links.lost["unreachable"] == 5
 
 
-def test_offices_know_each_other_and_nobody_is_taken_for_dead_when_a_relay_dies() -> None:
+def test_offices_converge_and_a_relay_crash_causes_no_false_deaths() -> None:
     scenario = load(Path("scenarios/offices.yaml"))
     driver = build_simulation(scenario).driver
     driver.clock.run_to(30 * SECOND)
@@ -50,20 +50,17 @@ def test_offices_know_each_other_and_nobody_is_taken_for_dead_when_a_relay_dies(
     assert (known >= [max(1, newest[slot] - 5) for slot in driver.slots]).all()
 
 
-@pytest.mark.parametrize("older", ["1", "50 %", "3 of node18, node19, node2*"])
-def test_relays_are_those_that_know_of_relays(older: str) -> None:
-    """Nodes of format 1 pass nothing on, and reach nobody who can only call out.
-
-    Others tell them that these live.
-    """
+@pytest.mark.parametrize("older", ["1", "50%", "3 of node18, node19, node2*"])
+def test_legacy_nodes_are_not_used_as_relays(older: str) -> None:
+    """Nodes with wire format 1 cannot relay, or reach nodes behind NAT. Gossip keeps them alive."""
     scenario = load(
         Path("scenarios/offices.yaml"), [("nodes", "24"), ("faults", "[]"), ("older", older)]
     )
-    world = build_simulation(scenario)
-    driver, older_ones = world.driver, world.plan.legacy_nodes
+    simulation = build_simulation(scenario)
+    driver, legacy = simulation.driver, simulation.plan.legacy_nodes
     driver.clock.run_to(scenario.duration)
-    assert older_ones and not any(
-        world.plan.nat_groups[node] for node in older_ones if world.plan.nat_groups
+    assert legacy and not any(
+        simulation.plan.nat_groups[node] for node in legacy if simulation.plan.nat_groups
     )
     assert (driver.versions[driver.slots][:, driver.slots] > 0).all()
     assert [
@@ -71,7 +68,9 @@ def test_relays_are_those_that_know_of_relays(older: str) -> None:
     ] == []
 
 
-def test_a_detour_costs_both_ways_and_a_few_bytes(scenario: Callable[..., Scenario]) -> None:
+def test_relayed_datagram_is_counted_on_both_hops_with_its_header(
+    scenario: Callable[..., Scenario],
+) -> None:
     driver = build_simulation(
         scenario("nodes=3", 'network.routers=["node0", "node1"]', "detection.detector=swim")
     ).driver
@@ -79,17 +78,17 @@ def test_a_detour_costs_both_ways_and_a_few_bytes(scenario: Callable[..., Scenar
     east, west, server = (names.index(f"node{i}") for i in range(3))
     driver.clock.run_to(5 * SECOND)
     before, received = driver.traffic.bytes_sent, driver.traffic.bytes_received
-    watch = driver.nodes[east].detection
-    assert watch is not None
-    watch.ping(driver.nodes[west].replica.key)
+    detection = driver.nodes[east].detection
+    assert detection is not None
+    detection.ping(driver.nodes[west].replica.key)
     driver.flush(east)
     ping = driver.traffic.bytes_sent[east] - before[east]
-    driver.clock.run_to(driver.now + 3_000_000)  # before anybody says anything else
+    driver.clock.run_to(driver.now + 3_000_000)  # before any other traffic
     assert driver.traffic.bytes_sent[server] - before[server] >= ping
     assert driver.traffic.bytes_received[west] - received[west] >= ping == 28 + 7 + DETOUR_BYTES
 
 
-def test_names_that_nobody_has_are_told(scenario: Callable[..., Scenario]) -> None:
+def test_unknown_node_in_older_or_routers_is_refused(scenario: Callable[..., Scenario]) -> None:
     with pytest.raises(ScenarioError, match=r"older.*nobody"):
         scenario("older=nobody")
     with pytest.raises(ScenarioError, match=r"network\.routers.*nobody"):

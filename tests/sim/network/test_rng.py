@@ -1,4 +1,4 @@
-"""Addressed chance: published numbers, and the same ones compiled and as plain Python, bit for bit."""
+"""The counter-based generator matches SplitMix64, and gives the same numbers when compiled."""
 
 from collections.abc import Callable
 from typing import Any
@@ -20,7 +20,7 @@ LATENCIES: list[Distribution] = [
 ]
 
 
-def test_child_is_splitmix64() -> None:
+def test_child_state_matches_the_splitmix64_test_vector() -> None:
     published = [
         6457827717110365317,
         3203168211198807973,
@@ -32,19 +32,19 @@ def test_child_is_splitmix64() -> None:
 
 
 @given(WORDS, WORDS)
-def test_numbers_are_between_0_and_1(state: int, index: int) -> None:
+def test_uniform_is_strictly_between_0_and_1(state: int, index: int) -> None:
     assert 0 < rng.uniform(state, index) < 1
 
 
-def drawn(
-    seed: int, link: int, message: int, hops: int, loss: float, row: Distribution
+def draw_all(
+    seed: int, link: int, message: int, hops: int, loss: float, latency: Distribution
 ) -> tuple[object, ...]:
-    """All that chance says of a message."""
+    """Return the results of all random functions for one message."""
     return (
         rng.child_state(seed, link),
         rng.uniform(seed, link),
-        rng.datagram_delay(seed, link, message, hops, loss, row),
-        rng.tcp_delay(seed, link, message, 9000, hops, loss, row),
+        rng.datagram_delay(seed, link, message, hops, loss, latency),
+        rng.tcp_delay(seed, link, message, 9000, hops, loss, latency),
     )
 
 
@@ -58,7 +58,7 @@ def drawn(
         st.sampled_from(LATENCIES),
     )
 )
-def test_compiled_and_plain_chance_are_equal(
-    in_plain_python: Callable[..., Any], address: tuple[Any, ...]
+def test_compiled_and_plain_random_numbers_are_equal(
+    in_plain_python: Callable[..., Any], arguments: tuple[Any, ...]
 ) -> None:
-    assert drawn(*address) == in_plain_python(drawn, *address)
+    assert draw_all(*arguments) == in_plain_python(draw_all, *arguments)

@@ -1,4 +1,4 @@
-"""From a scenario to a cluster: every setting reaches what it is meant for."""
+"""Building a simulation: each scenario setting takes effect."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from priomon_core.config import SEAL_OVERHEAD, SECOND
 from priomon_core.errors import SettingError
 from priomon_core.tree import Tree
-from priomon_sim.engine.generations import node_identities
+from priomon_sim.network.identities import node_identities
 from priomon_sim.network.links import Links, Loss
 from priomon_sim.network.topology import TopologyError
 from priomon_sim.runner.build import (
@@ -31,70 +31,72 @@ MILLISECOND = 1_000_000
 
 
 @pytest.fixture
-def world(scenario: MakeScenario) -> Callable[..., Simulation]:
-    """A function that builds the small scenario with settings changed."""
+def build(scenario: MakeScenario) -> Callable[..., Simulation]:
+    """Return a function that builds the small scenario with some settings overridden."""
     return lambda *settings: build_simulation(scenario(*settings))
 
 
 def delays(
     links: Links, source: int = 0, target: int = 1, size: int = 100, datagrams: int = 400
 ) -> list[int]:
-    """What datagrams wait that leave a link a minute apart, in ns; those that arrive."""
+    """Send datagrams a minute apart on one link, and return the delays (ns) of the arrivals."""
     starts = [60_000 * MILLISECOND * n for n in range(datagrams)]
     return [at - start for start in starts for at in links.arrivals(source, target, size, start)]
 
 
-def test_defaults(world: Callable[..., Simulation]) -> None:
-    it = world()
-    assert [metric.name for metric in it.plan.metrics] == ["cpu", "memory", "network", "storage"]
-    assert it.driver.settings == it.scenario.gossip.settings()
-    assert all(isinstance(node.strategy, Tree) for node in it.driver.nodes)
-    assert [list(node.peers) for node in it.driver.nodes] == [
+def test_default_scenario_builds_a_cold_fully_connected_tree_cluster(
+    build: Callable[..., Simulation],
+) -> None:
+    built = build()
+    assert [metric.name for metric in built.plan.metrics] == ["cpu", "memory", "network", "storage"]
+    assert built.driver.settings == built.scenario.gossip.settings()
+    assert all(isinstance(node.strategy, Tree) for node in built.driver.nodes)
+    assert [list(node.peers) for node in built.driver.nodes] == [
         [p for p in range(8) if p != node] for node in range(8)
     ]
-    assert set(delays(it.driver.links)) == {MILLISECOND}
-    assert not it.driver.versions.any()
+    assert set(delays(built.driver.links)) == {MILLISECOND}
+    assert not built.driver.versions.any()
 
 
-def test_the_strategy_is_the_scenarios(world: Callable[..., Simulation]) -> None:
+def test_nodes_use_the_configured_strategy(build: Callable[..., Simulation]) -> None:
     assert all(
-        isinstance(node.strategy, Demon) for node in world("gossip.strategy=demon").driver.nodes
+        isinstance(node.strategy, Demon) for node in build("gossip.strategy=demon").driver.nodes
     )
 
 
-def test_a_run_that_does_not_fit_in_memory_is_refused_before_it_begins(
+def test_simulation_that_exceeds_available_memory_is_refused(
     scenario: MakeScenario, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    it, half = build_simulation(scenario("nodes=200")), build_simulation(scenario("nodes=100"))
-    most = 0
-    for tenth in range(1, 30):  # while they learn of each other, nodes take most
-        it.driver.clock.run_to(tenth * SECOND // 10)
+    built, half = build_simulation(scenario("nodes=200")), build_simulation(scenario("nodes=100"))
+    peak = 0
+    for tenth in range(1, 30):  # memory peaks while the nodes discover each other
+        built.driver.clock.run_to(tenth * SECOND // 10)
         logs = [
             log
-            for node in it.driver.nodes
+            for node in built.driver.nodes
             for audience in node.replica.audiences
             for log in (audience.unsent, audience.unacked)
         ]
-        most = max(most, it.driver.versions.nbytes + 16 * sum(log.capacity for log in logs))
-    assert most < PAIR_BYTES * 200**2 < 3 * most  # or runs that fit would be refused
+        peak = max(peak, built.driver.versions.nbytes + 16 * sum(log.capacity for log in logs))
+    assert peak < PAIR_BYTES * 200**2 < 3 * peak  # or runs that fit would be refused
     monkeypatch.setattr(
         "psutil.virtual_memory",
         lambda: SimpleNamespace(available=half.plan.peak_memory - PROCESS_BYTES),
     )
     monkeypatch.setattr("psutil.swap_memory", lambda: SimpleNamespace(free=0))
     with pytest.raises(
-        SettingError, match=r"^small: 200 nodes take 0.0 GB of memory.*enough for 100$"
+        SettingError, match=r"^small: 200 nodes take 0.0 GB of memory.*enough for 100 nodes$"
     ):
         build_simulation(scenario("nodes=200"))
     build_simulation(scenario("nodes=100"))
 
 
-def test_sealing_adds_its_bytes_to_every_datagram_and_changes_nothing_else(
-    world: Callable[..., Simulation],
+def test_sealing_only_adds_its_overhead_to_each_datagram(
+    build: Callable[..., Simulation],
 ) -> None:
-    plain, sealed = world(), world("gossip.sealed=true")
-    for it in (plain, sealed):
-        it.driver.clock.run_to(it.scenario.duration)
+    plain, sealed = build(), build("gossip.sealed=true")
+    for built in (plain, sealed):
+        built.driver.clock.run_to(built.scenario.duration)
     assert (plain.driver.versions == sealed.driver.versions).all()
     less, more = plain.driver.traffic, sealed.driver.traffic
     assert less.datagrams_sent == more.datagrams_sent
@@ -104,41 +106,41 @@ def test_sealing_adds_its_bytes_to_every_datagram_and_changes_nothing_else(
         assert after == before + SEAL_OVERHEAD * datagrams > before
 
 
-def test_a_sealed_datagram_keeps_to_the_limit(world: Callable[..., Simulation]) -> None:
-    assert world().driver.settings.datagram_limit == 1200
-    assert world("gossip.sealed=true").driver.settings.datagram_limit == 1200 - SEAL_OVERHEAD
+def test_sealing_reduces_the_payload_limit(build: Callable[..., Simulation]) -> None:
+    assert build().driver.settings.datagram_limit == 1200
+    assert build("gossip.sealed=true").driver.settings.datagram_limit == 1200 - SEAL_OVERHEAD
 
 
-def test_streams_are_not_sealed(world: Callable[..., Simulation]) -> None:
+def test_streams_are_not_sealed(build: Callable[..., Simulation]) -> None:
     plain, sealed = (
-        world("gossip.strategy=demon"),
-        world("gossip.strategy=demon", "gossip.sealed=true"),
+        build("gossip.strategy=demon"),
+        build("gossip.strategy=demon", "gossip.sealed=true"),
     )
-    for it in (plain, sealed):
-        it.driver.clock.run_to(it.scenario.duration)
+    for built in (plain, sealed):
+        built.driver.clock.run_to(built.scenario.duration)
     assert plain.driver.traffic.bytes_sent == sealed.driver.traffic.bytes_sent
     assert plain.driver.traffic.messages_sent > 0
 
 
-def test_start_known_is_as_after_a_long_uptime(world: Callable[..., Simulation]) -> None:
-    assert (world("start=known").driver.versions == 1).all()
+def test_start_known_gives_every_node_all_first_versions(build: Callable[..., Simulation]) -> None:
+    assert (build("start=known").driver.versions == 1).all()
 
 
-def test_in_an_overlay_nodes_gossip_with_their_neighbours(world: Callable[..., Simulation]) -> None:
-    it = world("topology={kind: ring}")
-    for node in it.driver.nodes:
+def test_overlay_peers_are_the_graph_neighbours(build: Callable[..., Simulation]) -> None:
+    built = build("topology={kind: ring}")
+    for node in built.driver.nodes:
         assert len(node.peers) == 2
-        assert all(peer in it.plan.graph.neighbours[node.replica.own] for peer in node.peers)
+        assert all(peer in built.plan.graph.neighbours[node.replica.own] for peer in node.peers)
 
 
-def test_over_an_underlay_nodes_gossip_with_all_and_cross_every_hop(
-    world: Callable[..., Simulation],
+def test_underlay_connects_all_nodes_and_adds_latency_per_hop(
+    build: Callable[..., Simulation],
 ) -> None:
-    it = world("topology={kind: star, role: underlay, hop_latency: 7 ms}")
-    assert all(len(node.peers) == 7 for node in it.driver.nodes)
+    built = build("topology={kind: star, role: underlay, hop_latency: 7 ms}")
+    assert all(len(node.peers) == 7 for node in built.driver.nodes)
     hub, leaf, other = 0, 1, 2
-    assert set(delays(it.driver.links, hub, leaf)) == {7 * MILLISECOND}
-    assert set(delays(it.driver.links, leaf, other)) == {14 * MILLISECOND}
+    assert set(delays(built.driver.links, hub, leaf)) == {7 * MILLISECOND}
+    assert set(delays(built.driver.links, leaf, other)) == {14 * MILLISECOND}
 
 
 @pytest.mark.parametrize(
@@ -150,8 +152,8 @@ def test_over_an_underlay_nodes_gossip_with_all_and_cross_every_hop(
         ("{kind: empirical, file: measured.csv}", 2, 6, 3),
     ],
 )
-def test_latency_is_the_scenarios(
-    world: Callable[..., Simulation],
+def test_links_use_the_configured_latency(
+    build: Callable[..., Simulation],
     tmp_path: Path,
     latency: str,
     low: float,
@@ -159,90 +161,90 @@ def test_latency_is_the_scenarios(
     middle: float,
 ) -> None:
     (tmp_path / "measured.csv").write_text("latency_ms\n2\n3\n6\n")
-    found = np.array(delays(world(f"network.latency={latency}").driver.links)) / MILLISECOND
+    found = np.array(delays(build(f"network.latency={latency}").driver.links)) / MILLISECOND
     assert low <= found.min() < found.max() <= high
     assert np.median(found) == pytest.approx(middle, rel=0.1)
 
 
-def test_loss_bandwidth_duplicates_and_reordering_are_the_scenarios(
-    world: Callable[..., Simulation],
+def test_links_use_the_configured_loss_bandwidth_duplication_and_reordering(
+    build: Callable[..., Simulation],
 ) -> None:
-    assert len(delays(world("network.loss=25 %").driver.links)) == pytest.approx(300, abs=40)
-    assert set(delays(world("network.bandwidth=8 kbit/s").driver.links)) == {101 * MILLISECOND}
-    assert len(delays(world("network.duplicate=25 %").driver.links)) == pytest.approx(500, abs=40)
-    reordered = delays(world("network.reorder={share: 25 %, extra: 30 ms}").driver.links)
+    assert len(delays(build("network.loss=25%").driver.links)) == pytest.approx(300, abs=40)
+    assert set(delays(build("network.bandwidth=8 kbit/s").driver.links)) == {101 * MILLISECOND}
+    assert len(delays(build("network.duplicate=25%").driver.links)) == pytest.approx(500, abs=40)
+    reordered = delays(build("network.reorder={share: 25%, extra: 30 ms}").driver.links)
     assert reordered.count(31 * MILLISECOND) == pytest.approx(100, abs=40)
     assert set(reordered) == {MILLISECOND, 31 * MILLISECOND}
 
 
-def test_loss_in_bursts_is_the_scenarios(world: Callable[..., Simulation]) -> None:
-    it = world("network.loss={kind: bursts, lasts: 1 s, apart: 4 s, heavy: 90 %, usual: 1 %}")
-    assert it.plan.link.loss == Loss(0.01, 0.9, 1_000 * MILLISECOND, 4_000 * MILLISECOND)
+def test_links_use_the_configured_burst_loss(build: Callable[..., Simulation]) -> None:
+    built = build("network.loss={kind: bursts, lasts: 1 s, apart: 4 s, heavy: 90%, usual: 1%}")
+    assert built.plan.link.loss == Loss(0.01, 0.9, 1_000 * MILLISECOND, 4_000 * MILLISECOND)
 
 
-def test_single_links_have_conditions_of_their_own(world: Callable[..., Simulation]) -> None:
+def test_link_override_applies_to_one_direction(build: Callable[..., Simulation]) -> None:
     names = [identity.name for identity in node_identities(8)]
-    it = world(f"network.links=[{{from: {names[2]}, to: '*', latency: 9 ms}}]")
-    assert set(delays(it.driver.links, 2, 5)) == {9 * MILLISECOND}
-    assert set(delays(it.driver.links, 5, 2)) == {MILLISECOND}
+    built = build(f"network.links=[{{from: {names[2]}, to: '*', latency: 9 ms}}]")
+    assert set(delays(built.driver.links, 2, 5)) == {9 * MILLISECOND}
+    assert set(delays(built.driver.links, 5, 2)) == {MILLISECOND}
 
 
-def test_a_node_with_too_few_neighbours_is_named(world: Callable[..., Simulation]) -> None:
+def test_fanout_above_the_degree_of_a_node_is_refused(build: Callable[..., Simulation]) -> None:
     with pytest.raises(
         SettingError, match=r"gossip\.fanout: found 2, but node \d of the topology has 1 neighbour"
     ):
-        world("gossip.fanout=2", "topology={kind: star}")
+        build("gossip.fanout=2", "topology={kind: star}")
 
 
-def test_a_graph_in_pieces_is_refused_unless_meant(
-    world: Callable[..., Simulation], tmp_path: Path
+def test_disconnected_graph_is_refused_unless_allowed(
+    build: Callable[..., Simulation], tmp_path: Path
 ) -> None:
     (tmp_path / "pieces.txt").write_text("a b\nc d\n")
     pieces = ("nodes=4", "topology={kind: file, path: pieces.txt}")
-    with pytest.raises(TopologyError, match="falls into 2 parts"):
-        world(*pieces)
-    it = world(*pieces, "topology.allow_disconnected=true")
-    it.driver.clock.run_to(it.scenario.duration)
-    assert np.count_nonzero(it.driver.versions) == 8  # each knows itself and its one neighbour
+    with pytest.raises(TopologyError, match="has 2 disconnected parts"):
+        build(*pieces)
+    built = build(*pieces, "topology.allow_disconnected=true")
+    built.driver.clock.run_to(built.scenario.duration)
+    assert np.count_nonzero(built.driver.versions) == 8  # each knows itself and its one neighbour
 
 
-def test_synthetic_values_are_the_models(world: Callable[..., Simulation]) -> None:
-    it = world(
+def test_synthetic_workload_uses_the_configured_model(build: Callable[..., Simulation]) -> None:
+    built = build(
         "workload={kind: synthetic, cpu: {model: constant, value: 42}}", "sample_every=500 ms"
     )
-    assert it.driver.sample_every == 500 * MILLISECOND
-    assert all((series[:, 0] == 42).all() for series in it.driver.series)
-    assert all(len(series) >= 12 for series in it.driver.series)
+    assert built.driver.sample_every == 500 * MILLISECOND
+    assert all((series[:, 0] == 42).all() for series in built.driver.series)
+    assert all(len(series) >= 12 for series in built.driver.series)
 
 
-def test_a_row_of_a_trace_lasts_as_long_as_the_scenario_says(
-    world: Callable[..., Simulation], tmp_path: Path
+def test_each_trace_row_lasts_for_workload_every(
+    build: Callable[..., Simulation], tmp_path: Path
 ) -> None:
     rows = "".join(f"{second},{second},0,0,0\n" for second in range(100))
     header = "time_s,cpu_percent,memory_percent,network_bytes_per_second,storage_percent\n"
     (tmp_path / "trace.csv").write_text(header + rows)
-    it = world("workload={kind: trace, path: trace.csv, every: 1 s}", "sample_every=500 ms")
-    steps = np.diff(it.driver.series[0][:12, 0])
+    built = build("workload={kind: trace, path: trace.csv, every: 1 s}", "sample_every=500 ms")
+    steps = np.diff(built.driver.series[0][:12, 0])
     assert steps.tolist() == [0, 1] * 5 + [0]
-    assert it.plan.notes
-    assert world("workload={kind: trace, path: trace.csv}").driver.series[0][
-        :6, 0
-    ].tolist() == list(range(6))
+    assert built.plan.notes
+    one_row_per_period = build("workload={kind: trace, path: trace.csv}").driver.series[0]
+    assert one_row_per_period[:6, 0].tolist() == list(range(6))
 
 
-def test_series_measured_elsewhere_replace_the_workload(scenario: MakeScenario) -> None:
+def test_given_series_replace_the_workload(scenario: MakeScenario) -> None:
     series = [np.arange(node, node + 12.0).reshape(3, 4) for node in range(8)]
-    for it in (
+    for built in (
         scenario("gossip.strategy=scuttlebutt"),
         scenario("gossip.strategy=scuttlebutt", "workload=none"),
     ):
-        twin = build_simulation(it, series)
+        twin = build_simulation(built, series)
         assert all(
             (replayed == measured).all()
             for replayed, measured in zip(twin.driver.series, series, strict=True)
         )
         assert twin.plan.notes == [
-            "Nodes replay what live nodes measured, at least 3 samples each, instead of a workload."
+            "Instead of a workload, nodes replay the values that real agents measured "
+            "(at least 3 samples each)."
         ]
         twin.driver.clock.run_to(5 * SECOND // 2)  # so far each has taken three samples
         assert (twin.driver.true_values() == [measured[-1] for measured in series]).all()
@@ -263,14 +265,14 @@ def test_series_measured_elsewhere_replace_the_workload(scenario: MakeScenario) 
         ([np.ones(4)] * 8, r"found 8, one of shape \(4,\); expected"),
     ],
 )
-def test_series_that_do_not_fit_are_refused(
+def test_series_of_the_wrong_count_or_shape_are_refused(
     scenario: MakeScenario, series: Series, found: str
 ) -> None:
     with pytest.raises(SettingError, match=f"series: {found}"):
         build_simulation(scenario(), series)
 
 
-def test_without_a_workload_nodes_follow_the_built_in_models(scenario: MakeScenario) -> None:
+def test_missing_workload_falls_back_to_the_built_in_models(scenario: MakeScenario) -> None:
     plain, given = (
         build_simulation(scenario(f"workload={workload}")).plan.series
         for workload in ("none", "{kind: synthetic}")
@@ -279,20 +281,20 @@ def test_without_a_workload_nodes_follow_the_built_in_models(scenario: MakeScena
     assert all(map(np.array_equal, plain, given))
     with pytest.raises(
         SettingError,
-        match=r"^small: there is no built-in model of heat; give workload: to simulate it",
+        match=r"^small: there is no built-in model of heat; add a workload section to",
     ):
         build_simulation(scenario("workload=none", "metrics.heat={unit: K, bound: 1}"))
 
 
-def test_without_a_workload_all_else_can_be_checked(scenario: MakeScenario) -> None:
+def test_plan_without_a_workload_still_validates_other_settings(scenario: MakeScenario) -> None:
     assert plan_cluster(scenario("workload=none")).series is None
     with pytest.raises(SettingError, match=r"gossip\.fanout"):
         plan_cluster(scenario("workload=none", "gossip.fanout=2", "topology={kind: star}"))
 
 
-def test_rounds_begin_at_phases_of_their_own_or_together(world: Callable[..., Simulation]) -> None:
+def test_together_setting_aligns_round_phases(build: Callable[..., Simulation]) -> None:
     apart, together = (
-        world("gossip.strategy=scuttlebutt", f"together={value}").driver
+        build("gossip.strategy=scuttlebutt", f"together={value}").driver
         for value in ("false", "true")
     )
     for driver in (apart, together):

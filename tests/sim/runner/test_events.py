@@ -1,4 +1,4 @@
-"""The chronicle: what happens and what is noticed reach the verdicts in the order of time."""
+"""The event dispatcher passes faults and membership events to the tracker in time order."""
 
 from __future__ import annotations
 
@@ -21,28 +21,30 @@ from priomon_sim.faults.actions import (
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
 
 SECOND = 1_000_000_000
-LIVES = Generations.of([2, 1, 1])
-(OLD, NEW), (B,), (C,) = LIVES.slots
+GENERATIONS = Generations.of([2, 1, 1])
+(OLD, NEW), (B,), (C,) = GENERATIONS.slots
 
 
 def key(slot: int) -> int:
-    return LIVES.origins[slot].key
+    return GENERATIONS.origins[slot].key
 
 
-def chronicle(*actions: TimedAction) -> EventDispatcher:
-    return EventDispatcher([(when * SECOND, action) for when, action in actions], LIVES, 5 * SECOND)
+def make_dispatcher(*actions: TimedAction) -> EventDispatcher:
+    return EventDispatcher(
+        [(when * SECOND, action) for when, action in actions], GENERATIONS, 5 * SECOND
+    )
 
 
-def tell(
-    it: EventDispatcher,
+def dispatch(
+    dispatcher: EventDispatcher,
     now: int,
-    *noticed: tuple[float, int, Event],
+    *events: tuple[float, int, Event],
     knowing: Sequence[int] = (OLD, NEW, B, C),
 ) -> None:
-    it.dispatch_until(
+    dispatcher.dispatch_until(
         now * SECOND,
-        [(round(at * SECOND), observer, event) for at, observer, event in noticed],
-        lambda life: knowing,
+        [(round(at * SECOND), observer, event) for at, observer, event in events],
+        lambda _: knowing,
     )
 
 
@@ -50,47 +52,59 @@ def died(slot: int) -> Died:
     return Died(0, key(slot), "", "")
 
 
-def test_what_is_noticed_is_judged_by_what_had_happened_by_then() -> None:
-    it = chronicle((2, StopNode(0)))
+def test_events_are_classified_by_the_faults_before_them() -> None:
+    dispatcher = make_dispatcher((2, StopNode(0)))
     suspected = Suspected(0, key(OLD), "", "", "")
-    tell(it, 10, (5, C, died(OLD)), (1, B, suspected), (3, B, suspected), (4, B, died(OLD)))
-    (end,) = it.verdicts.detections()
-    assert (end.node, end.suspected, end.first, end.t100) == (0, 1.0, 2.0, 3.0)
-    assert [(one.at, one.kind) for one in it.verdicts.false_positives] == [(SECOND, "suspicion")]
+    dispatch(
+        dispatcher, 10, (5, C, died(OLD)), (1, B, suspected), (3, B, suspected), (4, B, died(OLD))
+    )
+    (detection,) = dispatcher.verdicts.detections()
+    assert (detection.node, detection.suspected, detection.first, detection.t100) == (
+        0,
+        1.0,
+        2.0,
+        3.0,
+    )
+    assert [(one.at, one.kind) for one in dispatcher.verdicts.false_positives] == [
+        (SECOND, "suspicion")
+    ]
 
 
-def test_what_is_noticed_later_than_now_waits() -> None:
-    it = chronicle((2, StopNode(0)))
-    tell(it, 1, (3, B, died(OLD)))
-    assert not it.verdicts.counts
-    tell(it, 3)
-    assert it.verdicts.detections()[0].first == 1.0
+def test_future_events_wait_for_a_later_call() -> None:
+    dispatcher = make_dispatcher((2, StopNode(0)))
+    dispatch(dispatcher, 1, (3, B, died(OLD)))
+    assert not dispatcher.verdicts.counts
+    dispatch(dispatcher, 3)
+    assert dispatcher.verdicts.detections()[0].first == 1.0
 
 
-def test_only_those_who_know_the_life_are_its_audience() -> None:
-    it = chronicle((2, StopNode(0, True)))
-    tell(it, 3, knowing=[C])
-    (end,) = it.verdicts.detections()
-    assert (end.kind, end.audience) == ("leave", 1)
+def test_only_nodes_that_knew_the_stopped_node_must_detect_it() -> None:
+    dispatcher = make_dispatcher((2, StopNode(0, True)))
+    dispatch(dispatcher, 3, knowing=[C])
+    (detection,) = dispatcher.verdicts.detections()
+    assert (detection.kind, detection.audience) == ("leave", 1)
 
 
-def test_generations_are_lives_of_their_own() -> None:
-    it = chronicle((2, StopNode(0)), (4, StartNode(0, 2)), (8, StopNode(0, True)))
-    tell(
-        it,
+def test_each_generation_has_its_own_detection() -> None:
+    dispatcher = make_dispatcher((2, StopNode(0)), (4, StartNode(0, 2)), (8, StopNode(0, True)))
+    dispatch(
+        dispatcher,
         10,
         (5, B, Restarted(0, key(NEW), "", key(OLD))),
         (6, C, died(OLD)),
         (9, C, Left(0, key(NEW), "")),
     )
-    assert [(end.at // SECOND, end.audience, end.first) for end in it.verdicts.detections()] == [
+    assert [
+        (detection.at // SECOND, detection.audience, detection.first)
+        for detection in dispatcher.verdicts.detections()
+    ] == [
         (2, 1, 4.0),
         (8, 2, 1.0),
     ]
 
 
-def test_standstills_and_cuts_excuse_and_refutations_clear() -> None:
-    it = chronicle(
+def test_pauses_and_partitions_excuse_accusations_and_refutations_clear_them() -> None:
+    dispatcher = make_dispatcher(
         (1, PauseNode(1)),
         (2, ResumeNode(1)),
         (8, CutLinks(1, frozenset([1]), frozenset([2]))),
@@ -98,34 +112,36 @@ def test_standstills_and_cuts_excuse_and_refutations_clear() -> None:
         (30, StopNode(2)),
     )
     accusations = [(at, B, died(C)) for at in (3, 10, 20)]
-    tell(
-        it,
+    dispatch(
+        dispatcher,
         25,
         *accusations,
         (21, B, Refuted(0, key(C), "", 1, True)),
         (22, B, Forgotten(0, key(C), "")),
     )
-    assert [(one.at // SECOND, one.circumstances) for one in it.verdicts.false_positives] == [
+    assert [
+        (one.at // SECOND, one.circumstances) for one in dispatcher.verdicts.false_positives
+    ] == [
         (3, "starved observer"),
         (20, "healthy"),
     ]
-    tell(it, 40, (31, B, died(C)))
-    assert it.verdicts.detections()[0].first == 1.0
+    dispatch(dispatcher, 40, (31, B, died(C)))
+    assert dispatcher.verdicts.detections()[0].first == 1.0
 
 
-def test_faults_are_those_that_have_struck() -> None:
-    it = chronicle((2, StopNode(0)), (4, StartNode(0, 2)), (8, StopNode(2, True)))
-    tell(it, 3)
-    assert it.fault_rows() == [(0, 2.0, None, "crash", LIVES.names[0])]
-    tell(it, 8)
-    assert it.fault_rows() == [
-        (0, 2.0, 4.0, "crash", LIVES.names[0]),
-        (1, 8.0, None, "leave", LIVES.names[2]),
+def test_fault_rows_include_only_dispatched_actions() -> None:
+    dispatcher = make_dispatcher((2, StopNode(0)), (4, StartNode(0, 2)), (8, StopNode(2, True)))
+    dispatch(dispatcher, 3)
+    assert dispatcher.fault_rows() == [(0, 2.0, None, "crash", GENERATIONS.names[0])]
+    dispatch(dispatcher, 8)
+    assert dispatcher.fault_rows() == [
+        (0, 2.0, 4.0, "crash", GENERATIONS.names[0]),
+        (1, 8.0, None, "leave", GENERATIONS.names[2]),
     ]
 
 
 @pytest.mark.parametrize(("nodes", "seconds"), [(5, 9), (10, 9), (1_000, 27)])
-def test_the_longest_suspicion_grows_with_the_logarithm_of_the_nodes(
+def test_max_suspicion_time_grows_with_the_log_of_the_cluster_size(
     nodes: int, seconds: int
 ) -> None:
     settings = DetectionSettings(suspicion=3, longest_suspicion=6)

@@ -1,6 +1,4 @@
-"""Experiments: what a run leaves in its store and folder, whole, repeated, compared, interrupted or
-failed.
-"""
+"""The stored results of complete, repeated, compared, interrupted and failed runs."""
 
 from __future__ import annotations
 
@@ -41,11 +39,11 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 
 def ignore(now: int) -> None:
-    """No progress."""
+    """Discard a progress report."""
 
 
-def after(seconds: float, error: BaseException) -> Callable[[int], None]:
-    """A progress function that fails at the first probe from then on."""
+def fail_after(seconds: float, error: BaseException) -> Callable[[int], None]:
+    """Return a progress callback that raises `error` at the first probe from `seconds` on."""
 
     def fail(now: int) -> None:
         if now >= seconds * 1e9:
@@ -54,48 +52,42 @@ def after(seconds: float, error: BaseException) -> Callable[[int], None]:
     return fail
 
 
-def unwatched(scenario: Scenario) -> AbstractContextManager[Callable[[int], None]]:
+def no_display(scenario: Scenario) -> AbstractContextManager[Callable[[int], None]]:
     return nullcontext(ignore)
 
 
-def test_a_complete_run_says_where_it_comes_from(scenario: MakeScenario, store: Store) -> None:
-    it = scenario()
-    number, summary = execute(it, store, ignore)
+def test_complete_run_stores_its_provenance_and_summary(
+    scenario: MakeScenario, store: Store
+) -> None:
+    chosen = scenario()
+    number, summary = execute(chosen, store, ignore)
     run = store.run(number)
     assert run.status == "complete"
-    assert (run.mode, run.scenario, run.scenario_hash, run.seed, run.nodes) == (
-        "sim",
-        "small",
-        it.hash,
-        1,
-        8,
-    )
-    assert run.parameters == json.loads(json.dumps(it.dump()))
+    assert (run.mode, run.scenario, run.scenario_hash) == ("sim", "small", chosen.hash)
+    assert (run.seed, run.nodes) == (1, 8)
+    assert run.parameters == json.loads(json.dumps(chosen.dump()))
     assert run.code_version == code_version()
-    assert {
-        "system",
-        "processors",
-        "python",
-        "core",
-        "numpy",
-        "simpy",
-        "networkx",
-    } <= run.machine.keys()
+    assert {"system", "processors", "python", "core"} <= run.machine.keys()
+    assert {"numpy", "simpy", "networkx"} <= run.machine.keys()
     assert run.summary == summary
     assert run.trace_hash == summary["trace_hash"]
     assert run.virtual_seconds == summary["virtual_seconds"] == 6
     assert run.wall_seconds == summary["wall_seconds"] > 0
 
 
-def test_a_twin_replays_what_was_measured_and_says_so(scenario: MakeScenario, store: Store) -> None:
+def test_run_with_given_series_replays_them_and_adds_a_note(
+    scenario: MakeScenario, store: Store
+) -> None:
     measured = [np.full((5, 4), 40.0)] * 8
     number, summary = execute(scenario("workload=none"), store, ignore, series=measured)
-    assert "replay what live nodes measured" in store.run(number).notes[0]
-    # A value that rests is told once.
+    assert "replay the values that real agents measured" in store.run(number).notes[0]
+    # A constant value is published once.
     assert summary["published"] == dict.fromkeys(("cpu", "memory", "network", "storage"), 8)
 
 
-def test_running_again_replaces_and_another_seed_adds(scenario: MakeScenario, store: Store) -> None:
+def test_rerun_replaces_the_run_and_a_new_seed_adds_one(
+    scenario: MakeScenario, store: Store
+) -> None:
     first = execute(scenario(), store, ignore)[1]
     again = execute(scenario(), store, ignore)[1]
     assert first["trace_hash"] == again["trace_hash"]
@@ -105,14 +97,14 @@ def test_running_again_replaces_and_another_seed_adds(scenario: MakeScenario, st
     assert [run.seed for run in store.runs()] == [1, 2]
 
 
-def test_an_interrupted_run_keeps_its_rows_and_is_no_whole_one(
+def test_interrupted_run_keeps_its_rows_and_is_not_reused(
     scenario: MakeScenario, store: Store
 ) -> None:
     with pytest.raises(
         InterruptedRunError,
-        match=r"small: interrupted at 3 s of 6 s; what was computed is kept in .*it\.db as run 1",
+        match=r"small: interrupted at 3 s of 6 s; the partial results are in .*it\.db as run 1",
     ):
-        execute(scenario(), store, after(3, KeyboardInterrupt()))
+        execute(scenario(), store, fail_after(3, KeyboardInterrupt()))
     (run,) = store.runs()
     assert run.status == "interrupted"
     assert run.summary["virtual_seconds"] == 3
@@ -121,34 +113,32 @@ def test_an_interrupted_run_keeps_its_rows_and_is_no_whole_one(
     assert find_stored_run(scenario(), store) is None
 
 
-def test_a_repetition_that_is_interrupted_does_not_cost_the_whole_run(
+def test_interrupted_rerun_keeps_the_earlier_complete_run(
     scenario: MakeScenario, store: Store
 ) -> None:
     number, summary = execute(scenario(), store, ignore)
     with pytest.raises(InterruptedRunError):
-        execute(scenario(), store, after(1, KeyboardInterrupt()))
+        execute(scenario(), store, fail_after(1, KeyboardInterrupt()))
     assert [run.status for run in store.runs()] == ["complete", "interrupted"]
     assert find_stored_run(scenario(), store) == (number, summary)
 
 
-def test_a_run_that_fails_is_marked_and_the_error_goes_on(
+def test_failed_run_is_marked_and_the_error_propagates(
     scenario: MakeScenario, store: Store
 ) -> None:
     with pytest.raises(ZeroDivisionError):
-        execute(scenario(), store, after(2, ZeroDivisionError()))
+        execute(scenario(), store, fail_after(2, ZeroDivisionError()))
     (run,) = store.runs()
     assert (run.status, run.virtual_seconds) == ("failed", 2)
 
 
-def test_a_scenario_that_cannot_be_built_stores_nothing(
-    scenario: MakeScenario, store: Store
-) -> None:
+def test_scenario_that_cannot_be_built_stores_nothing(scenario: MakeScenario, store: Store) -> None:
     with pytest.raises(SettingError):
         execute(scenario("gossip.fanout=2", "topology={kind: star}"), store, ignore)
     assert store.runs() == []
 
 
-def test_the_collector_of_cycles_is_back_at_work_after_any_run(
+def test_garbage_collector_is_enabled_again_after_any_run(
     scenario: MakeScenario, store: Store
 ) -> None:
     states: list[bool] = []
@@ -156,17 +146,17 @@ def test_the_collector_of_cycles_is_back_at_work_after_any_run(
     assert not any(states)
     assert gc.isenabled()
     with pytest.raises(ZeroDivisionError):
-        execute(scenario(), store, after(1, ZeroDivisionError()))
+        execute(scenario(), store, fail_after(1, ZeroDivisionError()))
     assert gc.isenabled()
 
 
-def test_the_saved_scenario_loads_to_an_equal_one(scenario: MakeScenario, tmp_path: Path) -> None:
-    it = scenario("gossip.fanout=3", "network.loss=20 %")
-    write_scenario(it, tmp_path / "scenario.yaml")
-    assert load(tmp_path / "scenario.yaml") == it
+def test_written_scenario_loads_back_unchanged(scenario: MakeScenario, tmp_path: Path) -> None:
+    chosen = scenario("gossip.fanout=3", "network.loss=20%")
+    write_scenario(chosen, tmp_path / "scenario.yaml")
+    assert load(tmp_path / "scenario.yaml") == chosen
 
 
-def test_a_run_can_be_repeated_from_its_results_alone(
+def test_run_can_be_repeated_from_its_results_folder(
     scenario: MakeScenario, record: Record, tmp_path: Path, small: Path
 ) -> None:
     record("mine.csv", 0.0)
@@ -175,37 +165,38 @@ def test_a_run_can_be_repeated_from_its_results_alone(
     )
     for folder in ("out", "third"):
         (tmp_path / folder).mkdir()
-    (first,) = run_all([scenario()], [], tmp_path / "out", unwatched, [])
+    (first,) = run_all([scenario()], [], tmp_path / "out", no_display, [])
     record("mine.csv", 40.0)  # another recording under the same name
-    (other,) = run_all([scenario()], [], tmp_path / "out", unwatched, [])
+    (other,) = run_all([scenario()], [], tmp_path / "out", no_display, [])
     (tmp_path / "mine.csv").unlink()
     moved = (tmp_path / "out").rename(tmp_path / "elsewhere")
-    (again,) = run_all([load(moved / "scenario.yaml")], [], tmp_path / "third", unwatched, [])
+    (again,) = run_all([load(moved / "scenario.yaml")], [], tmp_path / "third", no_display, [])
     assert again["trace_hash"] == other["trace_hash"] != first["trace_hash"]
 
 
 @pytest.mark.parametrize(
-    "change", ["nodes=9", "duration=7 s", "network.loss=1 %", "topology={kind: ring}", "seed=2"]
+    "change", ["nodes=9", "duration=7 s", "network.loss=1%", "topology={kind: ring}", "seed=2"]
 )
-def test_a_baseline_of_other_conditions_is_refused(scenario: MakeScenario, change: str) -> None:
-    with pytest.raises(
-        SettingError,
-        match=rf"--baseline small: its {change.split('=')[0].split('.')[0]} differs from that of small",
-    ):
+def test_baseline_with_different_conditions_is_refused(scenario: MakeScenario, change: str) -> None:
+    section = change.split("=")[0].split(".")[0]
+    message = f"--baseline small: its {section} differs from that of small"
+    with pytest.raises(SettingError, match=message):
         check_baseline(scenario(), scenario(change))
     check_baseline(scenario(), scenario("gossip.strategy=demon", "filter=none"))
 
 
-def test_runs_are_compared_with_their_baseline_which_runs_once(
+def test_baseline_is_compared_and_reused_from_the_store(
     scenario: MakeScenario, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    drawn: list[Any] = []
+    reported: list[Any] = []
     monkeypatch.setattr(
-        experiment, "write_outputs", lambda store, runs, folder, command: drawn.append(list(runs))
+        experiment,
+        "write_outputs",
+        lambda store, runs, folder, command: reported.append(list(runs)),
     )
     baseline = scenario("gossip.strategy=demon", "filter=none")
     for _ in range(2):
-        (summary,) = run_all([scenario()], [baseline], tmp_path, unwatched, ["it"])
+        (summary,) = run_all([scenario()], [baseline], tmp_path, no_display, ["it"])
     with Store(tmp_path / "small.db", readonly=True) as store:
         runs = {run.strategy: run for run in store.runs()}
         assert len(store.runs()) == 2
@@ -213,13 +204,13 @@ def test_runs_are_compared_with_their_baseline_which_runs_once(
     theirs = runs["demon"].summary["bytes_per_node_per_second"]
     assert saving["bytes_ratio"] == pytest.approx(theirs / summary["bytes_per_node_per_second"])
     assert saving["lag_seconds"] == runs["demon"].summary["lag_seconds"]
-    assert drawn[0] == [1, 2]
-    assert drawn[1] == [1, 3]  # the baseline was found in the store
+    assert reported[0] == [1, 2]
+    assert reported[1] == [1, 3]  # the baseline was found in the store
     assert summary["database"] == str(tmp_path / "small.db")
     assert summary["report"] == str(tmp_path / "report.html")
 
 
-def test_a_baseline_of_a_replaced_recording_is_run_again(
+def test_baseline_runs_again_after_its_recording_changes(
     record: Record, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(experiment, "write_outputs", lambda *arguments: None)
@@ -231,22 +222,20 @@ def test_a_baseline_of_a_replaced_recording_is_run_again(
     published = []
     for jump in (0, 40):
         record("recording.csv", jump)
-        it, baseline = (
-            load(tmp_path / "it.yaml"),
-            load(tmp_path / "it.yaml", [("gossip.strategy", "rumor")]),
-        )
-        run_all([it], [baseline], tmp_path / "results", unwatched, ["it"])
-        # Which finds the recording from there.
-        assert load(tmp_path / "results/scenario.yaml").hash == it.hash
+        chosen = load(tmp_path / "it.yaml")
+        baseline = load(tmp_path / "it.yaml", [("gossip.strategy", "rumor")])
+        run_all([chosen], [baseline], tmp_path / "results", no_display, ["it"])
+        # The saved scenario finds the copy of its recording.
+        assert load(tmp_path / "results/scenario.yaml").hash == chosen.hash
         with Store(tmp_path / "results/it.db", readonly=True) as store:
             published.append([run.summary["published"]["cpu"] for run in store.runs()[-2:]])
     (calm, calm_baseline), (restless, restless_baseline) = published
     assert calm == calm_baseline < restless == restless_baseline
 
 
-def test_a_report_and_plots_are_drawn_of_all_runs(scenario: MakeScenario, tmp_path: Path) -> None:
+def test_run_all_writes_a_report_and_svg_plots(scenario: MakeScenario, tmp_path: Path) -> None:
     command = ["python", "-m", "priomon_sim", "my scenario.yaml"]
-    run_all([scenario("seed=1"), scenario("seed=2")], [], tmp_path, unwatched, command)
+    run_all([scenario("seed=1"), scenario("seed=2")], [], tmp_path, no_display, command)
     report = (tmp_path / "report.html").read_text()
     assert "python -m priomon_sim &#39;my scenario.yaml&#39;" in report
     pictures = {path.suffix for path in (tmp_path / "plots").iterdir()}

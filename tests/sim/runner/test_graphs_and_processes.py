@@ -37,7 +37,7 @@ def arrivals(topology):
         *((nx.star_graph(["New York", *"abcd"]), hub) for hub in ("New_York", "node0")),
     ],
 )
-def test_fault_strikes_the_vertex_that_it_names(topology, hub):
+def test_fault_targets_a_vertex_by_graph_name_or_node_number(topology, hub):
     run = sim.run(
         nodes=5,
         topology=topology,
@@ -100,7 +100,7 @@ def test_graph_files_load_as_they_are_published(tmp_path, name, content):
 def test_process_crashes_restarts_partitions_and_sets_values():
     seen = []
 
-    def story(env, cluster):
+    def inject_faults(env, cluster):
         store = simpy.Store(env)
         yield store.put("SimPy's resources work")
         cluster.set_value("a", "cpu", 95)
@@ -119,7 +119,9 @@ def test_process_crashes_restarts_partitions_and_sets_values():
         with pytest.raises(SettingError, match="pass restarts=2"):
             cluster.restart("b")
 
-    run = sim.run(topology=nx.complete_graph("abc"), processes=[story], duration="12 s", quiet=True)
+    run = sim.run(
+        topology=nx.complete_graph("abc"), processes=[inject_faults], duration="12 s", quiet=True
+    )
     assert seen == [(3, pytest.approx(95, abs=1)), False]
     faults = [(row["kind"], row["who"], row["t"], row["until"]) for row in run.db["fault"].rows]
     assert faults == [

@@ -1,4 +1,4 @@
-"""The probes of a simulated run: what is stored is what the driver shows, when it shows it."""
+"""Probes store the state of the driver at the right times."""
 
 from __future__ import annotations
 
@@ -18,36 +18,36 @@ MakeScenario = Callable[..., Scenario]
 
 
 @dataclass
-class Watched:
-    """A run with the tables it stored, its summary, and the driver's counters at each probe."""
+class ProbedRun:
+    """A finished run: its stored tables, its summary, and the driver's counters at each probe."""
 
-    world: Simulation
+    simulation: Simulation
     summary: dict[str, Any]
     rows: Callable[[str], Any]
     probes: list[dict[str, Any]]
 
 
 @pytest.fixture
-def watch(
+def run_with(
     scenario: MakeScenario,
     tmp_path_factory: pytest.TempPathFactory,
     monkeypatch: pytest.MonkeyPatch,
-) -> Iterator[Callable[..., Watched]]:
-    """A function that runs the small scenario with settings changed."""
-    worlds: list[Simulation] = []
+) -> Iterator[Callable[..., ProbedRun]]:
+    """Return a function that runs the small scenario with some settings overridden."""
+    simulations: list[Simulation] = []
 
     def built(*arguments: Any) -> Simulation:
-        worlds.append(build_simulation(*arguments))
-        return worlds[-1]
+        simulations.append(build_simulation(*arguments))
+        return simulations[-1]
 
     monkeypatch.setattr(experiment, "build_simulation", built)
     with Store(tmp_path_factory.mktemp("store") / "watched.db") as store:
 
-        def run(*settings: str) -> Watched:
+        def run(*settings: str) -> ProbedRun:
             probes: list[dict[str, Any]] = []
 
             def progress(now: int) -> None:
-                driver = worlds[-1].driver
+                driver = simulations[-1].driver
                 probes.append(
                     {
                         "t": now / 1e9,
@@ -62,13 +62,15 @@ def watch(
                 )
 
             number, summary = experiment.execute(scenario(*settings), store, progress)
-            return Watched(worlds[-1], summary, lambda table: store.rows(number, table), probes)
+            return ProbedRun(
+                simulations[-1], summary, lambda table: store.rows(number, table), probes
+            )
 
         yield run
 
 
-def test_a_probe_writes_what_the_driver_shows(watch: Callable[..., Watched]) -> None:
-    run = watch("measure.every=500 ms")
+def test_probe_rows_match_the_counters_of_the_driver(run_with: Callable[..., ProbedRun]) -> None:
+    run = run_with("measure.every=500 ms")
     sample, nodes = run.rows("sample"), run.rows("node_sample")
     assert (
         sample["t"].tolist()
@@ -86,12 +88,12 @@ def test_a_probe_writes_what_the_driver_shows(watch: Callable[..., Watched]) -> 
         assert nodes[column].tolist() == [value for probe in run.probes for value in probe[column]]
 
 
-def test_filtered_and_published_add_up_to_all_samples(watch: Callable[..., Watched]) -> None:
-    run = watch()
+def test_filtered_and_published_add_up_to_all_samples(run_with: Callable[..., ProbedRun]) -> None:
+    run = run_with()
     counts = run.rows("metric_count")
     assert counts["node"].tolist() == [node for node in range(8) for _ in range(4)]
     assert (
-        counts["published"] + counts["filtered"] == np.repeat(run.world.driver.samples, 4)
+        counts["published"] + counts["filtered"] == np.repeat(run.simulation.driver.samples, 4)
     ).all()
     last = run.rows("metric_sample")["t"] == 6
     assert run.rows("metric_sample")["published"][last].sum() == counts["published"].sum()
@@ -99,8 +101,8 @@ def test_filtered_and_published_add_up_to_all_samples(watch: Callable[..., Watch
         assert run.summary["published"][name] == counts["published"][counts["metric"] == name].sum()
 
 
-def test_distributions_count_every_pair_at_every_probe(watch: Callable[..., Watched]) -> None:
-    run = watch("start=known")
+def test_distributions_count_every_pair_at_every_probe(run_with: Callable[..., ProbedRun]) -> None:
+    run = run_with("start=known")
     rows = run.rows("distribution")
     lag = rows["measure"] == "lag"
     assert rows["count"][lag].sum() == 6_000_000 * 8 * 7  # in every microsecond
@@ -112,28 +114,28 @@ def test_distributions_count_every_pair_at_every_probe(watch: Callable[..., Watc
             )
 
 
-def test_times_are_those_of_the_arrivals(watch: Callable[..., Watched]) -> None:
-    """What a driver shows every millisecond, against what was stored of the same run with a probe a
-    second.
-    """
-    run = watch(
+def test_stored_times_match_polling_every_millisecond(run_with: Callable[..., ProbedRun]) -> None:
+    """The run has one probe per second, yet its times must be exact to the millisecond."""
+    run = run_with(
         "network.latency={kind: uniform, low: 10 ms, high: 90 ms}",
         "gossip.strategy=scuttlebutt",
         "filter=none",
     )
-    again = build_simulation(run.world.scenario).driver
+    replayed = build_simulation(run.simulation.scenario).driver
     reached, lags, converged = np.full((8, 99), np.nan), [], None
     for now in range(0, 6_000_000_000, 1_000_000):
-        again.clock.run_to(now)
-        held = np.sort(again.versions, axis=0)[0]  # what the last of the nodes holds of each
+        replayed.clock.run_to(now)
+        held = np.sort(replayed.versions, axis=0)[0]  # the version that all nodes have, by origin
         for origin in range(8):
             new = reached[origin, : held[origin] + 1]
             new[np.isnan(new)] = now / 1e9
-        converged = now if converged is None and held.all() else converged
-        observers, origins = np.nonzero(again.versions < again.publications.newest)
+        if converged is None and held.all():
+            converged = now
+        observers, origins = np.nonzero(replayed.versions < replayed.publications.newest)
         lags += [0.0] * (8 * 7 - len(observers))
         lags += (
-            (now - again.publications.times[origins, again.versions[observers, origins] + 1]) / 1e9
+            (now - replayed.publications.times[origins, replayed.versions[observers, origins] + 1])
+            / 1e9
         ).tolist()
     assert converged is not None
     assert run.summary["convergence_seconds"] == pytest.approx(converged / 1e9, abs=0.002)
@@ -146,14 +148,14 @@ def test_times_are_those_of_the_arrivals(watch: Callable[..., Watched]) -> None:
     assert run.rows("node")["reached_t"].tolist() == pytest.approx(
         [
             0 if origin == 0 else float(first)
-            for origin, first in enumerate(first_contacts(run.world.scenario))
+            for origin, first in enumerate(first_contacts(run.simulation.scenario))
         ],
         abs=0.002,
     )
 
 
 def first_contacts(scenario: Scenario) -> list[float]:
-    """When each node first knew the first one, in seconds since that had published."""
+    """Return the seconds from node 0's first publication until each node has it."""
     driver = build_simulation(scenario).driver
     found = [np.nan] * 8
     for now in range(0, 6_000_000_000, 1_000_000):
@@ -164,8 +166,8 @@ def first_contacts(scenario: Scenario) -> list[float]:
     return found
 
 
-def test_what_did_not_happen_is_null(watch: Callable[..., Watched]) -> None:
-    summary = watch("network.loss=100 %").summary
+def test_measures_are_null_when_nothing_is_delivered(run_with: Callable[..., ProbedRun]) -> None:
+    summary = run_with("network.loss=100%").summary
     assert summary["convergence_seconds"] is summary["convergence_rounds"] is None
     assert summary["coverage_final"] == 0
     assert summary["age_seconds"] == {"p50": None, "p99": None}
@@ -173,22 +175,22 @@ def test_what_did_not_happen_is_null(watch: Callable[..., Watched]) -> None:
     assert summary["redundancy"] == 0
 
 
-def test_updates_are_followed_of_as_many_origins_as_asked_for(
-    watch: Callable[..., Watched],
+def test_spread_origins_limits_the_tracked_origins(
+    run_with: Callable[..., ProbedRun],
 ) -> None:
-    run = watch("measure.spread_origins=3")
+    run = run_with("measure.spread_origins=3")
     spread = run.rows("update_spread")
     assert set(spread["origin"].tolist()) == {0, 4, 7}
     assert len(spread["origin"]) == sum(
-        run.world.driver.publications.newest[origin] for origin in (0, 4, 7)
+        run.simulation.driver.publications.newest[origin] for origin in (0, 4, 7)
     )
     reached = spread["t100"][~np.isnan(spread["t100"])]
     assert len(reached) > 0
     assert (spread["t50"][~np.isnan(spread["t100"])] <= reached).all()
 
 
-def test_the_topology_is_stored_for_its_picture(watch: Callable[..., Watched]) -> None:
-    run = watch("topology={kind: ring}", "duration=12 s", "network.latency=400 ms")
+def test_nodes_and_edges_are_stored(run_with: Callable[..., ProbedRun]) -> None:
+    run = run_with("topology={kind: ring}", "duration=12 s", "network.latency=400 ms")
     node, edge = run.rows("node"), run.rows("edge")
     assert len(edge["a"]) == 8
     assert (edge["a"] < edge["b"]).all()
@@ -197,9 +199,9 @@ def test_the_topology_is_stored_for_its_picture(watch: Callable[..., Watched]) -
     assert np.nanmax(node["reached_t"]) > 1
 
 
-def test_rates_are_per_node_and_second(watch: Callable[..., Watched]) -> None:
-    run = watch()
-    driver, summary = run.world.driver, run.summary
+def test_rates_are_per_node_and_second(run_with: Callable[..., ProbedRun]) -> None:
+    run = run_with()
+    driver, summary = run.simulation.driver, run.summary
     assert summary["bytes_per_node_per_second"] == pytest.approx(
         sum(driver.traffic.bytes_sent) / 8 / 6
     )
@@ -212,10 +214,12 @@ def test_rates_are_per_node_and_second(watch: Callable[..., Watched]) -> None:
     assert summary["events"] == driver.clock.events > 0
 
 
-def test_a_run_interrupted_before_its_first_probe_has_a_summary(scenario: MakeScenario) -> None:
+def test_run_interrupted_before_its_first_probe_has_a_summary(scenario: MakeScenario) -> None:
     writer: Any = None  # nothing is written before the first probe
-    world = build_simulation(scenario())
-    summary = probes.summarise_run(world, probes.Prober(world, writer, lambda: None).observer)
+    simulation = build_simulation(scenario())
+    summary = probes.summarise_run(
+        simulation, probes.Prober(simulation, writer, lambda: None).observer
+    )
     assert summary["virtual_seconds"] == 0
     assert summary["bytes_per_node_per_second"] is None
     assert summary["redundancy"] is None
@@ -225,16 +229,12 @@ def test_a_run_interrupted_before_its_first_probe_has_a_summary(scenario: MakeSc
 FAULTY = ("duration=60 s", "start=known", "detection.detector=swim")
 
 
-def test_a_run_with_faults_stores_them_and_how_they_were_noticed(
-    watch: Callable[..., Watched],
+def test_faults_and_their_detection_are_stored(
+    run_with: Callable[..., ProbedRun],
 ) -> None:
-    run = watch(
-        *FAULTY,
-        (
-            "faults=[{kind: crash, at: 5 s, nodes: node3, back_after: 40 s}, {kind: leave, at: "
-            "20 s, nodes: node5}]"
-        ),
-    )
+    crash = "{kind: crash, at: 5 s, nodes: node3, back_after: 40 s}"
+    leave = "{kind: leave, at: 20 s, nodes: node5}"
+    run = run_with(*FAULTY, f"faults=[{crash}, {leave}]")
     names = run.rows("node")["name"].tolist()
     crash, leave = names.index("node3"), names.index("node5")
     fault = run.rows("fault")
@@ -259,69 +259,71 @@ def test_a_run_with_faults_stores_them_and_how_they_were_noticed(
         zip(run.rows("sample")["t"].tolist(), run.rows("sample")["live"].tolist(), strict=True)
     )
     assert (live[4], live[7], live[30], live[50]) == (8, 7, 6, 7)
-    belief = run.rows("belief")
-    assert (belief["low"][29], belief["high"][29]) == (6, 6)
+    alive_counts = run.rows("belief")
+    assert (alive_counts["low"][29], alive_counts["high"][29]) == (6, 6)
 
 
-def test_traffic_and_samples_of_lives_that_are_over_stay_counted(
-    watch: Callable[..., Watched],
+def test_traffic_and_samples_of_stopped_generations_stay_counted(
+    run_with: Callable[..., ProbedRun],
 ) -> None:
     churn = "[{kind: churn, at: 1 s, lasts: 50 s, per_minute: 30, down: 3 s}]"
-    run = watch(*FAULTY, f"faults={churn}")
-    assert len(run.world.driver.generations.origins) > 20
+    run = run_with(*FAULTY, f"faults={churn}")
+    assert len(run.simulation.driver.generations.origins) > 20
     sample = run.rows("sample")
     for column in ("bytes_sent", "published", "delivered"):
         assert (np.diff(sample[column]) >= 0).all()
-    assert sample["published"][-1] == sum(run.world.driver.publications.newest)
+    assert sample["published"][-1] == sum(run.simulation.driver.publications.newest)
     counts, last = run.rows("metric_count"), run.rows("metric_sample")
     assert counts["published"].sum() == last["published"][last["t"] == 60].sum()
-    lived = 8 * 60 - run.world.dispatcher.verdicts.downtime(60 * 10**9) / 1e9
-    assert lived < 8 * 60 - 30
+    uptime = 8 * 60 - run.simulation.dispatcher.verdicts.downtime(60 * 10**9) / 1e9
+    assert uptime < 8 * 60 - 30
     assert run.summary["bytes_per_node_per_second"] == pytest.approx(
-        sum(run.world.driver.traffic.bytes_sent) / lived
+        sum(run.simulation.driver.traffic.bytes_sent) / uptime
     )
-    assert (counts["published"] + counts["filtered"]).sum() / 4 == pytest.approx(lived, abs=30)
+    assert (counts["published"] + counts["filtered"]).sum() / 4 == pytest.approx(uptime, abs=30)
     assert run.rows("node_sample")["known"].max() <= 8
     assert (sample["coverage"] <= 1).all()
 
 
-def test_updates_of_a_life_are_not_mixed_with_those_of_the_next(
-    watch: Callable[..., Watched],
+def test_update_tracking_stops_when_the_origin_restarts(
+    run_with: Callable[..., ProbedRun],
 ) -> None:
     restart = "[{kind: crash, at: 10 s, nodes: node3, back_after: 1 s}]"
-    run = watch(*FAULTY, f"faults={restart}", "filter=none")
+    run = run_with(*FAULTY, f"faults={restart}", "filter=none")
     spread = run.rows("update_spread")
     node = run.rows("node")["name"].tolist().index("node3")
-    mine = spread["origin"] == node
-    assert spread["published_t"][mine].max() < 11
-    assert spread["published_t"][~mine].max() > 50
+    of_node = spread["origin"] == node
+    assert spread["published_t"][of_node].max() < 11
+    assert spread["published_t"][~of_node].max() > 50
 
 
-def test_a_node_that_stands_still_is_no_live_observer(watch: Callable[..., Watched]) -> None:
-    run = watch(*FAULTY, "faults=[{kind: pause, at: 5500 ms, lasts: 3 s, nodes: 2}]")
+def test_paused_node_is_not_counted_as_live(run_with: Callable[..., ProbedRun]) -> None:
+    run = run_with(*FAULTY, "faults=[{kind: pause, at: 5500 ms, lasts: 3 s, nodes: 2}]")
     assert run.rows("sample")["live"][4:10].tolist() == [8, 6, 6, 6, 8, 8]
     assert run.summary["bytes_per_node_per_second"] == pytest.approx(
-        sum(run.world.driver.traffic.bytes_sent) / 8 / 60
+        sum(run.simulation.driver.traffic.bytes_sent) / 8 / 60
     )
     assert not len(run.rows("detection")["t"])
 
 
-def test_without_detection_faults_are_stored_and_nothing_is_judged(
-    watch: Callable[..., Watched],
+def test_faults_are_stored_without_a_detector(
+    run_with: Callable[..., ProbedRun],
 ) -> None:
-    run = watch("duration=30 s", "faults=[{kind: crash, at: 5 s, nodes: 2}]")
+    run = run_with("duration=30 s", "faults=[{kind: crash, at: 5 s, nodes: 2}]")
     assert run.summary["detection"] is None
     assert len(run.rows("fault")["t"]) == run.summary["faults"] == 2
     assert not len(run.rows("belief")["t"])
 
 
-def test_lags_after_a_restart_weigh_as_much_as_those_before(watch: Callable[..., Watched]) -> None:
-    """Until a restart lags are counted in every microsecond, and from then on at the probes."""
-    cut = "{kind: partition, at: 20 s, lasts: 15 s, nodes: 50 %}"
+def test_lags_before_and_after_a_restart_have_equal_weight(
+    run_with: Callable[..., ProbedRun],
+) -> None:
+    """Lag is measured continuously until a restart, and only at probes after it."""
+    cut = "{kind: partition, at: 20 s, lasts: 15 s, nodes: 50%}"
     restart = "{kind: crash, at: 10 s, nodes: 1, back_after: 1 s}"
     settings = ("duration=40 s", "start=known", "filter=none", "measure.after=0s")
     alone, after = (
-        watch(*settings, f"faults=[{faults}]").summary["lag_seconds"]["p99"]
+        run_with(*settings, f"faults=[{faults}]").summary["lag_seconds"]["p99"]
         for faults in (cut, f"{restart}, {cut}")
     )
     assert alone > 10

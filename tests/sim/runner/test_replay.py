@@ -1,4 +1,4 @@
-"""A recording says what happened in a run, and makes no difference to it."""
+"""A replay records what happened in a run, without affecting it."""
 
 from __future__ import annotations
 
@@ -31,58 +31,52 @@ def ignore(now: int) -> None:
 
 
 @pytest.mark.parametrize("strategy", ["tree", "rumor", "scuttlebutt"])
-def test_everything_was_told_by_somebody_who_knew_it(scenario: Make, strategy: str) -> None:
-    chosen = scenario(f"gossip.strategy={strategy}", "network.loss=10 %")
+def test_every_recorded_delivery_comes_from_a_node_that_had_the_version(
+    scenario: Make, strategy: str
+) -> None:
+    chosen = scenario(f"gossip.strategy={strategy}", "network.loss=10%")
     document, columns = unpack(record_replay(chosen, ignore))
-    world = build_simulation(chosen)
-    world.driver.clock.run_to(chosen.duration)
+    simulation = build_simulation(chosen)
+    simulation.driver.clock.run_to(chosen.duration)
     start = 0
     for track in document["tracks"]:
         rows = columns["learned"][:, start : start + track["learned"]].T.tolist()
         start += track["learned"]
-        held = {track["node"]: track["published"]}
+        versions_by_node = {track["node"]: track["published"]}
         for _, observer, source, version in rows:
             assert source != UNKNOWN
-            assert held[source] >= version
-            held[observer] = version
-        slot = track["node"]
-        assert [held.get(node, 0) for node in range(chosen.nodes)] == world.driver.versions[
-            :, slot
-        ].tolist()
+            assert versions_by_node[source] >= version
+            versions_by_node[observer] = version
+        final = [versions_by_node.get(node, 0) for node in range(chosen.nodes)]
+        assert final == simulation.driver.versions[:, track["node"]].tolist()
 
 
-def test_a_run_is_the_same_with_a_witness(scenario: Make, tmp_path: Path) -> None:
+def test_recording_does_not_change_the_run(scenario: Make, tmp_path: Path) -> None:
     chosen = scenario(
         "detection.detector=swim", "faults=[{kind: crash, at: 2 s, nodes: 2, back_after: 1 s}]"
     )
     with Store(tmp_path / "runs.db") as store:
-        number, alone = execute(chosen, store, ignore)
+        number, unrecorded = execute(chosen, store, ignore)
         assert store.recording(number) is None
-        again, watched = execute(chosen, store, ignore, witness=ReplayRecorder())
+        again, recorded = execute(chosen, store, ignore, witness=ReplayRecorder())
         assert store.recording(again) is not None
-    changing = {"wall_seconds", "events"}  # looking is an event
-    assert {name: value for name, value in alone.items() if name not in changing} == {
-        name: value for name, value in watched.items() if name not in changing
+    changing = {"wall_seconds", "events"}  # each snapshot is an event
+    assert {name: value for name, value in unrecorded.items() if name not in changing} == {
+        name: value for name, value in recorded.items() if name not in changing
     }
 
 
-def test_a_node_that_restarts_has_forgotten_everything(scenario: Make) -> None:
-    document, columns = unpack(
-        record_replay(
-            scenario(
-                "start=known", "faults=[{kind: crash, at: 2 s, nodes: node3, back_after: 1 s}]"
-            ),
-            ignore,
-        )
-    )
+def test_restart_resets_the_recorded_versions(scenario: Make) -> None:
+    restart = "faults=[{kind: crash, at: 2 s, nodes: node3, back_after: 1 s}]"
+    document, columns = unpack(record_replay(scenario("start=known", restart), ignore))
     node = document["names"].index("node3")
     times, observers, _, versions = columns["learned"]
-    forgot = times[(observers == node) & (versions == 0)] * document["tick"]
-    assert len(forgot)
-    assert ((forgot >= 3) & (forgot <= 3.5)).all()
+    resets = times[(observers == node) & (versions == 0)] * document["tick"]
+    assert len(resets)
+    assert ((resets >= 3) & (resets <= 3.5)).all()
 
 
-def test_those_who_notice_a_crash_are_recorded(scenario: Make) -> None:
+def test_verdicts_on_a_crashed_node_are_recorded(scenario: Make) -> None:
     chosen = scenario(
         "duration=20 s",
         "start=known",
@@ -95,20 +89,20 @@ def test_those_who_notice_a_crash_are_recorded(scenario: Make) -> None:
     assert sorted(columns["verdicts"][1].tolist()) == [other for other in range(8) if other != node]
 
 
-def test_what_is_published_is_recorded_with_its_levels(scenario: Make) -> None:
+def test_publications_are_recorded_with_their_levels(scenario: Make) -> None:
     chosen = scenario()
     document, columns = unpack(record_replay(chosen, ignore))
-    world = build_simulation(chosen)
-    world.driver.clock.run_to(chosen.duration)
-    ledger = world.driver.publications
+    simulation = build_simulation(chosen)
+    simulation.driver.clock.run_to(chosen.duration)
+    log = simulation.driver.publications
     expected = np.concatenate(
-        [ledger.levels[track["node"], 1 : track["published"] + 1] for track in document["tracks"]]
+        [log.levels[track["node"], 1 : track["published"] + 1] for track in document["tracks"]]
     )
     assert columns["levels"].tolist() == expected.tolist()
-    assert [track["published"] for track in document["tracks"]] == ledger.newest.tolist()
+    assert [track["published"] for track in document["tracks"]] == log.newest.tolist()
 
 
-def test_troubles_have_a_beginning_and_an_end() -> None:
+def test_replay_faults_pair_starts_with_ends_and_merge_partitions() -> None:
     some, others = frozenset({1}), frozenset({0, 2})
     actions = [
         (1_000_000_000, CutLinks(1, some, others)),

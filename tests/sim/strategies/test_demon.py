@@ -1,6 +1,4 @@
-"""The prototype's exchange: both sides agree after it, and every leg weighs what its records,
-counters and names do.
-"""
+"""The `demon` strategy: the result of an exchange, and the sizes of its messages."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -23,12 +21,12 @@ IDENTITIES = sorted(
     (Identity(f"node{i}", 1, Address("10.0.0.1", 1)) for i in range(12)),
     key=lambda identity: identity.key,
 )
-A, B = 0, 1  # who posts, who answers
+A, B = 0, 1  # the initiator and the responder
 
 
 @st.composite
-def knowledge(draw: st.DrawFn) -> tuple[list[int], list[int]]:
-    """What A and B know of every origin; nobody knows a node better than it knows itself."""
+def version_pairs(draw: st.DrawFn) -> tuple[list[int], list[int]]:
+    """Draw the versions that A and B have. Each has the newest version of itself."""
     version = st.integers(0, 4)
     count = draw(st.integers(2, len(IDENTITIES)))
     a, b = (draw(st.lists(version, min_size=count, max_size=count)) for _ in range(2))
@@ -37,12 +35,12 @@ def knowledge(draw: st.DrawFn) -> tuple[list[int], list[int]]:
 
 
 def node(own: int, versions: list[int]) -> Demon:
-    ledger = PublicationLog(IDENTITIES[: len(versions)], BUILT_IN)
-    return Demon(Replica(ledger, row_of(versions), own), GossipSettings())
+    log = PublicationLog(IDENTITIES[: len(versions)], BUILT_IN)
+    return Demon(Replica(log, row_of(versions), own), GossipSettings())
 
 
 def exchange(a: Demon, b: Demon) -> list[int]:
-    """Run an exchange that A begins; returns the sizes of its messages."""
+    """Run an exchange that A starts, and return the sizes of its messages."""
     sizes = []
     a.round([B], 0)
     for source, target in ((a, b), (b, a), (a, b), (b, a)):
@@ -55,8 +53,8 @@ def exchange(a: Demon, b: Demon) -> list[int]:
     return sizes
 
 
-@given(knowledge())
-def test_an_exchange_makes_both_sides_equal(known: tuple[list[int], list[int]]) -> None:
+@given(version_pairs())
+def test_exchange_makes_both_sides_equal(known: tuple[list[int], list[int]]) -> None:
     a, b = node(A, known[0]), node(B, known[1])
     exchange(a, b)
     best = [max(pair) for pair in zip(*known, strict=True)]
@@ -64,8 +62,10 @@ def test_an_exchange_makes_both_sides_equal(known: tuple[list[int], list[int]]) 
     assert a.replica.roster == b.replica.roster == a.replica.roster_of(0, len(best))
 
 
-@given(knowledge())
-def test_each_leg_weighs_what_it_carries(known: tuple[list[int], list[int]]) -> None:
+@given(version_pairs())
+def test_message_sizes_match_their_records_counters_and_names(
+    known: tuple[list[int], list[int]],
+) -> None:
     a, b = known
     others = [pair for origin, pair in enumerate(zip(a, b, strict=True)) if origin != A]
     requested = sum(mine > theirs for mine, theirs in others)
@@ -78,7 +78,7 @@ def test_each_leg_weighs_what_it_carries(known: tuple[list[int], list[int]]) -> 
     ]
 
 
-@given(knowledge())
+@given(version_pairs())
 def test_every_record_travels_once_in_one_direction(known: tuple[list[int], list[int]]) -> None:
     a, b = node(A, known[0]), node(B, known[1])
     _, answer, records, _ = exchange(a, b)
@@ -88,25 +88,26 @@ def test_every_record_travels_once_in_one_direction(known: tuple[list[int], list
     )
 
 
-@given(knowledge(), st.integers(0, 11))
-def test_the_departed_are_in_nobodys_records_who_does_not_know_them(
-    known: tuple[list[int], list[int]], gone: int
+@given(version_pairs(), st.integers(0, 11))
+def test_departed_node_is_not_introduced_to_a_peer(
+    known: tuple[list[int], list[int]], departed: int
 ) -> None:
-    gone = gone % len(known[0])
-    if gone in (A, B):
+    departed = departed % len(known[0])
+    if departed in (A, B):
         return
     a, b = node(A, known[0]), node(B, known[1])
     plain = exchange(node(A, known[0]), node(B, known[1]))
     for one in (a, b):
-        one.replica.withhold(IDENTITIES[gone].key, True)
+        one.replica.withhold(IDENTITIES[departed].key, True)
     sizes = exchange(a, b)
-    mine, theirs = known[0][gone], known[1][gone]
-    best = max(mine, theirs)
-    assert [a.replica.versions[gone], b.replica.versions[gone]] == (
-        [mine, theirs] if 0 in (mine, theirs) else [best, best]
-    )
-    leg = 1 if theirs > mine == 0 else 2 if mine > theirs == 0 else None
-    assert sizes == [size - RECORD_BYTES * (i == leg) for i, size in enumerate(plain)]
+    at_a, at_b = known[0][departed], known[1][departed]
+    after = [a.replica.versions[departed], b.replica.versions[departed]]
+    assert after == ([at_a, at_b] if 0 in (at_a, at_b) else [max(at_a, at_b)] * 2)
+    if at_a == 0 < at_b:
+        plain[1] -= RECORD_BYTES
+    if at_b == 0 < at_a:
+        plain[2] -= RECORD_BYTES
+    assert sizes == plain
 
 
 def test_records_for_an_older_generation_are_dropped() -> None:

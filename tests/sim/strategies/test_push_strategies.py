@@ -1,6 +1,4 @@
-"""Strategies that push, in the simulator: every message weighed, and what a run costs beside every
-update once.
-"""
+"""The push strategies `tree` and `rumor` in the simulator: message sizes, cost and latency."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -24,13 +22,13 @@ from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import load
 from priomon_sim.strategies.rumor import Rumor
 from tests.delays import uniform
-from tests.support.encoding_strategies import weighed
+from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS
 
-ROUGH = LinkModel(uniform(SECOND // 100, SECOND // 2), Loss(0.2), duplicate=0.1)
+LOSSY = LinkModel(uniform(SECOND // 100, SECOND // 2), Loss(0.2), duplicate=0.1)
 
 
-def driver(
+def make_driver(
     strategy: Callable[[Replica, GossipSettings], Strategy],
     count: int,
     gossip: GossipSettings,
@@ -48,22 +46,22 @@ def driver(
 
 @pytest.mark.parametrize("strategy", [Rumor, Tree])
 @pytest.mark.parametrize("limit", [256, 1200])
-def test_messages_weigh_what_they_say(strategy: type[Any], limit: int) -> None:
-    kind = weighed(strategy)
-    cluster = driver(kind, 40, GossipSettings(datagram_limit=limit, repair=3), ROUGH)
+def test_message_sizes_match_their_encoding(strategy: type[Any], limit: int) -> None:
+    kind = with_encoding_checks(strategy)
+    cluster = make_driver(kind, 40, GossipSettings(datagram_limit=limit, repair=3), LOSSY)
     cluster.clock.run_to(25 * SECOND)
     assert cluster.versions.all()
     newest = cluster.versions.diagonal().astype(int)
-    assert (newest - cluster.versions < 8).all(), "somebody was left behind"
+    assert (newest - cluster.versions < 8).all(), "a node has fallen behind"
     assert {"Push", "Summary", "Delta", "Digest"} <= kind.counts.keys()
     assert strategy is Tree or kind.counts["Feedback"]
 
 
 @pytest.mark.parametrize("strategy", [Rumor, Tree])
 @pytest.mark.parametrize("nodes", [60, pytest.param(300, marks=pytest.mark.verify)])
-def test_larger_clusters_compare_by_buckets(strategy: type[Any], nodes: int) -> None:
-    kind = weighed(strategy)
-    cluster = driver(
+def test_large_cluster_compares_hashes_by_bucket(strategy: type[Any], nodes: int) -> None:
+    kind = with_encoding_checks(strategy)
+    cluster = make_driver(
         kind, nodes, GossipSettings(repair=2), LinkModel(uniform(SECOND // 100, SECOND // 10))
     )
     cluster.introduce_all()
@@ -72,19 +70,19 @@ def test_larger_clusters_compare_by_buckets(strategy: type[Any], nodes: int) -> 
 
 
 @pytest.mark.parametrize("strategy", [Rumor, Tree])
-def test_a_run_is_a_function_of_its_seed(strategy: type[Any]) -> None:
+def test_run_is_deterministic_for_a_seed(strategy: type[Any]) -> None:
     def trace() -> str:
-        cluster = driver(strategy, 30, GossipSettings(), ROUGH)
+        cluster = make_driver(strategy, 30, GossipSettings(), LOSSY)
         cluster.clock.run_to(10 * SECOND)
         return cluster.traffic.trace_hash()
 
     assert trace() == trace()
 
 
-def test_a_tree_costs_less_than_comparing_everything() -> None:
+def test_tree_sends_fewer_bytes_than_scuttlebutt() -> None:
     sent = {}
     for strategy in (Tree, Scuttlebutt):
-        cluster = driver(
+        cluster = make_driver(
             strategy,
             400,
             GossipSettings(),
@@ -99,7 +97,7 @@ def test_a_tree_costs_less_than_comparing_everything() -> None:
     assert sent[Tree] < 0.8 * sent[Scuttlebutt]
 
 
-def test_in_a_quiet_tree_what_has_to_be_repeated_goes_together() -> None:
+def test_idle_tree_batches_periodic_refreshes() -> None:
     count = 20
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     constant = [np.full((1, len(BUILT_IN)), 20.0)] * count
@@ -115,20 +113,13 @@ def test_in_a_quiet_tree_what_has_to_be_repeated_goes_together() -> None:
         1,
     )
     cluster.clock.run_to(200 * SECOND)
-    told = (
-        np.concatenate(
-            [
-                cluster.publications.times[node, 1 : cluster.publications.newest[node] + 1]
-                for node in range(count)
-            ]
-        )
-        // SECOND
-    )
-    assert len(told[told >= 100]) > count
-    assert len({*told[told >= 100].tolist()}) < count
+    log = cluster.publications
+    times = np.concatenate([log.times[node, 1 : log.newest[node] + 1] for node in range(count)])
+    seconds = times[times >= 100 * SECOND] // SECOND
+    assert len(seconds) > count > len(set(seconds.tolist()))
 
 
-def test_an_alarm_does_not_wait_for_the_round_whatever_the_priority_of_its_metric() -> None:
+def test_alarm_on_a_low_priority_metric_is_sent_at_once() -> None:
     count, metric = 40, replace(BUILT_IN[0], priority=Priority.LOW, alarm=90.0)
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     values = [np.repeat([20.0, 95.0], [30 + 2 * node, 70])[:, None] for node in range(count)]
@@ -143,23 +134,22 @@ def test_an_alarm_does_not_wait_for_the_round_whatever_the_priority_of_its_metri
         assert (cluster.versions[:, node] > before).all()
 
 
-def test_in_a_tree_that_began_knowing_nothing_no_update_waits_for_a_comparison() -> None:
-    # Else an update may miss a round on each hop.
+def test_cold_started_tree_delivers_every_update_without_repair() -> None:
+    # With varying latency, an update could miss a round on each hop.
     steady = LinkModel(uniform(SECOND // 30, SECOND // 30))
-    cluster = driver(Tree, 20, GossipSettings(repair=1000), steady, BUILT_IN)
+    cluster = make_driver(Tree, 20, GossipSettings(repair=1000), steady, BUILT_IN)
     cluster.clock.run_to(20 * SECOND)
     for moment in range(40, 80):
         cluster.clock.run_to(moment * SECOND // 2)
         newest = cluster.versions.diagonal()
         for observer, origin in np.argwhere(cluster.versions < newest):
-            lacking = cluster.versions[observer, origin] + 1
-            assert cluster.now - cluster.publications.times[origin, lacking] < 3 * SECOND, (
-                "an update was told to nobody"
-            )
+            missing = cluster.versions[observer, origin] + 1
+            age = cluster.now - cluster.publications.times[origin, missing]
+            assert age < 3 * SECOND, "an update was never pushed"
 
 
 def lacking(cluster: Driver, age: int) -> float:
-    """The share of pairs that lack an update older than `age` ns, on average over 20 s."""
+    """Run for 20 s, and return the mean fraction of pairs that lack an update older than `age`."""
     found = []
     for _ in range(140):
         cluster.clock.run_to(cluster.now + SECOND // 7)
@@ -170,8 +160,8 @@ def lacking(cluster: Driver, age: int) -> float:
     return float(np.mean(found))
 
 
-def test_news_are_in_time_for_the_pulse_though_delays_vary() -> None:
-    cluster = driver(
+def test_tree_delivers_within_one_period_despite_jitter() -> None:
+    cluster = make_driver(
         Tree,
         60,
         GossipSettings(repair=1000),
@@ -182,8 +172,8 @@ def test_news_are_in_time_for_the_pulse_though_delays_vary() -> None:
     assert lacking(cluster, SECOND) < 0.03
 
 
-def test_a_node_that_watches_its_link_closely_tells_its_news_in_time_for_the_pulse() -> None:
-    cluster = driver(
+def test_leaf_on_a_lossy_link_still_sends_in_time_for_the_next_wave() -> None:
+    cluster = make_driver(
         Tree,
         60,
         GossipSettings(repair=1000),
@@ -198,8 +188,8 @@ def test_a_node_that_watches_its_link_closely_tells_its_news_in_time_for_the_pul
     assert lacking(cluster, SECOND * 3 // 10) < 0.01
 
 
-def test_what_takes_several_datagrams_at_the_root_takes_no_more_further_down() -> None:
-    cluster = driver(
+def test_split_pushes_do_not_fragment_further_down_the_tree() -> None:
+    cluster = make_driver(
         Tree,
         150,
         GossipSettings(datagram_limit=256),
@@ -228,7 +218,7 @@ workload:
 
 
 @pytest.mark.parametrize("strategy", ["scuttlebutt", "rumor", "tree"])
-def test_a_run_is_accounted_by_class_and_beside_its_every_update_once(
+def test_summary_has_lag_by_priority_and_the_every_update_once_cost(
     strategy: str, tmp_path: Path
 ) -> None:
     path = tmp_path / "small.yaml"
@@ -246,7 +236,7 @@ def test_a_run_is_accounted_by_class_and_beside_its_every_update_once(
         assert summary["alarm_seconds"]["p50"] <= 0.3
 
 
-def test_who_skips_versions_that_were_overtaken_sends_less_than_every_update_once(
+def test_skipping_superseded_versions_costs_less_than_every_update_once(
     tmp_path: Path,
 ) -> None:
     path = tmp_path / "small.yaml"
@@ -264,12 +254,10 @@ def test_who_skips_versions_that_were_overtaken_sends_less_than_every_update_onc
     )
 
 
-def restless(folder: Path, nodes: int, loss: str) -> dict[str, Any]:
-    """The summary of a run of machines whose cpu crosses its alarm every few seconds."""
-    recorded, path = (
-        Path("scenarios/traces/workstation.csv.gz").absolute(),
-        folder / "restless.yaml",
-    )
+def run_with_flapping_alarms(folder: Path, nodes: int, loss: str) -> dict[str, Any]:
+    """Return the summary of a run in which cpu crosses its alarm threshold every few seconds."""
+    recorded = Path("scenarios/traces/workstation.csv.gz").absolute()
+    path = folder / "restless.yaml"
     path.write_text(
         f"""
 nodes: {nodes}
@@ -286,11 +274,11 @@ workload: {{kind: trace, path: {recorded}}}
     return dict(summary)
 
 
-def test_alarms_that_were_lost_are_repeated_at_once_though_delays_vary(tmp_path: Path) -> None:
-    assert restless(tmp_path, 60, "5 %")["alarm_seconds"]["p99"] < 3
+def test_lost_alarms_are_resent_quickly_despite_jitter(tmp_path: Path) -> None:
+    assert run_with_flapping_alarms(tmp_path, 60, "5%")["alarm_seconds"]["p99"] < 3
 
 
-def test_many_alarms_travel_together(tmp_path: Path) -> None:
-    summary = restless(tmp_path, 100, "0 %")
+def test_frequent_alarms_are_batched(tmp_path: Path) -> None:
+    summary = run_with_flapping_alarms(tmp_path, 100, "0%")
     assert summary["messages_per_node_per_second"] < 11
     assert summary["alarm_seconds"]["p99"] < 1.5
