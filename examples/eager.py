@@ -6,9 +6,7 @@ Scuttlebutt starts one exchange per period, in which each side sends what the ot
 strategy starts an extra exchange soon after the node has published or received an update.
 """
 
-from priomon_core.config import GossipSettings
-from priomon_core.repair import Scuttlebutt
-from priomon_core.replica import Replica
+from priomon.plugins import GossipSettings, Replica, Scuttlebutt
 
 
 class Eager(Scuttlebutt):

@@ -6,8 +6,7 @@ Unlike SWIM, it does not ask other nodes to probe first.
         --set detection.detector=examples.impatient:Impatient
 """
 
-from priomon_core.config import NEVER, DetectionSettings
-from priomon_core.swim import Means
+from priomon.plugins import NEVER, DetectionSettings, Means
 
 
 class Impatient:

@@ -5,7 +5,7 @@ A short spike then costs no traffic.
     python -m priomon_sim scenarios/quick.yaml --set filter=examples.steady:Steady
 """
 
-from priomon_core.metrics import Metric
+from priomon.plugins import Metric
 
 
 class Steady:

@@ -63,8 +63,8 @@ def in_plain_python() -> Iterator[Callable[..., Any]]:
     with ProcessPoolExecutor(1, get_context("spawn")) as pool:
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv("PRIOMON_PURE", "1")
-            pool.submit(int).result()  # the process has started
             pool.submit(int).result()  # start the process while the variable is set
+        yield lambda function, *arguments: pool.submit(function, *arguments).result()
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from priomon_core.replica import AgentReplica
 from priomon_core.strategy import Peer
 from tests.support.lossy_network import CODEC, METRICS
 
-RECEIVER = Identity("stranger", 1, Address("10.9.9.9", 7946))
+RECEIVER = AgentReplica(Identity("stranger", 1, Address("10.9.9.9", 7946)), METRICS)
 
 
 def with_encoding_checks(
@@ -42,7 +42,7 @@ def with_encoding_checks(
             for _, message in self.outbox:
                 data = CODEC.encode(message, self.replica, now)
                 assert len(data) == message.size <= self.settings.datagram_limit
-                assert type(CODEC.decode(data, AgentReplica(RECEIVER, METRICS))) is type(message)
+                assert type(CODEC.decode(data, RECEIVER)) is type(message)
                 self.counts[kind(message, len(self.replica.versions))] += 1
 
     return CheckedStrategy

@@ -19,6 +19,7 @@ from tests.support.encoding_strategies import with_encoding_checks
 from tests.support.lossy_network import METRICS
 
 LINK = LinkModel(constant(SECOND // 20), Loss(0.2), duplicate=0.1)
+FILTERS = ["bounded", pytest.param("none", marks=pytest.mark.verify)]
 
 
 def message_kind(message: Digest | Delta | Echo, origins: int) -> str:
@@ -59,7 +60,7 @@ def counts(run: Driver) -> Counter[str]:
     return found
 
 
-@pytest.mark.parametrize("filter_name", ["none", "bounded"])
+@pytest.mark.parametrize("filter_name", FILTERS)
 @pytest.mark.parametrize("warm", [False, True])
 def test_sizes_are_exact_with_60_nodes(filter_name: str, warm: bool) -> None:
     run = make_driver(60, GossipSettings(), filter_name, Links(60, 1, LINK))
@@ -82,7 +83,7 @@ def test_sizes_are_exact_when_all_publications_have_one_size() -> None:
     assert found["whole delta"] > 100 and found["part delta"] > 10
 
 
-@pytest.mark.parametrize("filter_name", ["none", "bounded"])
+@pytest.mark.parametrize("filter_name", FILTERS)
 def test_sizes_are_exact_when_messages_are_split(filter_name: str) -> None:
     run = make_driver(
         60, GossipSettings(datagram_limit=256, burst=3), filter_name, Links(60, 1, LINK)

@@ -1,4 +1,4 @@
-"""Graphs: their shape, their determinism, their distances and what bad ones are told."""
+"""Topologies: their shape, determinism, hop counts, layouts and error messages."""
 
 from pathlib import Path
 from typing import Any
@@ -24,7 +24,7 @@ SHAPE: TypeAdapter[BaseTopology] = TypeAdapter(Topology)
 
 
 def build(kind: str, nodes: int, seed: int, **parameters: Any) -> Graph:
-    """The graph of a topology as it stands in a scenario."""
+    """Return the graph of a topology, given as in a scenario."""
     return SHAPE.validate_python({"kind": kind, **parameters}).graph(nodes, seed, Path)
 
 
@@ -42,9 +42,7 @@ SEEDED = ["random-regular", "watts-strogatz", "barabasi-albert", "random-geometr
 
 
 @pytest.mark.parametrize(("kind", "parameters"), GENERATED)
-def test_a_graph_is_a_function_of_kind_parameters_and_seed(
-    kind: str, parameters: dict[str, Any]
-) -> None:
+def test_graph_is_symmetric_sorted_and_deterministic(kind: str, parameters: dict[str, Any]) -> None:
     first, again, other = (build(kind, 60, seed, **parameters).neighbours for seed in (1, 1, 2))
     assert len(first) == 60
     assert first == again
@@ -54,7 +52,7 @@ def test_a_graph_is_a_function_of_kind_parameters_and_seed(
 
 
 @pytest.mark.parametrize(("kind", "parameters"), GENERATED)
-def test_hops_are_the_shortest_paths(kind: str, parameters: dict[str, Any]) -> None:
+def test_hop_counts_match_networkx(kind: str, parameters: dict[str, Any]) -> None:
     graph = build(kind, 60, 3, **parameters)
     expected = np.full((60, 60), 65535)
     for source, lengths in nx.all_pairs_shortest_path_length(nx.Graph(graph.edges())):
@@ -65,18 +63,18 @@ def test_hops_are_the_shortest_paths(kind: str, parameters: dict[str, Any]) -> N
 
 
 @pytest.mark.parametrize(("kind", "parameters"), GENERATED)
-def test_a_layout_is_repeatable_fits_and_keeps_nodes_apart(
+def test_layout_is_deterministic_normalised_and_has_no_overlaps(
     kind: str, parameters: dict[str, Any]
 ) -> None:
     graph = build(kind, 60, 3, **parameters)
-    places = layout(graph, 5)
-    assert places == layout(graph, 5)
-    assert np.abs(places).max() == pytest.approx(1.0)
-    assert len(set(places)) == 60
+    positions = layout(graph, 5)
+    assert positions == layout(graph, 5)
+    assert np.abs(positions).max() == pytest.approx(1.0)
+    assert len(set(positions)) == 60
 
 
 @pytest.mark.parametrize(("nodes", "degree", "seeds"), [(10, 8, 60), (60, 4, 20), (1000, 16, 2)])
-def test_random_regular_graphs_are_those_of_networkx(nodes: int, degree: int, seeds: int) -> None:
+def test_random_regular_graph_matches_networkx(nodes: int, degree: int, seeds: int) -> None:
     for seed in range(seeds):
         expected = nx.random_regular_graph(degree, nodes, seed=seed)
         assert build("random-regular", nodes, seed, degree=degree).neighbours == [
@@ -84,44 +82,46 @@ def test_random_regular_graphs_are_those_of_networkx(nodes: int, degree: int, se
         ]
 
 
-def test_a_large_random_graph_is_a_disc_with_node_0_in_the_middle_and_its_neighbours_around_it() -> (
-    None
-):
+def test_large_random_graph_is_laid_out_by_distance_from_node_0() -> None:
     graph = build("random-regular", MAX_CIRCLE_NODES + 10, 1, degree=5)
     assert graph.positions is not None
-    from_the_middle = np.argsort(np.hypot(*graph.positions.T)).tolist()
-    assert from_the_middle[0] == 0
-    assert sorted(from_the_middle[1:6]) == graph.neighbours[0]
+    by_radius = np.argsort(np.hypot(*graph.positions.T)).tolist()
+    assert by_radius[0] == 0
+    assert sorted(by_radius[1:6]) == graph.neighbours[0]
 
 
-def test_a_layout_puts_linked_nodes_nearer_than_others() -> None:
+def test_layout_places_neighbours_close_together() -> None:
     graph = build("watts-strogatz", 200, 1, degree=4, rewire=0.02)
-    places = np.array(layout(graph, 1))
-    apart = np.hypot(*(places[:, None] - places[None]).T)
-    linked = np.array([apart[a, b] for a, b in graph.edges()])
-    assert linked.mean() < apart.mean() / 3
+    positions = np.array(layout(graph, 1))
+    distances = np.hypot(*(positions[:, None] - positions[None]).T)
+    linked = np.array([distances[a, b] for a, b in graph.edges()])
+    assert linked.mean() < distances.mean() / 3
 
 
-def test_a_layout_parts_nodes_that_have_the_same_neighbours() -> None:
-    places = np.array(layout(Graph.from_edges(63, nx.complete_bipartite_graph(3, 60).edges()), 1))
-    apart = np.hypot(*(places[:, None] - places[None]).T)
-    assert apart[np.triu_indices(63, 1)].min() > 0.03
+def test_layout_separates_nodes_with_identical_neighbours() -> None:
+    positions = np.array(
+        layout(Graph.from_edges(63, nx.complete_bipartite_graph(3, 60).edges()), 1)
+    )
+    distances = np.hypot(*(positions[:, None] - positions[None]).T)
+    assert distances[np.triu_indices(63, 1)].min() > 0.03
 
 
-def test_a_layout_of_a_graph_in_parts_is_finite() -> None:
+def test_layout_of_a_disconnected_graph_is_finite() -> None:
     graph = Graph.from_edges(34, nx.disjoint_union(nx.path_graph(30), nx.path_graph(4)).edges())
     assert np.isfinite(layout(graph, 1)).all()
 
 
-def test_a_large_complete_graph_is_a_disc_of_nodes_without_edges() -> None:
+def test_large_complete_graph_is_drawn_as_a_disc_without_edges() -> None:
     graph = build("complete", MAX_CIRCLE_NODES + 1, 0)
-    apart = np.hypot(*(np.array(layout(graph, 0))[:, None] - np.array(layout(graph, 0))[None]).T)
-    assert apart[np.triu_indices(MAX_CIRCLE_NODES + 1, 1)].min() > 1 / np.sqrt(MAX_CIRCLE_NODES)
+    distances = np.hypot(
+        *(np.array(layout(graph, 0))[:, None] - np.array(layout(graph, 0))[None]).T
+    )
+    assert distances[np.triu_indices(MAX_CIRCLE_NODES + 1, 1)].min() > 1 / np.sqrt(MAX_CIRCLE_NODES)
     assert [*graph.edges()] == []
     assert graph.edge_count == MAX_CIRCLE_NODES * (MAX_CIRCLE_NODES + 1) // 2
 
 
-def test_the_star_has_its_hub_in_the_middle_of_its_picture() -> None:
+def test_star_layout_centres_the_hub() -> None:
     hub, *rim = layout(build("star", 9, 0), 0)
     assert np.hypot(*hub) < 1e-9
     assert np.allclose(np.hypot(*np.array(rim).T), 1.0)
@@ -130,13 +130,13 @@ def test_the_star_has_its_hub_in_the_middle_of_its_picture() -> None:
 @pytest.mark.parametrize(
     ("nodes", "sides", "shape"),
     [
-        (1000, {}, (25, 40)),
+        (90, {}, (9, 10)),
         (12, {"rows": 2}, (2, 6)),
         (12, {"columns": 4}, (3, 4)),
         (2, {}, (1, 2)),
     ],
 )
-def test_grid_has_the_sides_asked_for_or_the_most_square_ones(
+def test_grid_has_the_given_sides_or_is_nearly_square(
     nodes: int, sides: dict[str, int], shape: tuple[int, int]
 ) -> None:
     graph = build("grid", nodes, 0, **sides)
@@ -157,7 +157,7 @@ def test_geometric_nodes_are_linked_exactly_within_the_radius() -> None:
 
 
 @pytest.mark.parametrize(
-    ("kind", "nodes", "parameters", "said"),
+    ("kind", "nodes", "parameters", "message"),
     [
         (
             "random-regular",
@@ -173,23 +173,23 @@ def test_geometric_nodes_are_linked_exactly_within_the_radius() -> None:
         ("grid", 10, {"rows": 3, "columns": 3}, "expected a product of 10"),
     ],
 )
-def test_parameters_that_do_not_fit_are_refused(
-    kind: str, nodes: int, parameters: dict[str, Any], said: str
+def test_parameters_that_conflict_with_the_node_count_are_refused(
+    kind: str, nodes: int, parameters: dict[str, Any], message: str
 ) -> None:
-    with pytest.raises(SettingError, match=said):
+    with pytest.raises(SettingError, match=message):
         build(kind, nodes, 0, **parameters)
 
 
-def test_a_graph_in_parts_is_refused_unless_allowed() -> None:
+def test_check_connected_names_the_smallest_part() -> None:
     graph = Graph.from_edges(7, nx.disjoint_union(nx.path_graph(5), nx.path_graph(2)).edges())
-    with pytest.raises(TopologyError, match="2 parts, one of them only nodes 5, 6;"):
+    with pytest.raises(TopologyError, match=r"2 disconnected parts, .* only nodes 5, 6;"):
         check_connected(graph, allow=False)
     check_connected(graph, allow=True)
     check_connected(build("ring", 5, 0), allow=False)
     assert hop_counts(graph)[0, 6] == 65535
 
 
-def test_an_edge_list_keeps_numbers_and_numbers_names(tmp_path: Path) -> None:
+def test_edge_list_accepts_numbers_and_names(tmp_path: Path) -> None:
     path = tmp_path / "links.txt"
     path.write_text("# a comment\n2 0\n\n0 1  # another\n")
     assert read_graph(path, 3).neighbours == [[1, 2], [0], [0]]
@@ -197,7 +197,7 @@ def test_an_edge_list_keeps_numbers_and_numbers_names(tmp_path: Path) -> None:
     assert read_graph(path, 3).neighbours == [[1], [0, 2], [1]]
 
 
-def test_graphml_keeps_links_and_places(tmp_path: Path) -> None:
+def test_graphml_keeps_edges_and_positions(tmp_path: Path) -> None:
     path = tmp_path / "sites.graphml"
     graph = nx.DiGraph([("a", "b"), ("b", "a"), ("b", "c")])
     for at, name in enumerate(graph):
@@ -209,7 +209,7 @@ def test_graphml_keeps_links_and_places(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "content", "said"),
+    ("name", "content", "message"),
     [
         (
             "links.txt",
@@ -230,14 +230,14 @@ def test_graphml_keeps_links_and_places(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_a_bad_file_is_refused_with_its_place(
-    tmp_path: Path, name: str, content: bytes, said: str
+def test_invalid_graph_file_is_refused_with_its_location(
+    tmp_path: Path, name: str, content: bytes, message: str
 ) -> None:
     (tmp_path / name).write_bytes(content)
-    with pytest.raises(TopologyError, match=said):
+    with pytest.raises(TopologyError, match=message):
         read_graph(tmp_path / name, 3)
 
 
-def test_a_missing_file_is_named(tmp_path: Path) -> None:
+def test_missing_graph_file_is_named_in_the_error(tmp_path: Path) -> None:
     with pytest.raises(TopologyError, match=r"none\.graphml: cannot be read"):
         read_graph(tmp_path / "none.graphml", 3)

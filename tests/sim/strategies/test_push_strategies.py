@@ -46,9 +46,10 @@ def make_driver(
 
 @pytest.mark.parametrize("strategy", [Rumor, Tree])
 @pytest.mark.parametrize("limit", [256, 1200])
-def test_message_sizes_match_their_encoding(strategy: type[Any], limit: int) -> None:
+@pytest.mark.parametrize("nodes", [16, pytest.param(40, marks=pytest.mark.verify)])
+def test_message_sizes_match_their_encoding(strategy: type[Any], limit: int, nodes: int) -> None:
     kind = with_encoding_checks(strategy)
-    cluster = make_driver(kind, 40, GossipSettings(datagram_limit=limit, repair=3), LOSSY)
+    cluster = make_driver(kind, nodes, GossipSettings(datagram_limit=limit, repair=3), LOSSY)
     cluster.clock.run_to(25 * SECOND)
     assert cluster.versions.all()
     newest = cluster.versions.diagonal().astype(int)
