@@ -1,15 +1,21 @@
-"""Alerts by the cluster itself: every agent evaluates the same rules for all nodes, and one of them
-sends each notification.
+"""Alerting without a server: every agent evaluates the same rules, and one sends each notification.
+
+evaluator, conditions, forecasts, lifecycle    find out which alerts fire
+dispatcher, channel_sender, channel, send      deliver notifications
+message, wording, webhooks                     write them
+shared_config, silences, views                 cluster-wide settings, and the HTTP API's data
+service                                        wires these parts together
 """
 
 from priomon_core.errors import PriomonError
 
 
 class ChannelError(PriomonError):
-    """A notification was not delivered. The message says why.
+    """A failure to deliver a notification. The message says why.
 
     `seconds` is the pause that the server asked for. `is_outdated` means that the notification
-    stopped being true before it was sent, and `is_silent` that the server was unreachable.
+    stopped being true before it was sent. `is_silent` means that the server was unreachable. These
+    names are also keys in the output of send.py, so they cannot change.
     """
 
     def __init__(

@@ -1,86 +1,91 @@
 """Sends messages through one channel, with backoff after a failure.
 
-A channel that fails while another one works owes those notifications, and retries them on its own.
-It sends only what is still true: if an incident is resolved in the meantime, the channel gets only
-the resolution.
+If a channel fails while another one works, the notifications that it missed go into its backlog,
+and it retries them by itself. It sends only what is still true: if an incident is resolved in the
+meantime, the channel gets only the resolution.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Container, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.cluster.notifier import Change
 from priomon_core.config import SECOND
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import Channel, Message, Part
-
-if TYPE_CHECKING:
-    from priomon_node.logs import Log
+from priomon_node.alerts.channel import Message, Part, Transport
+from priomon_node.logs import Log
+from priomon_node.settings.channels import Channel
 
 BACKOFF_NS = (10 * SECOND, 60 * SECOND, 600 * SECOND)  # the last delay repeats
 MAX_RETRY_AFTER_NS = 24 * 3600 * SECOND  # the longest pause that a server can ask for
 
 
 class SendResult(NamedTuple):
-    """The outcome of the last message, at `at` (ns).
-
-    `answer` is the server's reply, or the reason for the failure.
-    """
+    """The outcome of a channel's most recent message."""
 
     arrived: bool
-    answer: str
-    at: int
+    answer: str  # the server's response, or the reason for the failure
+    at: int  # ns
 
 
-@dataclass(eq=False)
 class ChannelSender:
-    """Sends through `channel`.
+    """The delivery state of one channel: its backlog, its backoff and its last result.
 
-    `_compose` turns parts into a message, `_still_true` filters changes, and `_clock` returns ns.
+    `compose` builds a message from parts. `still_true` returns the given changes without those
+    that have become outdated. `clock` returns the time in ns.
     """
 
-    channel: Channel
-    _compose: Callable[[Sequence[Part]], Message]
-    _still_true: Callable[[Collection[Change]], Collection[Change]]
-    _log: Log
-    _clock: Callable[[], int]
-    result: SendResult | None = None
-    backlog: dict[str, Part] = field(default_factory=dict)
-    """The notifications that only other channels have delivered, by incident."""
-    _failures: int = 0  # since a message last arrived
-    _retry_at: int = 0
-    _paused_until: int = 0  # as the server asked
-    _is_unreachable: bool = False
+    def __init__(
+        self,
+        channel: Channel,
+        transport: Transport,
+        compose: Callable[[Sequence[Part]], Message],
+        still_true: Callable[[Collection[Change]], Collection[Change]],
+        log: Log,
+        clock: Callable[[], int],
+    ) -> None:
+        self.channel = channel
+        self.result: SendResult | None = None
+        self.backlog: dict[str, Part] = {}
+        """The notifications that only other channels have delivered, by incident."""
+        self._transport = transport
+        self._compose = compose
+        self._still_true = still_true
+        self._log = log
+        self._clock = clock
+        self._failures = 0  # since the last success
+        self._retry_at = 0
+        self._paused_until = 0  # from the server's Retry-After header
+        self._is_unreachable = False
 
     @property
     def may_send(self) -> bool:
-        """Whether the server has not asked for a pause."""
+        """Whether sending is allowed. It is not during a pause that the server asked for."""
         return self._clock() >= self._paused_until
 
     @property
     def backlog_changes(self) -> list[Change]:
-        """The changes that this channel owes."""
+        """The backlog as (incident, whether it fires) pairs."""
         return [(incident, part["state"] == "firing") for incident, part in self.backlog.items()]
 
     def start_retry(self) -> bool:
-        """Return whether it is time for a retry.
+        """Return whether a retry is due.
 
-        If so, postpone the next one, so that it does not overlap with this one.
+        If so, postpone the next one so that they do not overlap.
         """
         if self._clock() < self._retry_at:
             return False
-        has_work = (
-            bool(self._still_true(self.backlog_changes)) if self.backlog else self._failures > 0
-        )
-        if has_work:
+        is_due = self._failures > 0  # without a backlog, a retry only probes the server
+        if self.backlog:
+            is_due = bool(self._still_true(self.backlog_changes))
+        if is_due:
             self._retry_at = self._clock() + BACKOFF_NS[-1]
-        return has_work
+        return is_due
 
     def drop_superseded(self, open_incidents: Container[str]) -> None:
-        """Give up the owed notifications that a later one has replaced."""
+        """Remove the notifications from the backlog that a later one has replaced."""
         for incident, firing in self.backlog_changes:
             if firing != (incident in open_incidents):
                 self.log_lost([self.backlog.pop(incident)])
@@ -90,61 +95,67 @@ class ChannelSender:
         self._log.error("message lost", channel=self.channel, title=self._compose(parts)["title"])
 
     async def send_changes(self, parts: Mapping[Change, Part]) -> set[Change]:
-        """Send those changes that are still true.
-
-        Return the changes that the channel no longer needs.
-        """
-        needless = set()
+        """Send the changes that are still true. Return those that need no further attempt."""
+        skipped = set()
         if (CUT_OFF, False) in parts and (CUT_OFF, True) in self.backlog_changes:
-            # The channel never heard that this machine was cut off, and the others report its
-            # return.
-            needless = {(CUT_OFF, False)}
-        while changes := self._still_true([change for change in parts if change not in needless]):
+            # This channel never learned that the machine was cut off, and the other agents
+            # report that it is back.
+            skipped.add((CUT_OFF, False))
+        wanted = [change for change in parts if change not in skipped]
+        while changes := self._still_true(wanted):
             try:
                 await self.send(
                     [parts[change] for change in changes],
-                    lambda: len(self._still_true(changes)) == len(changes),
+                    is_current=lambda: len(self._still_true(changes)) == len(changes),
                 )
-                return {*changes} | needless
             except ChannelError as error:
-                if not error.is_outdated:
-                    break
-        return needless
+                if error.is_outdated:
+                    continue  # try again without the outdated changes
+                break
+            return skipped.union(changes)
+        return skipped
 
     async def send(
-        self, parts: Sequence[Part], holds: Callable[[], bool] = lambda: True, is_news: bool = True
+        self,
+        parts: Sequence[Part],
+        is_current: Callable[[], bool] = lambda: True,
+        is_repeat: bool = False,
     ) -> None:
-        """Send a message as long as it `holds`, and record the result. Raises `ChannelError`."""
+        """Send a message and record the result. Raises `ChannelError`.
+
+        Sending is aborted if `is_current` returns False. A successful repeat is not logged.
+        """
         message = self._compose(parts)
         if not self.may_send:
             raise ChannelError("the server asked for a pause")
         try:
-            answer = await self.channel.send(message, holds)
+            answer = await self._transport.send(self.channel, message, is_current)
         except ChannelError as error:
             if not error.is_outdated:
                 self._record_failure(error)
             raise
-        self.result, self._failures, self._retry_at = SendResult(True, answer, self._clock()), 0, 0
-        if is_news:
+        self.result = SendResult(True, answer, self._clock())
+        self._failures = 0
+        self._retry_at = 0
+        if not is_repeat:
+            # Users filter logs by this event name, so it cannot change.
             self._log.info("people were told", channel=self.channel, title=message["title"])
 
     def _record_failure(self, error: ChannelError) -> None:
-        now, before = self._clock(), self.result
-        self.result, self._is_unreachable = SendResult(False, str(error), now), error.is_silent
+        now = self._clock()
+        is_new_error = self.result is None or self.result.answer != str(error)
+        backoff = BACKOFF_NS[min(self._failures, len(BACKOFF_NS) - 1)]
+        self.result = SendResult(False, str(error), now)
+        self._is_unreachable = error.is_silent
         self._paused_until = now + min(round(error.seconds * SECOND), MAX_RETRY_AFTER_NS)
-        self._retry_at = max(
-            self._paused_until, now + BACKOFF_NS[min(self._failures, len(BACKOFF_NS) - 1)]
-        )
+        self._retry_at = max(self._paused_until, now + backoff)
         self._failures += 1
-        if before is None or before.answer != str(error):
-            self._log.warning(
-                "channel fails",
-                channel=self.channel,
-                reason=error,
-                advice="try it with `priomon alerts test`",
-            )
+        if is_new_error:
+            advice = "test it with `priomon alerts test`"
+            self._log.warning("channel fails", channel=self.channel, reason=error, advice=advice)
 
     async def probe(self) -> None:
         """Clear the failure of an unreachable server once it accepts connections again."""
-        if self._is_unreachable and await self.channel.is_reachable():
-            self.result, self._failures = None, 0
+        if self._is_unreachable and await self._transport.is_reachable(self.channel):
+            self.result = None
+            self._failures = 0

@@ -1,4 +1,4 @@
-"""Names that only programs written for earlier releases use."""
+"""Keeps names of earlier releases importable. PrioMon itself does not use them."""
 
 from __future__ import annotations
 
@@ -12,8 +12,7 @@ from priomon_node.alerts.wording import Reason
 WILDCARD = re.compile(r"[*?\[]")
 BACK = {"down": "is back", "cut-off": "can reach the other machines again"}
 CALLED = {"storage": "disk", "memory": "memory"}
-# Seconds; rules and channels used to be renewed when they had this long left.
-WORN = 183 * 24 * 3600
+WORN = 183 * 24 * 3600  # rules and channels used to be renewed when they had this many seconds left
 
 
 def follow(
@@ -23,9 +22,9 @@ def follow(
     living: Container[str],
     now: int,
 ) -> dict[str, Alert]:
-    """Return the alerts at `now` (ns).
+    """Return the alerts at `now` (ns), like `advance_alerts`.
 
-    `known` has the names of all machines, and `living` those that can be judged.
+    `known` has the names of all machines, and `living` has the names of those that are up.
     """
     kept = {
         incident: alert

@@ -1,11 +1,11 @@
-"""Evaluates the conditions of rules: a pure function of what an agent knows now.
+"""Evaluates the conditions of alert rules, as a pure function of what an agent knows now.
 
-A condition holds, is over, or cannot be judged. Missing data never counts as recovery: the machine
-may be dead, or have just restarted.
+A condition holds, has ended, or is unknown. Missing data never counts as recovery, because the
+machine may be dead or may have just restarted.
 
-Once a condition holds, it holds until the value is one error bound of its metric on the good side
-of the threshold, or until the predicted time has doubled. This hysteresis keeps a value at the
-threshold from flapping.
+Once a condition holds, it keeps holding until the value is one error bound away from the threshold,
+or until the predicted time has doubled. This hysteresis keeps a value near the threshold from
+flapping.
 """
 
 from __future__ import annotations
@@ -38,37 +38,33 @@ from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.machines import Machine, finite_value
 from priomon_node.settings.rules import AWAY, NOT_MEASURED, SAME_NAME, Rule, rule_for, rules_for
 
-# The state of the machine that each of these rules watches for.
+# The machine state that triggers each of these rules.
 ABSENCE_RULE_STATES = {DOWN: State.DEAD, AWAY: State.LEFT}
 
-# Swap can be turned off and GPUs sleep, so these may be missing without an alert. A custom metric
-# with one of these names may not.
+# Swap can be turned off and GPUs can sleep, so these metrics may be missing without an alert.
+# That does not apply to a custom metric with the same name.
 OPTIONAL_METRICS = {
     metric.name for metric in (SWAP, TEMPERATURE, BATTERY, GPU_MEMORY, GPU_TEMPERATURE)
 }
 
 
 class Finding(NamedTuple):
-    """A condition that holds on the machine `node`, or on its `part`, and has held since `since`
-    (ns) as far as the data shows.
-
-    `finite_value` orders the file systems of one machine. `summary` is the first sentence of `text`
-    without the machine's name.
-    """
+    """A rule's condition that currently holds for a machine or one of its file systems."""
 
     rule: Rule
     node: str
-    since: int
+    since: int  # when the condition began, as far as the data shows (ns)
     text: str
-    summary: str = ""
+    summary: str = ""  # see `Statement.summary`
     reason: Reason = Reason.CONDITION
-    part: Subject | None = None
-    value: float = 0.0
-    is_check: bool = False
+    part: Subject | None = None  # the file system, or None for the whole machine
+    value: float = 0.0  # the file system's usage in percent
+    is_check: bool = False  # whether the metric is a health check
+    title: str = ""  # see `Statement.title`
 
     @property
     def subject(self) -> Subject:
-        """The machine or its part."""
+        """The machine or file system that the finding is about."""
         return self.part or Subject(self.node)
 
     @classmethod
@@ -80,21 +76,15 @@ class Finding(NamedTuple):
         statement: Statement,
         reason: Reason = Reason.CONDITION,
     ) -> Finding:
-        """Return a finding whose text is a statement followed by the rule's advice."""
-        return cls(
-            rule,
-            node,
-            since,
-            f"{statement.text(node)} {rule.advice}".rstrip(),
-            statement.summary,
-            reason,
-        )
+        """Return a finding whose text is the statement followed by the rule's advice."""
+        text = f"{statement.text(node)} {rule.advice}".rstrip()
+        return cls(rule, node, since, text, statement.summary, reason, title=statement.title(node))
 
 
 def incident_of(rule: Rule, subject: Subject) -> Incident:
-    """Return the incident of a rule and a subject.
+    """Return the incident for a rule and a subject.
 
-    A machine that is away and a machine that is down are the same incident.
+    The built-in rules `away` and `down` share one incident.
     """
     is_away = rule.name == AWAY and not rule.metric
     return Incident(DOWN if is_away else rule.name, subject)
@@ -102,18 +92,14 @@ def incident_of(rule: Rule, subject: Subject) -> Incident:
 
 @dataclass(frozen=True, slots=True)
 class Conditions:
-    """The conditions of `rules`, grouped as `in_force` returns them, at `now` (ns).
+    """The inputs of one evaluation, with methods that apply the rules to a machine."""
 
-    `trends` are keyed by incident, and `holding` has the incidents to which hysteresis applies.
-    `living` has the names of the machines that are up. `rules_by_machine` caches the rules for each
-    combination of name and tags.
-    """
-
-    rules: Mapping[str, Sequence[Rule]]
-    trends: Mapping[str, Trend]
-    holding: Container[str]
+    rules: Mapping[str, Sequence[Rule]]  # as returned by `group_rules`
+    trends: Mapping[str, Trend]  # by incident
+    holding: Container[str]  # the incidents to which hysteresis applies
     live_machines: Container[str]
-    now: int
+    now: int  # ns
+    # A cache for `rules_of`, by a machine's name and tags.
     rules_by_machine: dict[tuple[str, ...], dict[str, Rule]] = field(default_factory=dict)
 
     def rules_of(self, machine: Machine) -> dict[str, Rule]:
@@ -132,30 +118,19 @@ class Conditions:
 
     def _findings(self, machine: Machine) -> Iterator[Finding]:
         if not machine.is_live:  # its metrics are out of date
-            yield from self._absence(machine)
+            yield from self._absence_findings(machine)
             return
-        # Not heard since this agent started, so its status may be old too.
         if not machine.version and not machine.readings:
-            return
-        filesystems = machine.filesystems
+            return  # nothing has arrived since this agent started, so its status may be old too
         for rule in self.rules_of(machine).values():
-            if not (filesystems and rule.is_per_filesystem) and (
-                finding := self._on_machine(rule, machine)
-            ):
-                yield finding
-        for entries in self.rules.values():
-            if not filesystems or not any(rule.is_per_filesystem for rule in entries):
+            if machine.filesystems and rule.is_per_filesystem:
                 continue
-            for filesystem in filesystems:
-                chosen = rule_for(machine, entries, filesystem.mount)
-                if (
-                    chosen is not None
-                    and chosen.is_per_filesystem
-                    and (finding := self._on_filesystem(chosen, machine, filesystem))
-                ):
-                    yield finding
+            if finding := self._check_machine(rule, machine):
+                yield finding
+        if machine.filesystems:
+            yield from self._filesystem_findings(machine)
 
-    def _absence(self, machine: Machine) -> Iterator[Finding]:
+    def _absence_findings(self, machine: Machine) -> Iterator[Finding]:
         for name, state in ABSENCE_RULE_STATES.items():
             rule = self.rules_of(machine).get(name)
             if rule is None or rule.metric or machine.state != state:
@@ -163,97 +138,105 @@ class Conditions:
             reason, statement = wording.describe_absence(machine)
             if reason == Reason.AGENT_DEAD and "severity" not in rule.explicit_keys:
                 rule = replace(rule, severity="warning")
-            yield Finding.from_statement(
-                rule, machine.name, machine.state_since_ns or 0, statement, reason
-            )
+            since = machine.state_since_ns or 0
+            yield Finding.from_statement(rule, machine.name, since, statement, reason)
 
-    def _on_machine(self, rule: Rule, machine: Machine) -> Finding | None:
+    def _filesystem_findings(self, machine: Machine) -> Iterator[Finding]:
+        for candidates in self.rules.values():
+            if not any(rule.is_per_filesystem for rule in candidates):
+                continue
+            for filesystem in machine.filesystems:
+                rule = rule_for(machine, candidates, filesystem.mount)
+                if rule is None or not rule.is_per_filesystem:
+                    continue
+                if finding := self._check_filesystem(rule, machine, filesystem):
+                    yield finding
+
+    def _check_machine(self, rule: Rule, machine: Machine) -> Finding | None:
         if rule.name == NOT_MEASURED:
-            absent = [each for each in machine.readings.values() if each.level >= ABSENT]
-            seconds = {
-                each.metric.name: each.level - ABSENT
-                for each in absent
-                if abbreviate_metric(each.metric).partition("=")[0] not in OPTIONAL_METRICS
-            }
-            if not seconds:
-                return None
-            return Finding.from_statement(
-                rule,
-                machine.name,
-                self.now - max(seconds.values()) * SECOND,
-                wording.describe_not_measured([*seconds]),
-            )
+            return self._check_missing_metrics(rule, machine)
         if rule.name == SAME_NAME:
-            # Of two machines called web, one renames itself to web@10.0.0.7:7946.
-            name, _, address = machine.name.rpartition("@")
-            if ":" not in address or name not in self.live_machines:
-                return None
-            return Finding.from_statement(
-                rule, machine.name, self.now, wording.describe_same_name()
-            )
+            return self._check_name(rule, machine)
+        return self._check_metric(rule, machine)
 
+    def _check_missing_metrics(self, rule: Rule, machine: Machine) -> Finding | None:
+        missing_seconds = {}
+        for metric, level, _ in machine.readings.values():
+            if level < ABSENT:
+                continue
+            standard_name = abbreviate_metric(metric).partition("=")[0]
+            if standard_name not in OPTIONAL_METRICS:
+                missing_seconds[metric.name] = level - ABSENT  # the level encodes the duration
+        if not missing_seconds:
+            return None
+        since = self.now - max(missing_seconds.values()) * SECOND
+        statement = wording.describe_not_measured(list(missing_seconds))
+        return Finding.from_statement(rule, machine.name, since, statement)
+
+    def _check_name(self, rule: Rule, machine: Machine) -> Finding | None:
+        # If two machines are called web, one renames itself to web@10.0.0.7:7946.
+        name, _, address = machine.name.rpartition("@")
+        if ":" not in address or name not in self.live_machines:
+            return None
+        return Finding.from_statement(rule, machine.name, self.now, wording.describe_same_name())
+
+    def _check_metric(self, rule: Rule, machine: Machine) -> Finding | None:
         reading = machine.readings.get(rule.metric)
         if reading is None or reading.level >= ABSENT:
             return None
-        metric, incident = reading.metric, Incident(rule.name, Subject(machine.name)).key
-        current = finite_value(metric, reading.level)
+        metric = reading.metric
+        incident = Incident(rule.name, Subject(machine.name)).key
+        value = finite_value(metric, reading.level)
         if trend := self._urgent_trend(rule, incident):
             statement = wording.describe_growth(
-                metric.name, metric, current, rule.above or 0.0, *trend
+                metric.name, metric, value, rule.above or 0.0, *trend
             )
-        elif (
-            threshold := self._passed_threshold(rule, incident, metric, reading.level)
-        ) is not None:
-            statement = wording.describe_threshold(metric, current, threshold)
         else:
-            return None
-        return Finding.from_statement(rule, machine.name, self.now, statement)._replace(
-            is_check=metric.unit == CHECK_UNIT
-        )
+            threshold = self._reached_threshold(rule, incident, metric, reading.level)
+            if threshold is None:
+                return None
+            statement = wording.describe_threshold(metric, value, threshold)
+        finding = Finding.from_statement(rule, machine.name, self.now, statement)
+        return finding._replace(is_check=metric.unit == CHECK_UNIT)
 
-    def _on_filesystem(
+    def _check_filesystem(
         self, rule: Rule, machine: Machine, filesystem: FileSystem
     ) -> Finding | None:
         subject = subject_of(machine, filesystem)
         incident = Incident(rule.name, subject).key
+        percent = filesystem.percent
         if trend := self._urgent_trend(rule, incident):
-            statement = wording.describe_growth(
-                filesystem.mount, STORAGE, filesystem.percent, rule.above or 0.0, *trend
-            )
-        elif (
-            self._passed_threshold(rule, incident, STORAGE, STORAGE.level(filesystem.percent))
-            is not None
-        ):
+            limit = rule.above or 0.0
+            statement = wording.describe_growth(filesystem.mount, STORAGE, percent, limit, *trend)
+        elif self._reached_threshold(rule, incident, STORAGE, STORAGE.level(percent)) is not None:
             statement = wording.describe_full_filesystem(filesystem)
         else:
             return None
-        return Finding.from_statement(rule, machine.name, self.now, statement)._replace(
-            part=subject, value=filesystem.percent
-        )
+        finding = Finding.from_statement(rule, machine.name, self.now, statement)
+        return finding._replace(part=subject, value=percent)
 
     def _urgent_trend(self, rule: Rule, incident: str) -> Trend | None:
-        """Return the incident's trend if the rule looks ahead and the trend reaches the threshold
-        soon enough.
-        """
+        """Return the incident's trend if it reaches the threshold within the rule's `within`."""
         trend = self.trends.get(incident)
         if trend is None or not rule.within:
             return None
         horizon = 2 * rule.within if incident in self.holding else rule.within
         return trend if trend.seconds <= horizon else None
 
-    def _passed_threshold(
+    def _reached_threshold(
         self, rule: Rule, incident: str, metric: Metric, level: int
     ) -> float | None:
         """Return the threshold that a level has reached, or None."""
         is_holding = incident in self.holding
-        # A prediction that came true goes on, although a full disk has no trend.
+        # A forecast rule starts only from a trend. Once it is active, the threshold keeps it
+        # active, because a disk that has filled up no longer has a trend.
         if rule.within and not is_holding:
             return None
-        slack = STEPS_PER_BOUND - 1 if is_holding else 0
+        hysteresis = STEPS_PER_BOUND - 1 if is_holding else 0
         above = rule.above if rule.has_threshold else metric.alarm
-        if above is not None and level >= metric.level(above) - slack:
+        if above is not None and level >= metric.level(above) - hysteresis:
             return above
-        if rule.below is not None and level <= metric.level(rule.below) + slack:
+        if rule.below is not None and level <= metric.level(rule.below) + hysteresis:
             return rule.below
         return None
 
@@ -261,14 +244,13 @@ class Conditions:
         self,
         incident: Incident,
         machine: Machine,
-        entries: Sequence[Rule],
+        candidates: Sequence[Rule],
         predicted: Container[str],
     ) -> Reason | None:
-        """Return why an incident that is not among a machine's findings is over, or None if that
-        cannot be judged now.
+        """Return why an incident without a finding has ended, or None if its state is unknown.
 
-        `entries` are all rules with the incident's name, also those whose metric no known machine
-        declares. `predicted` has the incidents whose trends have been computed.
+        `candidates` are all rules with the incident's name, including those whose metric no known
+        machine declares. `predicted` has the incidents whose trends have been computed.
         """
         if incident.rule == DOWN:
             if machine.state == State.SUSPECT:
@@ -277,9 +259,8 @@ class Conditions:
 
         filesystems = {subject_of(machine, each): each for each in machine.filesystems}
         filesystem = filesystems.get(incident.subject)
-        rule = rule_for(
-            machine, entries, incident.subject.name if filesystem is None else filesystem.mount
-        )
+        mount_point = incident.subject.name if filesystem is None else filesystem.mount
+        rule = rule_for(machine, candidates, mount_point)
         if rule is None:
             return Reason.RULE_OFF
         if not machine.is_live or not machine.version:
@@ -290,7 +271,7 @@ class Conditions:
         if incident.subject.kind != MACHINE:
             if not rule.is_per_filesystem:
                 return Reason.RULE_OFF
-            if not filesystems:
+            if not filesystems:  # the machine's list has not arrived yet
                 return None
             if filesystem is None:
                 return Reason.UNMOUNTED
@@ -302,16 +283,13 @@ class Conditions:
                 return Reason.RULE_OFF
 
         if rule.within:
-            subjects = (
-                [*filesystems]
-                if rule.is_per_filesystem and filesystems and filesystem is None
-                else [incident.subject]
-            )
-            watched = [
-                subject
-                for subject in subjects
-                if rule_for(machine, entries, subject.name) is not None
-            ]
-            if any(Incident(incident.rule, subject).key not in predicted for subject in watched):
-                return None
+            # A missing trend means recovery only after the history has been read. An incident of
+            # the whole machine depends on the trends of all its file systems.
+            subjects = [incident.subject]
+            if rule.is_per_filesystem and filesystems and filesystem is None:
+                subjects = list(filesystems)
+            for subject in subjects:
+                is_watched = rule_for(machine, candidates, subject.name) is not None
+                if is_watched and Incident(incident.rule, subject).key not in predicted:
+                    return None
         return Reason.RECOVERED

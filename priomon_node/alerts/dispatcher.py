@@ -1,8 +1,9 @@
-"""Sends the notifications that are this agent's to send.
+"""Sends the notifications that this agent is responsible for.
 
-There are two audiences: the channels in this machine's setting `notify`, and the channels of the
-whole cluster. For each, a `Notifier` agrees with the other agents on who sends what. A notification
-counts as sent once one channel has delivered it. If none has, another agent takes over.
+There are two groups of channels, called audiences: those in this machine's setting `notify`, and
+those of the whole cluster. For each audience, a `Notifier` agrees with the other agents on which
+agent sends what. A notification counts as sent once one channel has delivered it. If none has,
+another agent takes over.
 """
 
 from __future__ import annotations
@@ -12,25 +13,24 @@ from collections.abc import Callable, Collection, Container, Iterable, Iterator,
 from contextlib import suppress
 from dataclasses import replace
 from hashlib import blake2b
-from typing import TYPE_CHECKING
 
 from priomon_core.cluster.incidents import CLUSTER, CUT_OFF, MACHINES, AlertDetails
 from priomon_core.cluster.notifier import Change, Notifier
 from priomon_core.config import SECOND
-from priomon_node.alerts import ChannelError, message
-from priomon_node.alerts.channel import Channel, Message, Part
+from priomon_node.agent import Agent
+from priomon_node.alerts import ChannelError
+from priomon_node.alerts.channel import Message, Part, SubprocessTransport, Transport
 from priomon_node.alerts.channel_sender import ChannelSender
 from priomon_node.alerts.evaluator import AlertEvaluator
+from priomon_node.alerts.message import compose_message, describe_incident, make_test_part
 from priomon_node.concurrency import sleep_until_tick
+from priomon_node.logs import Log
 from priomon_node.machines import Json
+from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import severity_rank
 
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.logs import Log
-
-TICK_SECONDS = 1.0  # seconds
-# Channels that consider an alert resolved unless it is repeated.
+TICK_SECONDS = 1.0
+# These channels consider an alert resolved unless it is repeated.
 REPEATING_CHANNELS = ("alertmanager",)
 REPEAT_INTERVAL_NS = 60 * SECOND
 
@@ -38,310 +38,311 @@ Backlogs = dict[str, dict[str, Part]]  # by the fingerprint of a channel, then b
 
 
 class Dispatcher:
-    """Sends notifications about the `alerts` of `agent`.
+    """The sender of notifications for the alerts that `evaluator` finds.
 
-    `channels` are those of this machine; `url` returns the address of its page.
+    `channels` are this machine's own channels. `page_url` returns the address of its web page.
     """
 
     def __init__(
         self,
         agent: Agent,
-        alerts: AlertEvaluator,
+        evaluator: AlertEvaluator,
         channels: Sequence[Channel],
         log: Log,
-        url: Callable[[], str],
+        page_url: Callable[[], str],
+        transport: Transport | None = None,
     ) -> None:
         self._agent = agent
-        self._alerts = alerts
+        self._evaluator = evaluator
         self._log = log
-        self._url = url
-        self._outlets: dict[Channel, ChannelSender] = {}
-        self._has_outlets = asyncio.Event()
+        self._page_url = page_url
+        self._transport = transport or SubprocessTransport()
+        self._senders: dict[Channel, ChannelSender] = {}
+        self._has_channels = asyncio.Event()
+        self._restored: Backlogs = {}  # from the state file, for channels that are not in use yet
+
+        # By audience
         self._notifiers = {
-            audience: Notifier(agent.node, alerts.outages, audience)
+            audience: Notifier(agent.node, evaluator.outages, audience)
             for audience in (MACHINES, CLUSTER)
         }
         self._channels: dict[str, Sequence[Channel]] = {MACHINES: (), CLUSTER: ()}
-        self._repeated_at = dict.fromkeys(self._notifiers, 0)
+        self._repeated_at = {MACHINES: 0, CLUSTER: 0}
         # New incidents that no channel has delivered.
         self._undelivered: dict[str, dict[str, Part]] = {MACHINES: {}, CLUSTER: {}}
-        self._restored: Backlogs = {}  # for channels that are not in use yet
+
         self.set_channels(channels)
-        alerts.problem_sources.append(self._complaints)
+        evaluator.problem_sources.append(self._describe_failures)
 
     @property
     def channels(self) -> list[Channel]:
-        """All channels, starting with those of this machine."""
-        return [*self._outlets]
+        """All channels, starting with this machine's own."""
+        return list(self._senders)
 
     def set_channels(self, channels: Sequence[Channel], audience: str = MACHINES) -> None:
         """Replace the channels of an audience."""
         self._channels[audience] = channels
-        former, self._outlets = self._outlets, {}
+        unused = self._senders
+        self._senders = {}
         for channel in dict.fromkeys([*self._channels[MACHINES], *self._channels[CLUSTER]]):
-            outlet = former.pop(channel, None) or ChannelSender(
-                channel, self._compose, self._still_true, self._log, self._agent.now_ns
-            )
-            self._outlets[channel] = outlet
-        for removed in former.values():
-            if removed.backlog:
-                removed.log_lost([*removed.backlog.values()])
-        self._hand_out_restored()
-        if self._outlets:
-            self._has_outlets.set()
+            self._senders[channel] = unused.pop(channel, None) or self._create_sender(channel)
+        for sender in unused.values():
+            if sender.backlog:
+                sender.log_lost(list(sender.backlog.values()))
+        self._assign_restored_backlogs()
+        if self._senders:
+            self._has_channels.set()
         else:
-            self._has_outlets.clear()
+            self._has_channels.clear()
+
+    def _create_sender(self, channel: Channel) -> ChannelSender:
+        return ChannelSender(
+            channel, self._transport, self._compose, self._still_true, self._log, self._agent.now_ns
+        )
 
     def backlogs(self) -> Backlogs:
-        """Return the notifications that single channels still have to retry, for the state file."""
+        """Return the notifications that each channel still has to retry, for the state file."""
         return {
-            _fingerprint(channel): {**outlet.backlog}
-            for channel, outlet in self._outlets.items()
-            if outlet.backlog
+            _fingerprint(channel): dict(sender.backlog)
+            for channel, sender in self._senders.items()
+            if sender.backlog
         }
 
-    def restore(self, owed: Backlogs) -> None:
-        """Resume the retries that `owed` returned before a restart."""
-        self._restored = dict(owed)
-        self._hand_out_restored()
+    def restore(self, backlogs: Backlogs) -> None:
+        """Resume the retries that were saved before a restart."""
+        self._restored = dict(backlogs)
+        self._assign_restored_backlogs()
 
-    def _hand_out_restored(self) -> None:
+    def _assign_restored_backlogs(self) -> None:
         if self._restored:
-            for channel, outlet in self._outlets.items():
-                outlet.backlog |= self._restored.pop(_fingerprint(channel), {})
+            for channel, sender in self._senders.items():
+                sender.backlog |= self._restored.pop(_fingerprint(channel), {})
 
-    def _outlets_of(self, audience: str) -> list[ChannelSender]:
-        """Return an audience's outlets.
+    def _senders_of(self, audience: str) -> list[ChannelSender]:
+        """Return the senders of an audience's channels.
 
-        A channel that both have belongs to the cluster, or it would get every message twice.
+        A channel in both audiences counts as the cluster's, or it would get every message twice.
         """
-        taken = self._channels[CLUSTER] if audience == MACHINES else ()
-        return [
-            self._outlets[channel]
-            for channel in dict.fromkeys(self._channels[audience])
-            if channel not in taken
-        ]
+        excluded = self._channels[CLUSTER] if audience == MACHINES else ()
+        channels = dict.fromkeys(self._channels[audience])
+        return [self._senders[channel] for channel in channels if channel not in excluded]
 
     async def run(self) -> None:
         """Check every second for notifications to send."""
         async with asyncio.TaskGroup() as tasks:
             while True:
-                await self._has_outlets.wait()
+                await self._has_channels.wait()
                 await sleep_until_tick(TICK_SECONDS)
-                if self._alerts.is_stale():
+                if self._evaluator.is_stale():
                     continue
-                opinions = self._alerts.opinions()
+                states = self._evaluator.incident_states()
                 for audience in self._notifiers:
-                    self._serve(audience, opinions, tasks)
+                    self._dispatch(audience, states, tasks)
                 self._agent.flush()  # the notifiers may have written leases and records
 
-    def _serve(
-        self, audience: str, opinions: Mapping[str, bool | None], tasks: asyncio.TaskGroup
+    def _dispatch(
+        self, audience: str, states: Mapping[str, bool | None], tasks: asyncio.TaskGroup
     ) -> None:
-        """Start sending whatever an audience needs now."""
-        notifier, outlets, now = (
-            self._notifiers[audience],
-            self._outlets_of(audience),
-            self._agent.now_ns(),
-        )
-        if not any(outlet.may_send for outlet in outlets):
+        """Start the notifications, retries and repeats that are due for an audience."""
+        notifier = self._notifiers[audience]
+        senders = self._senders_of(audience)
+        evaluator = self._evaluator
+        now = self._agent.now_ns()
+        if not any(sender.may_send for sender in senders):
             notifier.release(now)
             return
-        notifier.adopt(
-            {
-                incident
-                for incident, alert in self._alerts.alerts.items()
-                if alert.state != "resolved"
-            },
+
+        active = {key for key, alert in evaluator.alerts.items() if alert.state != "resolved"}
+        notifier.adopt(active, now)
+        changes = notifier.due_changes(
+            states,
             now,
+            self._escalated(notifier, now),
+            evaluator.unconfirmed_resolutions(),
+            evaluator.last_held_times(),
         )
-        if changes := notifier.due_changes(
-            opinions,
-            now,
-            self._worse(notifier, now),
-            self._alerts.unconfirmed_resolutions(),
-            self._alerts.last_held_times(),
-        ):
-            tasks.create_task(self._send(audience, outlets, changes))
+        if changes:
+            tasks.create_task(self._send(audience, senders, changes))
 
-        if self._undelivered[audience] or any(outlet.backlog for outlet in outlets):
-            self._drop_outdated(audience, outlets, now)
-        for outlet in outlets:
-            # There are no opinions before the first evaluation.
-            if opinions and outlet.start_retry():
-                tasks.create_task(self._retry(notifier, outlet))
+        if self._undelivered[audience] or any(sender.backlog for sender in senders):
+            self._drop_outdated(audience, senders, now)
+        for sender in senders:
+            if states and sender.start_retry():  # `states` is empty before the first evaluation
+                tasks.create_task(self._retry(notifier, sender))
 
-        repeated = [outlet for outlet in outlets if outlet.channel.name in REPEATING_CHANNELS]
-        if repeated and now - self._repeated_at[audience] >= REPEAT_INTERVAL_NS:
+        repeating = [sender for sender in senders if sender.channel.name in REPEATING_CHANNELS]
+        if repeating and now - self._repeated_at[audience] >= REPEAT_INTERVAL_NS:
             self._repeated_at[audience] = now
-            tasks.create_task(
-                self._repeat(
-                    notifier, repeated, is_cut_off=opinions.get(CUT_OFF, False) is not False
-                )
-            )
+            may_be_cut_off = states.get(CUT_OFF, False) is not False
+            tasks.create_task(self._repeat(notifier, repeating, may_be_cut_off))
 
-    def _worse(self, notifier: Notifier, now: int) -> set[str]:
+    def _escalated(self, notifier: Notifier, now: int) -> set[str]:
         """Return the firing incidents that are more severe than their notifications said."""
-        worse = set()
-        for incident, alert in self._alerts.alerts.items():
-            said = notifier.log.get(incident, now).details if alert.state == "firing" else None
-            if said is not None and severity_rank(alert.rule.severity) > severity_rank(
-                said.severity
-            ):
-                worse.add(incident)
-        return worse
+        escalated = set()
+        for incident, alert in self._evaluator.alerts.items():
+            if alert.state != "firing":
+                continue
+            sent = notifier.log.get(incident, now).details
+            if sent and severity_rank(alert.rule.severity) > severity_rank(sent.severity):
+                escalated.add(incident)
+        return escalated
 
-    def _drop_outdated(self, audience: str, outlets: Sequence[ChannelSender], now: int) -> None:
-        """Forget the failed notifications that are no longer worth sending, and log their loss."""
-        announcements, undelivered = self._notifiers[audience].log, self._undelivered[audience]
-        open_incidents, lost = announcements.open(now), []
+    def _drop_outdated(self, audience: str, senders: Sequence[ChannelSender], now: int) -> None:
+        """Drop the failed notifications that are no longer true, and log them as lost."""
+        records = self._notifiers[audience].log
+        undelivered = self._undelivered[audience]
+        lost = []
         for incident in list(undelivered):
-            alert = self._alerts.alerts.get(incident)
-            # A later attempt succeeded, here or elsewhere.
-            if announcements.get(incident, now).state.is_firing:
-                del undelivered[incident]
+            alert = self._evaluator.alerts.get(incident)
+            if records.get(incident, now).state.is_firing:
+                del undelivered[incident]  # a later attempt succeeded, here or on another agent
             elif alert is None or alert.state == "resolved":
                 lost.append(undelivered.pop(incident))
-        for outlet in outlets:
-            outlet.drop_superseded(open_incidents)
+        open_incidents = records.open(now)
+        for sender in senders:
+            sender.drop_superseded(open_incidents)
             if lost:
-                outlet.log_lost(lost)
+                sender.log_lost(lost)
 
     async def _send(
-        self, audience: str, outlets: Sequence[ChannelSender], changes: Sequence[Change]
+        self, audience: str, senders: Sequence[ChannelSender], changes: Sequence[Change]
     ) -> None:
-        """Send changes through all outlets of an audience, and report the result to its notifier."""
+        """Send changes through all channels of an audience, and give its notifier the result."""
         notifier = self._notifiers[audience]
-        worse = self._worse(notifier, self._agent.now_ns())
-        reminders = {incident for incident, firing in changes if firing and incident not in worse}
-        parts, delivered = await self._parts(notifier, changes, reminders), set[Change]()
-        said = {
-            incident: AlertDetails(
-                part["severity"],
-                int(part["since_unix_seconds"]),
-                part["node"] if incident == CUT_OFF else "",
-            )
-            for (incident, _), part in parts.items()
-        }
+        escalated = self._escalated(notifier, self._agent.now_ns())
+        reminders = {incident for incident, firing in changes if firing} - escalated
+        parts = await self._describe(notifier, changes, reminders)
+        details = {incident: _details(incident, part) for (incident, _), part in parts.items()}
+        delivered: set[Change] = set()
 
-        async def send_through(outlet: ChannelSender) -> set[Change]:
-            done = await outlet.send_changes(parts)
+        async def send_through(sender: ChannelSender) -> set[Change]:
+            done = await sender.send_changes(parts)
             for incident, _ in done:
-                outlet.backlog.pop(incident, None)
-            if news := done - delivered:
-                delivered.update(news)
-                notifier.mark_sent(news, self._agent.now_ns(), said)
-                # At once: if this agent dies before the others know, they send the message again.
+                sender.backlog.pop(incident, None)
+            newly_delivered = done - delivered
+            if newly_delivered:
+                delivered.update(newly_delivered)
+                notifier.mark_sent(newly_delivered, self._agent.now_ns(), details)
+                # If this agent died before the others had the record, they would send it again.
                 self._agent.flush()
             return done
 
-        results = await asyncio.gather(*map(send_through, outlets))
-        if failed := {*changes} - delivered:
+        results = await asyncio.gather(*map(send_through, senders))
+        failed = set(changes) - delivered
+        if failed:
             notifier.mark_failed(failed, self._agent.now_ns())
-            self._undelivered[audience] |= {
-                incident: parts[incident, firing] for incident, firing in failed if firing
-            }
-        for outlet, done in zip(outlets, results, strict=True):
-            outlet.backlog |= {
-                incident: parts[incident, firing] for incident, firing in delivered - done
-            }
+        for incident, firing in failed:
+            if firing:
+                self._undelivered[audience][incident] = parts[incident, firing]
+        for sender, done in zip(senders, results, strict=True):
+            for incident, firing in delivered - done:
+                sender.backlog[incident] = parts[incident, firing]
 
-    async def _retry(self, notifier: Notifier, outlet: ChannelSender) -> None:
-        """Send through a channel that failed what the other channels have delivered."""
-        if not outlet.backlog:
-            await outlet.probe()
+    async def _retry(self, notifier: Notifier, sender: ChannelSender) -> None:
+        """Send a channel's backlog, or probe its server if the backlog is empty."""
+        if not sender.backlog:
+            await sender.probe()
             return
-        owed = {change: outlet.backlog[change[0]] for change in outlet.backlog_changes}
-        current = await self._parts(
-            notifier, [(incident, firing) for incident, firing in owed if firing]
-        )
-        for change in await outlet.send_changes(owed | current):
-            if outlet.backlog.get(change[0]) is owed[change]:
-                del outlet.backlog[change[0]]
+        queued = {(key, firing): sender.backlog[key] for key, firing in sender.backlog_changes}
+        # Alerts that still fire are sent with their current values.
+        updated = await self._describe(notifier, [(key, True) for key, firing in queued if firing])
+        for key, firing in await sender.send_changes(queued | updated):
+            if sender.backlog.get(key) is queued[key, firing]:  # not replaced in the meantime
+                del sender.backlog[key]
 
     async def _repeat(
-        self, notifier: Notifier, outlets: Sequence[ChannelSender], is_cut_off: bool
+        self, notifier: Notifier, senders: Sequence[ChannelSender], may_be_cut_off: bool
     ) -> None:
         """Repeat the open incidents that this agent owns.
 
-        An agent that is cut off leaves all but that incident to the others.
+        An agent that may be cut off repeats only that incident. The others take over the rest.
         """
-        owned = [
-            incident
+        changes = [
+            (incident, True)
             for incident in notifier.owned(self._agent.now_ns())
-            if incident in self._alerts.alerts
+            if incident in self._evaluator.alerts and (incident == CUT_OFF or not may_be_cut_off)
         ]
-        changes = [(incident, True) for incident in owned if not is_cut_off or incident == CUT_OFF]
-        if parts := await self._parts(notifier, changes):
-            for outlet in outlets:
+        parts = await self._describe(notifier, changes)
+        if parts:
+            for sender in senders:
                 with suppress(ChannelError):
-                    await outlet.send([*parts.values()], is_news=False)
+                    await sender.send(list(parts.values()), is_repeat=True)
 
-    async def _parts(
+    async def _describe(
         self, notifier: Notifier, changes: Iterable[Change], reminders: Container[str] = ()
     ) -> dict[Change, Part]:
-        """Describe changes.
+        """Return the message part for each change.
 
-        Those among `reminders` that were sent before are worded as reminders.
+        An incident in `reminders` is worded as a reminder if it was sent before.
         """
-        await self._alerts.query_disks()
-        now, parts = self._agent.now_ns(), {}
+        evaluator = self._evaluator
+        await evaluator.query_disks()
+        now = self._agent.now_ns()
+        parts = {}
         for incident, firing in changes:
-            alert, account = self._alerts.alerts.get(incident), notifier.log.get(incident, now)
-            alerts = (
-                {}
-                if alert is None
-                else {incident: replace(alert, text=self._alerts.describe(alert))}
-            )
-            resolution = None if firing else self._alerts.resolution(incident)
-            is_reminder = incident in reminders and account.state.is_firing
-            parts[incident, firing] = message.describe_incident(
-                incident, firing, alerts, now, account.details, (), resolution, is_reminder
+            record = notifier.log.get(incident, now)
+            alerts = {}
+            if alert := evaluator.alerts.get(incident):
+                alerts[incident] = replace(alert, text=evaluator.describe(alert))
+            parts[incident, firing] = describe_incident(
+                incident,
+                firing,
+                alerts,
+                now,
+                record.details,
+                resolution=None if firing else evaluator.resolution(incident),
+                is_reminder=incident in reminders and record.state.is_firing,
             )
         return parts
 
     def _still_true(self, changes: Collection[Change]) -> list[Change]:
-        """Return the changes that are true now, as far as this agent can tell."""
-        opinions = self._alerts.opinions()
-        return [
-            (incident, firing)
-            for incident, firing in changes
-            if opinions.get(incident, False) is firing
-        ]
+        """Return the changes that agree with the latest evaluation."""
+        states = self._evaluator.incident_states()
+        return [(key, firing) for key, firing in changes if states.get(key, False) is firing]
 
-    def _complaints(self) -> Iterator[str]:
-        for channel, outlet in self._outlets.items():
-            if outlet.result is not None and not outlet.result.arrived:
-                yield f"Notifications through {channel} fail: {outlet.result.answer}."
+    def _describe_failures(self) -> Iterator[str]:
+        for channel, sender in self._senders.items():
+            if sender.result is not None and not sender.result.arrived:
+                yield f"Notifications through {channel} are failing: {sender.result.answer}."
 
     def status(self, channels: Sequence[Channel]) -> list[Json]:
-        """Return the result of each channel's last message: {channel, arrived, answer, seconds},
-        with None if there was none.
+        """Return the result of each channel's last message as {channel, arrived, answer, seconds}.
+
+        The last three are None if the channel has not been used.
         """
-        now, found = self._agent.now_ns(), []
+        now = self._agent.now_ns()
+        statuses = []
         for channel in channels:
-            arrived, answer, at = self._outlets[channel].result or (None, None, None)
-            seconds = None if at is None else (now - at) / SECOND
-            found.append(
-                {"channel": str(channel), "arrived": arrived, "answer": answer, "seconds": seconds}
-            )
-        return found
+            status: Json = {
+                "channel": str(channel),
+                "arrived": None,
+                "answer": None,
+                "seconds": None,
+            }
+            if result := self._senders[channel].result:
+                age = (now - result.at) / SECOND
+                status.update(arrived=result.arrived, answer=result.answer, seconds=age)
+            statuses.append(status)
+        return statuses
 
     async def send_test(self, channels: Sequence[Channel]) -> None:
-        """Send a test message through some channels. `status` has the results."""
-        parts = [message.make_test_part(self._agent.identity.name)]
-        await asyncio.gather(
-            *(self._outlets[channel].send(parts) for channel in channels), return_exceptions=True
-        )
+        """Send a test message through the given channels. `status` returns the results."""
+        parts = [make_test_part(self._agent.identity.name)]
+        attempts = [self._senders[channel].send(parts) for channel in channels]
+        await asyncio.gather(*attempts, return_exceptions=True)
 
     def _compose(self, parts: Sequence[Part]) -> Message:
-        return message.compose_message(
-            parts, self._agent.cluster, self._agent.identity.name, self._url()
-        )
+        agent = self._agent
+        return compose_message(parts, agent.cluster, agent.identity.name, self._page_url())
+
+
+def _details(incident: str, part: Part) -> AlertDetails:
+    """Return the facts of a notification that later ones about the same incident must repeat."""
+    node = part["node"] if incident == CUT_OFF else ""  # all other incidents name their machine
+    return AlertDetails(part["severity"], int(part["since_unix_seconds"]), node)
 
 
 def _fingerprint(channel: Channel) -> str:
-    """Identify a channel in the state file without storing its address."""
-    return blake2b(
-        f"{channel.name}:{channel.target}".encode(errors="backslashreplace"), digest_size=8
-    ).hexdigest()
+    """Return a hash that identifies a channel in the state file without revealing its address."""
+    address = f"{channel.name}:{channel.target}".encode(errors="backslashreplace")
+    return blake2b(address, digest_size=8).hexdigest()

@@ -1,4 +1,4 @@
-"""File systems as the subjects of alerts."""
+"""Maps file systems to the subjects of alerts."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ from priomon_node.machines import Machine
 
 
 def subject_of(machine: Machine, filesystem: FileSystem) -> Subject:
-    """Return the subject for a file system."""
+    """Return the alert subject that identifies one of a machine's file systems."""
     return Subject.part(machine.name, FILESYSTEM, filesystem.mount)

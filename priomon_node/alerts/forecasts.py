@@ -1,16 +1,15 @@
-"""Predicts when a growing value will reach a threshold.
+"""Predicts when a growing value, such as disk usage, will reach a threshold.
 
-Rules that look ahead need a *trend*: how long a growing value takes to reach a limit, such as a
-disk that fills. A trend is trusted for four times as long as it has lasted: the last half hour
-speaks for the next two hours, the last six hours for the next day. So a disk that fills fast is
-noticed soon, and one that fills slowly in good time.
+A trend is extrapolated for at most four times as long as it was observed: the last half hour
+predicts the next two hours, and the last six hours predict the next day. A disk that fills fast is
+therefore noticed soon, and one that fills slowly is still noticed in time.
 
-A large file that is copied or deleted makes a step, and is no trend. So each window is cut into
-parts, and the speed is that of the median part, or of the whole window if that is slower.
+Copying or deleting a large file causes a step, which is not a trend. Each window is therefore split
+into parts. The growth rate is that of the median part, or that of the whole window if it is lower.
 
-A nightly dump grows like a runaway log, and only the past tells them apart. So a trend is ignored
-while it repeats a rise that was undone a day or a week earlier, and has room to end the same way.
-The first such rise still warns.
+A nightly backup grows like a runaway log file, and only the history can distinguish them. A trend
+is ignored if it repeats a temporary rise from a day or a week earlier, and there is room for a rise
+of the same size. The first such rise still triggers an alert.
 """
 
 from __future__ import annotations
@@ -29,168 +28,170 @@ from priomon_node.settings.rules import HOUR, Rule, rule_for
 
 WINDOW_SECONDS = (0.5 * HOUR, 2 * HOUR, 6 * HOUR)
 PARTS_PER_WINDOW = 5
-MAX_EXTRAPOLATION = 4  # how many times its window a trend is continued
-# Share of the limit below which nothing is predicted: new machines fill fast for a while.
+MAX_EXTRAPOLATION = 4  # as a multiple of the window
+# Nothing is predicted below this share of the limit, because new machines fill fast for a while.
 MIN_SHARE_OF_LIMIT = 0.5
 
-JOB_CYCLE_SECONDS = (24 * HOUR, 7 * 24 * HOUR)  # after which scheduled jobs repeat
-# By which a job may start earlier or later than last time, as with daylight saving time.
-MAX_JOB_SHIFT_SECONDS = HOUR
-MAX_REPEAT_GROWTH = 1.2  # how many times the earlier rise still counts as a repeat
+JOB_CYCLE_SECONDS = (24 * HOUR, 7 * 24 * HOUR)  # the usual periods of scheduled jobs
+MAX_JOB_SHIFT_SECONDS = HOUR  # a job's start can move, for example with daylight saving time
+MAX_REPEAT_GROWTH = 1.2  # a rise up to this multiple of the earlier one counts as a repeat
 
-# (Unix seconds, value), the oldest first; each value lasts until the next.
+REFRESH_SECONDS = 300.0  # minimum time between two reads of a metric's history
+# The value at the start of the longest window may have been published this much earlier.
+LOOKBACK_SECONDS = 600.0
+
+# Pairs of (Unix seconds, value), oldest first. Each value lasts until the next.
 Series = Sequence[tuple[float, float]]
-
-REFRESH_SECONDS = 300.0  # seconds until the history of a node is read again
-LOOKBACK_SECONDS = 600.0  # seconds before the longest window in which its first value was published
-
-# A node, its metric, since and until when: see `History.series`.
+# Takes a node, a metric, and a start and end time; see `History.series`.
 SeriesReader = Callable[[str, str, float, float], Awaitable[Series]]
 
 
 class Trend(NamedTuple):
-    """A value grows by so much an hour, and so reaches the limit in `seconds`."""
+    """A prediction: the value grows by `per_hour` and will reach the limit in `seconds`."""
 
     seconds: float
     per_hour: float
 
 
 def find_trend(series: Series, limit: float, now: float) -> Trend | None:
-    """The trend that reaches `limit` first, None if none of them does so within the time for which
-    it is trusted.
-    """
-    found = [
-        one
-        for window in WINDOW_SECONDS
-        if (one := _over(window, series, limit, now)) and one.seconds <= MAX_EXTRAPOLATION * window
-    ]
-    return min(found, default=None)
+    """Return the trend of the window that reaches `limit` first, or None if no window does."""
+    trends = []
+    for window in WINDOW_SECONDS:
+        trend = _trend_in_window(window, series, limit, now)
+        if trend is not None and trend.seconds <= MAX_EXTRAPOLATION * window:
+            trends.append(trend)
+    return min(trends, default=None)
 
 
-def _over(window: float, series: Series, limit: float, now: float) -> Trend | None:
-    times = [
+def _trend_in_window(window: float, series: Series, limit: float, now: float) -> Trend | None:
+    boundaries = [
         now - window * (PARTS_PER_WINDOW - part) / PARTS_PER_WINDOW
         for part in range(PARTS_PER_WINDOW + 1)
     ]
-    places = [bisect_right(series, time, key=lambda point: point[0]) - 1 for time in times]
-    if places[0] < 0:
-        return None  # the window began before anything was known
-    values = [series[place][1] for place in places]
+    indexes = [bisect_right(series, time, key=lambda point: point[0]) - 1 for time in boundaries]
+    if indexes[0] < 0:
+        return None  # the series starts after the window does
+    values = [series[index][1] for index in indexes]
     if not MIN_SHARE_OF_LIMIT * limit <= values[-1] < limit:
         return None
-    growth = sorted(after - before for before, after in pairwise(values))
-    per_second = (
-        min(growth[PARTS_PER_WINDOW // 2] * PARTS_PER_WINDOW, values[-1] - values[0]) / window
-    )
-    return Trend((limit - values[-1]) / per_second, per_second * HOUR) if per_second > 0 else None
+    growth_per_part = sorted(after - before for before, after in pairwise(values))
+    median_growth = growth_per_part[PARTS_PER_WINDOW // 2]
+    per_second = min(median_growth * PARTS_PER_WINDOW, values[-1] - values[0]) / window
+    if per_second <= 0:
+        return None
+    return Trend((limit - values[-1]) / per_second, per_second * HOUR)
 
 
 def repeats_earlier_rise(recent: Series, earlier: Series, limit: float) -> bool:
-    """Whether the rise in `recent` repeats one in `earlier` that was undone since, and will stay
-    below `limit` if it ends like that one.
-    """
-    now, before = [value for _, value in recent], [value for _, value in earlier]
-    if not before:
+    """Return whether `recent` repeats a temporary rise in `earlier` and will stay below `limit`."""
+    recent_values = [value for _, value in recent]
+    earlier_values = [value for _, value in earlier]
+    if not earlier_values:
         return False
-    peak = max(before)
-    rise = peak - min(before[: before.index(peak) + 1])
-    was_undone = min(now) <= peak - rise / 2
-    return was_undone and now[-1] <= min(now) + MAX_REPEAT_GROWTH * rise < limit
+    peak = max(earlier_values)
+    rise = peak - min(earlier_values[: earlier_values.index(peak) + 1])
+    baseline = min(recent_values)
+    was_temporary = baseline <= peak - rise / 2
+    expected_peak = baseline + MAX_REPEAT_GROWTH * rise
+    return was_temporary and recent_values[-1] <= expected_peak < limit
 
 
 async def forecast(
     read: Callable[[float, float], Awaitable[Series]], limit: float, now: float
 ) -> Trend | None:
-    """The trend of a value, None if it has none or only repeats an earlier rise.
+    """Return a value's trend, or None if it has none or only repeats an earlier rise.
 
-    `read` gives the values between two Unix times.
+    `read` returns the values between two Unix times.
     """
     since = now - max(WINDOW_SECONDS) - LOOKBACK_SECONDS
     recent = await read(since, now)
-    if (found := find_trend(recent, limit, now)) is None:
+    trend = find_trend(recent, limit, now)
+    if trend is None:
         return None
     for cycle in JOB_CYCLE_SECONDS:
-        # Where the earlier rise would have reached the limit.
-        until = min(now - cycle + found.seconds + MAX_JOB_SHIFT_SECONDS, since)
+        # Read the earlier cycle up to the time at which this trend would have reached the limit.
+        until = min(now - cycle + trend.seconds + MAX_JOB_SHIFT_SECONDS, since)
         if repeats_earlier_rise(recent, await read(since - cycle, until), limit):
             return None
-    return found
+    return trend
 
 
 class Forecasts:
-    """Keeps the `trends` of all incidents whose rules look ahead.
-
-    `read` returns a metric's history.
-    """
+    """The current trends for all rules with `within`. `read` returns a metric's history."""
 
     def __init__(self, read: SeriesReader) -> None:
         self.trends: dict[str, Trend] = {}
-        """By incident."""
+        """The trends, by incident."""
         self.computed: set[str] = set()
-        """The incidents for which a missing trend means that there is none, not that the history
-        has yet to be read.
-        """
+        """The incidents whose history has been read, whether or not it showed a trend."""
         self._read = read
-        # The metric's level and the time, by incident.
-        self._last_read: dict[str, tuple[int, float]] = {}
+        self._last_read: dict[str, tuple[int, float]] = {}  # (level, Unix seconds), by incident
 
     async def refresh(
         self, rules: Mapping[str, Sequence[Rule]], machines: Iterable[Machine], now: float
     ) -> None:
         """Recompute the trends of values that have changed. `now` is in Unix seconds."""
-        predictive = {
-            name: entries for name, entries in rules.items() if any(rule.within for rule in entries)
+        forecast_rules = {
+            name: candidates
+            for name, candidates in rules.items()
+            if any(rule.within for rule in candidates)
         }
-        watched = {
-            Incident(name, subject).key: (machine, rule, metric)
-            for machine in machines
-            for name, entries in predictive.items()
-            for subject, rule, metric in self._series(machine, entries)
-        }
-        self.computed &= watched.keys()
-        for by_incident in (self.trends, self._last_read):
-            for incident in by_incident.keys() - watched.keys():
-                del by_incident[incident]
-        for incident, (machine, rule, metric) in watched.items():
-            if not metric:
-                self.trends.pop(incident, None)
-                self._last_read.pop(incident, None)
-                self.computed.add(incident)
-                continue
-            level = machine.readings[metric].level if metric in machine.readings else ABSENT
-            former_level, read_at = self._last_read.get(incident, (ABSENT, 0.0))
-            if (level == former_level and incident not in self.trends) or abs(
-                now - read_at
-            ) < REFRESH_SECONDS:
-                continue
-            self._last_read[incident] = level, now
-            found = await forecast(
-                partial(self._read, machine.name, metric), rule.above or 0.0, now
-            )
-            if found is None:
-                self.trends.pop(incident, None)
-            else:
-                self.trends[incident] = found
-            self.computed.add(incident)
+        watched = {}
+        for machine in machines:
+            for name, candidates in forecast_rules.items():
+                for subject, rule, metric in _watched_subjects(machine, candidates):
+                    watched[Incident(name, subject).key] = machine, rule, metric
 
-    def _series(
-        self, machine: Machine, entries: Sequence[Rule]
-    ) -> Iterator[tuple[Subject, Rule, str]]:
-        """Yield each subject of a machine that a rule predicts, with that rule and the metric that
-        holds its history, if any.
-        """
-        filesystems = machine.filesystems if any(rule.is_per_filesystem for rule in entries) else ()
-        rule = rule_for(machine, entries)
-        if rule is not None and rule.within and not (filesystems and rule.is_per_filesystem):
-            yield Subject(machine.name), rule, rule.metric
-        for filesystem in filesystems:
-            rule = rule_for(machine, entries, filesystem.mount)
-            if rule is None or not rule.within or not rule.is_per_filesystem:
-                continue
-            if filesystem.metric in machine.readings:
-                yield subject_of(machine, filesystem), rule, filesystem.metric
-            elif filesystem.percent >= max(each.percent for each in filesystems):
-                # The metric storage follows the fullest one.
-                yield subject_of(machine, filesystem), rule, rule.metric
+        self.computed &= watched.keys()
+        for incident in (self.trends.keys() | self._last_read.keys()) - watched.keys():
+            self._forget(incident)
+        for incident, (machine, rule, metric) in watched.items():
+            if metric:
+                await self._update(incident, machine, rule, metric, now)
             else:
-                yield subject_of(machine, filesystem), rule, ""
+                self._forget(incident)
+                self.computed.add(incident)
+
+    def _forget(self, incident: str) -> None:
+        self.trends.pop(incident, None)
+        self._last_read.pop(incident, None)
+
+    async def _update(
+        self, incident: str, machine: Machine, rule: Rule, metric: str, now: float
+    ) -> None:
+        level = machine.readings[metric].level if metric in machine.readings else ABSENT
+        previous_level, read_at = self._last_read.get(incident, (ABSENT, 0.0))
+        is_flat = level == previous_level and incident not in self.trends
+        if is_flat or abs(now - read_at) < REFRESH_SECONDS:
+            return
+        self._last_read[incident] = level, now
+        trend = await forecast(partial(self._read, machine.name, metric), rule.above or 0.0, now)
+        if trend is None:
+            self.trends.pop(incident, None)
+        else:
+            self.trends[incident] = trend
+        self.computed.add(incident)
+
+
+def _watched_subjects(
+    machine: Machine, candidates: Sequence[Rule]
+) -> Iterator[tuple[Subject, Rule, str]]:
+    """Yield (subject, rule, metric) for each of a machine's subjects that needs a forecast.
+
+    `metric` names the metric that has the subject's history. It is empty if there is none.
+    """
+    filesystems = machine.filesystems if any(rule.is_per_filesystem for rule in candidates) else ()
+    rule = rule_for(machine, candidates)
+    if rule is not None and rule.within and not (filesystems and rule.is_per_filesystem):
+        yield Subject(machine.name), rule, rule.metric
+    for filesystem in filesystems:
+        rule = rule_for(machine, candidates, filesystem.mount)
+        if rule is None or not rule.within or not rule.is_per_filesystem:
+            continue
+        if filesystem.metric in machine.readings:
+            metric = filesystem.metric
+        elif filesystem.percent >= max(other.percent for other in filesystems):
+            metric = rule.metric  # `storage` follows the fullest file system
+        else:
+            metric = ""
+        yield subject_of(machine, filesystem), rule, metric

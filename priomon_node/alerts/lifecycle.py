@@ -1,9 +1,12 @@
-"""The states of an alert, as in Prometheus, and the file that keeps them across a restart.
+"""Defines the states of an alert, as in Prometheus, and how they are saved across a restart.
 
-    inactive --condition holds--> pending --for the rule's time--> firing --condition is over--> resolved --after an hour--> inactive
+    inactive -> pending     when the condition holds
+    pending  -> firing      when it has held for the rule's time
+    firing   -> resolved    when it no longer holds
+    resolved -> inactive    after an hour
 
-An inactive alert takes no memory. While a condition cannot be judged, because the machine is down
-or this agent is restarting, a firing alert keeps firing. A pending alert survives a gap of
+An inactive alert takes no memory. While a condition cannot be evaluated, because the machine is
+down or this agent is restarting, a firing alert keeps firing. A pending alert survives a gap of
 `MAX_GAP_NS`; after a longer one, its wait starts again.
 """
 
@@ -11,13 +14,13 @@ from __future__ import annotations
 
 from collections.abc import Container, Mapping
 from dataclasses import dataclass, replace
-from typing import Any, Literal, NamedTuple
+from typing import Any, Literal, NamedTuple, get_args
 
 from priomon_core.cluster.incidents import Subject
 from priomon_core.config import SECOND
 from priomon_node.alerts.conditions import Finding
 from priomon_node.alerts.wording import Reason
-from priomon_node.settings.rules import Rule
+from priomon_node.settings.rules import SEVERITY_RANKS, Rule
 
 MAX_GAP_NS = 180 * SECOND  # long enough for a reboot
 KEEP_RESOLVED_NS = 3600 * SECOND
@@ -27,129 +30,124 @@ AlertState = Literal["pending", "firing", "resolved"]
 
 @dataclass(frozen=True, slots=True)
 class Alert:
-    """A rule and a subject: the machine `node`, or its `part`. The condition held from `since` to
-    `held` (ns), when `text` described it.
-
-    `observed` is when this agent began to see the condition without a long gap, if that is later
-    than `since`.
-    """
+    """The state of one rule for one machine or file system. Times are on the agent's clock (ns)."""
 
     rule: Rule
     node: str
-    text: str
-    since: int
+    text: str  # the description of the condition when it last held
+    since: int  # when the condition began
     last_held: int
     state: AlertState = "pending"
-    summary: str = ""
+    summary: str = ""  # see `Statement.summary`
     reason: Reason = Reason.CONDITION
-    part: Subject | None = None
-    is_check: bool = False
-    observed: int | None = None
-    ended: int | None = None
-
-    @property
-    def ended_at(self) -> int:
-        """When a resolved alert ended (ns)."""
-        return self.last_held if self.ended is None else self.ended
+    part: Subject | None = None  # the file system, or None for the whole machine
+    is_check: bool = False  # whether the metric is a health check
+    observed: int | None = None  # None if it equals `since`; see `observed_since`
+    ended: int | None = None  # None if it equals `last_held`; see `ended_at`
+    title: str = ""  # see `Statement.title`
 
     @property
     def subject(self) -> Subject:
-        """The machine or its part."""
+        """The machine or file system that the alert is about."""
         return self.part or Subject(self.node)
 
     @property
     def observed_since(self) -> int:
-        """When this agent began to see the condition without a long gap (ns)."""
+        """The time since which this agent has seen the condition without a long gap."""
         return self.since if self.observed is None else self.observed
+
+    @property
+    def ended_at(self) -> int:
+        """The time at which a resolved alert ended."""
+        return self.last_held if self.ended is None else self.ended
 
     @property
     def has_waited(self) -> bool:
         """Whether this agent has seen the condition for the rule's whole time.
 
-        Only then may it send a notification. An alert can fire without that: it fired before a gap,
-        or another agent has reported it.
+        Only then may the agent send a notification. An alert can be firing without that, if it
+        fired before a gap or if another agent has reported it.
         """
         return self.last_held - self.observed_since >= self.rule.wait * SECOND
 
 
 def advance_alerts(
-    before: Mapping[str, Alert],
-    found: Mapping[str, Finding],
-    over: Mapping[str, Reason | None],
+    previous: Mapping[str, Alert],
+    findings: Mapping[str, Finding],
+    end_reasons: Mapping[str, Reason | None],
     reported: Container[str],
     now: int,
 ) -> dict[str, Alert]:
     """Return the alerts at `now` (ns), by incident.
 
-    `found` has the conditions that hold. `over` says why the other incidents are over; None or a
-    missing key means that they cannot be judged. `reported` has the incidents that users believe to
-    fire.
+    `findings` has the conditions that hold. `end_reasons` says why the other incidents have ended;
+    None or a missing key means that their state is unknown. `reported` has the incidents that
+    users were notified of.
     """
-    after = {
-        incident: _holding(before.get(incident), finding, incident in reported, now)
-        for incident, finding in found.items()
+    alerts = {
+        incident: _alert_for(finding, previous.get(incident), incident in reported, now)
+        for incident, finding in findings.items()
     }
-    for incident, alert in before.items():
-        if incident in found:
+    for incident, alert in previous.items():
+        if incident in findings:
             continue
-        reason = over.get(incident)
+        reason = end_reasons.get(incident)
+        is_short_gap = now - alert.last_held <= MAX_GAP_NS
         if alert.state == "resolved":
             if now - alert.ended_at < KEEP_RESOLVED_NS:
-                after[incident] = alert
+                alerts[incident] = alert
         elif reason is None:
-            if alert.state == "firing" or now - alert.last_held <= MAX_GAP_NS:
-                after[incident] = alert
+            if alert.state == "firing" or is_short_gap:
+                alerts[incident] = alert
         elif alert.state == "firing":
-            ended = alert.last_held if now - alert.last_held <= MAX_GAP_NS else now
-            after[incident] = replace(alert, state="resolved", reason=reason, ended=ended)
-    return after
+            ended = alert.last_held if is_short_gap else now
+            alerts[incident] = replace(alert, state="resolved", reason=reason, ended=ended)
+    return alerts
 
 
-def _holding(before: Alert | None, finding: Finding, is_reported: bool, now: int) -> Alert:
-    """Return the alert for a condition that holds."""
+def _alert_for(finding: Finding, previous: Alert | None, is_reported: bool, now: int) -> Alert:
+    """Return the pending or firing alert for a condition that holds."""
     since = observed = finding.since
-    was_firing = before is not None and before.state == "firing"
-    if before is not None and before.state != "resolved" and now - before.last_held <= MAX_GAP_NS:
-        since, observed = before.since, before.observed_since
-    elif before is not None and was_firing:
-        since = before.since
-    fires = was_firing or is_reported or now - observed >= finding.rule.wait * SECOND
+    was_firing = previous is not None and previous.state == "firing"
+    if previous is not None and previous.state != "resolved":
+        if now - previous.last_held <= MAX_GAP_NS:
+            since = previous.since
+            observed = previous.observed_since
+        elif was_firing:
+            since = previous.since
+    is_firing = was_firing or is_reported or now - observed >= finding.rule.wait * SECOND
     return Alert(
         rule=finding.rule,
         node=finding.node,
         text=finding.text,
         since=since,
         last_held=now,
-        state="firing" if fires else "pending",
+        state="firing" if is_firing else "pending",
         summary=finding.summary,
         reason=finding.reason,
         part=finding.part,
         is_check=finding.is_check,
         observed=None if observed == since else observed,
+        title=finding.title,
     )
 
 
 class SavedAlerts(NamedTuple):
-    """Alerts from the state file.
-
-    Their times count from the moment at which they were saved, which was at `unix_seconds`.
-    """
+    """Alerts from the state file. Their times are relative to the save, at `unix_seconds`."""
 
     unix_seconds: float
     alerts: dict[str, Alert]
 
-    def on_agent_clock(self, now: int, unix_seconds: float) -> dict[str, Alert]:
-        """Return the alerts with times on the agent's clock, which shows `now` (ns) at
-        `unix_seconds`.
-        """
-        saved = now - round(max(0.0, unix_seconds - self.unix_seconds) * SECOND)
+    def on_agent_clock(self, now: int, unix_now: float) -> dict[str, Alert]:
+        """Convert the alerts' times to the agent's clock, which shows `now` (ns) at `unix_now`."""
+        saved_at = now - round(max(0.0, unix_now - self.unix_seconds) * SECOND)
         return {
             incident: replace(
                 alert,
-                since=saved + alert.since,
-                last_held=saved + alert.last_held,
-                observed=saved + alert.observed_since,
-                ended=saved + alert.ended_at,
+                since=saved_at + alert.since,
+                last_held=saved_at + alert.last_held,
+                observed=saved_at + alert.observed_since,
+                ended=saved_at + alert.ended_at,
             )
             for incident, alert in self.alerts.items()
         }
@@ -157,54 +155,51 @@ class SavedAlerts(NamedTuple):
 
 def dump_alerts(alerts: Mapping[str, Alert], now: int) -> dict[str, Any]:
     """Return alerts as JSON values, with their times as ages in seconds at `now` (ns)."""
+    return {incident: _dump_alert(alert, now) for incident, alert in alerts.items()}
+
+
+def _dump_alert(alert: Alert, now: int) -> dict[str, Any]:
+    rule = alert.rule
+    times = (alert.since, alert.last_held, alert.observed_since, alert.ended_at)
     return {
-        incident: {
-            "rule": [alert.rule.name, alert.rule.severity, alert.rule.wait, alert.rule.metric],
-            "thresholds": [alert.rule.above, alert.rule.below, alert.rule.within],
-            "node": alert.node,
-            "part": alert.part,
-            "state": alert.state,
-            "reason": alert.reason,
-            "text": alert.text,
-            "summary": alert.summary,
-            "is_check": alert.is_check,
-            "ages": [
-                (now - time) / SECOND
-                for time in (alert.since, alert.last_held, alert.observed_since, alert.ended_at)
-            ],
-        }
-        for incident, alert in alerts.items()
+        "rule": [rule.name, rule.severity, rule.wait, rule.metric],
+        "thresholds": [rule.above, rule.below, rule.within],
+        "node": alert.node,
+        "part": alert.part,
+        "state": alert.state,
+        "reason": alert.reason,
+        "title": alert.title,
+        "text": alert.text,
+        "summary": alert.summary,
+        "is_check": alert.is_check,
+        "ages": [(now - time) / SECOND for time in times],
     }
 
 
 def parse_alerts(content: Mapping[str, Any]) -> dict[str, Alert]:
-    """Read the result of `dump_alerts`. Raises `ValueError`, `TypeError` or `LookupError`."""
+    """Parse the result of `dump_alerts`. Raises `ValueError`, `TypeError` or `LookupError`."""
     return {str(incident): _parse_alert(entry) for incident, entry in content.items()}
 
 
 def _parse_alert(entry: Mapping[str, Any]) -> Alert:
     name, severity, wait, metric = entry["rule"]
-    if severity not in ("critical", "warning") or entry["state"] not in (
-        "pending",
-        "firing",
-        "resolved",
-    ):
-        raise ValueError(
-            f"expected a severity and a state, found {severity!r} and {entry['state']!r}"
-        )
+    state = entry["state"]
+    if severity not in SEVERITY_RANKS or state not in get_args(AlertState):
+        raise ValueError(f"expected a severity and a state, found {severity!r} and {state!r}")
     above, below, within = (None if each is None else float(each) for each in entry["thresholds"])
-    since, held, observed, ended = (-round(float(age) * SECOND) for age in entry["ages"])
+    since, last_held, observed, ended = (-round(float(age) * SECOND) for age in entry["ages"])
     return Alert(
         rule=Rule(str(name), severity, float(wait), str(metric), above, below, within),
         node=str(entry["node"]),
         text=str(entry["text"]),
         since=since,
-        last_held=held,
-        state=entry["state"],
+        last_held=last_held,
+        state=state,
         summary=str(entry["summary"]),
         reason=Reason(entry["reason"]),
         part=None if entry["part"] is None else Subject(*map(str, entry["part"])),
         is_check=bool(entry["is_check"]),
         observed=observed,
         ended=ended,
+        title=str(entry["title"]),
     )

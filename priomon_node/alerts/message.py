@@ -1,6 +1,4 @@
-"""Composes notifications: one `Part` for each incident, and one `Message` for the parts that are
-sent together.
-"""
+"""Composes notifications: a `Part` for each incident, and a `Message` for parts sent together."""
 
 from __future__ import annotations
 
@@ -18,13 +16,13 @@ from priomon_node.alerts.lifecycle import Alert
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.settings.rules import Rule, severity_rank
 
-MAX_LINES = 20
-RECENT_SECONDS = 20 * 3600.0  # an earlier time is shown with its weekday,
-THIS_WEEK_SECONDS = 6 * 24 * 3600.0  # and a still earlier one with its date
+MAX_LINES = 20  # of alerts in the text of a message
+RECENT_SECONDS = 20 * 3600.0  # an older time is shown with its weekday
+THIS_WEEK_SECONDS = 6 * 24 * 3600.0  # an older time is shown with its date
 
-# The title of a message about several machines, by the reason that all of them share
+# The title of a message about several machines, by the reason that they share.
 GROUP_TITLES: Mapping[str, str] = {
-    Reason.AGENT_DEAD: "{count} machines answer, but PrioMon does not run there",
+    Reason.AGENT_DEAD: "{count} machines respond, but PrioMon is not running on them",
     Reason.STOPPED: "{count} machines were stopped and have not come back",
     Reason.RECOVERED: "Resolved: {count} machines are back",
     Reason.REMOVED: "Resolved: {count} machines were removed from the cluster",
@@ -32,23 +30,13 @@ GROUP_TITLES: Mapping[str, str] = {
 
 
 def compose_message(parts: Iterable[Part], cluster: str, sender: str, url: str) -> Message:
-    """Return the message for one or more parts.
+    """Combine one or more parts into a message, the worst first.
 
-    `url` is the sender's page, on which each part links to its machine.
+    `url` is the address of the sender's web page, or empty. Each part links to its machine there.
     """
-    alerts = sorted(
-        parts,
-        key=lambda part: (
-            part["state"] != "firing",
-            -severity_rank(part["severity"]),
-            part["node"],
-            part["text"],
-        ),
-    )
+    alerts = sorted(parts, key=_worst_first)
     if url:
-        alerts = [
-            {**part, "url": f"{url}/#{urlencode({'machine': part['node']})}"} for part in alerts
-        ]
+        alerts = [{**part, "url": _machine_url(url, part["node"])} for part in alerts]
         if len({part["node"] for part in alerts}) == 1:
             url = alerts[0]["url"]
     lines = [part["text"] for part in alerts[:MAX_LINES]]
@@ -66,29 +54,40 @@ def compose_message(parts: Iterable[Part], cluster: str, sender: str, url: str) 
     }
 
 
+def _worst_first(part: Part) -> tuple[bool, int, str, str]:
+    return part["state"] != "firing", -severity_rank(part["severity"]), part["node"], part["text"]
+
+
+def _machine_url(page_url: str, node: str) -> str:
+    return f"{page_url}/#{urlencode({'machine': node})}"
+
+
 def _title(parts: Sequence[Part]) -> str:
-    worst, count = parts[0], len(parts)
-    first_sentence = worst["text"].partition(". ")[0].rstrip(".")
+    worst = parts[0]
+    count = len(parts)
+    title = worst.get("title") or worst["text"]
     if count == 1:
-        return first_sentence
+        return title
     if all(part["rule"] == DOWN and part["state"] == worst["state"] for part in parts):
-        reasons = {part.get("reason", "") for part in parts}
-        if len(reasons) == 1 and (title := GROUP_TITLES.get(reasons.pop())):
-            return title.format(count=count)
+        reason = worst.get("reason", "")
+        if reason in GROUP_TITLES and all(part.get("reason") == reason for part in parts):
+            return GROUP_TITLES[reason].format(count=count)
         if worst["state"] == "firing":
             return f"{count} machines are down"
-    return f"{first_sentence} (and {count - 1} more)"
+    return f"{title} (and {count - 1} more)"
 
 
 def make_test_part(sender: str) -> Part:
-    """Return the part of a test message."""
+    """Return the only part of a test message."""
+    title = f"Test notification from {sender}"
     return {
         "rule": "test",
         "node": sender,
         "subject": subject_json(Subject(sender)),
         "severity": "warning",
         "state": "firing",
-        "text": f"Test notification from {sender}. This channel works.",
+        "title": title,
+        "text": f"{title}. This channel works.",
         "since_unix_seconds": time.time(),
     }
 
@@ -98,71 +97,84 @@ def describe_incident(
     firing: bool,
     alerts: Mapping[str, Alert],
     now: int,
-    said: AlertDetails | None = None,
+    first_sent: AlertDetails | None = None,
     removed: Container[str] = (),
     resolution: tuple[Reason, Statement] | None = None,
     is_reminder: bool = False,
 ) -> Part:
-    """Return what a notification says about an incident at `now` (ns). The incident need not be
-    among `alerts`.
+    """Return the message part for an incident at `now` (ns). `alerts` need not contain it.
 
-    `said` is the severity and start time of the first notification, which later ones repeat.
-    `resolution` explains why the incident is over; without it, the incident has recovered unless
-    its machine is among the `removed` ones.
+    `first_sent` has the severity and start time of the first notification, which later ones repeat.
+    `resolution` explains why the incident ended. Without it, the incident counts as recovered,
+    unless its machine is in `removed`.
     """
     rule, subject = Incident.parse(incident)
-    alert, clock = alerts.get(incident), time.time()
-    node, severity, began = subject.node, "warning", clock
+    alert = alerts.get(incident)
+    unix_now = time.time()
+    node = subject.node
+    severity = "warning"
+    began = unix_now
     if alert is not None:
-        node, severity = alert.node, alert.rule.severity
+        node = alert.node
+        severity = alert.rule.severity
         began -= (now - alert.observed_since) / SECOND
-    if said is not None:
-        if not firing or alert is None or severity_rank(said.severity) > severity_rank(severity):
-            severity = said.severity
-        began, node = said.since, subject.node or said.node or node
+    if first_sent is not None:
+        # Receivers identify an alert by its severity too, so only an escalation may change it.
+        may_escalate = firing and alert is not None
+        if not may_escalate or severity_rank(first_sent.severity) > severity_rank(severity):
+            severity = first_sent.severity
+        began = first_sent.since
+        node = subject.node or first_sent.node or node
 
     if firing:
-        reason = Reason.CONDITION if alert is None else alert.reason
-        text = f"The alert {rule} fires on {node}." if alert is None else alert.text
-        text = f"{'Reminder: ' if is_reminder else ''}{text} Since {_moment(began, clock)}."
+        prefix = "Reminder: " if is_reminder else ""
+        if alert is None:
+            reason = Reason.CONDITION
+            title = f"The alert {rule} is firing on {node}"
+            text = f"{title}."
+        else:
+            reason = alert.reason
+            title = alert.title
+            text = alert.text
+        text += f" Since {_format_time(began, unix_now)}."
     else:
+        prefix = "Resolved: "
         if resolution is None:
             reason = Reason.REMOVED if node in removed else Reason.RECOVERED
             resolution = reason, wording.describe_resolution(Rule(rule), subject, reason)
         reason, statement = resolution
         if alert is not None:
-            duration = format_duration(clock - (now - alert.ended_at) / SECOND - began)
-            statement = _with_duration(
-                statement,
-                duration,
-                is_outage=rule in (DOWN, CUT_OFF) and reason == Reason.RECOVERED,
+            ended = unix_now - (now - alert.ended_at) / SECOND
+            is_outage = rule in (DOWN, CUT_OFF) and reason == Reason.RECOVERED
+            statement = _add_duration(statement, format_duration(ended - began), is_outage)
+        elif first_sent is not None:
+            statement = statement.with_detail(
+                f"The alert began at {_format_time(began, unix_now)}."
             )
-        elif said is not None:
-            statement = statement._replace(
-                details=f"{statement.details} The alert began at {_moment(began, clock)}.".lstrip()
-            )
-        text = f"Resolved: {statement.text(node or 'a machine')}"
+        title = statement.title(node or "a machine")
+        text = statement.text(node or "a machine")
     return {
         "rule": rule,
         "node": node,
-        # From the key, so that it is the same whichever agent sends it.
+        # The subject comes from the key, so that every agent sends the same one.
         "subject": subject_json(subject._replace(node=node)),
         "severity": severity,
         "state": "firing" if firing else "resolved",
         "reason": reason.value,
-        "text": text,
+        "title": prefix + title,
+        "text": prefix + text,
         "since_unix_seconds": began,
     }
 
 
-def _with_duration(statement: Statement, duration: str, is_outage: bool) -> Statement:
+def _add_duration(statement: Statement, duration: str, is_outage: bool) -> Statement:
     if is_outage:
         return statement._replace(predicate=f"{statement.predicate} after {duration}")
-    return statement._replace(details=f"{statement.details} The alert lasted {duration}.".lstrip())
+    return statement.with_detail(f"The alert lasted {duration}.")
 
 
-def _moment(at: float, now: float) -> str:
-    """Format a time in the local time zone. Both times are in Unix seconds."""
+def _format_time(at: float, now: float) -> str:
+    """Format a time in the local time zone. Both arguments are in Unix seconds."""
     pattern = "%H:%M %Z"
     if now - at >= THIS_WEEK_SECONDS:
         pattern += " on %d %B"

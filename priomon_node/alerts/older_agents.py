@@ -1,12 +1,11 @@
-"""Keeps disk alerts consistent with agents before 0.3, which know one incident per machine and rule
-instead of one per file system.
+"""Keeps disk alerts consistent in a cluster with agents before 0.3.
 
-Such an agent sends "disk_full db-1" when the fullest file system of db-1 is full. While one is in
-the cluster, or while that incident is open, current agents file one full file system under the same
-key, so that it is not reported twice. Further full file systems get their own incidents, which
-older agents never see.
+Those agents have one incident per machine and rule, not one per file system. They send "disk_full
+db-1" when the fullest file system of db-1 is full. While such an agent is in the cluster, or while
+that incident is open, current agents report one full file system under the same key, so that it is
+not sent twice. Further full file systems get their own incidents, which older agents never see.
 
-Older agents do not report their file systems either. `query_fullest_disk` asks them over HTTP, so
+Older agents do not publish their file systems either. `query_fullest_disk` asks them over HTTP, so
 that the alert can still name the disk.
 """
 
@@ -15,27 +14,23 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Container, Iterable, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from priomon_core.cluster.incidents import Incident, Subject
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import format_quantity
-from priomon_node import machines as view
+from priomon_node.agent import Agent
 from priomon_node.alerts.conditions import Finding
 from priomon_node.alerts.lifecycle import Alert
 from priomon_node.concurrency import Worker
-from priomon_node.machines import Json, Machine
+from priomon_node.machines import Json, Machine, describe_capacity
+from priomon_node.measure.samples import Machine as LocalMachine
+from priomon_node.network.peers import PeerClient
 
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.measure.samples import Machine as Measured
-    from priomon_node.network.peers import PeerClient
-
-QUERY_TIMEOUT_SECONDS = 3.0  # seconds; a notification waits for the answer
+QUERY_TIMEOUT_SECONDS = 3.0  # short, because a notification waits for the response
 
 
 def has_older_agents(machines: Iterable[Machine]) -> bool:
-    """Return whether any machine that has been heard runs a release before 0.3."""
+    """Return whether any machine that has sent data runs a release before 0.3."""
     return any(
         machine.version and (machine.release or "0.1.").startswith(("0.1.", "0.2."))
         for machine in machines
@@ -53,10 +48,10 @@ def use_machine_keys(
     reported: Container[str],
     is_mixed: bool,
 ) -> tuple[dict[str, Finding], dict[str, Alert]]:
-    """Return the findings and the previous alerts under the keys that the whole cluster uses for
-    them now.
+    """Move one file system per machine to the machine's own incident key, or back, as needed.
 
-    `reported` has the open incidents, and `is_mixed` says whether there are older agents.
+    Return the findings and the previous alerts under their new keys. `reported` has the open
+    incidents, and `is_mixed` says whether the cluster has older agents.
     """
     groups: dict[str, dict[str, Finding]] = {}
     for key, finding in found.items():
@@ -72,11 +67,11 @@ def use_machine_keys(
         if previous is not None and previous.part is not None:
             previous_key = Incident(previous.rule.name, previous.part).key
 
+        # Choose the file system that the machine's incident stands for.
         if previous_key in unreported:
             chosen = previous_key
         elif previous_key is not None and previous_key not in reported and shared_key in reported:
-            # The incident's own file system is no longer full, and the others need incidents of
-            # their own.
+            # The chosen file system is no longer full, so the others need their own incidents.
             continue
         elif unreported:
             chosen = max(unreported, key=lambda key: (unreported[key].value, key))
@@ -88,49 +83,42 @@ def use_machine_keys(
             if chosen in alerts:
                 alerts[shared_key] = alerts.pop(chosen)
             elif previous_key not in (None, chosen):
-                del alerts[shared_key]  # it was about another file system
+                del alerts[shared_key]  # that alert was about another file system
         elif previous is not None and previous_key in (None, chosen):
+            # The last older agent is gone and nothing was sent, so the alert moves back.
             alerts[chosen] = alerts.pop(shared_key)
     return findings, alerts
 
 
 async def query_fullest_disk(
-    agent: Agent, machine: Measured, neighbours: PeerClient, node: str
+    agent: Agent, local_machine: LocalMachine, client: PeerClient, node: str
 ) -> str:
-    """Return a sentence about the fullest file system of a node, or an empty string if the node
-    does not answer.
-    """
+    """Return a sentence about a node's fullest file system, or "" if the node does not respond."""
     if node == agent.identity.name:
-        return describe_fullest_disk(view.describe_capacity(machine)["storage"])
+        return describe_fullest_disk(describe_capacity(local_machine)["storage"])
     identity = agent.replica.latest.current(node)
-    url = None if identity is None else neighbours.url_of(identity)
+    url = None if identity is None else client.url_of(identity)
     if url is None:
         return ""
     try:
         async with asyncio.timeout(QUERY_TIMEOUT_SECONDS):
-            status = await Worker().call(partial(neighbours.get, url, "/v1/status", "machine"))
+            status = await Worker().call(partial(client.get, url, "/v1/status", "machine"))
         return describe_fullest_disk(status["machine"]["storage"])
-    except (PriomonError, OSError, LookupError, TypeError, ValueError):
-        # TimeoutError is an OSError.
+    except (PriomonError, OSError, LookupError, TypeError, ValueError):  # includes TimeoutError
         return ""
 
 
 def describe_fullest_disk(storage: Sequence[Json]) -> str:
-    """Describe the fullest of the file systems that `view.describe_capacity` lists.
+    """Return a sentence about the fullest file system in `storage`, or "" if there is none.
 
-    Return an empty string if there is none.
+    `storage` is the list of file systems in the response to GET /v1/status.
     """
-    worst = max(
-        (disk for disk in storage if disk["size_bytes"]),
-        key=lambda disk: float(disk["percent"]),
-        default=None,
-    )
-    if worst is None:
+    disks = [disk for disk in storage if disk["size_bytes"]]
+    if not disks:
         return ""
-    used, size = worst["used_bytes"], worst["size_bytes"]
-    left = (
-        f"{format_quantity(size - used, 'B')} free"
-        if 100 * used / size > worst["percent"] - 1
-        else "it is running out of inodes"
-    )
-    return f"{worst['path']} is {worst['percent']:.0f} % full: {left}."
+    fullest = max(disks, key=lambda disk: float(disk["percent"]))
+    used, size = fullest["used_bytes"], fullest["size_bytes"]
+    detail = f"{format_quantity(size - used, 'B')} free"
+    if 100 * used / size <= fullest["percent"] - 1:
+        detail = "it is running out of inodes"
+    return f"{fullest['path']} is {fullest['percent']:.0f}% full: {detail}."

@@ -1,13 +1,16 @@
-"""Sends one message through one channel, as a process of its own.
+"""Sends one message through one channel. The agent runs this module as a subprocess.
 
-Its first line of input is {place, target, message}. The input ends when the message stops being
-true. It prints {answer}, or {error, seconds, is_outdated, is_silent}, see `ChannelError`. Agents
-that were started before PrioMon was upgraded also send through this file, so whatever a release
-asks for must work in all later ones; the first one gives {name, target, message} and no more.
+The first line of standard input is the JSON request {place, target, message}, where `place` is the
+channel's function as MODULE:FUNCTION. The agent closes standard input if the message stops being
+true. The output is {answer} or {error, seconds, is_outdated, is_silent}; see `ChannelError`.
 
-Each way to tell people is a function `(target, message) -> answer`, and so is a channel of your
-own. `target` is what follows the channel's name in the setting `notify`. The function returns what
-the other side answered, or raises any exception to say that people were not told.
+An agent that was started before an upgrade runs the upgraded version of this file. The module's
+name, the names of its channel functions and the request format must therefore stay compatible.
+Release 0.1.0 sends {name, target, message} and closes standard input at once.
+
+Each channel, built in or custom, is a function `(target, message) -> response`. `target` is the
+text after the channel's name in the setting `notify`. Any exception means that the notification was
+not delivered.
 """
 
 from __future__ import annotations
@@ -39,47 +42,42 @@ from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.config import PluginKind
 from priomon_core.formatting import escape_mail_header, format_duration
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.webhooks import body_for, shorten_text
+from priomon_node.alerts.webhooks import body_for, message_level, shorten_text
 from priomon_node.redaction import redact
 
 if TYPE_CHECKING:
     from priomon_node.alerts.channel import Message, Part
 
-TIMEOUT_SECONDS = 20.0  # seconds
-MAX_ANSWER_LENGTH = 200  # characters
+TIMEOUT_SECONDS = 20.0
+MAX_ANSWER_LENGTH = 200  # characters of a response that are shown
 MAX_RESPONSE_BYTES = 8192
 TERMINAL_CODES = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|[\x00-\x08\x0b-\x1f\x7f-\x9f]")
-BUSY_STATUSES = (429, 503)  # answers that may say when to try again
+BUSY_STATUSES = (429, 503)  # these may come with a Retry-After header
 NTFY_URL = "https://ntfy.sh/"
-MAX_NTFY_BYTES = 4000  # bytes of a message; ntfy takes longer ones for files
-NTFY_PRIORITIES = {"critical": 5, "warning": 3}  # of ntfy; a resolved alert has the lowest but one
-NTFY_TAGS = {"critical": "rotating_light", "warning": "warning"}
-# Until Alertmanager ends an alert that it does not hear of again.
-ALERTMANAGER_TTL = timedelta(minutes=5)
-
-# What a mail server counts as answering that does not confirm in time.
+MAX_NTFY_BYTES = 4000  # ntfy turns a longer message into an attachment
+NTFY_PRIORITIES = {"critical": 5, "warning": 3, "resolved": 2}
+NTFY_TAGS = {"critical": "rotating_light", "warning": "warning", "resolved": "white_check_mark"}
+APPRISE_TYPES = {"critical": "failure", "warning": "warning", "resolved": "success"}
+ALERTMANAGER_TTL = timedelta(minutes=5)  # Alertmanager resolves an alert that is not repeated
+# Stands in for the reply of a mail server that has the whole message but does not confirm it.
 UNCONFIRMED_SMTP_REPLY = 250, b"the server did not confirm in time"
-APPRISE_TYPES = {"critical": "failure", "warning": "warning"}
-RECONNECT_SECONDS = 2.0  # seconds in which a machine that was cut off notices that it is back
+RECONNECT_SECONDS = 2.0  # the time that a cut-off agent needs to notice that it is back
 
-
-patience: float | None = None
-"""Seconds to wait for the end of the input, which says that the message is not true any more; None
-if there is no input.
-"""
+# How long `abort_if_outdated` waits for standard input to close. None disables the check.
+abort_wait_seconds: float | None = None
 
 
 def abort_if_outdated() -> None:
-    """To be called by a channel that is connected, right before it hands the message over.
+    """Raise `ChannelError` if the agent has signalled that the message is no longer true.
 
-    Raises `ChannelError`.
+    A channel calls this after it has connected, right before it transmits the message.
     """
-    if patience is not None and select([sys.stdin], [], [], patience)[0]:
+    if abort_wait_seconds is not None and select([sys.stdin], [], [], abort_wait_seconds)[0]:
         raise ChannelError("the message is out of date", is_outdated=True)
 
 
-class _Stay(HTTPRedirectHandler):
-    """Follows no redirect: a POST would become a GET without its message."""
+class _NoRedirectHandler(HTTPRedirectHandler):
+    """A handler that refuses redirects, which would turn the POST into a GET without a body."""
 
     def redirect_request(
         self, req: Request, fp: IO[bytes], code: int, msg: str, headers: Any, newurl: str
@@ -88,7 +86,7 @@ class _Stay(HTTPRedirectHandler):
 
 
 class _Connection(HTTPConnection):
-    """Looks again, once it is connected, whether the message is still true."""
+    """An HTTP connection that calls `abort_if_outdated` after connecting."""
 
     def connect(self) -> None:
         super().connect()
@@ -96,14 +94,14 @@ class _Connection(HTTPConnection):
 
 
 class _SecureConnection(HTTPSConnection):
-    """The same with TLS."""
+    """An HTTPS connection that calls `abort_if_outdated` after connecting."""
 
     def connect(self) -> None:
         super().connect()
         abort_if_outdated()
 
 
-class _Http(HTTPHandler, HTTPSHandler):
+class _CheckingHandler(HTTPHandler, HTTPSHandler):
     def http_open(self, req: Request) -> HTTPResponse:
         return self.do_open(_Connection, req)
 
@@ -112,9 +110,9 @@ class _Http(HTTPHandler, HTTPSHandler):
 
 
 def post(url: str, document: Any) -> str:
-    """Post JSON, such as a message to a webhook, and return the answer. Raises `OSError`.
+    """Post a JSON document and return the response. Raises `OSError` or `ChannelError`.
 
-    USER:PASSWORD@ in the URL is sent as a login, :TOKEN@ as a bearer token.
+    USER:PASSWORD@ in the URL is sent as basic authentication, and :TOKEN@ as a bearer token.
     """
     parts = urlsplit(url)
     headers = {"Content-Type": "application/json", "User-Agent": "priomon"}
@@ -123,40 +121,40 @@ def post(url: str, document: Any) -> str:
     elif parts.username:
         login = f"{unquote(parts.username)}:{unquote(parts.password or '')}"
         headers["Authorization"] = f"Basic {b64encode(login.encode()).decode()}"
-    plain = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
+    url_without_login = parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl()
 
     body = json.dumps(document, ensure_ascii=False).encode()
+    opener = build_opener(_NoRedirectHandler, _CheckingHandler)
     try:
-        with build_opener(_Stay, _Http).open(
-            Request(plain, body, headers), timeout=TIMEOUT_SECONDS
-        ) as response:
+        request = Request(url_without_login, body, headers)
+        with opener.open(request, timeout=TIMEOUT_SECONDS) as response:
             return _describe_response(response, url)
     except HTTPError as error:
         with error:
-            moved = (
-                f"; it moved to {redact(error.headers['Location'])}"
-                if "Location" in error.headers
-                else ""
-            )
-            reason = f"{parts.hostname} answered {_describe_response(error, url)}{moved}"
-            if error.code in BUSY_STATUSES and (
-                seconds := _pause(error.headers.get("Retry-After", ""))
-            ):
-                raise ChannelError(
-                    f"{reason}; it asks for a pause of {format_duration(seconds)}", seconds
-                ) from None
-            raise OSError(reason) from None
+            raise _convert_http_error(error, url) from None
     except URLError as error:
         reason = getattr(error.reason, "strerror", None) or str(error.reason)
         raise ChannelError(f"{parts.hostname}: {reason}", is_silent=True) from None
     except HTTPException as error:
-        raise OSError(f"{parts.hostname} does not speak HTTP: {error}") from None
+        raise OSError(f"{parts.hostname} sent an invalid HTTP response: {error}") from None
+
+
+def _convert_http_error(error: HTTPError, url: str) -> Exception:
+    reason = f"{urlsplit(url).hostname} answered {_describe_response(error, url)}"
+    if "Location" in error.headers:
+        reason += f"; the URL has moved to {redact(error.headers['Location'])}"
+    if error.code in BUSY_STATUSES:
+        seconds = _parse_retry_after(error.headers.get("Retry-After", ""))
+        if seconds:
+            reason += f"; the server asks for a pause of {format_duration(seconds)}"
+            return ChannelError(reason, seconds)
+    return OSError(reason)
 
 
 def _describe_response(response: Any, url: str) -> str:
     """Return the status and the start of the body.
 
-    Secrets are removed before the body is cut, or half of one could remain.
+    Secrets are removed before the body is truncated, because half of one could otherwise remain.
     """
     body = redact(response.read(MAX_RESPONSE_BYTES).decode(errors="replace"), url)
     return " ".join([str(response.status), response.reason, *body[:MAX_ANSWER_LENGTH].split()])
@@ -170,56 +168,55 @@ def webhook(url: str, message: Message) -> str:
     return post(url, body_for(url, message))
 
 
-def _pause(after: str) -> float:
-    """The seconds in a Retry-After, which may be a date; 0 if it says nothing."""
-    if after.strip().isdecimal():
-        return float(after)
+def _parse_retry_after(header: str) -> float:
+    """Return the seconds in a Retry-After header, which may be a date, or 0 if it is invalid."""
+    if header.strip().isdecimal():
+        return float(header)
     try:
-        return max(parsedate_to_datetime(after).timestamp() - time.time(), 0.0)
+        return max(parsedate_to_datetime(header).timestamp() - time.time(), 0.0)
     except ValueError:
         return 0.0
 
 
 def ntfy(target: str, message: Message) -> str:
-    """Publish at ntfy. `target` is a topic at ntfy.sh, or the URL of a topic elsewhere."""
+    """Publish a message to ntfy. `target` is a topic on ntfy.sh, or a topic's full URL."""
     url = urlsplit(target if "://" in target else NTFY_URL + target)
-    server, _, topic = url.path.rpartition("/")
-    firing = message["state"] == "firing"
-    response = post(
-        url._replace(
-            scheme="http" if url.scheme == "http" else "https", path=server or "/"
-        ).geturl(),
-        {
-            "topic": topic,
-            "title": message["title"],
-            "message": shorten_text(message, MAX_NTFY_BYTES),
-            "priority": NTFY_PRIORITIES[message["severity"]] if firing else 2,
-            "tags": [NTFY_TAGS[message["severity"]] if firing else "white_check_mark"],
-            **({"click": message["url"]} if message["url"] else {}),
-        },
-    )
-    return response.partition(" {")[0]  # the body repeats the topic and the message
+    base_path, _, topic = url.path.rpartition("/")
+    scheme = "http" if url.scheme == "http" else "https"
+    level = message_level(message)
+    body = {
+        "topic": topic,
+        "title": message["title"],
+        "message": shorten_text(message, MAX_NTFY_BYTES),
+        "priority": NTFY_PRIORITIES[level],
+        "tags": [NTFY_TAGS[level]],
+    }
+    if message["url"]:
+        body["click"] = message["url"]
+    response = post(url._replace(scheme=scheme, path=base_path or "/").geturl(), body)
+    return response.partition(" {")[0]  # the JSON body would repeat the secret topic
 
 
 def alertmanager(target: str, message: Message) -> str:
-    """Hand the alerts over to the Alertmanager at the URL `target`.
+    """Post a message's alerts to the Alertmanager at the URL `target`.
 
-    It takes alerts with the same labels for one, so they have no other labels when they end. One
-    that fires must be sent again and again.
+    Alertmanager identifies an alert by its labels, so a resolution must have the same ones. It
+    resolves a firing alert by itself unless the alert is repeated.
     """
     now = datetime.now(UTC)
-    alerts = [
-        {
-            "labels": _labels(alert, message["cluster"]),
-            "annotations": {"summary": alert["text"]},
-            "startsAt": min(
-                datetime.fromtimestamp(alert["since_unix_seconds"], UTC), now
-            ).isoformat(),
-            "endsAt": (now + ALERTMANAGER_TTL if alert["state"] == "firing" else now).isoformat(),
-            **({"generatorURL": alert["url"]} if "url" in alert else {}),
+    alerts = []
+    for part in message["alerts"]:
+        starts_at = min(datetime.fromtimestamp(part["since_unix_seconds"], UTC), now)
+        ends_at = now + ALERTMANAGER_TTL if part["state"] == "firing" else now
+        alert = {
+            "labels": _labels(part, message["cluster"]),
+            "annotations": {"summary": part["text"]},
+            "startsAt": starts_at.isoformat(),
+            "endsAt": ends_at.isoformat(),
         }
-        for alert in message["alerts"]
-    ]
+        if "url" in part:
+            alert["generatorURL"] = part["url"]
+        alerts.append(alert)
     return post(f"{target.rstrip('/')}/api/v2/alerts", alerts)
 
 
@@ -236,65 +233,58 @@ def _labels(alert: Part, cluster: str) -> dict[str, str]:
     return labels
 
 
-class _Server(smtplib.SMTP):
-    """An SMTP client that counts a message as sent once the server has all of it, even if the
-    confirmation times out.
+class _SmtpClient(smtplib.SMTP):
+    """An SMTP client that counts a fully transmitted message as sent, even without a confirmation.
 
-    A spam filter may take minutes, and a client that gives up then sends the message twice (RFC
-    5321, section 4.5.3.2.6).
+    A spam filter may take minutes, and a client that gave up would then send the message twice
+    (RFC 5321, section 4.5.3.2.6).
     """
 
-    _sent: object = b""
+    _last_sent: object = b""
 
     def send(self, s: object) -> None:
         super().send(s)  # type: ignore[arg-type]
-        self._sent = s
+        self._last_sent = s
 
     def data(self, msg: object) -> tuple[int, bytes]:
         try:
             return super().data(msg)  # type: ignore[arg-type]
         except smtplib.SMTPServerDisconnected as error:
-            if (
-                isinstance(error.__context__, TimeoutError)
-                and isinstance(self._sent, bytes)
-                and self._sent.endswith(b"\r\n.\r\n")
-            ):
+            sent = self._last_sent
+            is_complete = isinstance(sent, bytes) and sent.endswith(b"\r\n.\r\n")
+            if is_complete and isinstance(error.__context__, TimeoutError):
                 return UNCONFIRMED_SMTP_REPLY
             raise
 
 
-class _SecureServer(_Server, smtplib.SMTP_SSL):
+class _SecureSmtpClient(_SmtpClient, smtplib.SMTP_SSL):
     pass
 
 
 def mail(target: str, message: Message) -> str:
-    """Send the message to each `to` of the URL; without one, to the user.
+    """Send an e-mail to each `to` in the URL, or to the URL's user if there is none.
 
-    A password is sent over TLS only. Raises `OSError`.
+    A password is sent only over TLS. Raises `OSError` or `ChannelError`.
     """
-    url, asked = urlsplit(target), parse_qs(urlsplit(target).query)
-    user, password, host = (
-        unquote(url.username or ""),
-        unquote(url.password or ""),
-        url.hostname or "localhost",
-    )
-    to = asked.get("to") or ([user] if user else [])
-    if not to:
-        raise OSError("it has no recipient; add ?to=ADDRESS")
-    letter = EmailMessage()
-    letter["Subject"] = escape_mail_header(TERMINAL_CODES.sub("", message["title"]))
-    letter["From"], letter["To"] = (asked.get("from") or [_sender(user, to[0])])[0], ", ".join(to)
-    letter["Date"], letter["Message-ID"] = formatdate(), make_msgid(domain="priomon")
-    letter["Auto-Submitted"] = "auto-generated"
-    body = "\n\n".join(filter(None, [message["text"], message["url"]]))
-    letter.set_content(TERMINAL_CODES.sub("", body) + "\n")
+    url = urlsplit(target)
+    query = parse_qs(url.query)
+    user = unquote(url.username or "")
+    password = unquote(url.password or "")
+    host = url.hostname or "localhost"
+    recipients = query.get("to") or ([user] if user else [])
+    if not recipients:
+        raise OSError("the URL has no recipient; add ?to=ADDRESS")
+    sender = query["from"][0] if "from" in query else _default_sender(user, recipients[0])
+    email = _compose_email(message, sender, recipients)
+
     context = ssl.create_default_context()
+    server: smtplib.SMTP
     try:
-        server = (
-            _SecureServer(host, url.port or 465, timeout=TIMEOUT_SECONDS, context=context)
-            if url.scheme == "smtps"
-            else _Server(host, url.port or 587, timeout=TIMEOUT_SECONDS)
-        )
+        if url.scheme == "smtps":
+            port = url.port or 465
+            server = _SecureSmtpClient(host, port, timeout=TIMEOUT_SECONDS, context=context)
+        else:
+            server = _SmtpClient(host, url.port or 587, timeout=TIMEOUT_SECONDS)
     except OSError as error:
         raise ChannelError(f"{host}: {error.strerror or error}", is_silent=True) from None
     with server:
@@ -306,115 +296,120 @@ def mail(target: str, message: Message) -> str:
         if password:
             _log_in(server, user, password)
         abort_if_outdated()
-        refused = server.send_message(letter)
+        refused = server.send_message(email)
     if refused:
         raise OSError(f"{host} refused {', '.join(refused)}")
-    return f"{host} took the message for {', '.join(to)}"
+    return f"{host} accepted the message for {', '.join(recipients)}"
 
 
-def _sender(user: str, recipient: str) -> str:
-    """The address of the sender where the URL has no `from`.
+def _compose_email(message: Message, sender: str, recipients: list[str]) -> EmailMessage:
+    email = EmailMessage()
+    email["Subject"] = escape_mail_header(TERMINAL_CODES.sub("", message["title"]))
+    email["From"] = sender
+    email["To"] = ", ".join(recipients)
+    email["Date"] = formatdate()
+    email["Message-ID"] = make_msgid(domain="priomon")
+    email["Auto-Submitted"] = "auto-generated"
+    body = "\n\n".join(filter(None, [message["text"], message["url"]]))
+    email.set_content(TERMINAL_CODES.sub("", body) + "\n")
+    return email
 
-    Many servers want one with a full domain.
-    """
+
+def _default_sender(user: str, recipient: str) -> str:
+    """Return the From address for a URL without `from`. Many servers require a full domain."""
     if "@" in user:
         return user
     host = socket.getfqdn()
-    return recipient if "." not in host and "@" in recipient else f"priomon@{host}"
+    if "." not in host and "@" in recipient:
+        return recipient
+    return f"priomon@{host}"
 
 
 def _log_in(server: smtplib.SMTP, user: str, password: str) -> None:
     if (user + password).isascii():
         server.login(user, password)
         return
+    # smtplib supports only ASCII credentials, but RFC 4616 allows UTF-8.
     server.ehlo_or_helo_if_needed()
-    # Smtplib knows ASCII only; RFC 4616 says UTF-8.
-    given = b64encode("\0".join(("", user, password)).encode())
-    code, answer = server.docmd("AUTH", f"PLAIN {given.decode()}")
+    credentials = b64encode("\0".join(("", user, password)).encode())
+    code, reply = server.docmd("AUTH", f"PLAIN {credentials.decode()}")
     if code != 235:
-        raise smtplib.SMTPAuthenticationError(code, answer)
+        raise smtplib.SMTPAuthenticationError(code, reply)
 
 
 def command(target: str, message: Message) -> str:
-    """Run the command `target`.
+    """Run the command line `target` and return its output. Raises `OSError` if it fails.
 
-    ALERT_TITLE, ALERT_TEXT, ALERT_SEVERITY and ALERT_STATE hold the message. Raises `OSError`.
+    The command gets the message as JSON on standard input, and in the environment variables
+    ALERT_TITLE, ALERT_TEXT, ALERT_SEVERITY and ALERT_STATE.
     """
-    words = shlex.split(target)
-    told = {
+    arguments = shlex.split(target)
+    variables = {
         f"ALERT_{name.upper()}": str(message[name])
         for name in ("title", "text", "severity", "state")
     }
-    done = subprocess.run(
-        words,
+    process = subprocess.run(
+        arguments,
         input=json.dumps(message),
         capture_output=True,
         text=True,
         errors="replace",
-        env=os.environ | told,
+        env=os.environ | variables,
     )
-    answer = " ".join(redact(done.stdout or done.stderr, target).split())[:MAX_ANSWER_LENGTH]
-    if done.returncode:
-        raise OSError(f"{words[0]} ended with exit code {done.returncode}: {answer}")
-    return answer or f"{words[0]} ended with exit code 0"
+    output = redact(process.stdout or process.stderr, target)
+    output = " ".join(output.split())[:MAX_ANSWER_LENGTH]
+    status = f"{arguments[0]} exited with code {process.returncode}"
+    if process.returncode:
+        raise OSError(f"{status}: {output}")
+    return output or status
 
 
 def apprise(target: str, message: Message) -> str:
-    """Notify the Apprise URL `target`. Raises `OSError`."""
+    """Send a message to the Apprise URL `target`. Raises `OSError`."""
     try:
         from apprise import Apprise, LogCapture
     except ImportError:
-        raise OSError(
-            "Apprise is not installed; in a clone of PrioMon: pip install '.[apprise]'"
-        ) from None
-    service = Apprise()
+        advice = "run `pip install '.[apprise]'` in a clone of PrioMon"
+        raise OSError(f"Apprise is not installed; {advice}") from None
+    services = Apprise()
+    title = message["title"]
     with LogCapture(level=WARNING, fmt="%(message)s") as log:  # type: ignore[no-untyped-call]
-        kind = APPRISE_TYPES[message["severity"]] if message["state"] == "firing" else "success"
-        known = service.add(target)
-        # Some put the title into the text.
-        most = min([each.body_maxlen for each in service], default=0) - len(
-            message["title"].encode()
-        )
-        done = known and service.notify(shorten_text(message, most), message["title"], kind)
-        if not done:
-            raise OSError(
-                log.getvalue().strip().replace(target, "URL") or "Apprise does not know this URL"
-            )
-    return "Apprise has sent it"
+        if services.add(target):
+            # Some services put the title into the body.
+            max_bytes = min(service.body_maxlen for service in services) - len(title.encode())
+            text = shorten_text(message, max_bytes)
+            if services.notify(text, title, APPRISE_TYPES[message_level(message)]):
+                return "sent through Apprise"
+        reason = log.getvalue().strip().replace(target, "URL")
+    raise OSError(reason or "Apprise does not support this URL")
 
 
 def main() -> None:
-    """Send what stdin holds."""
-    global patience
-    given = json.loads(sys.stdin.buffer.readline())
-    # The connection of a machine that was cut off may have succeeded because it is back, which it
-    # then notices soon.
-    patience = (
-        RECONNECT_SECONDS
-        if any(
-            part["rule"] == CUT_OFF and part["state"] == "firing"
-            for part in given["message"]["alerts"]
-        )
-        else 0.0
-    )
-    if "name" in given:
-        from priomon_node.alerts.channel import CHANNELS
+    """Read a request from standard input, send its message, and print the result."""
+    global abort_wait_seconds
+    request = json.loads(sys.stdin.buffer.readline())
+    message = request["message"]
+    if "name" in request:  # from an agent of release 0.1.0
+        from priomon_node.settings.channels import CHANNELS
 
-        given["place"], patience = CHANNELS.resolve(given["name"]), None
-    told: dict[str, Any]
+        request["place"] = CHANNELS.resolve(request["name"])
+        abort_wait_seconds = None
+    elif any(part["rule"] == CUT_OFF and part["state"] == "firing" for part in message["alerts"]):
+        # If a cut-off machine can connect, its network may be back. Give the agent time to notice.
+        abort_wait_seconds = RECONNECT_SECONDS
+    else:
+        abort_wait_seconds = 0.0
+
+    result: dict[str, Any]
     try:
-        with redirect_stdout(sys.stderr):  # what a channel prints is no answer
-            told = {
-                "answer": str(
-                    PluginKind("", {}).load(given["place"])(given["target"], given["message"])
-                )
-            }
-    except Exception as error:  # whatever is wrong with a channel, the agent must know it
-        told = {
-            "error": str(error) or type(error).__name__,
-            **(vars(error) if isinstance(error, ChannelError) else {}),
-        }
-    print(json.dumps(told))
+        with redirect_stdout(sys.stderr):  # a channel's own output must not corrupt the result
+            send = PluginKind("", {}).load(request["place"])
+            result = {"answer": str(send(request["target"], message))}
+    except Exception as error:  # a custom channel can raise anything
+        result = {"error": str(error) or type(error).__name__}
+        if isinstance(error, ChannelError):
+            result |= vars(error)
+    print(json.dumps(result))
 
 
 if __name__ == "__main__":

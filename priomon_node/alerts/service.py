@@ -1,24 +1,23 @@
-"""Wires the parts of alerting together, and keeps their state in alerts.json."""
+"""Wires the parts of alerting together, and saves their state in alerts.json."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
-from priomon_node.alerts.channel import Channel, Part
+from priomon_node.agent import Agent
+from priomon_node.alerts.channel import Part, Transport
 from priomon_node.alerts.dispatcher import Backlogs, Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.forecasts import SeriesReader
 from priomon_node.alerts.lifecycle import SavedAlerts, dump_alerts, parse_alerts
 from priomon_node.alerts.shared_config import SharedConfig
+from priomon_node.logs import Log
+from priomon_node.network.keys import Keyring
+from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import Rule
 from priomon_node.state import SavedFile, Stored, unchanged
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.logs import Log
-    from priomon_node.network.keys import Keyring
 
 # How often the file is rewritten while an alert is pending, so that a crash looks like a short gap.
 PENDING_SAVE_SECONDS = 30
@@ -28,17 +27,15 @@ class SavedState(NamedTuple):
     """The content of alerts.json."""
 
     alerts: SavedAlerts
-    owed: Backlogs
+    backlogs: Backlogs
 
 
 def _parse_state(content: Mapping[str, Any]) -> SavedState:
-    owed = {
-        str(channel): {str(key): _parse_part(part) for key, part in parts.items()}
-        for channel, parts in content["owed"].items()
-    }
-    return SavedState(
-        SavedAlerts(float(content["unix_seconds"]), parse_alerts(content["alerts"])), owed
-    )
+    backlogs = {}
+    for channel, parts in content["owed"].items():
+        backlogs[str(channel)] = {str(key): _parse_part(part) for key, part in parts.items()}
+    alerts = SavedAlerts(float(content["unix_seconds"]), parse_alerts(content["alerts"]))
+    return SavedState(alerts, backlogs)
 
 
 def _parse_part(part: Mapping[str, Any]) -> Part:
@@ -50,9 +47,9 @@ ALERTS_FILE = Stored("alerts.json", _parse_state, (unchanged,))
 
 
 class Alerting:
-    """The alerts, the messenger and the shared configuration of `agent`.
+    """All alerting components of one agent.
 
-    The arguments are those of `AlertEvaluator`, `Dispatcher` and `SharedConfig`.
+    The arguments are passed on to `AlertEvaluator`, `Dispatcher` and `SharedConfig`.
     """
 
     def __init__(
@@ -62,23 +59,24 @@ class Alerting:
         channels: Sequence[Channel],
         log: Log,
         keyring: Callable[[], Keyring | None],
-        url: Callable[[], str],
-        past: SeriesReader | None = None,
-        ask: Callable[[str], Awaitable[str]] | None = None,
+        page_url: Callable[[], str],
+        read_history: SeriesReader | None = None,
+        query_disk: Callable[[str], Awaitable[str]] | None = None,
+        transport: Transport | None = None,
     ) -> None:
         self._agent = agent
-        self.evaluator = AlertEvaluator(agent, rules, log.report, past, ask)
-        self.dispatcher = Dispatcher(agent, self.evaluator, channels, log, url)
+        self.evaluator = AlertEvaluator(agent, rules, log.report, read_history, query_disk)
+        self.dispatcher = Dispatcher(agent, self.evaluator, channels, log, page_url, transport)
         self.shared_config = SharedConfig(agent, self.evaluator, self.dispatcher, keyring)
         self.state_file = SavedFile(ALERTS_FILE, self._content, self._change_mark)
         # The first evaluation must not mistake a shared rule for a removed one.
         self.shared_config.apply()
 
     def restore(self, saved: SavedState | None) -> None:
-        """Continue with the alerts and retries from before a restart."""
+        """Restore the alerts and retries that were saved before a restart."""
         if saved is not None:
             self.evaluator.alerts = saved.alerts.on_agent_clock(self._agent.now_ns(), time.time())
-            self.dispatcher.restore(saved.owed)
+            self.dispatcher.restore(saved.backlogs)
 
     def _content(self) -> dict[str, Any]:
         alerts = dump_alerts(self.evaluator.alerts, self._agent.now_ns())

@@ -1,14 +1,14 @@
-"""The channels and rules of the whole cluster. Any agent accepts a change, and it applies on all of
-them.
+"""Manages the cluster-wide channels and rules. Any agent accepts a change, and all agents apply it.
 
-An entry's key is a hash of what the entry means, so setting the same thing on several machines at
-once gives one entry. Copies under other keys can still exist, from older agents or from before the
-cluster's key changed. They count once, and a change or removal covers them all.
+Each channel or rule is an entry in the replicated configuration store. Its key is a hash of the
+channel's address or the rule's scope, so setting the same thing on several machines at once gives
+one entry. Copies under other keys can still exist, from older agents or from before the cluster key
+changed. They count as one, and a change or removal applies to all of them.
 
-A channel's address is a secret, and a forged one could make all machines call any server. So
-channels are encrypted, their hashes are keyed, and an agent without a key neither accepts nor uses
-them. Channels that run code cannot be shared: the admin of one agent must not be able to run
-programs on all machines.
+A channel's address is a secret, and a forged address could make all machines call any server.
+Channels are therefore encrypted, their hashes are keyed, and an agent without a key neither accepts
+nor uses them. Channels that run code cannot be shared, because the admin of one agent must not be
+able to run programs on all machines.
 """
 
 from __future__ import annotations
@@ -20,110 +20,108 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from hashlib import blake2b
 from random import uniform
-from typing import TYPE_CHECKING
 
 from priomon_core.cluster.incidents import CLUSTER, CUT_OFF
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from priomon_node.alerts.channel import Channel
+from priomon_node.agent import Agent
+from priomon_node.alerts.dispatcher import Dispatcher
+from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.machines import Json, cluster_metrics, collect_machines
+from priomon_node.network.keys import Keyring
+from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import KEY_READERS, Rule, is_pattern, read_rule
 from priomon_node.settings.values import RawValue, SettingsError, collect_warnings, suggest_name
 
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.alerts.dispatcher import Dispatcher
-    from priomon_node.alerts.evaluator import AlertEvaluator
-    from priomon_node.network.keys import Keyring
-
-KEY_PREFIX = "alerting "  # of the entries' keys
-HASH_BYTES = 4  # as long as the random keys of older agents, so an entry has as much room as it had
-# Channels that run no code.
+KEY_PREFIX = "alerting "  # of the keys in the configuration store
+HASH_BYTES = 4  # as long as the random keys of older agents, which leaves as much room for the text
+# These channels run no code.
 SHAREABLE_CHANNELS = ("http", "https", "ntfy", "alertmanager", "smtp", "smtps", "apprise")
-# Seconds between two checks for entries to rewrite; random, so that usually one agent does it.
+# The interval is drawn from this range, so that usually only one agent does the work.
 REENCRYPT_INTERVAL_SECONDS = 60.0, 120.0
 SCOPE_KEYS = ("nodes", "subjects")
 MAX_ADVICE_LENGTH = 500  # characters
 
-# An older agent would ignore `subjects` and apply the rule to whole machines. It skips an entry
-# that has the name under this key.
+# A rule with `subjects` stores its name under this key instead of "rule". Older agents then skip
+# the entry; otherwise they would ignore `subjects` and apply the rule to whole machines.
 SUBJECT_RULE_KEY = "rule for subjects"
 
 
 class SharedConfig:
-    """Applies the cluster's channels and rules to the `messenger` and `alerts` of `agent`.
+    """The cluster-wide channels and rules, which it passes on to `dispatcher` and `evaluator`.
 
-    `keyring` returns the cluster's keys.
+    `keyring` returns the cluster's keys, or None if there are none.
     """
 
     def __init__(
         self,
         agent: Agent,
-        alerts: AlertEvaluator,
-        messenger: Dispatcher,
+        evaluator: AlertEvaluator,
+        dispatcher: Dispatcher,
         keyring: Callable[[], Keyring | None],
     ) -> None:
         self.channels: dict[str, Channel] = {}
-        """By the keys of their entries. A channel with several copies appears once."""
+        """The channels by entry key. A channel with several copies appears once."""
         self.rules: dict[str, Rule] = {}
-        """By the keys of their entries.
-
-        Of several rules with one scope, only the newest appears.
-        """
+        """The rules by entry key. Of several rules with one scope, only the newest appears."""
         self._agent = agent
         self._store = agent.node.stores.config
-        self._alerts = alerts
-        self._messenger = messenger
+        self._evaluator = evaluator
+        self._dispatcher = dispatcher
         self._keyring = keyring
         self._texts: dict[str, str] = {}  # of the entries that were applied last
         self._applied_keyring: Keyring | None = None
-        # The keys of all entries for a channel, or for the scope of a rule.
+        # The keys of all copies, oldest first, by channel or by rule scope.
         self._copies: dict[object, list[str]] = {}
-        self._upkeep_at = agent.now_ns() + round(uniform(*REENCRYPT_INTERVAL_SECONDS) * SECOND)
+        self._reencrypt_at = self._next_reencryption()
+
+    def _next_reencryption(self) -> int:
+        return self._agent.now_ns() + round(uniform(*REENCRYPT_INTERVAL_SECONDS) * SECOND)
 
     def poll(self) -> None:
-        """Apply what other agents have set. Call this once a second."""
+        """Apply the changes that other agents have made. Call this once a second."""
         self.apply()
-        if (
-            self._agent.now_ns() >= self._upkeep_at
-            and self._alerts.opinions().get(CUT_OFF, False) is False
-        ):
-            self._upkeep_at = self._agent.now_ns() + round(
-                uniform(*REENCRYPT_INTERVAL_SECONDS) * SECOND
-            )
+        if self._agent.now_ns() < self._reencrypt_at:
+            return
+        sees_majority = self._evaluator.incident_states().get(CUT_OFF, False) is False
+        if sees_majority:
+            self._reencrypt_at = self._next_reencryption()
             self.reencrypt_stale_entries()
 
     def apply(self) -> None:
-        """Apply the current channels and rules."""
-        found, keyring = self._store.find_long(KEY_PREFIX, self._agent.now_ns()), self._keyring()
-        # An entry whose pieces are still arriving keeps its previous text.
-        texts = {
-            key: self._texts.get(key, "") if note is None else note.text
-            for key, note in found.items()
-        }
-        if texts == self._texts and keyring == self._applied_keyring:
+        """Read the channels and rules from the store, and put them into effect."""
+        entries = self._store.find_long(KEY_PREFIX, self._agent.now_ns())
+        keyring = self._keyring()
+        texts = {}
+        versions = {}
+        for key, entry in entries.items():
+            if entry is None:  # its pieces are still arriving, so it keeps its previous text
+                texts[key] = self._texts.get(key, "")
+                versions[key] = 0, 0
+            else:
+                texts[key] = entry.text
+                versions[key] = entry.counter, entry.writer
+        previous_keyring = self._applied_keyring
+        if texts == self._texts and keyring == previous_keyring:
             return
-        former_keyring = self._applied_keyring
-        self._texts, self._applied_keyring = texts, keyring
-        if former_keyring is not None and former_keyring != keyring:
-            self._reencrypt(former_keyring)
+        self._texts = texts
+        self._applied_keyring = keyring
+        if previous_keyring is not None and previous_keyring != keyring:
+            self._reencrypt(previous_keyring)
 
         newest: dict[object, tuple[str, Channel | Rule]] = {}
         self._copies = {}
-        versions = {
-            key: (0, 0) if note is None else (note.counter, note.writer)
-            for key, note in found.items()
-        }
         for key in sorted(versions, key=lambda key: (versions[key], key)):
-            if (item := self._parse(key)) is not None:
-                meaning = item.scope if isinstance(item, Rule) else item
-                newest[meaning] = key, item
-                self._copies.setdefault(meaning, []).append(key)
+            item = self._parse(key)
+            if item is not None:
+                identity = item.scope if isinstance(item, Rule) else item
+                newest[identity] = key, item
+                self._copies.setdefault(identity, []).append(key)
         items = sorted(newest.values(), key=lambda pair: pair[0])
         self.channels = {key: item for key, item in items if isinstance(item, Channel)}
         self.rules = {key: item for key, item in items if isinstance(item, Rule)}
-        self._messenger.set_channels(sorted(self.channels.values(), key=str), CLUSTER)
-        self._alerts.set_shared_rules(sorted(self.rules.values(), key=_precedence))
+        self._dispatcher.set_channels(sorted(self.channels.values(), key=str), CLUSTER)
+        self._evaluator.set_shared_rules(sorted(self.rules.values(), key=_precedence))
 
     def _parse(self, key: str) -> Channel | Rule | None:
         """Return the channel or rule in an entry, or None if this agent cannot use it."""
@@ -131,41 +129,42 @@ class SharedConfig:
             suppress(SettingError, SettingsError, ValueError, TypeError, LookupError),
             warnings.catch_warnings(),
         ):
-            warnings.simplefilter("ignore")  # a later release may know more keys
-            entry = self._read(key)
-            if "channel" not in entry:
-                return _rule(entry)
+            warnings.simplefilter("ignore")  # a later release may write keys that this one lacks
+            content = self._read(key)
+            if "channel" not in content:
+                return _parse_rule(content)
             if self._keyring() is not None:
-                return _channel(entry["channel"])
+                return _parse_channel(content["channel"])
         return None
 
-    def _reencrypt(self, former: Keyring) -> None:
-        """Encrypt the entries for the new keys while the former ones can still decrypt them."""
+    def _reencrypt(self, previous: Keyring) -> None:
+        """Re-encrypt the entries after a key change, while the previous keys are still known."""
         keyring = self._keyring()
-        if keyring is None or {key.id for key in keyring.keys}.isdisjoint(
-            key.id for key in former.keys
-        ):
-            return  # this agent belongs to another cluster now
+        previous_ids = {key.id for key in previous.keys}
+        if keyring is None or previous_ids.isdisjoint(key.id for key in keyring.keys):
+            return  # this agent has moved to another cluster
         for key, text in list(self._texts.items()):
             with suppress(ValueError, LookupError):
                 if not text.startswith("{") and not keyring.all_decrypt(text):
-                    self._write(key, json.loads(former.decrypt(text, key)))
+                    self._write(key, json.loads(previous.decrypt(text, key)))
 
     def reencrypt_stale_entries(self) -> None:
-        """Rewrite the entries that the holder of a new key could not read."""
+        """Re-encrypt the entries that some of the current keys cannot decrypt."""
         keyring = self._keyring()
-        for key, note in self._store.find_long(KEY_PREFIX, self._agent.now_ns()).items():
+        for key, entry in self._store.find_long(KEY_PREFIX, self._agent.now_ns()).items():
             with suppress(ValueError, LookupError):
-                if note is not None and keyring is not None and not keyring.all_decrypt(note.text):
+                if (
+                    entry is not None
+                    and keyring is not None
+                    and not keyring.all_decrypt(entry.text)
+                ):
                     self._write(key, self._read(key))
 
     def label(self, channel: Channel) -> str:
-        """Return a channel's name for users, followed by its id if another channel has the same
-        name.
-        """
+        """Return a channel's display name, with its id if another channel has the same name."""
         name = str(channel)
         is_ambiguous = any(
-            other != channel and str(other) == name for other in self._messenger.channels
+            other != channel and str(other) == name for other in self._dispatcher.channels
         )
         key = next((key for key, shared in self.channels.items() if shared == channel), None)
         if is_ambiguous and key is not None:
@@ -177,65 +176,60 @@ class SharedConfig:
         keyring = self._keyring()
         if keyring is None:
             raise SettingError(
-                "a channel's address is a secret, and there is no key to encrypt it; "
-                "make one with `priomon keygen`"
+                "a channel's address must be encrypted, but the cluster has no key; "
+                "create one with `priomon keygen`"
             )
-        channel = _channel(line)
-        if fault := channel.config_error():
-            raise SettingError(f"{channel}: {fault}")
+        channel = _parse_channel(line)
+        if problem := channel.config_error():
+            raise SettingError(f"{channel}: {problem}")
         self.apply()
         if channel not in self._copies:
-            self._write(
-                self._free_key([channel.name, channel.target], keyring.keys[0].secret),
-                {"channel": line},
-            )
+            key = self._new_key([channel.name, channel.target], keyring.keys[0].secret)
+            self._write(key, {"channel": line})
 
     def remove_channel(self, line: str) -> None:
         """Remove a channel, given by its address, its name or its id. Raises `SettingError`."""
         self.apply()
-        found = [
+        matching = [
             channel
             for key, channel in self.channels.items()
             if line in (key, str(channel), self.label(channel))
             or KEY_PREFIX + line.removeprefix("#") == key
         ]
-        if len(found) != 1:
+        if len(matching) != 1:
             with suppress(SettingError):
-                found = [
-                    channel for channel in self.channels.values() if channel == Channel.parse(line)
-                ]
-        if len(found) != 1:
-            known = (
-                ", ".join(repr(self.label(channel)) for channel in self.channels.values()) or "none"
-            )
+                matching = [each for each in self.channels.values() if each == Channel.parse(line)]
+        if len(matching) != 1:
+            labels = ", ".join(repr(self.label(channel)) for channel in self.channels.values())
             raise SettingError(
-                f"no single shared channel matches; name one of these, or give its address: {known}"
+                "that does not match exactly one cluster-wide channel; give the channel's address "
+                f"or one of these names: {labels or 'none'}"
             )
-        self._remove(self._copies[found[0]])
+        self._remove(self._copies[matching[0]])
 
     def set_rule(self, entry: Json) -> None:
-        """Change the rule with the entry's name, nodes and subjects, or add it. Raises
-        `SettingError` or `SettingsError`.
+        """Add a rule, or change the rule that has the same name, nodes and subjects.
 
-        `entry` has the keys of a settings file, and the name as `rule`. Fields that it leaves out
-        keep their values. None resets a field.
+        `entry` has the keys of a settings file, plus the rule's name as `rule`. Fields that it
+        leaves out keep their values, and None resets a field. Raises `SettingError` or
+        `SettingsError`.
         """
         self.apply()
         name = str(entry["rule"])
-        nodes, subjects = (_patterns(key, entry.get(key)) for key in SCOPE_KEYS)
+        nodes, subjects = (_parse_patterns(key, entry.get(key)) for key in SCOPE_KEYS)
         scope = Rule(name, nodes=nodes, subjects=subjects).scope
         merged = {
-            **self._current_keys(scope),
+            **self._current_fields(scope),
             **entry,
             "nodes": [*nodes] or None,
             "subjects": [*subjects] or None,
         }
         merged = {key: value for key, value in merged.items() if value is not None and value != ""}
 
-        warned: list[str] = []
-        rule = collect_warnings(lambda: _rule(merged), warned.append)
-        if warned:
-            raise SettingsError(warned)
+        warning_texts: list[str] = []
+        rule = collect_warnings(lambda: _parse_rule(merged), warning_texts.append)
+        if warning_texts:
+            raise SettingsError(warning_texts)
         # An existing rule can be changed while its machines are off.
         if entry.get("metric") or scope not in self._copies:
             self._check_metric(rule)
@@ -248,7 +242,7 @@ class SharedConfig:
         if subjects:
             merged[SUBJECT_RULE_KEY] = merged.pop("rule")
 
-        *outdated, key = self._copies.get(scope) or [self._free_key(scope)]
+        *outdated, key = self._copies.get(scope) or [self._new_key(scope)]
         self._write(key, merged)
         self._remove(outdated)
 
@@ -261,22 +255,24 @@ class SharedConfig:
         """
         self.apply()
         scope = Rule(
-            name, nodes=_patterns("nodes", nodes), subjects=_patterns("subjects", subjects)
+            name,
+            nodes=_parse_patterns("nodes", nodes),
+            subjects=_parse_patterns("subjects", subjects),
         ).scope
         if scope not in self._copies:
-            known = "; ".join(map(_describe_scope, self.rules.values())) or "none"
-            raise SettingError(f"the machines share no such rule; there is {known}")
+            existing = "; ".join(map(_describe_scope, self.rules.values())) or "none"
+            raise SettingError(f"there is no such cluster-wide rule; existing rules: {existing}")
         self._remove(self._copies[scope])
 
-    def _current_keys(self, scope: tuple[str, tuple[str, ...], tuple[str, ...]]) -> Json:
-        """Return the fields that a change of the rule with this scope starts from.
+    def _current_fields(self, scope: tuple[str, tuple[str, ...], tuple[str, ...]]) -> Json:
+        """Return the fields that a change to the rule with this scope starts from.
 
-        A new rule for some machines or file systems starts from the broader rule of its name,
-        except that it is not switched off.
+        A new rule for some machines or file systems starts as a copy of the broader rule with the
+        same name, except that it does not inherit the severity "off".
         """
         name, nodes, _ = scope
         for candidate in dict.fromkeys([scope, (name, nodes, ()), (name, (), ())]):
-            rule = next((rule for rule in self._alerts.rules if rule.scope == candidate), None)
+            rule = next((rule for rule in self._evaluator.rules if rule.scope == candidate), None)
             if rule is None:
                 continue
             keys = rule.explicit_settings()
@@ -288,35 +284,37 @@ class SharedConfig:
     def _check_metric(self, rule: Rule) -> None:
         measured = [metric.name for metric in cluster_metrics(self._agent)]
         if rule.metric and rule.metric not in measured:
-            meant = suggest_name(rule.metric, measured)
-            advice = f"did you mean {meant}?" if meant else f"expected one of {', '.join(measured)}"
+            suggestion = suggest_name(rule.metric, measured)
+            advice = (
+                f"did you mean {suggestion}?"
+                if suggestion
+                else f"expected one of {', '.join(measured)}"
+            )
             raise SettingError(f"no machine measures {rule.metric}; {advice}")
 
     def _check_nodes(self, rule: Rule) -> None:
-        """Refuse a name or tag that looks like a typo.
+        """Raise `SettingError` if a name or tag in the rule's `nodes` looks like a typo.
 
-        One that differs only in its digits may be a machine that joins later.
+        A name that differs from a known one only in its digits may be a machine that joins later.
         """
-        known = sorted(
-            {name for machine in collect_machines(self._agent).values() for name in machine.labels}
-        )
+        machines = collect_machines(self._agent).values()
+        known = sorted({label for machine in machines for label in machine.labels})
         stems = {_without_digits(name) for name in known}
         for pattern in rule.nodes:
-            if (
-                not is_pattern(pattern)
-                and _without_digits(pattern) not in stems
-                and (meant := suggest_name(pattern, known))
-            ):
+            if is_pattern(pattern) or _without_digits(pattern) in stems:
+                continue
+            if suggestion := suggest_name(pattern, known):
                 raise SettingError(
-                    f"no machine matches {pattern}; did you mean {meant}? For one that will join "
-                    f"later, write '{pattern}*'"
+                    f"no machine matches {pattern}; did you mean {suggestion}? "
+                    f"For a machine that will join later, write '{pattern}*'"
                 )
 
-    def _free_key(self, meaning: object, secret: bytes = b"") -> str:
-        """Return the key for a new entry: a hash of its meaning, hashed again in the rare case that
-        another entry has that key.
+    def _new_key(self, identity: object, secret: bytes = b"") -> str:
+        """Return the key for a new entry, which is a hash of `identity`.
+
+        In the rare case that another entry has that key, the hash is hashed again.
         """
-        digest = json.dumps(meaning).encode()
+        digest = json.dumps(identity).encode()
         while True:
             digest = blake2b(digest, key=secret, person=b"priomon entry").digest()
             key = KEY_PREFIX + digest[:HASH_BYTES].hex()
@@ -324,11 +322,14 @@ class SharedConfig:
                 return key
 
     def _read(self, key: str) -> Json:
-        """Return the content of an entry. Raises `ValueError`."""
-        text, keyring = self._texts[key], self._keyring()
+        """Return the decrypted content of an entry. Raises `ValueError`."""
+        text = self._texts[key]
+        keyring = self._keyring()
         is_plain = text.startswith("{")
+        if keyring is not None and not is_plain:
+            text = keyring.decrypt(text, key)
         try:
-            entry = json.loads(text if keyring is None or is_plain else keyring.decrypt(text, key))
+            entry = json.loads(text)
         except RecursionError:
             raise ValueError("the entry is nested too deeply") from None
         if not isinstance(entry, dict) or ("channel" in entry and is_plain):
@@ -336,7 +337,8 @@ class SharedConfig:
         return entry
 
     def _write(self, key: str, entry: Json) -> None:
-        text, keyring = json.dumps(entry), self._keyring()
+        text = json.dumps(entry)
+        keyring = self._keyring()
         if keyring is not None:
             text = keyring.encrypt(text, key)
         self._store.put_long(key, text, self._agent.now_ns(), None)
@@ -350,32 +352,32 @@ class SharedConfig:
         self.apply()
 
 
-def _channel(line: str) -> Channel:
+def _parse_channel(line: str) -> Channel:
     channel = Channel.parse(line)
     if channel.name not in SHAREABLE_CHANNELS:
         raise SettingError(
-            f"{channel.name} runs code, so it stays in the settings file of a machine; "
-            f"all can share {', '.join(SHAREABLE_CHANNELS)}"
+            f"{channel.name} runs code, so it can only be set in a machine's settings file; "
+            f"cluster-wide channels can be {', '.join(SHAREABLE_CHANNELS)}"
         )
     return channel
 
 
-def _written(value: object) -> RawValue:
-    return RawValue(
-        [_written(each) for each in value] if isinstance(value, list | tuple) else str(value),
-        "rule",
-    )
+def _raw_value(value: object) -> RawValue:
+    """Wrap a JSON value as if it came from a settings file."""
+    if isinstance(value, list | tuple):
+        return RawValue([_raw_value(item) for item in value], "rule")
+    return RawValue(str(value), "rule")
 
 
-def _patterns(key: str, value: object) -> tuple[str, ...]:
-    """Read `nodes` or `subjects`, given as a list or as text with commas."""
-    return tuple(KEY_READERS[key](_written(value))) if value else ()
+def _parse_patterns(key: str, value: object) -> tuple[str, ...]:
+    """Parse `nodes` or `subjects`, given as a list or as comma-separated text."""
+    return tuple(KEY_READERS[key](_raw_value(value))) if value else ()
 
 
-def _rule(entry: Json) -> Rule:
+def _parse_rule(entry: Json) -> Rule:
     name = entry[SUBJECT_RULE_KEY] if SUBJECT_RULE_KEY in entry else entry["rule"]
     keys = {
-        key: _written(value)
+        key: _raw_value(value)
         for key, value in entry.items()
         if key not in ("rule", SUBJECT_RULE_KEY)
     }
@@ -394,11 +396,14 @@ def _without_digits(name: str) -> str:
 
 
 def _precedence(rule: Rule) -> list[tuple[bool, bool, int]]:
-    """Order rules from the most specific to the least: subjects before nodes, names before
-    patterns, long patterns before short ones.
+    """Return a sort key that puts the most specific rules first.
+
+    Subjects count before nodes, names before patterns, and long patterns before short ones.
     """
     return [_vagueness(rule.subjects), _vagueness(rule.nodes)]
 
 
 def _vagueness(patterns: Sequence[str]) -> tuple[bool, bool, int]:
-    return not patterns, any("*" in each for each in patterns), -max(map(len, patterns), default=0)
+    has_wildcard = any("*" in pattern for pattern in patterns)
+    longest = max(map(len, patterns), default=0)
+    return not patterns, has_wildcard, -longest

@@ -1,6 +1,6 @@
-"""Silences, which hold back the notifications of some alerts for a while.
+"""Manages silences, which mute the notifications of some alerts for a while.
 
-Any agent accepts one, and it applies on all of them.
+A silence is an expiring entry in the replicated configuration store, so it applies on all agents.
 """
 
 from __future__ import annotations
@@ -13,19 +13,21 @@ from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
 from priomon_node.settings.rules import matches
 
-SILENCE_PREFIX = "silence "  # the prefix of the entries' keys
+SILENCE_PREFIX = "silence "  # of the keys in the configuration store
 MAX_KEY_BYTES = 190
-MAX_SILENCE_BYTES = 192  # of key and reason: the most that older agents accept
+MAX_SILENCE_BYTES = 192  # for key and reason together; older agents accept no more
 
-# These follow the pattern of machines in a key. Older agents take the whole key for the pattern, so
-# it matches no machine there.
-SUBJECT_MARK, RULE_MARK = " subject=", " rule="
+# In a key, these follow the pattern of machines. Older agents treat the whole key as the pattern,
+# so a silence with a subject or a rule matches no machine there.
+SUBJECT_MARK = " subject="
+RULE_MARK = " rule="
 
 
 class Silence(NamedTuple):
-    """A silence that lasts `seconds` more.
+    """A silence that ends in `seconds`.
 
-    `nodes` is a pattern of names or tags. `subject`, a pattern, and `rule` narrow it if set.
+    `nodes` is a pattern of machine names or tags. If set, `subject` (a pattern of mount points) and
+    `rule` narrow it down.
     """
 
     nodes: str
@@ -40,7 +42,7 @@ class Silence(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The key of its entry, which is the same for all silences with this target."""
+        """The key in the store. All silences with the same target have the same key."""
         key = SILENCE_PREFIX + self.nodes
         if self.subject:
             key += SUBJECT_MARK + self.subject
@@ -49,15 +51,13 @@ class Silence(NamedTuple):
         return key
 
     def covers(self, node: str, tags: Sequence[str] = ()) -> bool:
-        """Return whether the pattern matches a machine's name or one of its tags, such as role=db."""
+        """Return whether `nodes` matches a machine's name or one of its tags."""
         return matches([self.nodes], [node, *tags])
 
     def covers_alert(
         self, rule_names: Collection[str], subject: Subject, tags: Sequence[str]
     ) -> bool:
-        """Return whether this silences the alert of a rule, which may have several names, on a
-        subject.
-        """
+        """Return whether this silence mutes an alert. `rule_names` are its rule's aliases."""
         if self.rule and self.rule not in rule_names:
             return False
         if self.subject and not (subject.name and matches([self.subject], [subject.name])):
@@ -66,13 +66,13 @@ class Silence(NamedTuple):
 
 
 def active_silences(node: HasStores, now: int) -> list[Silence]:
-    """Return all silences at `now` (ns)."""
-    found = []
-    for note in node.stores.config.find(SILENCE_PREFIX, now):
-        target, _, rule = note.key.removeprefix(SILENCE_PREFIX).partition(RULE_MARK)
+    """Return the silences that are in effect at `now` (ns)."""
+    silences = []
+    for entry in node.stores.config.find(SILENCE_PREFIX, now):
+        target, _, rule = entry.key.removeprefix(SILENCE_PREFIX).partition(RULE_MARK)
         nodes, _, subject = target.partition(SUBJECT_MARK)
-        found.append(Silence(nodes, note.life, note.text.strip(), subject, rule))
-    return found
+        silences.append(Silence(nodes, entry.life, entry.text.strip(), subject, rule))
+    return silences
 
 
 def start_silence(
@@ -88,13 +88,15 @@ def start_silence(
     key = Silence(nodes, seconds, reason, subject, rule).key
     if not (key + reason).isprintable():
         raise SettingError("a silence cannot contain line breaks or other control characters")
-    if (excess := len(key.encode()) - MAX_KEY_BYTES) > 0:
+    key_excess = len(key.encode()) - MAX_KEY_BYTES
+    if key_excess > 0:
         raise SettingError(
-            f"the silence's machines and subject are {excess} bytes too long; use a shorter pattern"
+            f"the silence's target is {key_excess} bytes too long; use a shorter pattern"
         )
-    if (excess := len((key + reason).encode()) - MAX_SILENCE_BYTES) > 0:
-        raise SettingError(f"the reason is {excess} bytes too long")
-    # An entry without a text counts as removed.
+    reason_excess = len((key + reason).encode()) - MAX_SILENCE_BYTES
+    if reason_excess > 0:
+        raise SettingError(f"the reason is {reason_excess} bytes too long")
+    # The store treats an entry with an empty text as removed.
     node.stores.config.put({key: reason or " "}, now, round(max(1.0, seconds) * SECOND))
 
 

@@ -1,9 +1,8 @@
-"""Alerts, rules, channels and silences as the HTTP API shows and accepts them."""
+"""Builds the JSON for alerts, rules, channels and silences in the HTTP API."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from priomon_core.cluster.incidents import (
     CUT_OFF,
@@ -14,38 +13,36 @@ from priomon_core.cluster.incidents import (
 )
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_names
+from priomon_node.agent import Agent
+from priomon_node.alerts.dispatcher import Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator, subject_json
 from priomon_node.alerts.filesystems import subject_of
+from priomon_node.alerts.shared_config import SharedConfig
 from priomon_node.alerts.silences import Silence, active_silences
 from priomon_node.machines import Json, Machine, cluster_metrics, collect_machines
 from priomon_node.settings.rules import alarm_name, is_pattern, matches, severity_rank
 from priomon_node.settings.values import suggest_name
 
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.alerts.dispatcher import Dispatcher
-    from priomon_node.alerts.shared_config import SharedConfig
-
 STATE_ORDER = ("firing", "pending", "resolved")
+MAX_SUGGESTED_SUBJECTS = 10
 
 
-def list_alerts(agent: Agent, alerts: AlertEvaluator) -> list[Json]:
-    """Return the alerts, worst first: {rule, node, subject, severity, state, reason, text,
-    since_seconds, ended_seconds, silenced, told}.
+def list_alerts(agent: Agent, evaluator: AlertEvaluator) -> list[Json]:
+    """Return all alerts, the worst first.
 
-    `ended_seconds` is None until an alert is resolved. `told` is {by, seconds} once a notification
-    has been sent.
+    `ended_seconds` is None until an alert is resolved. `told` is None until a notification has been
+    sent, and then {by, seconds}: the sender's name and the notification's age.
     """
     now = agent.now_ns()
-    active, records = active_silences(agent.node, now), open_incidents(agent.node, now)
+    silences = active_silences(agent.node, now)
+    records = open_incidents(agent.node, now)
     names = agent.former_names | {each.key: each.name for each in agent.replica.latest.identities()}
-    found = []
-    for incident, alert in alerts.alerts.items():
-        told = None
-        if (record := records.get(incident)) is not None and parse_record(
-            record
-        ).state == RecordState.FIRING:
-            told = {"by": names.get(record.writer), "seconds": record_age(record) / SECOND}
+    entries = []
+    for incident, alert in evaluator.alerts.items():
+        notification = None
+        record = records.get(incident)
+        if record is not None and parse_record(record).state == RecordState.FIRING:
+            notification = {"by": names.get(record.writer), "seconds": record_age(record) / SECOND}
         entry: Json = {
             "rule": alert.rule.name,
             "node": alert.node,
@@ -53,130 +50,121 @@ def list_alerts(agent: Agent, alerts: AlertEvaluator) -> list[Json]:
             "severity": alert.rule.severity,
             "state": alert.state,
             "reason": alert.reason.value,
-            "text": alerts.describe(alert),
+            "text": evaluator.describe(alert),
             "since_seconds": (now - alert.since) / SECOND,
             "ended_seconds": (now - alert.ended_at) / SECOND if alert.state == "resolved" else None,
-            "silenced": alerts.is_silenced(incident, active),
-            "told": told,
+            "silenced": evaluator.is_silenced(incident, silences),
+            "told": notification,
         }
-        found.append(entry)
-    return sorted(
-        found,
-        key=lambda each: (
-            STATE_ORDER.index(each["state"]),
-            -severity_rank(each["severity"]),
-            each["since_seconds"],
-        ),
-    )
+        entries.append(entry)
+    return sorted(entries, key=_worst_first)
 
 
-def list_rules(agent: Agent, alerts: AlertEvaluator, shared: SharedConfig) -> list[Json]:
+def _worst_first(alert: Json) -> tuple[int, int, float]:
+    state_rank = STATE_ORDER.index(alert["state"])
+    return state_rank, -severity_rank(alert["severity"]), alert["since_seconds"]
+
+
+def list_rules(agent: Agent, evaluator: AlertEvaluator, shared: SharedConfig) -> list[Json]:
     """Return the rules in order of precedence.
 
-    `unmatched` has those of a rule's `nodes` that match no machine.
+    `unmatched` lists the patterns in a rule's `nodes` that match no machine.
     """
     units = {metric.name: metric.unit for metric in cluster_metrics(agent)}
-    names = [name for machine in collect_machines(agent).values() for name in machine.labels]
+    labels = [label for machine in collect_machines(agent).values() for label in machine.labels]
     return [
         {
             "rule": rule.name,
             "severity": rule.severity,
             "condition": rule.describe_condition(units.get(rule.metric, "")),
             "for_seconds": rule.wait,
-            "nodes": [*rule.nodes],
-            "unmatched": [pattern for pattern in rule.nodes if not matches([pattern], names)],
-            "subjects": [*rule.subjects],
+            "nodes": list(rule.nodes),
+            "unmatched": [pattern for pattern in rule.nodes if not matches([pattern], labels)],
+            "subjects": list(rule.subjects),
             "metric": rule.metric,
             "above": rule.above,
             "below": rule.below,
             "within_seconds": rule.within,
             "advice": rule.advice,
-            "shared": any(rule is each for each in shared.rules.values()),
+            "shared": any(rule is shared_rule for shared_rule in shared.rules.values()),
         }
-        for rule in alerts.rules
+        for rule in evaluator.rules
     ]
 
 
-def list_channels(messenger: Dispatcher, shared: SharedConfig) -> list[Json]:
-    """Return the channels as in `Dispatcher.status`, with a `label` and an `id`, which is None for
-    a channel of this machine only.
+def list_channels(dispatcher: Dispatcher, shared: SharedConfig) -> list[Json]:
+    """Return the result of `Dispatcher.status` for all channels, with `label` and `id` added.
+
+    `id` is None for a channel that only this machine has.
     """
-    ids, channels = {channel: key for key, channel in shared.channels.items()}, messenger.channels
+    ids = {channel: key for key, channel in shared.channels.items()}
+    channels = dispatcher.channels
     return [
         status | {"id": ids.get(channel), "label": shared.label(channel)}
-        for channel, status in zip(channels, messenger.status(channels), strict=True)
+        for channel, status in zip(channels, dispatcher.status(channels), strict=True)
     ]
 
 
 def list_silences(agent: Agent, node: str | None = None) -> list[Json]:
-    """Return all silences, or those whose `nodes` match one machine: {nodes, subject, rule,
-    seconds, reason}.
-    """
-    found = active_silences(agent.node, agent.now_ns())
+    """Return all silences, or those that match the machine `node`, with the fields of `Silence`."""
+    silences = active_silences(agent.node, agent.now_ns())
     if node is not None:
-        tags = [
-            tag
-            for machine in collect_machines(agent).values()
-            if machine.name == node
-            for tag in machine.labels[1:]
-        ]
-        found = [silence for silence in found if silence.covers(node, tags)]
-    return [silence._asdict() for silence in found]
+        tags: list[str] = []
+        for machine in collect_machines(agent).values():
+            if machine.name == node:
+                tags += machine.labels[1:]
+        silences = [silence for silence in silences if silence.covers(node, tags)]
+    return [silence._asdict() for silence in silences]
 
 
-def find_typo(agent: Agent, alerts: AlertEvaluator, silence: Silence) -> str:
-    """Return why a silence would match nothing, or an empty string. Patterns with wildcards are not
-    checked.
+def find_typo(agent: Agent, evaluator: AlertEvaluator, silence: Silence) -> str:
+    """Return an error message if a silence would match nothing, or else an empty string.
 
-    A mistyped silence would let a notification through during maintenance.
+    A mistyped silence would let notifications through during maintenance. Patterns with wildcards
+    are not checked.
     """
-    everyone = [*collect_machines(agent).values()]
-    matching = [machine for machine in everyone if matches([silence.nodes], machine.labels)]
+    machines = list(collect_machines(agent).values())
+    matching = [machine for machine in machines if matches([silence.nodes], machine.labels)]
     if not matching and not is_pattern(silence.nodes):
-        problem = (
-            f"no machine has the tag {silence.nodes}"
-            if "=" in silence.nodes
-            else f"no machine is called {silence.nodes}"
-        )
-        if meant := suggest_name(
-            silence.nodes, sorted({name for machine in everyone for name in machine.labels})
-        ):
-            return f"{problem}; did you mean {meant}?"
-        return (
-            f"{problem}; for a machine that will join later, "
-            f"use a pattern such as '{silence.nodes}*'"
-        )
+        return _describe_unknown_machine(silence.nodes, machines)
 
     if silence.subject and matching and not is_pattern(silence.subject):
-        subjects = _subjects(alerts, matching)
-        if silence.subject not in subjects:
-            known = (
-                f"there are {format_names(subjects, 10)}"
-                if subjects
-                else "it reports none, so silence the whole machine"
-            )
-            return f"{silence.nodes} has no file system at {silence.subject}; {known}"
+        mount_points = _mount_points(evaluator, matching)
+        if silence.subject not in mount_points:
+            if mount_points:
+                hint = f"it has {format_names(mount_points, MAX_SUGGESTED_SUBJECTS)}"
+            else:
+                hint = "it reports no file systems, so silence the whole machine"
+            return f"{silence.nodes} has no file system at {silence.subject}; {hint}"
 
-    rules = sorted({CUT_OFF, *(rule.name for rule in alerts.rules)})
-    alarms = [
-        alarm_name(metric.name) for metric in cluster_metrics(agent) if metric.alarm is not None
-    ]
-    if silence.rule and silence.rule not in (*rules, *alarms):
-        return f"there is no rule {silence.rule}; expected one of {', '.join([*rules, *alarms])}"
+    rule_names = sorted({CUT_OFF, *(rule.name for rule in evaluator.rules)})
+    for metric in cluster_metrics(agent):
+        if metric.alarm is not None:
+            rule_names.append(alarm_name(metric.name))
+    if silence.rule and silence.rule not in rule_names:
+        return f"there is no rule {silence.rule}; expected one of {', '.join(rule_names)}"
     return ""
 
 
-def _subjects(alerts: AlertEvaluator, among: Sequence[Machine]) -> list[str]:
-    """Return the names of the parts that these machines have, or have alerts for."""
-    names = {machine.name for machine in among}
+def _describe_unknown_machine(name: str, machines: Sequence[Machine]) -> str:
+    problem = f"no machine has the tag {name}" if "=" in name else f"no machine is called {name}"
+    labels = sorted({label for machine in machines for label in machine.labels})
+    if suggestion := suggest_name(name, labels):
+        return f"{problem}; did you mean {suggestion}?"
+    return f"{problem}; for a machine that will join later, use a pattern such as '{name}*'"
+
+
+def _mount_points(evaluator: AlertEvaluator, machines: Sequence[Machine]) -> list[str]:
+    """Return the mount points that the given machines have, or that have an alert."""
+    names = {machine.name for machine in machines}
     mounted = {
         subject_of(machine, filesystem).name
-        for machine in among
+        for machine in machines
         for filesystem in machine.filesystems
     }
-    alerting = {
+    with_alerts = {
         alert.part.name
-        for alert in alerts.alerts.values()
+        for alert in evaluator.alerts.values()
         if alert.part is not None and alert.node in names
     }
-    return sorted(mounted | alerting)
+    return sorted(mounted | with_alerts)

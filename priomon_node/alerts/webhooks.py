@@ -23,23 +23,29 @@ MAX_TEAMS_ALERTS = 20  # Teams limits the whole request to 28 kB
 GOTIFY_PRIORITIES = {"critical": 8, "warning": 5, "resolved": 2}
 
 
-def shorten_text(message: Message, most: int) -> str:
-    """Return the text of a message in at most `most` bytes of UTF-8: whole lines, then the number
-    of lines left out.
+def message_level(message: Message) -> str:
+    """Return "critical", "warning" or "resolved", which services map to their priorities."""
+    return message["severity"] if message["state"] == "firing" else "resolved"
+
+
+def shorten_text(message: Message, max_bytes: int) -> str:
+    """Return a message's text in at most `max_bytes` of UTF-8.
+
+    A longer text is cut after a whole line, and ends with the number of lines left out.
     """
-    if len(message["text"].encode()) <= most:
+    if len(message["text"].encode()) <= max_bytes:
         return message["text"]
     lines = [part["text"] for part in message["alerts"]]
     for shown in range(len(lines) - 1, 0, -1):
         text = "\n".join([*lines[:shown], f"And {len(lines) - shown} more."])
-        if len(text.encode()) <= most:
+        if len(text.encode()) <= max_bytes:
             return text
-    return message["text"].encode()[: most - 3].decode(errors="ignore") + "…"
+    return message["text"].encode()[: max_bytes - 3].decode(errors="ignore") + "…"
 
 
-def _text_with_link(message: Message, most: int) -> str:
+def _text_with_link(message: Message, max_bytes: int) -> str:
     link = f"\n{message['url']}" if message["url"] else ""
-    return shorten_text(message, most - len(link.encode())) + link
+    return shorten_text(message, max_bytes - len(link.encode())) + link
 
 
 def _discord(message: Message) -> Body:
@@ -55,18 +61,17 @@ def _google_chat(message: Message) -> Body:
 
 
 def _gotify(message: Message) -> Body:
-    level = message["severity"] if message["state"] == "firing" else "resolved"
-    body: Body = {**message, "message": message["text"], "priority": GOTIFY_PRIORITIES[level]}
+    priority = GOTIFY_PRIORITIES[message_level(message)]
+    body: Body = {**message, "message": message["text"], "priority": priority}
     if message["url"]:
         body["extras"] = {"client::notification": {"click": {"url": message["url"]}}}
     return body
 
 
 def _teams(message: Message) -> Body:
-    """Add an Adaptive Card.
+    """Return the message with an Adaptive Card for Microsoft Teams.
 
-    The usual keys stay, because other Power Automate flows have URLs of the same shape and may read
-    them.
+    The generic keys stay, because other Power Automate flows have similar URLs and may read them.
     """
     text = shorten_text(message, MAX_CHAT_BYTES)
     blocks = [{"type": "TextBlock", "text": message["title"], "weight": "Bolder", "wrap": True}]

@@ -1,6 +1,6 @@
-"""The sentences in alerts and notifications.
+"""Writes the sentences in alerts and notifications.
 
-No logic reads them: it uses an alert's rule, subject and `Reason`.
+No logic may parse them. Use an alert's rule, subject and `Reason` instead.
 """
 
 from __future__ import annotations
@@ -19,45 +19,52 @@ from priomon_node.logs import NO_AGENT
 from priomon_node.machines import FULL_PERCENT, Machine, finite_value
 from priomon_node.settings.rules import NOT_MEASURED, SAME_NAME, Rule
 
-FILLING_METRICS = (STORAGE.name, MEMORY.name)
-MAX_NAMED_MACHINES = 4  # machines in the message of a node that is cut off
+FILLING_METRICS = (STORAGE.name, MEMORY.name)  # these are described as "full"
+MAX_NAMED_MACHINES = 4  # a cut-off alert gives only a count if more machines are unreachable
 
 
 class Reason(StrEnum):
-    """Why an alert fires, or why it was resolved."""
+    """The reason why an alert fires or was resolved. The values appear in webhooks and the API."""
 
+    # Firing
     CONDITION = "condition"  # the rule's condition holds
     UNREACHABLE = "unreachable"
-    AGENT_DEAD = "agent_dead"  # the machine itself still answers
-    MISSING = "missing"  # it has not been heard since this agent started
+    AGENT_DEAD = "agent_dead"  # the machine itself still responds
+    MISSING = "missing"  # the machine has sent nothing since this agent started
     STOPPED = "stopped"
 
+    # Resolved
     RECOVERED = "recovered"
-    RULE_OFF = "rule_off"  # or removed
+    RULE_OFF = "rule_off"  # the rule was switched off or removed
     REMOVED = "removed"  # the machine is no longer a member
-    UNMOUNTED = "unmounted"  # or excluded from measuring
+    UNMOUNTED = "unmounted"  # the file system was unmounted or is no longer measured
     NOT_MEASURED = "not_measured"
 
 
 class Statement(NamedTuple):
-    """A statement about a `thing` on a machine, or about the machine itself if `thing` is empty.
+    """The text of an alert, in parts, so it can be shown with or without the machine's name."""
 
-    `details` are further sentences.
-    """
+    thing: str  # such as "/srv" or "memory"; empty for the machine itself
+    predicate: str  # such as "is 96% full"
+    details: str = ""  # further sentences
 
-    thing: str
-    predicate: str
-    details: str = ""
+    def title(self, node: str) -> str:
+        """Return the first sentence without its period, such as "/srv on db-1 is 96% full"."""
+        name = f"{self.thing} on {node}" if self.thing else node
+        return f"{name} {self.predicate}"
 
     def text(self, node: str) -> str:
-        """Return the full text, such as "/srv on db-1 is 96 % full. 4 GB free." """
-        name = f"{self.thing} on {node}" if self.thing else node
-        return f"{name} {self.predicate}. {self.details}".rstrip()
+        """Return the title followed by the details."""
+        return f"{self.title(node)}. {self.details}".rstrip()
 
     @property
     def summary(self) -> str:
-        """The first sentence without the machine's name, such as "/srv is 96 % full"."""
+        """The title without the machine's name, such as "/srv is 96% full"."""
         return f"{self.thing} {self.predicate}".lstrip()
+
+    def with_detail(self, sentence: str) -> Statement:
+        """Return this statement with one more sentence at the end."""
+        return self._replace(details=f"{self.details} {sentence}".lstrip())
 
 
 def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
@@ -70,26 +77,28 @@ def describe_absence(machine: Machine) -> tuple[Reason, Statement]:
         return Reason.MISSING, Statement("", "has not come back")
     details = []
     if machine.accuser_count > 1:
-        details.append(f"{machine.accuser_count} machines tried to reach it.")
+        details.append(f"{machine.accuser_count} machines could not reach it.")
     load = [
         f"{metric.name} {format_quantity(finite_value(metric, level), metric.unit)}"
         for metric, level, _ in machine.readings.values()
         if level < ABSENT and metric.unit == "%" and not abbreviate_metric(metric)
     ]
     if load:
-        details.append(f"Last load: {', '.join(load)}.")
+        details.append(f"Last known usage: {', '.join(load)}.")
     return Reason.UNREACHABLE, Statement("", "is down", " ".join(details))
 
 
-def describe_cut_off(own: str, silent: Sequence[str], others: int, likely_cause: str) -> Statement:
-    """Describe the machine `own`, which cannot reach the `silent` ones among its peers."""
-    unreachable = f"{len(silent)} of the other {others} machines"
-    if 0 < len(silent) <= MAX_NAMED_MACHINES:
-        unreachable = format_names(silent, MAX_NAMED_MACHINES)
-    details = f"Either they are down or {own} is offline."
+def describe_cut_off(
+    own_name: str, unreachable: Sequence[str], peer_count: int, likely_cause: str
+) -> Statement:
+    """Describe a machine that cannot reach most of its `peer_count` peers."""
+    targets = f"{len(unreachable)} of the other {peer_count} machines"
+    if 0 < len(unreachable) <= MAX_NAMED_MACHINES:
+        targets = format_names(unreachable, MAX_NAMED_MACHINES)
+    details = f"Either they are down or {own_name} is offline."
     if likely_cause:
-        details += f" Likely {likely_cause}."
-    return Statement("", f"cannot reach {unreachable}", details)
+        details += f" Likely cause: {likely_cause}."
+    return Statement("", f"cannot reach {targets}", details)
 
 
 def describe_not_measured(metrics: Sequence[str]) -> Statement:
@@ -100,35 +109,33 @@ def describe_not_measured(metrics: Sequence[str]) -> Statement:
 
 
 def describe_same_name() -> Statement:
-    """Describe a machine whose name is taken."""
+    """Describe a machine that has the same name as another one."""
     return Statement("", "has the same name as another machine", "Rename one of them with --name.")
 
 
 def describe_threshold(metric: Metric, current: float, threshold: float) -> Statement:
     """Describe a metric that has reached a threshold."""
-    name, shown = metric.name.replace("_", " "), format_quantity(current, metric.unit).strip()
+    name = metric.name.replace("_", " ")
+    value = format_quantity(current, metric.unit).strip()
     if metric.unit == CHECK_UNIT:
         return Statement(f"check {name}", "is failing")
     if metric.name in FILLING_METRICS:
-        return Statement(name, f"is {shown} full")
+        return Statement(name, f"is {value} full")
     if name.endswith(f" {metric.unit}"):  # such as "failed units", whose unit is "units"
         return Statement("", f"has {current:.3g} {name}", f"The threshold is {threshold:.3g}.")
-    return Statement(
-        name, f"is {shown}", f"The threshold is {format_quantity(threshold, metric.unit).strip()}."
-    )
+    limit = format_quantity(threshold, metric.unit).strip()
+    return Statement(name, f"is {value}", f"The threshold is {limit}.")
 
 
 def describe_full_filesystem(filesystem: FileSystem) -> Statement:
     """Describe a file system that has reached a threshold."""
-    details = f"{format_quantity(filesystem.size - filesystem.used, 'B')} free."
-    if (
-        filesystem.size
-        and FULL_PERCENT * filesystem.used / filesystem.size < filesystem.percent - 1
-    ):
+    size, used = filesystem.size, filesystem.used
+    details = f"{format_quantity(size - used, 'B')} free."
+    # `percent` is the higher of the usage in bytes and the usage in inodes.
+    if size and FULL_PERCENT * used / size < filesystem.percent - 1:
         details = "It is running out of inodes."
-    return Statement(
-        filesystem.mount, f"is {format_quantity(filesystem.percent, '%')} full", details
-    )
+    usage = format_quantity(filesystem.percent, "%")
+    return Statement(filesystem.mount, f"is {usage} full", details)
 
 
 def describe_growth(
@@ -148,7 +155,7 @@ def describe_resolution(
 ) -> Statement:
     """Describe the end of an alert.
 
-    Only the name of `rule` has to be right; its other fields make the sentence more precise.
+    Only the name of `rule` is required. Its other fields make the sentence more precise.
     """
     thing = rule.metric.replace("_", " ") or rule.name.replace("_", " ")
     if subject.kind != MACHINE:
@@ -162,7 +169,7 @@ def describe_resolution(
         details = "" if rule.name == DOWN else f"Its alert for {thing} is closed."
         return Statement("", "was removed from the cluster", details)
     if reason == Reason.RULE_OFF:
-        return Statement(subject.name, f"is no longer watched by the rule {rule.name}")
+        return Statement(subject.name, f"is no longer monitored by the rule {rule.name}")
     if reason == Reason.UNMOUNTED:
         return Statement(thing, "is no longer mounted or monitored")
     if reason == Reason.NOT_MEASURED:
@@ -173,7 +180,7 @@ def describe_resolution(
     if rule.name == CUT_OFF:
         return Statement("", "can reach the other machines again")
     if rule.name == NOT_MEASURED:
-        return Statement("", "measures all its metrics again")
+        return Statement("", "can measure all its metrics again")
     if is_check:
         return Statement(thing, "passes again")
     if rule.metric in FILLING_METRICS and rule.below is None:

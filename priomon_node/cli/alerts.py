@@ -16,7 +16,7 @@ from priomon_node.cli.common import Duration, agent_options, complete_machine_na
 if TYPE_CHECKING:
     from priomon_node.client import Client
 
-# Seconds that a test may take: longer than the agent waits for a channel.
+# Longer than the agent waits for a channel.
 TEST_TIMEOUT_SECONDS = 50.0
 NO_CHANNEL_ADVICE = """\
 no notification channel is set. Add one, for example with
@@ -25,12 +25,13 @@ and try it with `priomon alerts test`"""
 
 
 class DefaultListGroup(click.Group):
-    """A group whose command `list` needs no name."""
+    """A command group that runs `list` if no subcommand is given."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Insert it where no command is named."""
-        named = args and (not args[0].startswith("-") or args[0] in ctx.help_option_names)
-        return super().parse_args(ctx, args if named else ["list", *args])
+        """Insert `list` if the arguments neither name a subcommand nor ask for help."""
+        if not args or (args[0].startswith("-") and args[0] not in ctx.help_option_names):
+            args = ["list", *args]
+        return super().parse_args(ctx, args)
 
 
 @click.group(
@@ -44,9 +45,9 @@ class DefaultListGroup(click.Group):
     ),
 )
 def alerts() -> None:
-    """Show and silence alerts; set rules and notification channels.
+    """Show and silence alerts; set rules and channels.
 
-    Without a command it lists them.
+    Without a subcommand, this lists the alerts.
     """
 
 
@@ -54,15 +55,15 @@ def alerts() -> None:
 @agent_options
 def list_alerts(agent: Client, as_json: bool) -> None:
     """Show the alerts, the silences and the channels."""
-    found = agent.request("GET", "/v1/alerts", "alerts")
-    lines = [*map(_alert, found["alerts"])]
-    lines += map(_silence, found["silences"])
-    if not any(alert["state"] == "firing" for alert in found["alerts"]):
+    response = agent.request("GET", "/v1/alerts", "alerts")
+    lines = [*map(_format_alert, response["alerts"])]
+    lines += map(_format_silence, response["silences"])
+    if not any(alert["state"] == "firing" for alert in response["alerts"]):
         lines.insert(0, "no alerts are firing")
-    lines += map(_channel, found["channels"])
-    if not found["channels"]:
+    lines += map(_format_channel, response["channels"])
+    if not response["channels"]:
         lines.append(NO_CHANNEL_ADVICE)
-    click.echo(json.dumps(found) if as_json else "\n".join(lines))
+    click.echo(json.dumps(response) if as_json else "\n".join(lines))
 
 
 @alerts.command(
@@ -77,29 +78,25 @@ def list_alerts(agent: Client, as_json: bool) -> None:
 @click.option("--remove", is_flag=True, help="Stop sending alerts through these channels.")
 @agent_options
 def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) -> None:
-    """Set the alert channels of all machines.
+    """Add or remove notification channels for the cluster.
 
-    Without CHANNEL it shows them. Use - to read channels from standard input, one per line, and
-    keep them out of the shell's history. --remove also takes a channel's name or id as the list
-    shows it.
+    Without CHANNEL, this lists the channels. Use - to read channels from standard input, one per
+    line, which keeps them out of the shell's history. --remove also accepts a channel's name or id
+    from the list.
     """
     from priomon_node.cli.run import hide_from_process_list
 
     hide_from_process_list(*channels)
-    given = [
-        line.strip()
-        for each in channels
-        for line in (sys.stdin if each == "-" else [each])
-        if line.strip()
-    ]
-    for line in given:
-        agent.request(
-            "POST", "/v1/alerts/channels", "channels", {"remove" if remove else "add": line}
-        )
-    found = agent.request("GET", "/v1/alerts", "channels")["channels"]
-    click.echo(
-        json.dumps(found) if as_json else "\n".join([*map(_channel, found)] or [NO_CHANNEL_ADVICE])
-    )
+    lines: list[str] = []
+    for argument in channels:
+        lines += sys.stdin if argument == "-" else [argument]
+    action = "remove" if remove else "add"
+    for line in lines:
+        if line.strip():
+            agent.request("POST", "/v1/alerts/channels", "channels", {action: line.strip()})
+    statuses = agent.request("GET", "/v1/alerts", "channels")["channels"]
+    text = "\n".join(map(_format_channel, statuses)) or NO_CHANNEL_ADVICE
+    click.echo(json.dumps(statuses) if as_json else text)
 
 
 @alerts.command(
@@ -114,15 +111,15 @@ def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) 
 )
 @click.argument("name")
 @click.argument("severity", required=False, type=click.Choice(["critical", "warning", "off"]))
-@click.option("--metric", help="What is watched, for a rule of your own.")
-@click.option("--above", metavar="VALUE", help="Fire from this value on.")
-@click.option("--below", metavar="VALUE", help="Fire at this value and below.")
+@click.option("--metric", help="The metric to watch, for a custom rule.")
+@click.option("--above", metavar="VALUE", help="Fire at or above this threshold.")
+@click.option("--below", metavar="VALUE", help="Fire at or below this threshold.")
 @click.option(
     "--within",
     metavar="TIME",
-    help="Fire if it will be above the limit within this time, such as 12h.",
+    help="Fire if the value will reach --above within this time, such as 12h.",
 )
-@click.option("--for", metavar="TIME", help="How long that must last, such as 10m.")
+@click.option("--for", metavar="TIME", help="How long the condition must hold, such as 10m.")
 @click.option(
     "--nodes",
     metavar="PATTERNS",
@@ -133,75 +130,75 @@ def notify(agent: Client, channels: Sequence[str], remove: bool, as_json: bool) 
     metavar="PATTERNS",
     help="Only for the file systems at these mount points, such as /boot or '/mnt/*'.",
 )
-@click.option("--advice", metavar="TEXT", help="A sentence at the end of the message.")
-@click.option("--remove", is_flag=True, help="Remove the rule that was set for these machines.")
+@click.option("--advice", metavar="TEXT", help="A sentence to append to the notification.")
+@click.option("--remove", is_flag=True, help="Remove the rule with this name, nodes and subjects.")
 @agent_options
 def rule(agent: Client, name: str, remove: bool, as_json: bool, **keys: str | None) -> None:
-    """Set a rule for all machines.
+    """Add, change or remove an alert rule for the cluster.
 
-    NAME is a built-in rule, see `priomon alerts rules`, or a new one. It overrides the rules in
-    each machine's settings file. Fields that you leave out keep their values; an empty value such
-    as --advice '' resets one.
+    NAME is a built-in rule (see `priomon alerts rules`) or a new name. The rule takes precedence
+    over those in each machine's settings file. Fields that you leave out keep their values; an
+    empty value such as --advice '' resets a field.
     """
-    given = {key: value for key, value in keys.items() if value is not None}
-    if not (given or remove):
+    fields = {key: value for key, value in keys.items() if value is not None}
+    if not (fields or remove):
         raise click.UsageError(f"say what to change, such as `priomon alerts rule {name} off`")
-    if "subjects" in given:
+    if "subjects" in fields:
         _require_subjects(agent)
-    asked = {"rule": name, **given}
+    body = {"rule": name, **fields}
     if remove:
-        asked = {
+        body = {
             "remove": name,
-            "nodes": given.get("nodes", ""),
-            "subjects": given.get("subjects", ""),
+            "nodes": fields.get("nodes", ""),
+            "subjects": fields.get("subjects", ""),
         }
-    _show_rules(agent.request("POST", "/v1/alerts/rules", "rules", asked)["rules"], as_json, name)
+    _show_rules(agent.request("POST", "/v1/alerts/rules", "rules", body)["rules"], as_json, name)
 
 
 @alerts.command("rules", epilog=examples("priomon alerts rules"))
 @agent_options
 def rules(agent: Client, as_json: bool) -> None:
-    """Show the rules.
+    """List the alert rules.
 
-    If several rules have the same name, the first one that matches a node applies.
+    If several rules have the same name, the first one that matches a machine applies.
     """
     _show_rules(agent.request("GET", "/v1/alerts", "rules")["rules"], as_json)
 
 
-def _show_rules(found: list[dict[str, Any]], as_json: bool, only: str = "") -> None:
-    found = [rule for rule in found if only in ("", rule["rule"])]
-    width = max([len(rule["rule"]) for rule in found], default=0)
-    lines = []
-    for rule in found:
-        lasting = f", for {format_duration(rule['for_seconds'])}" if rule["for_seconds"] else ""
-        scope = " on ".join(
-            ", ".join(patterns) for patterns in (rule.get("subjects"), rule["nodes"]) if patterns
-        )
-        line = f"{rule['rule']:<{width}}  {rule['severity']:<8}  {rule['condition']}{lasting}"
-        if scope:
-            line += f" ({scope})"
-        if rule.get("shared"):
-            line += ", set for the cluster"
-        if rule.get("unmatched"):
-            line += f"; no machine matches {', '.join(rule['unmatched'])}"
-        lines.append(line)
-    click.echo(json.dumps(found) if as_json else "\n".join(lines))
+def _show_rules(rules: list[dict[str, Any]], as_json: bool, only: str = "") -> None:
+    rules = [rule for rule in rules if only in ("", rule["rule"])]
+    width = max((len(rule["rule"]) for rule in rules), default=0)
+    lines = [_format_rule(rule, width) for rule in rules]
+    click.echo(json.dumps(rules) if as_json else "\n".join(lines))
+
+
+def _format_rule(rule: dict[str, Any], name_width: int) -> str:
+    line = f"{rule['rule']:<{name_width}}  {rule['severity']:<8}  {rule['condition']}"
+    if rule["for_seconds"]:
+        line += f", for {format_duration(rule['for_seconds'])}"
+    scope = [", ".join(patterns) for patterns in (rule.get("subjects"), rule["nodes"]) if patterns]
+    if scope:
+        line += f" ({' on '.join(scope)})"
+    if rule.get("shared"):
+        line += ", set for the cluster"
+    if rule.get("unmatched"):
+        line += f"; no machine matches {', '.join(rule['unmatched'])}"
+    return line
 
 
 @alerts.command("test", epilog=examples("priomon alerts test", "priomon alerts test ntfy"))
 @click.argument("channel", required=False)
 @agent_options
 def test(agent: Client, channel: str | None, as_json: bool) -> None:
-    """Send a test message, and show what the other side answered.
+    """Send a test notification and show the response.
 
-    It goes through CHANNEL, or through all. Ends with 1 if one of them fails.
+    This tests CHANNEL, or all channels. The exit code is 1 if any of them fails.
     """
-    asked = {} if channel is None else {"channel": channel}
-    found = agent.request("POST", "/v1/alerts/test", "channels", asked, TEST_TIMEOUT_SECONDS)[
-        "channels"
-    ]
-    click.echo(json.dumps(found) if as_json else "\n".join(map(_channel, found)))
-    if not all(one["arrived"] for one in found):
+    body = {} if channel is None else {"channel": channel}
+    response = agent.request("POST", "/v1/alerts/test", "channels", body, TEST_TIMEOUT_SECONDS)
+    statuses = response["channels"]
+    click.echo(json.dumps(statuses) if as_json else "\n".join(map(_format_channel, statuses)))
+    if not all(status["arrived"] for status in statuses):
         raise click.exceptions.Exit(1)
 
 
@@ -223,10 +220,10 @@ def test(agent: Client, channel: str | None, as_json: bool) -> None:
     type=Duration(),
     default="1h",
     show_default=True,
-    help="How long, such as 30m or 2h.",
+    help="The duration of the silence, such as 30m or 2h.",
 )
-@click.option("--reason", default="", help="Why, for others who look at the alerts.")
-@click.option("--end", is_flag=True, help="End the silence instead.")
+@click.option("--reason", default="", help="A note that is shown with the silence.")
+@click.option("--end", is_flag=True, help="End the silence early.")
 @agent_options
 def silence(
     agent: Client,
@@ -238,32 +235,34 @@ def silence(
     end: bool,
     as_json: bool,
 ) -> None:
-    """Silence the alerts of some machines for a while.
+    """Mute the notifications of some machines for a while.
 
     NODES is a name, a pattern such as 'db-*', or a tag such as role=web. SUBJECT is a mount point,
-    to silence only that file system. The silence applies on all agents; their pages still show the
-    alerts.
+    to silence only that file system. The silence applies on all agents. The web page still shows
+    the alerts.
     """
-    asked: dict[str, Any] = {"nodes": nodes, "seconds": 0 if end else seconds, "reason": reason}
+    body: dict[str, Any] = {"nodes": nodes, "seconds": 0 if end else seconds, "reason": reason}
     if subject or rule:
         _require_subjects(agent)
-        asked |= {"subject": subject, "rule": rule}
-    found = agent.request("POST", "/v1/silences", "silences", asked)["silences"]
-    text = f"{_target(asked)} is no longer silenced" if end else _silence(asked | {"reason": ""})
-    click.echo(json.dumps(found) if as_json else text)
+        body |= {"subject": subject, "rule": rule}
+    silences = agent.request("POST", "/v1/silences", "silences", body)["silences"]
+    if as_json:
+        click.echo(json.dumps(silences))
+    elif end:
+        click.echo(f"{_format_target(body)} is no longer silenced")
+    else:
+        click.echo(_format_silence(body | {"reason": ""}))
 
 
 def _require_subjects(agent: Client) -> None:
-    """Refuse to go on with an agent before 0.3, which would ignore the subject or rule and act on
-    whole machines.
-    """
+    """Fail if the agent is older than 0.3, because it would act on whole machines instead."""
     if not all("subjects" in rule for rule in agent.request("GET", "/v1/alerts", "rules")["rules"]):
         raise click.ClickException(
             "this agent can only act on whole machines; upgrade it to PrioMon 0.3 or later"
         )
 
 
-def _target(silence: dict[str, Any]) -> str:
+def _format_target(silence: dict[str, Any]) -> str:
     target: str = silence["nodes"]
     if silence.get("subject"):
         target = f"{silence['subject']} on {target}"
@@ -272,26 +271,27 @@ def _target(silence: dict[str, Any]) -> str:
     return target
 
 
-def _silence(silence: dict[str, Any]) -> str:
-    line = f"{_target(silence)} is silenced for {format_duration(silence['seconds'])}"
+def _format_silence(silence: dict[str, Any]) -> str:
+    line = f"{_format_target(silence)} is silenced for {format_duration(silence['seconds'])}"
     return f"{line}: {silence['reason']}" if silence["reason"] else line
 
 
-def _alert(found: dict[str, Any]) -> str:
-    line = f"{found['state']} for {format_duration(found['since_seconds'])}: {found['text']}"
-    if found["ended_seconds"] is not None:
-        line = f"resolved {format_duration(found['ended_seconds'])} ago: {found['text']}"
-    if told := found["told"]:
-        line += f" (notified {format_duration(told['seconds'])} ago)"
-    return f"{line} (silenced)" if found["silenced"] else line
+def _format_alert(alert: dict[str, Any]) -> str:
+    if alert["ended_seconds"] is None:
+        line = f"{alert['state']} for {format_duration(alert['since_seconds'])}: {alert['text']}"
+    else:
+        line = f"resolved {format_duration(alert['ended_seconds'])} ago: {alert['text']}"
+    if notification := alert["told"]:
+        line += f" (notified {format_duration(notification['seconds'])} ago)"
+    if alert["silenced"]:
+        line += " (silenced)"
+    return line
 
 
-def _channel(found: dict[str, Any]) -> str:
-    name: str = found.get("label", found["channel"])
-    name += ", on all machines" if found.get("id") else ", on this machine"
-    if found["arrived"] is None:  # other machines may well have used it
+def _format_channel(status: dict[str, Any]) -> str:
+    name: str = status.get("label", status["channel"])
+    name += ", on all machines" if status.get("id") else ", on this machine"
+    if status["arrived"] is None:  # this agent has not used the channel, but others may have
         return name
-    return (
-        f"{name}: {'worked' if found['arrived'] else 'failed'} "
-        f"{format_duration(found['seconds'])} ago: {found['answer']}"
-    )
+    outcome = "worked" if status["arrived"] else "failed"
+    return f"{name}: {outcome} {format_duration(status['seconds'])} ago: {status['answer']}"

@@ -1,4 +1,4 @@
-"""What `doctor` reports about the history: how far back it reaches, and what is missing."""
+"""Checks the history for `priomon doctor`: how far back it reaches, and what is missing."""
 
 from __future__ import annotations
 
@@ -11,54 +11,43 @@ from priomon_core.formatting import format_duration, format_names
 if TYPE_CHECKING:
     from priomon_node.client import Json
 
-# Of history that the disk forecast needs to recognise a weekly pattern.
-FORECAST_SECONDS = 8 * 86_400
+FORECAST_SECONDS = 8 * 86_400  # the history that the disk forecast needs to see a weekly pattern
 FULL_SHARE = 0.9  # of the size limit
 
+Result = tuple[bool | None, str, str]  # the fields of a `doctor` finding: fine, text, advice
 
-def history_findings(history: Json | None, now: float) -> Iterator[tuple[bool | None, str, str]]:
-    """Yield (fine, text, advice) for the `history` part of an agent's status.
 
-    `now` is the agent's Unix time.
-    """
-    # The history is off, or the agent is older than 0.3.0.
+def history_findings(history: Json | None, now: float) -> Iterator[Result]:
+    """Yield the findings for the `history` part of an agent's status, at the Unix time `now`."""
     if history is None or "oldest_unix_seconds" not in history:
-        return
+        return  # the history is off, or the agent is older than 0.3.0
     age = now - history["oldest_unix_seconds"]
     size = f"{history['bytes'] / 1e6:.1f} of {history['limit_bytes'] / 1e6:g} MB"
-    if history["bytes"] >= FULL_SHARE * history["limit_bytes"] and age < FORECAST_SECONDS:
+    is_full = history["bytes"] >= FULL_SHARE * history["limit_bytes"]
+    if is_full and age < FORECAST_SECONDS:
+        text = f"The history is full and reaches back only {format_duration(age)} ({size})"
         advice = (
-            "raise the setting `history`; the disk forecast needs more than 7 days to recognise "
-            "weekly backups"
+            "raise the setting `history`; "
+            "the disk forecast needs more than 7 days to recognize weekly backups"
         )
-        yield (
-            None,
-            f"The history is full and reaches back only {format_duration(age)} ({size})",
-            advice,
-        )
+        yield None, text, advice
     elif history["problem"] is None:
         yield True, f"The history reaches back {format_duration(age)} ({size})", ""
+    if history["gap"] is not None:
+        yield _describe_gap(history["gap"])
 
-    gap = history["gap"]
-    if gap is None:
-        return
-    missing = (
-        f"Some history since {datetime.fromtimestamp(gap['since_unix_seconds']):%Y-%m-%d %H:%M} "
-        "is missing"
-    )
+
+def _describe_gap(gap: Json) -> Result:
+    since = datetime.fromtimestamp(gap["since_unix_seconds"])
+    text = f"Some history since {since:%Y-%m-%d %H:%M} is missing"
     if gap["awaited_upgrades"]:
-        text = (
-            f"{missing}: PrioMon 0.1.0 on {format_names(gap['awaited_upgrades'])} does not send "
-            "history to newer releases"
-        )
-        yield (
-            None,
-            text,
-            "upgrade PrioMon there; this machine then fetches the history automatically",
-        )
+        peers = format_names(gap["awaited_upgrades"])
+        text += f": PrioMon 0.1.0 on {peers} does not send history to newer releases"
+        advice = "upgrade PrioMon there; this machine then fetches the history automatically"
     else:
+        text += f", and no machine has sent it ({gap['error']})"
         advice = (
             "the agent keeps trying; all machines must serve HTTP on the same port, "
             "and their clocks must agree"
         )
-        yield None, f"{missing}, and no machine has sent it ({gap['error']})", advice
+    return None, text, advice

@@ -1,6 +1,4 @@
-"""The verb `history`: what happened to all machines; or what one of them did, and what happened to
-it.
-"""
+"""The subcommand `history`: past events of all machines, or past metrics of one machine."""
 
 from __future__ import annotations
 
@@ -11,7 +9,6 @@ import sys
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
-from itertools import groupby
 from math import log1p
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
@@ -31,38 +28,44 @@ from priomon_node.display.text import render_chart
 if TYPE_CHECKING:
     from priomon_node.client import Client, Json
 
-MAX_POINTS = 2000  # at most, in which values are asked for
-CURVE_WIDTH = 30  # characters of a curve
-REQUEST_TIMEOUT_SECONDS = 30.0  # seconds for an answer
-HOUR, DAY = 3600.0, 86_400.0
+MAX_POINTS = 2000  # per request
+CURVE_WIDTH = 30  # characters
+REQUEST_TIMEOUT_SECONDS = 30.0
+HOUR = 3600.0
+DAY = 86_400.0
 
 
 def parse_time(text: str, now: datetime) -> datetime:
-    """The time in `14:30`, which is the last one before `now`, `yesterday 14:30` or ISO 8601.
+    """Parse "14:30", "yesterday 14:30" or an ISO 8601 time. Raises `ValueError`.
 
-    Raises `ValueError`.
+    A time without a day means its last occurrence before `now`.
     """
-    if (found := re.fullmatch(r"(yesterday )?(\d\d?):(\d\d)", text)) is None:
+    match = re.fullmatch(r"(yesterday )?(\d\d?):(\d\d)", text)
+    if match is None:
         return datetime.fromisoformat(text)
-    at = now.replace(hour=int(found[2]), minute=int(found[3]), second=0, microsecond=0)
-    yesterday = at - timedelta(days=1)
-    # Where summer time ends, an hour comes twice.
-    today = () if found[1] else (at.replace(fold=1), at.replace(fold=0))
-    return next((each for each in today if each.timestamp() <= now.timestamp()), yesterday)
+    today = now.replace(hour=int(match[2]), minute=int(match[3]), second=0, microsecond=0)
+    if not match[1]:
+        # When daylight saving time ends, one hour occurs twice. Try the later one first.
+        for candidate in (today.replace(fold=1), today.replace(fold=0)):
+            if candidate.timestamp() <= now.timestamp():
+                return candidate
+    return today - timedelta(days=1)
 
 
-def _end(_: click.Context, __: click.Parameter, text: str | None) -> float | None:
-    """The option --at in Unix seconds."""
+def _parse_at_option(_: click.Context, __: click.Parameter, text: str | None) -> float | None:
+    """Convert the option --at to Unix seconds."""
+    if text is None:
+        return None
     now = datetime.now()
     try:
-        end = None if text is None else parse_time(text, now).timestamp()
+        at = parse_time(text, now).timestamp()
     except ValueError:
         raise click.BadParameter(
-            f"expected something like 03:00, 'yesterday 14:30' or 2026-12-17T14:30, found {text!r}"
+            f"expected a time such as 03:00, 'yesterday 14:30' or 2026-12-17T14:30, found {text!r}"
         ) from None
-    if end is not None and end > now.timestamp():
+    if at > now.timestamp():
         raise click.BadParameter(f"{text} is in the future")
-    return end
+    return at
 
 
 @click.command(
@@ -77,17 +80,19 @@ def _end(_: click.Context, __: click.Parameter, text: str | None) -> float | Non
 @click.argument("node", required=False, shell_complete=complete_machine_name)
 @click.option(
     "--at",
-    callback=_end,
+    callback=_parse_at_option,
     metavar="TIME",
-    help="Go back to 03:00, 'yesterday 14:30', or a time in ISO 8601.",
+    help="The time to show: 03:00, 'yesterday 14:30', or a time in ISO 8601.",
 )
 @click.option(
     "--last",
     type=Duration(),
-    help="How much to show: 30m, 6h, 2d.  [default: 1h, or 1d of all machines]",
+    help="The length of the period, such as 30m, 6h or 2d.  [default: 1h; 1d for all events]",
 )
-@click.option("--metric", "only", metavar="NAME", help="Show this metric only.")
-@click.option("--csv", "as_csv", is_flag=True, help="Print CSV, without NODE of all machines.")
+@click.option("--metric", "only", metavar="NAME", help="Show only this metric.")
+@click.option(
+    "--csv", "as_csv", is_flag=True, help="Print the metrics of NODE, or of all machines, as CSV."
+)
 @agent_options
 def history(
     agent: Client,
@@ -98,196 +103,189 @@ def history(
     as_csv: bool,
     as_json: bool,
 ) -> None:
-    """Show what happened to all machines, or what one of them did.
+    """Show past events, or the past metrics of one machine.
 
-    Every machine knows the past of all others, also of those that are down. --at alone shows what
-    was before and after that time; with --last it ends there.
+    Every machine records the history of all others, so this also works for a machine that is down.
+    With --at alone, the period is centered on that time. With --at and --last, it ends there.
     """
-    usual = DAY if node is None and not as_csv else HOUR
     overview = agent.request("GET", "/v1/overview", "metrics")
     now = overview["unix_seconds"]
-    until = now if at is None else at if last else min(at + usual / 2, now)
-    asks_for_past, last = bool(at or last), last or usual
+    seconds = last or (DAY if node is None and not as_csv else HOUR)
+    if at is None:
+        until = now
+    elif last:
+        until = at
+    else:
+        until = min(at + seconds / 2, now)
+    since = until - seconds
+
     if node is None and not (as_csv or only):
-        events, known, oldest = _events(agent, until - last, until)
-        unknown = known if asks_for_past and known > until - last else None
-        click.echo(
-            json.dumps(events)
-            if as_json
-            else "\n".join([*_happened(events, last, unknown), *_retention(oldest, now)])
-        )
+        events, complete_since, oldest = _fetch_events(agent, since, until)
+        if as_json:
+            click.echo(json.dumps(events))
+            return
+        lines = []
+        if (at or last) and complete_since > since:
+            start = datetime.fromtimestamp(complete_since)
+            lines.append(f"There is no history before {start:%-d %B, %H:%M}.")
+        elif not events:
+            lines.append(f"No events in {format_duration(seconds)}.")
+        click.echo("\n".join([*lines, *_format_events(events), *_format_retention(oldest, now)]))
         return
+
     metrics = [metric for metric in overview["metrics"] if only in (None, metric["name"])]
     if not metrics:
-        raise click.UsageError(
-            f"--metric {only}: expected one of "
-            f"{', '.join(metric['name'] for metric in overview['metrics'])}"
-        )
-
-    def ask(name: str) -> Json:
-        asked = urlencode(
-            {"seconds": last, "until": until, "points": MAX_POINTS}
-            | ({"metric": only} if only else {})
-        )
-        return agent.request(
-            "GET",
-            f"/v1/history/{quote(name, safe='')}?{asked}",
-            "times",
-            patience=REQUEST_TIMEOUT_SECONDS,
-        )
+        names = ", ".join(metric["name"] for metric in overview["metrics"])
+        raise click.UsageError(f"--metric {only}: expected one of {names}")
+    query = {"seconds": seconds, "until": until, "points": MAX_POINTS}
+    if only:
+        query["metric"] = only
 
     if as_csv:
         writer = csv.writer(sys.stdout, lineterminator="\n")
         writer.writerow(["time", "node", *(metric["name"] for metric in metrics)])
-        for name in [each["name"] for each in overview["nodes"]] if node is None else [node]:
-            writer.writerows(_rows(ask(name), metrics))
+        nodes = [each["name"] for each in overview["nodes"]] if node is None else [node]
+        for name in nodes:
+            writer.writerows(_rows(_fetch_chart(agent, name, query), metrics))
     elif node is None:
         raise click.UsageError(
-            f"--metric is for a machine, such as {overview['nodes'][0]['name']}; name one, "
-            "or add --csv for all"
+            f"--metric needs a machine, such as {overview['nodes'][0]['name']}, "
+            "or --csv for all machines"
         )
+    elif as_json:
+        click.echo(json.dumps(_fetch_chart(agent, node, query)))
     else:
-        past = ask(node)
-        lines = [
-            *_in_words(past, metrics, until - last, until, at or until),
-            *_retention(past.get("oldest_unix_seconds"), now),
-        ]
-        click.echo(json.dumps(past) if as_json else "\n".join(lines))
+        chart = _fetch_chart(agent, node, query)
+        lines = list(_format_chart(chart, metrics, since, until, at or until))
+        lines += _format_retention(chart.get("oldest_unix_seconds"), now)
+        click.echo("\n".join(lines))
 
 
-def _retention(oldest: float | None, now: float) -> list[str]:
-    """Return the closing lines, which say how far back the history reaches.
-
-    Agents before 0.3.0 do not report that.
-    """
-    if oldest is None:
-        return []
-    return [
-        "",
-        (
-            f"The history reaches back {format_duration(now - oldest)}, "
-            f"to {datetime.fromtimestamp(oldest):%Y-%m-%d %H:%M}."
-        ),
-    ]
+def _fetch_chart(agent: Client, node: str, query: Json) -> Json:
+    path = f"/v1/history/{quote(node, safe='')}?{urlencode(query)}"
+    return agent.request("GET", path, "times", None, REQUEST_TIMEOUT_SECONDS)
 
 
-def _events(agent: Client, since: float, until: float) -> tuple[list[Json], float, float | None]:
-    """Return the events of all machines from `since` to `until`, the time from which they are
-    complete, and the start of the history.
+def _fetch_events(
+    agent: Client, since: float, until: float
+) -> tuple[list[Json], float, float | None]:
+    """Fetch the events of all machines from `since` to `until` (Unix seconds).
 
-    Times are Unix seconds. One answer holds only the newest events, so this may ask several times.
+    Return the events, the time from which they are complete, and the start of the history. One
+    response holds only the newest events, so this may send several requests.
     """
     events: list[Json] = []
     oldest = None
     while until > since:
-        asked = urlencode({"seconds": until - since, "until": until})
-        answer = agent.request(
-            "GET", f"/v1/happened?{asked}", "events", patience=REQUEST_TIMEOUT_SECONDS
-        )
-        events, until = answer["events"] + events, answer.get("since_unix_seconds", since)
-        oldest = answer.get("oldest_unix_seconds")
-        if not answer["events"]:
+        path = f"/v1/happened?{urlencode({'seconds': until - since, 'until': until})}"
+        response = agent.request("GET", path, "events", None, REQUEST_TIMEOUT_SECONDS)
+        events = response["events"] + events
+        until = response.get("since_unix_seconds", since)
+        oldest = response.get("oldest_unix_seconds")
+        if not response["events"]:
             break
     return events, until, oldest
 
 
-def _happened(events: Sequence[Json], last: float, unknown: float | None) -> Iterator[str]:
-    """What happened to all machines, a paragraph for each day.
+def _format_retention(oldest: float | None, now: float) -> list[str]:
+    """Return the closing lines, which say how far back the history reaches."""
+    if oldest is None:  # agents before 0.3.0 do not report it
+        return []
+    age = format_duration(now - oldest)
+    start = datetime.fromtimestamp(oldest)
+    return ["", f"The history reaches back {age}, to {start:%Y-%m-%d %H:%M}."]
 
-    Of the time before `unknown` nothing is known.
-    """
-    if unknown is not None:
-        yield (
-            f"Nothing is known of the time before {datetime.fromtimestamp(unknown):%-d %B, %H:%M}."
-        )
-    elif not events:
-        yield f"Nothing happened within {format_duration(last)}."
+
+def _format_events(events: Sequence[Json]) -> Iterator[str]:
+    """Yield a line for each event, under a heading for each day."""
+    if not events:
+        return
+    times = [datetime.fromtimestamp(event["unix_seconds"]) for event in events]
     rows = [
-        (datetime.fromtimestamp(event["unix_seconds"]), format_names(event["nodes"]), event["text"])
-        for event in events
+        (f"{time:%H:%M}", format_names(event["nodes"]), event["text"])
+        for time, event in zip(times, events, strict=True)
     ]
-    lines = (
-        format_columns([(f"{at:%H:%M}", *cells) for at, *cells in rows]).splitlines()
-        if rows
-        else []
-    )
-    for day, group in groupby(zip(rows, lines, strict=True), lambda row: f"{row[0][0]:%A, %-d %B}"):
-        yield from (day, *(f"  {line}" for _, line in group))
+    previous_day = None
+    for time, line in zip(times, format_columns(rows).splitlines(), strict=True):
+        if time.date() != previous_day:
+            previous_day = time.date()
+            yield f"{time:%A, %-d %B}"
+        yield f"  {line}"
 
 
-def _steps(past: Json, metric: Json, part: str) -> list[float | None]:
-    """The lowest, mean or highest value of each step."""
-    found: list[float | None] = past["metrics"].get(metric["name"], {}).get(part) or [None] * len(
-        past["times"]
-    )
-    return found
+def _column(chart: Json, metric: Json, statistic: str) -> list[float | None]:
+    """Return the "low", "mean" or "high" value of a metric in each step."""
+    values: list[float | None] = chart["metrics"].get(metric["name"], {}).get(statistic)
+    return values or [None] * len(chart["times"])
 
 
-def _rows(past: Json, metrics: Sequence[Json]) -> Iterator[tuple[Any, ...]]:
-    """Time, node and means, from when on every metric has a value that ever has one: a simulation
-    can replay them then.
+def _rows(chart: Json, metrics: Sequence[Json]) -> Iterator[tuple[Any, ...]]:
+    """Yield the CSV rows (time, node, mean of each metric).
+
+    The rows start once every recorded metric has a value, so that the simulator can replay them.
     """
-    means = [_steps(past, metric, "mean") for metric in metrics]
-    begin = max(
-        next((i for i, mean in enumerate(column) if mean is not None), 0) for column in means
-    )
-    for time, *values in [*zip(past["times"], *means, strict=True)][begin:]:
-        if any(value is not None for value in values):
-            yield time, escape_spreadsheet(past["node"]), *values
+    columns = [_column(chart, metric, "mean") for metric in metrics]
+    start = max(_first_known_index(column) for column in columns)
+    for time, *values in list(zip(chart["times"], *columns, strict=True))[start:]:
+        if _known(values):
+            yield time, escape_spreadsheet(chart["node"]), *values
 
 
-def _in_words(
-    past: Json, metrics: Sequence[Json], since: float, until: float, chosen: float
+def _first_known_index(values: Sequence[float | None]) -> int:
+    return next((index for index, value in enumerate(values) if value is not None), 0)
+
+
+def _known(values: Sequence[float | None]) -> list[float]:
+    return [value for value in values if value is not None]
+
+
+def _format_chart(
+    chart: Json, metrics: Sequence[Json], since: float, until: float, selected: float
 ) -> Iterator[str]:
-    """The time, a table of the metrics with their values at the `chosen` time, and the events."""
-
-    def at(seconds: float) -> str:
-        return f"{datetime.fromtimestamp(seconds):%Y-%m-%d %H:%M}"
-
-    day, begin, end = at(until)[:11], at(since), at(until)
-    yield f"{past['node']} from {begin} to {end.removeprefix(begin[:11])}\n"
-    rows = [("metric", f"at {at(chosen)[11:]}", "lowest", "mean", "highest", "")]
-    now = bisect_right(past["times"], chosen) - 1
-    for metric in metrics:
-        low, mean, high = (_steps(past, metric, part) for part in ("low", "mean", "high"))
-        if known := [value for value in mean if value is not None]:
-            highest = max(value for value in high if value is not None)
-            cells = (
-                mean[now],
-                min(value for value in low if value is not None),
-                sum(known) / len(known),
-                highest,
-            )
-            then, *others = (
-                "-" if value is None else format_quantity(value, metric["unit"]) for value in cells
-            )
-            scale, top = (
-                log1p if metric["scale"] == "log" else float,
-                100 if metric["unit"] == "%" else highest,
-            )
-            (line,) = render_chart(
-                [None if value is None else scale(value) for value in _means(mean)],
-                scale(top) or 1,
-                rows=1,
-            )
-            rows.append((metric["name"], then, *others, line))
-    yield format_columns(rows) if len(rows) > 1 else "Nothing is known of its values in this time."
-    if past["events"]:
+    """Yield a heading, a table of the metrics with their values at `selected`, and the events."""
+    yield f"{chart['node']} from {_format_time(since)} to {_format_time(until, since)}\n"
+    header = ("metric", f"at {_format_time(selected, selected)}", "lowest", "mean", "highest", "")
+    selected_step = bisect_right(chart["times"], selected) - 1
+    rows = [
+        _metric_row(chart, metric, selected_step)
+        for metric in metrics
+        if _known(_column(chart, metric, "mean"))
+    ]
+    yield format_columns([header, *rows]) if rows else "No values were recorded in this period."
+    if chart["events"]:
         yield ""
-    yield from (
-        f"{at(event['unix_seconds']).removeprefix(day)}  {event['text']}"
-        for event in past["events"]
-    )
+    for event in chart["events"]:
+        yield f"{_format_time(event['unix_seconds'], until)}  {event['text']}"
 
 
-def _means(values: Sequence[float | None]) -> Iterator[float | None]:
-    """The means of `CURVE_WIDTH` equal parts."""
-    for i in range(CURVE_WIDTH):
-        part = [
-            value
-            for value in values[
-                len(values) * i // CURVE_WIDTH : len(values) * (i + 1) // CURVE_WIDTH
-            ]
-            if value is not None
-        ]
-        yield sum(part) / len(part) if part else None
+def _format_time(seconds: float, reference: float | None = None) -> str:
+    """Format a Unix time. The date is left out if it is the same as that of `reference`."""
+    time = datetime.fromtimestamp(seconds)
+    if reference is not None and time.date() == datetime.fromtimestamp(reference).date():
+        return f"{time:%H:%M}"
+    return f"{time:%Y-%m-%d %H:%M}"
+
+
+def _metric_row(chart: Json, metric: Json, selected_step: int) -> tuple[str, ...]:
+    means = _column(chart, metric, "mean")
+    lowest = min(_known(_column(chart, metric, "low")))
+    highest = max(_known(_column(chart, metric, "high")))
+    average = sum(_known(means)) / len(_known(means))
+    cells = [
+        "-" if value is None else format_quantity(value, metric["unit"])
+        for value in (means[selected_step], lowest, average, highest)
+    ]
+    scale = log1p if metric["scale"] == "log" else float
+    top = 100 if metric["unit"] == "%" else highest
+    points = [None if value is None else scale(value) for value in _resample(means)]
+    (curve,) = render_chart(points, scale(top) or 1, rows=1)
+    return metric["name"], *cells, curve
+
+
+def _resample(values: Sequence[float | None]) -> Iterator[float | None]:
+    """Split values into `CURVE_WIDTH` equal parts, and yield the mean of each."""
+    for index in range(CURVE_WIDTH):
+        start = len(values) * index // CURVE_WIDTH
+        end = len(values) * (index + 1) // CURVE_WIDTH
+        known = _known(values[start:end])
+        yield sum(known) / len(known) if known else None

@@ -1,1 +1,8 @@
-"""What all nodes published, kept by every agent: exactly for a day, then in steps."""
+"""The history of all nodes' metrics and events, which every agent records for itself.
+
+recorder, blocks      turn incoming updates into compact blocks
+archive, salvage      store blocks in SQLite, and recover them from a damaged file
+backfill, transfer    fetch missing blocks from peers
+timeline, last_run    turn events into a readable list, and detect crashes
+service               runs these parts and answers queries
+"""

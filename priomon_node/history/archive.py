@@ -1,20 +1,21 @@
-"""The history on disk: one SQLite file, bounded in size, with a table for each tier of blocks and
-one of events.
+"""Stores the history in one SQLite file of bounded size, with a table per tier and one for events.
 
-Rows are in order of time, so a write every five minutes touches few pages, and the oldest data is
-dropped by whole pages. WAL with `synchronous=NORMAL` syncs about once an hour. A power cut may cost
-the last minutes, never the file. The lock is held while the file is open, so a second agent cannot
-write to it.
+Rows are ordered by time, so a write every five minutes touches few pages, and old data is dropped
+in whole pages. WAL mode with `synchronous=NORMAL` syncs about once an hour. A power cut may lose
+the last minutes, but does not corrupt the file. The file stays locked while it is open, so a second
+agent cannot write to it.
 
-What was stored is not lost. A file of an earlier release is migrated, and one of a later release is
-left alone. A damaged file, or one of another program, is put aside, and the rows that can still be
-read go on in a new one. So does all of a file that was deleted while it was open.
+Stored data is never discarded because of an error. A file from an earlier release is migrated, and
+a file from a later release is left alone. A damaged file, or one from another program, is renamed,
+and its readable rows are copied to a new file. If the file is deleted while it is open, all of it
+is written again.
 
-All methods may block; they run in a thread beside the event loop.
+All methods may block, so they run in a worker thread.
 
-Fixed steps from the start, as round-robin databases have, would lose the peaks that people look
-for, and a block of all nodes together would be slow to read for one. Each machine writes what all
-publish: 52 MB a day for 100 busy nodes.
+Two alternatives were rejected. Fixed steps from the start, as in round-robin databases, would lose
+the peaks that people look for. One block for all nodes would make reading a single node slow. The
+cost is that each machine writes what all nodes publish: 52 MB of disk writes a day for 100 busy
+nodes.
 """
 
 from __future__ import annotations
@@ -43,12 +44,11 @@ from priomon_node.history.blocks import (
 from priomon_node.history.salvage import PAGE_BYTES, PageReader, Row
 from priomon_node.state import make_private
 
-# Begins the `user_version` of every history; its last byte is the version of the tables.
+# SQLite's `user_version` is this number followed by one byte for the schema version.
 FILE_MAGIC = 0x507248
-LOCK_TIMEOUT_SECONDS = 1.0  # seconds to wait for another agent that is about to end
-# Seconds at a time for making coarser blocks; what is left waits for the next time.
-MAX_DOWNSAMPLE_SECONDS = 1.0
-VACUUM_PAGES = 1000  # pages given back at a time if the file is larger than it may be
+LOCK_TIMEOUT_SECONDS = 1.0  # long enough for a previous agent to finish shutting down
+MAX_DOWNSAMPLE_SECONDS = 1.0  # per tier and save; the rest waits for the next save
+VACUUM_PAGES = 1000  # released per save while the file is over its limit
 PRAGMAS = (
     f"PRAGMA page_size={PAGE_BYTES}",
     "PRAGMA auto_vacuum=INCREMENTAL",
@@ -68,27 +68,27 @@ TABLES = (
         for name in ("exact", "minutes", "hours")
     ),
     (
-        "CREATE TABLE event (at REAL, node TEXT, kind TEXT, text TEXT, PRIMARY KEY (at, node, "
-        "kind)) WITHOUT ROWID"
+        "CREATE TABLE event (at REAL, node TEXT, kind TEXT, text TEXT, "
+        "PRIMARY KEY (at, node, kind)) WITHOUT ROWID"
     ),
 )
 MIGRATIONS: tuple[Sequence[str], ...] = (TABLES,)
-"""The statements that make each version of the one before, version 1 of an empty file.
+"""The statements that upgrade the schema from each version to the next. An empty file is version 0.
 
-Released ones never change.
+Released migrations must never change.
 """
-MAX_DAMAGED_FILES = 5  # files that were put aside; more mean that the disk is failing
+MAX_DAMAGED_FILES = 5  # that are kept; more would mean that the disk is failing
 CORRUPTION_CODES = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 ADVICE_BY_CODE = {
-    sqlite3.SQLITE_BUSY: "another agent uses it; give each its own --state-dir",
+    sqlite3.SQLITE_BUSY: "another agent is using the file; give each agent its own --state-dir",
     sqlite3.SQLITE_FULL: (
-        "make room on the disk; until then, new data is kept in memory for up to an hour"
+        "free some disk space; until then, new data is kept in memory for up to an hour"
     ),
 }
 
 
 class ArchiveError(PriomonError):
-    """The file cannot be used; `advice` says what to do."""
+    """An error that makes the history file unusable. `advice` says what to do."""
 
     def __init__(self, problem: str, advice: str) -> None:
         super().__init__(problem)
@@ -96,16 +96,17 @@ class ArchiveError(PriomonError):
 
 
 class RepairedError(ArchiveError):
-    """The file had to be written anew, and the next call will find it.
+    """A signal that the history file was rebuilt, so the failed call can be retried.
 
-    `advice` says what became of the data.
+    `advice` says what happened to the data.
     """
 
 
 class Archive:
-    """The history in `file`, of at most `limit` bytes.
+    """The history database in `file`, limited to `limit` bytes.
 
-    Methods raise `ArchiveError`, `sqlite3.Error` or `OSError`, and the next call tries again.
+    Methods raise `ArchiveError`, `sqlite3.Error` or `OSError`. After an error, the next call tries
+    again.
     """
 
     def __init__(self, file: Path, limit: int) -> None:
@@ -113,9 +114,9 @@ class Archive:
         self._limit = limit
         self._connection: sqlite3.Connection | None = None
         self.size = 0
-        """Bytes in use when it was opened or saved last."""
+        """The bytes in use after the last open or save."""
         self.oldest: float | None = None
-        """The time of the oldest data at that moment (Unix seconds), or None if there was none."""
+        """The time of the oldest data after the last open or save (Unix seconds), if any."""
 
     @property
     def has_room(self) -> bool:
@@ -123,90 +124,84 @@ class Archive:
         return self.size < 0.9 * self._limit
 
     def save(self, blocks: Iterable[Block], events: Iterable[HistoryEvent], now: float) -> None:
-        """Add blocks and events. A block that is there already is filled where it knows nothing.
+        """Store blocks and events. A block that already exists keeps its data, and gaps are filled.
 
-        Then what is old at `now` (Unix seconds) moves on to the next tier, and the oldest data goes
-        if there is no room.
+        Data that is old at `now` (Unix seconds) is then downsampled, and the oldest data is
+        deleted if the file is over its limit.
         """
         with self._transaction() as database:
             for block in blocks:
-                _put(database, block)
+                _put_block(database, block)
             database.executemany("INSERT OR IGNORE INTO event VALUES (?, ?, ?, ?)", events)
-            _age(database, now)
-            while (used := _used(database)) > self._limit and _drop_oldest(database):
-                pass
-            self.size, self.oldest = used, _oldest(database)
-        if _number(database, "PRAGMA page_count") * PAGE_BYTES > self._limit:
-            # `execute` would give back one page.
+            _downsample_old_blocks(database, now)
+            while _used_bytes(database) > self._limit:
+                if not _drop_oldest(database):
+                    break
+            self._update_usage(database)
+        if _scalar(database, "PRAGMA page_count") * PAGE_BYTES > self._limit:
+            # With `execute`, this pragma would release only one page.
             database.executescript(f"PRAGMA incremental_vacuum({VACUUM_PAGES})")
 
     def read(self, node: str, since: float, until: float) -> tuple[list[Block], list[HistoryEvent]]:
-        """What is known of a node from `since` to `until` (Unix seconds), in order of time within
-        each tier.
+        """Return a node's blocks and events from `since` to `until` (Unix seconds).
+
+        The coarsest tier comes first, and the blocks of each tier are ordered by time.
         """
         with self._transaction() as database:
-            blocks = [
-                block
-                for tier in reversed(TIERS)
-                for block in _blocks(database, tier, node, since, until)
-            ]
-            events = database.execute(
-                "SELECT * FROM event WHERE at >= ? AND at < ? AND node = ?", (since, until, node)
-            )
-            return blocks, [HistoryEvent(*event) for event in events]
+            blocks: list[Block] = []
+            for tier in reversed(TIERS):
+                blocks += _read_blocks(database, tier, node, since, until)
+            query = "SELECT * FROM event WHERE at >= ? AND at < ? AND node = ?"
+            rows = database.execute(query, (since, until, node))
+            return blocks, [HistoryEvent(*row) for row in rows]
 
     def events(
-        self, since: float, until: float, most: int
+        self, since: float, until: float, limit: int
     ) -> tuple[list[HistoryEvent], float | None]:
-        """The newest events of all nodes from `since` to `until` (Unix seconds), and the time
-        before which all are unknown or left out.
+        """Return the newest `limit` events of all nodes from `since` to `until` (Unix seconds).
+
+        Also return the time from which the result is complete, or None if no events are stored.
         """
         with self._transaction() as database:
-            query = (
-                "SELECT * FROM event WHERE at >= ? AND at < ? AND node > '' ORDER BY at DESC "
-                "LIMIT ?"
+            rows = database.execute(
+                "SELECT * FROM event WHERE at >= ? AND at < ? AND node > '' "
+                "ORDER BY at DESC LIMIT ?",
+                (since, until, limit),
             )
-            found = [
-                HistoryEvent(*event) for event in database.execute(query, (since, until, most))
-            ]
-            return found, found[-1].at if len(found) == most else _number(
-                database, "SELECT min(at) FROM event WHERE node > ''"
-            )
+            events = [HistoryEvent(*row) for row in rows]
+            if len(events) == limit:
+                return events, events[-1].at
+            return events, _scalar(database, "SELECT min(at) FROM event WHERE node > ''")
 
     def span(self, tier: Tier, before: float) -> Span | None:
-        """The newest span that begins before a time (Unix seconds), None if there is none."""
+        """Return the newest span that starts before a time (Unix seconds), or None."""
         with self._transaction() as database:
-            start = _number(
-                database, f"SELECT max(start) FROM {tier.name} WHERE start < ?", (before,)
-            )
+            query = f"SELECT max(start) FROM {tier.name} WHERE start < ?"
+            start = _scalar(database, query, (before,))
             if start is None:
                 return None
             rows = database.execute(
-                (
-                    f"SELECT node, declared, track FROM {tier.name} JOIN metrics ON id = metrics "
-                    "WHERE start = ?"
-                ),
+                f"SELECT node, declared, track FROM {tier.name} JOIN metrics ON id = metrics "
+                "WHERE start = ?",
                 (start,),
             )
             blocks = [Block(tier, start, *row) for row in rows]
-            events = database.execute(
-                "SELECT * FROM event WHERE at >= ? AND at < ?", (start, start + tier.span)
-            )
-            return Span(start, blocks, [HistoryEvent(*event) for event in events])
+            query = "SELECT * FROM event WHERE at >= ? AND at < ?"
+            rows = database.execute(query, (start, start + tier.span))
+            return Span(start, blocks, [HistoryEvent(*row) for row in rows])
 
     def newest(self, now: float) -> int | None:
-        """When the newest exact blocks before `now` (Unix seconds) begin, None if there are none.
+        """Return the start of the newest exact blocks, or None if there are none.
 
-        A clock may have been ahead once.
+        Blocks after `now` (Unix seconds) are ignored, because the clock may once have been ahead.
         """
         with self._transaction() as database:
-            found: int | None = _number(
-                database, f"SELECT max(start) FROM {EXACT.name} WHERE start <= ?", (now,)
-            )
-            return found
+            query = f"SELECT max(start) FROM {EXACT.name} WHERE start <= ?"
+            start: int | None = _scalar(database, query, (now,))
+            return start
 
     def check(self) -> None:
-        """Find out whether the file can be used, and is still there."""
+        """Raise an error if the file is unusable, and restore it if it was deleted."""
         with self._transaction():
             pass
 
@@ -218,12 +213,12 @@ class Archive:
 
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
-        """The database in a transaction, which is undone if it fails."""
+        """Yield the database inside a transaction, after opening or repairing it if needed."""
         try:
             if self._connection is None:
                 self._connection = self._open()
             elif not self._is_in_place():
-                self._write_again(self._connection)
+                self._rewrite_deleted_file(self._connection)
             database = self._connection
             database.execute("BEGIN")
             with database:
@@ -231,109 +226,102 @@ class Archive:
         except sqlite3.DatabaseError as error:
             if getattr(error, "sqlite_errorcode", 0) & 0xFF in CORRUPTION_CODES:
                 self.close()
-                self._put_aside("it was damaged", is_ours=True)
+                self._replace_bad_file("the file was damaged", salvage=True)
             raise
 
     def _open(self) -> sqlite3.Connection:
-        # The agent was killed just before it would have put it in place.
         if self._draft.exists() and not self.file.exists():
+            # The agent was killed during a repair, just before this rename.
             self._draft.replace(self.file)
-        with ExitStack() as unless_opened:
-            database = unless_opened.enter_context(closing(_connect(self.file)))
-            is_empty = _number(database, "SELECT count(*) FROM sqlite_master") == 0
-            mark, version = divmod(_number(database, "PRAGMA user_version"), 256)
-            if not is_empty and mark != FILE_MAGIC:
+        with ExitStack() as on_error:
+            database = on_error.enter_context(closing(_connect(self.file)))
+            is_empty = _scalar(database, "SELECT count(*) FROM sqlite_master") == 0
+            magic, version = divmod(_scalar(database, "PRAGMA user_version"), 256)
+            if not is_empty and magic != FILE_MAGIC:
                 database.close()
-                self._put_aside("another program wrote it")
+                self._replace_bad_file("the file belongs to another program")
             if version > len(MIGRATIONS):
-                problem = (
-                    f"a later release of PrioMon wrote it: version {version}, "
-                    f"and this one knows {len(MIGRATIONS)}"
-                )
                 raise ArchiveError(
-                    problem,
-                    (
-                        "it is left as it is; install that release again, "
-                        "or give this one another --state-dir"
-                    ),
+                    f"a later release of PrioMon wrote the file: it has version {version}, "
+                    f"and this release supports version {len(MIGRATIONS)}",
+                    "the file was left unchanged; install that release again, "
+                    "or give this one another --state-dir",
                 )
-            _prepare(database, version)
-            self.size, self.oldest, self._place = (
-                _used(database),
-                _oldest(database),
-                _place(self.file),
-            )
-            unless_opened.pop_all()
+            _migrate(database, version)
+            self._update_usage(database)
+            self._open_file_id = _file_id(self.file)
+            on_error.pop_all()
             return database
+
+    def _update_usage(self, database: sqlite3.Connection) -> None:
+        self.size = _used_bytes(database)
+        self.oldest = _oldest_time(database)
 
     @property
     def _draft(self) -> Path:
+        """The path at which a repaired file is built."""
         return Path(f"{self.file}.draft")
 
     def _is_in_place(self) -> bool:
-        """Whether the open file is still the one at its path."""
+        """Return whether the open file is still the one at its path."""
         with suppress(FileNotFoundError):
-            return _place(self.file) == self._place
+            return _file_id(self.file) == self._open_file_id
         return False
 
-    def _write_again(self, before: sqlite3.Connection) -> None:
-        """Add all of a file that was deleted, or replaced by another, to the one at its path.
+    def _rewrite_deleted_file(self, deleted: sqlite3.Connection) -> None:
+        """Copy all rows of a deleted or replaced file to the file at its path.
 
-        Raises `RepairedError`.
+        Always raises `RepairedError`.
         """
-        # Or the next file would take this one's log for its own.
-        before.execute("PRAGMA wal_checkpoint(TRUNCATE)")
-        with ExitStack() as unless_written:
-            database = unless_written.enter_context(closing(self._open()))
+        # Empty the WAL first, or the new file would treat it as its own.
+        deleted.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        with ExitStack() as on_error:
+            database = on_error.enter_context(closing(self._open()))
             with database:
                 database.execute("BEGIN")
-                _add(database, lambda table: before.execute(f"SELECT * FROM {table}"))
-            unless_written.pop_all()
+                _copy_rows(database, lambda table: deleted.execute(f"SELECT * FROM {table}"))
+            on_error.pop_all()
         self._connection = database
-        before.close()
+        deleted.close()
         raise RepairedError(
-            "it was deleted or replaced while the agent used it",
-            "all that it held was written again",
+            "the file was deleted or replaced while the agent was using it",
+            "all its data was written again",
         )
 
-    def _put_aside(self, problem: str, *, is_ours: bool = False) -> None:
-        """Give the file another name and begin a new one, with the rows of ours that can still be
-        read.
+    def _replace_bad_file(self, problem: str, *, salvage: bool = False) -> None:
+        """Rename the file and create a new one. With `salvage`, copy the readable rows into it.
 
-        Raises `RepairedError`.
+        Always raises `RepairedError`, or `ArchiveError` if there are too many renamed files.
         """
-        places = [
-            Path(f"{self.file}.damaged{f'-{i}' if i > 1 else ''}")
-            for i in range(1, MAX_DAMAGED_FILES + 1)
-        ]
-        aside = next((place for place in places if not place.exists()), None)
-        if aside is None:
+        suffixes = ["", *(f"-{number}" for number in range(2, MAX_DAMAGED_FILES + 1))]
+        candidates = [Path(f"{self.file}.damaged{suffix}") for suffix in suffixes]
+        backup = next((path for path in candidates if not path.exists()), None)
+        if backup is None:
             raise ArchiveError(
                 problem,
-                (
-                    f"{MAX_DAMAGED_FILES} such files lie beside it; check the disk, "
-                    "and move them elsewhere or delete them"
-                ),
+                f"there are already {MAX_DAMAGED_FILES} damaged files next to it; "
+                "check the disk, then move or delete them",
             )
         for leftover in (self._draft, Path(f"{self._draft}-wal")):
             leftover.unlink(missing_ok=True)
+        advice = f"it was renamed to {backup.name}"
         with closing(_connect(self._draft)) as database:
-            _prepare(database, 0)
-            kept = _salvage(self.file, database) if is_ours else 0
-        # If the agent is killed here, the next start finds the file or the draft, complete.
-        for log in ("-wal", ""):
+            _migrate(database, 0)
+            if salvage:
+                count = _salvage(self.file, database)
+                advice += f", and its {count} readable blocks were copied to a new file"
+        # If the agent is killed from here on, the next start finds the old file or a complete
+        # draft.
+        for suffix in ("-wal", ""):
             with suppress(FileNotFoundError):
-                Path(f"{self.file}{log}").replace(f"{aside}{log}")
+                Path(f"{self.file}{suffix}").replace(f"{backup}{suffix}")
         self._draft.replace(self.file)
-        rest = (
-            f", and the {kept} blocks that can still be read go on in a new file" if is_ours else ""
-        )
-        raise RepairedError(problem, f"it is {aside.name} now{rest}")
+        raise RepairedError(problem, advice)
 
 
 def _connect(file: Path) -> sqlite3.Connection:
-    """The database in a file, which no other process can use meanwhile, not even to share memory."""
-    make_private(file)  # as the values are, where HTTP asks for a token
+    """Open a database in exclusive mode, which needs no shared memory file."""
+    make_private(file)  # the HTTP API requires a token for the same data
     database = sqlite3.connect(
         file, LOCK_TIMEOUT_SECONDS, isolation_level=None, check_same_thread=False
     )
@@ -341,199 +329,192 @@ def _connect(file: Path) -> sqlite3.Connection:
     return database
 
 
-def _place(file: Path) -> tuple[int, int]:
-    """What tells a file from another one at the same path."""
-    found = file.stat()
-    return found.st_dev, found.st_ino
+def _file_id(file: Path) -> tuple[int, int]:
+    """Return the device and inode, which change when a file is replaced."""
+    status = file.stat()
+    return status.st_dev, status.st_ino
 
 
-def _prepare(database: sqlite3.Connection, version: int) -> None:
-    """Make tables of the newest version from those of another; version 0 has none."""
-    for setting in PRAGMAS:
-        database.execute(setting)
+def _migrate(database: sqlite3.Connection, version: int) -> None:
+    """Apply the pragmas, and upgrade the schema from `version` to the newest one."""
+    for pragma in PRAGMAS:
+        database.execute(pragma)
     if version < len(MIGRATIONS):
         with database:
-            for statement in (
-                "BEGIN",
-                *chain(*MIGRATIONS[version:]),
-                f"PRAGMA user_version={FILE_MAGIC << 8 | len(MIGRATIONS)}",
-            ):
+            database.execute("BEGIN")
+            for statement in chain(*MIGRATIONS[version:]):
                 database.execute(statement)
+            database.execute(f"PRAGMA user_version={FILE_MAGIC << 8 | len(MIGRATIONS)}")
 
 
-def _add(database: sqlite3.Connection, rows: Callable[[str], Iterable[Row]]) -> int:
-    """Add the rows of another history, which `rows` gives by table.
-
-    Returns how many blocks there were.
-    """
-    numbers, blocks = {number: _metrics(database, text) for number, text in rows("metrics")}, 0
+def _copy_rows(database: sqlite3.Connection, read_table: Callable[[str], Iterable[Row]]) -> int:
+    """Copy the rows of another history into `database`. Return the number of blocks copied."""
+    new_ids = {old_id: _metrics_id(database, text) for old_id, text in read_table("metrics")}
+    count = 0
     for tier in TIERS:
-        known = (
-            (start, node, numbers[metrics], track)
-            for start, node, metrics, track in rows(tier.name)
-            if metrics in numbers
+        rows = (
+            (start, node, new_ids[metrics_id], track)
+            for start, node, metrics_id, track in read_table(tier.name)
+            if metrics_id in new_ids
         )
-        blocks += database.executemany(
-            f"INSERT OR IGNORE INTO {tier.name} VALUES (?, ?, ?, ?)", known
-        ).rowcount
-    database.executemany(
-        "INSERT OR IGNORE INTO event VALUES (?, ?, ?, ?)",
-        (event for event in rows("event") if event[1]),
-    )
-    return blocks
+        statement = f"INSERT OR IGNORE INTO {tier.name} VALUES (?, ?, ?, ?)"
+        count += database.executemany(statement, rows).rowcount
+    # Events without a node are the backups that `_metrics_id` writes.
+    events = (event for event in read_table("event") if event[1])
+    database.executemany("INSERT OR IGNORE INTO event VALUES (?, ?, ?, ?)", events)
+    return count
 
 
 def _salvage(file: Path, database: sqlite3.Connection) -> int:
-    """Add what can still be read of a damaged history. Returns how many blocks that is."""
+    """Copy the readable rows of a damaged file into `database`. Return the number of blocks."""
+    # Every history has the same root pages, so the new file's schema also describes the old one.
+    roots = dict(database.execute("SELECT rootpage, name FROM sqlite_master"))
+    with PageReader(file, roots) as pages, database:
+        database.execute("BEGIN")
+        return _copy_rows(database, lambda table: _salvage_table(pages, table))
+
+
+def _salvage_table(pages: PageReader, table: str) -> Iterator[Row]:
+    """Yield the rows of a damaged table that have the expected column types."""
+    if table == "metrics":
+        yield from _salvage_metrics(pages)
+        return
     spans = {tier.name: tier.span for tier in TIERS}
-    # They begin at the same pages in every history.
-    trees = dict(database.execute("SELECT rootpage, name FROM sqlite_master"))
-    with PageReader(file, trees) as pages:
-
-        def rows(table: str) -> Iterator[Row]:
-            if table == "metrics":
-                for row in chain(
-                    pages.rows(table), pages.rows("sqlite_autoindex_metrics_1"), pages.rows("event")
-                ):
-                    match row:
-                        case (int(number), None, str(text)) | (str(text), int(number)):
-                            yield number, text
-                        # See `_metrics`.
-                        case (0, "", str(kind), str(text)) if kind.startswith("metrics "):
-                            yield int(kind[8:]), text
-                return
-            for row in pages.rows(table):
-                match row:
-                    case (int(start), str(), int(), bytes()) if start % spans[table] == 0:
-                        yield row
-                    case (int() | float(), str(), str(), str()):
-                        yield row
-
-        with database:
-            database.execute("BEGIN")
-            return _add(database, rows)
+    for row in pages.rows(table):
+        match row:
+            case (int(start), str(), int(), bytes()) if start % spans[table] == 0:  # a block
+                yield row
+            case (int() | float(), str(), str(), str()):  # an event
+                yield row
 
 
-def _number(database: sqlite3.Connection, query: str, values: Sequence[object] = ()) -> Any:
-    """The one value that a query finds; None is NULL."""
+def _salvage_metrics(pages: PageReader) -> Iterator[Row]:
+    """Yield (id, text) from the table `metrics`, from its index, and from its backup in `event`."""
+    for tree in ("metrics", "sqlite_autoindex_metrics_1", "event"):
+        for row in pages.rows(tree):
+            match row:
+                case (int(metrics_id), None, str(text)) | (str(text), int(metrics_id)):
+                    yield metrics_id, text
+                case (0, "", str(kind), str(text)) if kind.startswith("metrics "):
+                    yield int(kind.removeprefix("metrics ")), text
+
+
+def _scalar(database: sqlite3.Connection, query: str, values: Sequence[object] = ()) -> Any:
+    """Run a query and return its single value."""
     return database.execute(query, values).fetchone()[0]
 
 
-def _used(database: sqlite3.Connection) -> int:
-    """Bytes with data."""
-    return int(
-        PAGE_BYTES
-        * (_number(database, "PRAGMA page_count") - _number(database, "PRAGMA freelist_count"))
-    )
+def _used_bytes(database: sqlite3.Connection) -> int:
+    """Return the size of the file without its free pages."""
+    pages = _scalar(database, "PRAGMA page_count") - _scalar(database, "PRAGMA freelist_count")
+    return int(PAGE_BYTES * pages)
 
 
-def _oldest(database: sqlite3.Connection) -> float | None:
+def _oldest_time(database: sqlite3.Connection) -> float | None:
     """Return the time of the oldest data (Unix seconds), or None if there are no blocks."""
-    starts = [
-        (_number(database, f"SELECT min(start) FROM {tier.name}"), tier.span) for tier in TIERS
-    ]
-    known = [(start, span) for start, span in starts if isinstance(start, int)]
-    if not known:
+    first_blocks = []
+    for tier in TIERS:
+        start = _scalar(database, f"SELECT min(start) FROM {tier.name}")
+        if isinstance(start, int):
+            first_blocks.append((start, tier.span))
+    if not first_blocks:
         return None
-    start, span = min(known)
-    # The first block of a new history is mostly empty, and its first event says when the recording
-    # began.
-    first_event = _number(
-        database,
-        "SELECT min(at) FROM event WHERE at >= ? AND at < ? AND node > ''",
-        (start, start + span),
-    )
-    return float(first_event or start)
+    start, span = min(first_blocks)
+    # The first block of a new history is mostly empty. Its first event shows when recording began.
+    query = "SELECT min(at) FROM event WHERE at >= ? AND at < ? AND node > ''"
+    return float(_scalar(database, query, (start, start + span)) or start)
 
 
-def _put(database: sqlite3.Connection, block: Block) -> None:
-    """Add a block, or fill the one that is there."""
-    tier, metrics = block.tier, _metrics(database, block.metrics)
-    key, track = (block.start, block.node, metrics), block.track
-    there = database.execute(
-        f"SELECT track FROM {tier.name} WHERE start = ? AND node = ? AND metrics = ?", key
-    ).fetchone()
-    if there is not None:
-        with suppress(TrackError):  # the new one takes the place of one that the disk spoilt
-            track = merge_tracks(
-                block._replace(track=there[0]).changes(), block.changes(), block.channels
-            )
-    database.execute(f"INSERT OR REPLACE INTO {tier.name} VALUES (?, ?, ?, ?)", (*key, track))
+def _put_block(database: sqlite3.Connection, block: Block) -> None:
+    """Insert a block, or use it to fill the gaps in the stored one."""
+    table = block.tier.name
+    key = (block.start, block.node, _metrics_id(database, block.metrics))
+    query = f"SELECT track FROM {table} WHERE start = ? AND node = ? AND metrics = ?"
+    row = database.execute(query, key).fetchone()
+    track = block.track
+    if row is not None:
+        stored = block._replace(track=row[0])
+        with suppress(TrackError):  # a corrupt stored block is simply replaced
+            track = merge_tracks(stored.changes(), block.changes(), block.channels)
+    database.execute(f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?)", (*key, track))
 
 
-def _metrics(database: sqlite3.Connection, declared: str) -> int:
-    """The number of what the levels of a block mean.
+def _metrics_id(database: sqlite3.Connection, text: str) -> int:
+    """Return the id of an encoded list of metrics, and insert the list if it is new.
 
-    Without that no block can be read. So it is noted a second time, as an event of no node, which
-    stands on another page.
+    No block can be decoded without its metrics. A backup is therefore stored on another page, as an
+    event without a node.
     """
-    database.execute("INSERT OR IGNORE INTO metrics (declared) VALUES (?)", (declared,))
-    number = int(_number(database, "SELECT id FROM metrics WHERE declared = ?", (declared,)))
-    database.execute(
-        "INSERT OR IGNORE INTO event VALUES (0, '', ?, ?)", (f"metrics {number}", declared)
-    )
-    return number
+    database.execute("INSERT OR IGNORE INTO metrics (declared) VALUES (?)", (text,))
+    metrics_id = int(_scalar(database, "SELECT id FROM metrics WHERE declared = ?", (text,)))
+    backup = (f"metrics {metrics_id}", text)
+    database.execute("INSERT OR IGNORE INTO event VALUES (0, '', ?, ?)", backup)
+    return metrics_id
 
 
-def _blocks(
+def _read_blocks(
     database: sqlite3.Connection, tier: Tier, node: str, since: float, until: float
 ) -> Iterator[Block]:
-    """The blocks of a node that overlap a time, each found by its key."""
-    first, last = (
-        _number(database, f"SELECT {end}(start) FROM {tier.name}") for end in ("min", "max")
+    """Yield a node's blocks that overlap a period.
+
+    Each block is looked up by its primary key, because a range scan would read all nodes.
+    """
+    first = _scalar(database, f"SELECT min(start) FROM {tier.name}")
+    last = _scalar(database, f"SELECT max(start) FROM {tier.name}")
+    if first is None:
+        return
+    query = (
+        f"SELECT declared, track FROM {tier.name} JOIN metrics ON id = metrics "
+        "WHERE start = ? AND node = ?"
     )
-    if first is not None:
-        query = (
-            f"SELECT declared, track FROM {tier.name} JOIN metrics ON id = metrics WHERE start = "
-            "? AND node = ?"
-        )
-        for start in range(
-            tier.span_start(max(since, first)), min(math.ceil(until), last + 1), tier.span
-        ):
-            for row in database.execute(query, (start, node)):
-                yield Block(tier, start, node, *row)
+    begin = tier.span_start(max(since, first))
+    end = min(math.ceil(until), last + 1)
+    for start in range(begin, end, tier.span):
+        for row in database.execute(query, (start, node)):
+            yield Block(tier, start, node, *row)
 
 
-def _age(database: sqlite3.Connection, now: float) -> None:
-    """Make coarser blocks of the oldest ones in each tier whose time there is over.
+def _downsample_old_blocks(database: sqlite3.Connection, now: float) -> None:
+    """Move the oldest blocks of each tier to the next tier if they are past their retention.
 
-    One span at a time is enough, and a clock that is wrong for a moment does little harm.
+    Each call handles one coarse span per tier. That is enough to keep up, and it limits the harm
+    that a briefly wrong clock can do.
     """
     for fine, coarse in pairwise(TIERS):
-        oldest = _number(database, f"SELECT min(start) FROM {fine.name}")
-        if (
-            oldest is None
-            or (start := coarse.span_start(oldest)) + coarse.span > now - fine.retention
-        ):
+        oldest = _scalar(database, f"SELECT min(start) FROM {fine.name}")
+        if oldest is None:
             continue
-        end = start + coarse.span
-        nodes = database.execute(
-            f"SELECT DISTINCT node FROM {fine.name} WHERE start >= ? AND start < ?", (start, end)
-        ).fetchall()
-        enough = time.monotonic() + MAX_DOWNSAMPLE_SECONDS
-        for (node,) in nodes:
-            # One odd block must not hold up the others.
-            with suppress(TrackError, ArithmeticError, LookupError, ValueError):
-                _put(database, downsample(_blocks(database, fine, node, start, end), coarse))
-            for begin in range(start, end, fine.span):
-                database.execute(
-                    f"DELETE FROM {fine.name} WHERE start = ? AND node = ?", (begin, node)
-                )
-            if time.monotonic() > enough:
-                break
-        else:
-            # Whatever else a bad disk has made of them.
-            database.execute(f"DELETE FROM {fine.name} WHERE start < ?", (end,))
+        start = coarse.span_start(oldest)
+        if start + coarse.span <= now - fine.retention:
+            _downsample_span(database, fine, coarse, start)
+
+
+def _downsample_span(database: sqlite3.Connection, fine: Tier, coarse: Tier, start: int) -> None:
+    end = start + coarse.span
+    query = f"SELECT DISTINCT node FROM {fine.name} WHERE start >= ? AND start < ?"
+    nodes = database.execute(query, (start, end)).fetchall()
+    deadline = time.monotonic() + MAX_DOWNSAMPLE_SECONDS
+    for (node,) in nodes:
+        # One corrupt block must not hold up the other nodes.
+        with suppress(TrackError, ArithmeticError, LookupError, ValueError):
+            _put_block(database, downsample(_read_blocks(database, fine, node, start, end), coarse))
+        for block_start in range(start, end, fine.span):
+            statement = f"DELETE FROM {fine.name} WHERE start = ? AND node = ?"
+            database.execute(statement, (block_start, node))
+        if time.monotonic() > deadline:
+            return
+    # Any remaining rows have corrupt keys.
+    database.execute(f"DELETE FROM {fine.name} WHERE start < ?", (end,))
 
 
 def _drop_oldest(database: sqlite3.Connection) -> bool:
-    """Remove the oldest blocks and the events of their time; False if there is nothing left."""
+    """Delete the oldest span of blocks and its events. Return False if nothing was left."""
     for tier in reversed(TIERS):
-        oldest = _number(database, f"SELECT min(start) FROM {tier.name}")
+        oldest = _scalar(database, f"SELECT min(start) FROM {tier.name}")
         if oldest is not None:
             database.execute(f"DELETE FROM {tier.name} WHERE start = ?", (oldest,))
             database.execute("DELETE FROM event WHERE at < ?", (oldest + tier.span,))
             return True
-    return (
-        sum(database.execute(f"DELETE FROM {table}").rowcount for table in ("event", "metrics")) > 0
-    )
+    deleted = database.execute("DELETE FROM event").rowcount
+    deleted += database.execute("DELETE FROM metrics").rowcount
+    return deleted > 0

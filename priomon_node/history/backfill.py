@@ -1,11 +1,12 @@
-"""Fills gaps in the history from a peer: the time before this agent started, while it was cut off,
-and while its clock was wrong.
+"""Fills gaps in the history from a peer.
+
+A gap is the time before this agent started, while it was cut off, or while its clock was wrong.
 
     GET /v1/history?tier=exact&before=UNIX
 
-returns the blocks of all nodes in the newest span that begins before a time. The agent requests one
-span after another, back to the start of the gap. Agents with a data budget neither ask nor are
-asked. A gap stays open, also across restarts, until a peer has answered.
+returns the blocks of all nodes in the newest span that starts before a time. The agent requests one
+span after another, back to the start of the gap. Agents with a data budget neither send nor receive
+these requests. A gap stays open, even across restarts, until a peer has responded.
 
 Peers learn each other's addresses by gossip, so a request carries a short-lived ticket and never a
 token. Release 0.1.0 does not accept tickets. If only such peers can have the missing history, the
@@ -27,47 +28,48 @@ from priomon_node.history.transfer import decode_span
 from priomon_node.logs import Log
 from priomon_node.network.peers import PeerClient, live_peers
 
-POLL_SECONDS = 5.0  # between two checks whether the agent is cut off, or a peer was upgraded
-DETECTION_SECONDS = 60.0  # that an agent may have been cut off before it notices
+POLL_SECONDS = 5.0  # between checks whether the agent is cut off or a peer was upgraded
+DETECTION_SECONDS = 60.0  # an agent may be cut off for this long before it notices
 MAX_BACKFILL_SECONDS = 30 * 86_400
 REQUEST_PAUSE_SECONDS = 0.5
-RETRY_SECONDS = (60.0, 600.0, 3600.0)  # after failed attempts; the last one repeats
-CANDIDATES = 5  # live peers that are drawn at random; the two that have run longest are asked
+RETRY_SECONDS = (60.0, 600.0, 3600.0)  # after failed attempts; the last delay repeats
+CANDIDATES = 5  # peers are drawn at random, and the two with the longest uptime are asked
 RELEASES_WITHOUT_TICKETS = ("", "0.1.0")
 
 
 class Backfill:
-    """Asks live peers for what `history` lacks."""
+    """The background task that fetches missing history from live peers."""
 
-    def __init__(self, agent: Agent, history: History, neighbours: PeerClient, log: Log) -> None:
+    def __init__(self, agent: Agent, history: History, client: PeerClient, log: Log) -> None:
         self._agent = agent
         self._history = history
-        self._neighbours = neighbours
+        self._client = client
         self._log = log
         self._worker = Worker()
 
     async def run(self) -> None:
-        """Fill the gap before the start, and then each new one."""
+        """Fill the gap before this agent started, and then each new gap."""
         history = self._history
         since = await history.newest() or history.now() - MAX_BACKFILL_SECONDS
         while True:
             await history.open_gap(since)
-            times_set = history.clock_jumps
+            clock_jumps = history.clock_jumps
             await self._fill_open_gap()
             await history.record_outage()
-            while not self._agent.is_alone and history.clock_jumps == times_set:
+            while not self._agent.is_alone and history.clock_jumps == clock_jumps:
                 await sleep_until_tick(POLL_SECONDS)
             since = history.now() - DETECTION_SECONDS
-            if history.clock_jumps != times_set:
+            if history.clock_jumps != clock_jumps:
                 since = await history.newest() or since
 
     async def _fill_open_gap(self) -> None:
-        """Ask peers until the gap is filled, or until a peer has sent all that there is."""
-        history, failures = self._history, 0
+        """Ask peers until the gap is filled, or until no peer can have more data."""
+        agent = self._agent
+        history = self._history
+        failures = 0
         while True:
-            while (
-                self._agent.is_alone or self._agent.identity.budget or not self._reachable_peers()
-            ):
+            while agent.is_alone or agent.identity.budget or not self._reachable_peers():
+                await sleep_until_tick(POLL_SECONDS)
                 await sleep_until_tick(POLL_SECONDS)
             upgraded = [
                 peer
@@ -85,15 +87,15 @@ class Backfill:
                     return
             if not upgraded:
                 history.awaited_upgrades = old_peers
-            await self._wait_for_retry(
-                RETRY_SECONDS[min(failures, len(RETRY_SECONDS) - 1)], has_answer=source is not None
-            )
+            delay = RETRY_SECONDS[min(failures, len(RETRY_SECONDS) - 1)]
+            await self._wait_for_retry(delay, has_answer=source is not None)
             failures += 1
 
     async def _wait_for_retry(self, seconds: float, has_answer: bool) -> None:
-        """Wait until an awaited peer has been upgraded, or for `seconds`.
+        """Wait for `seconds`, or until one of the awaited peers has been upgraded.
 
-        After an answer, only an upgrade or a new gap brings news.
+        If a peer has already sent what it has (`has_answer`), asking again is useless, so keep
+        waiting for as long as an awaited peer is alive.
         """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + seconds
@@ -108,9 +110,8 @@ class Backfill:
             live = [peer for peer in live_peers(self._agent) if peer.name in awaited]
             if any(_accepts_tickets(peer) and peer.name not in already_upgraded for peer in live):
                 return
-            # They are gone, or this agent is cut off.
             if has_answer and not live and loop.time() >= deadline:
-                return
+                return  # the awaited peers are gone, or this agent is cut off
 
     async def _ask_any(self, peers: list[Identity]) -> tuple[Identity | None, bool]:
         """Fetch the gap from one of `peers`.
@@ -120,15 +121,15 @@ class Backfill:
         now = self._history.now()  # a clock that was wrong may be right by now
         since = max(self._history.missing_since or 0.0, now - MAX_BACKFILL_SECONDS)
         candidates = sample(peers, min(CANDIDATES, len(peers)))
-        # A peer of release 0.1.0 comes last. It still answers in a cluster without a key.
+        # Peers that run 0.1.0 come last. They respond only in a cluster without a key.
         candidates.sort(key=lambda peer: (not _accepts_tickets(peer), peer.generation))
         for peer in candidates[:2]:
-            url = self._neighbours.url_of(peer)
+            url = self._client.url_of(peer)
             if url is None:
                 continue
             try:
                 results = [await self._fetch_tier(url, tier, since, now) for tier in TIERS[:2]]
-            except Exception as error:  # whatever a peer sends, this agent goes on
+            except Exception as error:  # no response from a peer may stop this task
                 self._history.backfill_error = f"{peer.name}: {error}"
                 self._log.info("no history from peer", peer=url, reason=str(error))
                 continue
@@ -141,36 +142,35 @@ class Backfill:
     async def _fetch_tier(
         self, url: str, tier: Tier, since: float, until: float
     ) -> tuple[int, bool]:
-        """Store a peer's spans, newest first.
+        """Fetch and store a peer's spans of one tier, newest first.
 
-        Return their number, and whether they reached `since` or the size limit.
+        Return the number of spans, and whether they reached `since` or the size limit of the file.
         """
-        before, count = EXACT.span_start(until) + EXACT.span, 0
+        before = EXACT.span_start(until) + EXACT.span
+        count = 0
         while before > since:
             span = await self._worker.call(partial(self._fetch_span, url, tier, before))
             if span is None:
                 return count, False
             if span.start + tier.span <= since:
                 break
-            has_room = await self._history.add(
-                span.blocks, [event for event in span.events if since <= event.at < until]
-            )
+            events = [event for event in span.events if since <= event.at < until]
+            has_room = await self._history.add(span.blocks, events)
             if not has_room:
                 break
-            before, count = span.start, count + 1
+            before = span.start
+            count += 1
             await asyncio.sleep(REQUEST_PAUSE_SECONDS)
         return count, True
 
     def _fetch_span(self, url: str, tier: Tier, before: float) -> Span | None:
         """Return the peer's newest span before a time. May block."""
-        answer = self._neighbours.get(
-            url, f"/v1/history?tier={tier.name}&before={before}", "blocks"
-        )
-        span = decode_span(answer, tier, before, self._history.now())
+        path = f"/v1/history?tier={tier.name}&before={before}"
+        response = self._client.get(url, path, "blocks")
+        span = decode_span(response, tier, before, self._history.now())
         if span is not None:
-            skipped = (
-                len(answer["blocks"]) + len(answer["events"]) - len(span.blocks) - len(span.events)
-            )
+            received = len(response["blocks"]) + len(response["events"])
+            skipped = received - len(span.blocks) - len(span.events)
             if skipped:
                 self._log.warning("invalid history entries skipped", peer=url, entries=skipped)
         return span
@@ -180,7 +180,7 @@ class Backfill:
         return [
             peer
             for peer in live_peers(self._agent)
-            if not peer.budget and self._neighbours.url_of(peer)
+            if not peer.budget and self._client.url_of(peer)
         ]
 
 

@@ -1,17 +1,20 @@
-"""What is kept of one node for one span of time, and the values in it.
+"""Encodes the history of one node for one span of time, and aggregates it for charts.
 
-A node publishes a value when it has changed by its bound, and others hold the last one until then.
-So its publications are an exact history that is already compressed: a few bytes for each change.
+A node publishes a value only when it has changed by its error bound, and other nodes keep the last
+value until then. The published values are therefore an exact history that is already compressed,
+with a few bytes per change. Values are stored as *levels*, the integers that `Metric.level`
+returns.
 
-A *track* is a list of changes (time, channel, level) in order of time: from `time` on, in tenths of
-a second since the span began, the channel has this level, or None if nothing is known. As bytes,
-each change is two varints: the time since the one before, times the number of channels, plus the
-channel; and 0 for None, or 1 plus the difference (zigzag) to the last level of the channel.
+A *track* is a time-ordered list of changes (time, channel, level). The time is in ticks, tenths of
+a second since the start of the span. A level of None means that the value is unknown. Each change
+is encoded as two varints. The first is `ticks since the previous change * channel count + channel`.
+The second is 0 for None, or else 1 plus the zigzag-encoded difference from the channel's previous
+level.
 
-A *block* is the track of a node. Blocks begin at the same times on every agent, so one agent can
-take what it lacks from another. They come in three tiers. Exact ones have a channel for each
-metric. In older ones a change is a step, and each metric has three channels: its lowest, mean and
-highest level. Charts have such steps too.
+A *block* is the track of one node for one span. Spans start at the same times on every agent, so
+agents can exchange blocks. There are three tiers. The exact tier has one channel per metric. The
+two older tiers have fixed steps and three channels per metric: minimum, mean and maximum. Charts
+use the same kind of steps.
 """
 
 from __future__ import annotations
@@ -29,85 +32,87 @@ from priomon_core.errors import PriomonError
 from priomon_core.metrics import MAX_LEVEL, MAX_METRICS, Metric
 from priomon_node.machines import finite_value
 
-TICK_NS = SECOND // 10  # ns; the age of a value that travelled is no more exact than that
-TICKS_PER_SECOND = SECOND // TICK_NS  # in a second
+TICK_NS = SECOND // 10  # the age of a gossiped value is no more precise than this
+TICKS_PER_SECOND = SECOND // TICK_NS
 
-Change = tuple[int, int, int | None]
+Change = tuple[int, int, int | None]  # tick, channel, level
 Track = list[Change]
 
-Step = tuple[float, float, float]  # lowest, mean, highest
+Step = tuple[float, float, float]  # minimum, mean, maximum
 
 
 class TrackError(PriomonError, ValueError):
-    """Bytes are no track."""
+    """An error in encoded history data."""
 
 
 class TrackWriter:
-    """Writes a track change by change into `data`.
+    """An encoder that appends changes to the track in `data`.
 
-    `levels` are those of the last change, by channel.
+    `levels` has the current level of each channel.
     """
 
-    __slots__ = ("_at", "_written", "data", "levels")
+    __slots__ = ("_last_known", "_last_tick", "data", "levels")
 
     def __init__(self, channels: int) -> None:
         self.data = bytearray()
         self.levels: list[int | None] = [None] * channels
-        self._written = [0] * channels
-        self._at = 0
+        self._last_known = [0] * channels
+        self._last_tick = 0
 
     def put(self, at: int, channel: int, level: int | None) -> None:
-        """Add a change, unless the channel has this level already.
+        """Append a change, unless the channel already has this level.
 
-        A time before the last one counts as that one.
+        A time before the previous change is moved forward to that change.
         """
         if level == self.levels[channel]:
             return
-        elapsed = max(at - self._at, 0)
-        self._at += elapsed
+        elapsed = max(at - self._last_tick, 0)
+        self._last_tick += elapsed
         put_varint(self.data, elapsed * len(self.levels) + channel)
         if level is None:
             put_varint(self.data, 0)
         else:
-            put_varint(self.data, zigzag(level - self._written[channel]) + 1)
-            self._written[channel] = level
+            put_varint(self.data, zigzag(level - self._last_known[channel]) + 1)
+            self._last_known[channel] = level
         self.levels[channel] = level
 
     def end(self, at: int) -> None:
-        """From `at` on nothing is known."""
+        """Mark all channels as unknown from tick `at` on."""
         for channel in range(len(self.levels)):
             self.put(at, channel, None)
 
     def snapshot(self, at: int) -> bytes:
-        """The track as if it ended at a time. It goes on all the same."""
+        """Return a copy of the encoded track that ends at tick `at`. The writer is unchanged."""
         ended = copy(self)
-        ended.data, ended.levels = self.data[:], self.levels[:]
+        ended.data = self.data.copy()
+        ended.levels = self.levels.copy()
         ended.end(at)
         return bytes(ended.data)
 
 
 def zigzag(number: int) -> int:
-    """Map a signed integer to a non-negative one, and small ones to small ones."""
+    """Map 0, -1, 1, -2, ... to 0, 1, 2, 3, ..., so that small numbers get short varints."""
     return number << 1 if number >= 0 else (-number << 1) - 1
 
 
 def read_track(data: bytes, channels: int, ticks: int) -> Track:
-    """The track in `data`, of a span of so many ticks. Raises `TrackError`."""
+    """Decode a track whose span is `ticks` long. Raises `TrackError`."""
     track: Track = []
-    at, levels, numbers = 0, [0] * channels, _varints(data)
+    at = 0
+    levels = [0] * channels
+    numbers = _read_varints(data)
     for number in numbers:
         elapsed, channel = divmod(number, channels)
         at += elapsed
         code = next(numbers, None)
-        if code is None or at > ticks:
-            raise TrackError(
-                "a track ends early"
-                if code is None
-                else f"expected a time up to {ticks}, found {at}"
-            )
+        if code is None:
+            raise TrackError("the track is truncated")
+        if at > ticks:
+            raise TrackError(f"expected a time up to {ticks}, found {at}")
         if code == 0:
             track.append((at, channel, None))
             continue
+        # The code is the zigzag value plus 1, so an odd code is a step up or no change.
         levels[channel] += code >> 1 if code & 1 else -(code >> 1)
         if abs(levels[channel]) > MAX_LEVEL:
             raise TrackError(f"expected a level up to {MAX_LEVEL}, found {levels[channel]}")
@@ -115,57 +120,56 @@ def read_track(data: bytes, channels: int, ticks: int) -> Track:
     return track
 
 
-def _varints(data: bytes) -> Iterator[int]:
+def _read_varints(data: bytes) -> Iterator[int]:
     number = shift = 0
     for byte in data:
         number |= (byte & 127) << shift
         if byte < 128:
             yield number
             number = shift = 0
-        elif (shift := shift + 7) > 63:
-            raise TrackError("a number has more than 9 bytes")
+        else:
+            shift += 7
+            if shift > 63:
+                raise TrackError("a varint has more than 9 bytes")
     if shift:
-        raise TrackError("a track ends within a number")
+        raise TrackError("the track ends inside a varint")
 
 
 def merge_tracks(ours: Track, theirs: Track, channels: int) -> bytes:
-    """`ours` as bytes, with `theirs` wherever ours knows nothing."""
-    known: tuple[list[int | None], ...] = ([None] * channels, [None] * channels)
-    filled = TrackWriter(channels)
-    changes = [
-        (at, source, channel, level)
-        for source, track in enumerate((ours, theirs))
-        for at, channel, level in track
-    ]
-    for at, source, channel, level in sorted(changes, key=lambda change: change[0]):
-        known[source][channel] = level
-        first, second = known[0][channel], known[1][channel]
-        filled.put(at, channel, second if first is None else first)
-    return bytes(filled.data)
+    """Return the encoded track `ours`, with its unknown periods filled from `theirs`."""
+    our_levels: list[int | None] = [None] * channels
+    their_levels: list[int | None] = [None] * channels
+    changes = [(change, our_levels) for change in ours]
+    changes += [(change, their_levels) for change in theirs]
+    changes.sort(key=lambda item: item[0][0])  # by time
+    merged = TrackWriter(channels)
+    for (at, channel, level), levels in changes:
+        levels[channel] = level
+        our_level = our_levels[channel]
+        merged.put(at, channel, their_levels[channel] if our_level is None else our_level)
+    return bytes(merged.data)
 
 
 class Tier(NamedTuple):
-    """Blocks of `span` seconds in steps of `step` seconds, 0 for exact ones, that stay in this tier
-    for `keep` seconds.
-    """
+    """One resolution of the history. All times are in seconds."""
 
-    name: str
-    span: int
-    step: int
-    retention: int
+    name: str  # also the name of its table
+    span: int  # the length of a block
+    step: int  # the resolution, or 0 for exact values
+    retention: int  # the age at which blocks move to the next tier
 
     @property
     def channels_per_metric(self) -> int:
-        """Channels for each metric."""
+        """3 for minimum, mean and maximum, or 1 for exact values."""
         return 3 if self.step else 1
 
     @property
     def ticks(self) -> int:
-        """The length of a block's track."""
+        """The length of a block in ticks."""
         return self.span * TICKS_PER_SECOND
 
     def span_start(self, unix_seconds: float) -> int:
-        """When the block began that covers a time."""
+        """Return the start of the span that contains a time."""
         return int(unix_seconds // self.span * self.span)
 
 
@@ -178,9 +182,9 @@ TIERS = (
 
 
 class Block(NamedTuple):
-    """The track of a node from `start` on (Unix seconds).
+    """The encoded track of one node for the span that begins at `start` (Unix seconds).
 
-    `metrics` says what its levels mean, see `encode_metrics`.
+    `metrics` is the result of `encode_metrics`, which is needed to convert levels to values.
     """
 
     tier: Tier
@@ -191,16 +195,16 @@ class Block(NamedTuple):
 
     @property
     def channels(self) -> int:
-        """Of its track. Raises `TrackError`."""
+        """The number of channels in the track. Raises `TrackError`."""
         return len(decode_metrics(self.metrics)) * self.tier.channels_per_metric
 
     def changes(self) -> Track:
-        """The track as changes. Raises `TrackError`."""
+        """Decode the track. Raises `TrackError`."""
         return read_track(self.track, self.channels, self.tier.ticks)
 
 
 class HistoryEvent(NamedTuple):
-    """Something that happened to a node, at a time in Unix seconds."""
+    """An event in a node's history, such as a restart. `at` is in Unix seconds."""
 
     at: float
     node: str
@@ -209,7 +213,7 @@ class HistoryEvent(NamedTuple):
 
 
 class Span(NamedTuple):
-    """The blocks of all nodes that begin at `start`, and the events of that time."""
+    """The blocks and events of all nodes for the span that begins at `start`."""
 
     start: int
     blocks: list[Block]
@@ -217,22 +221,22 @@ class Span(NamedTuple):
 
 
 Segment = tuple[float, float, float, float, float]
-"""Begin and end (Unix seconds), and the lowest, mean and highest value of a metric in that time."""
+"""A period with constant values: (start, end, minimum, mean, maximum). Times are Unix seconds."""
 
 
 def metric_signature(metric: Metric) -> tuple[str, str, float, str, float, bool]:
-    """What levels of a metric depend on."""
+    """Return the properties of a metric that determine what its levels mean."""
     return metric.name, metric.unit, metric.bound, metric.scale, metric.floor, metric.signed
 
 
 def encode_metrics(metrics: Sequence[Metric]) -> str:
-    """As text, what the levels of these metrics mean."""
+    """Return the signatures of some metrics as JSON text."""
     return json.dumps([metric_signature(metric) for metric in metrics])
 
 
 @lru_cache(maxsize=8)
 def decode_metrics(text: str) -> tuple[Metric, ...]:
-    """The metrics that `encode_metrics` wrote, as far as levels need them. Raises `TrackError`."""
+    """Rebuild metrics from the result of `encode_metrics`. Raises `TrackError`."""
     try:
         rows = json.loads(text)
         if not 0 < len(rows) <= MAX_METRICS:
@@ -256,7 +260,7 @@ def decode_metrics(text: str) -> tuple[Metric, ...]:
         OverflowError,
         RecursionError,
     ) as error:
-        raise TrackError(f"these are no metrics: {error}") from None
+        raise TrackError(f"invalid list of metrics: {error}") from None
 
 
 class NodeTrack(TrackWriter):
@@ -269,88 +273,80 @@ class NodeTrack(TrackWriter):
         self.metrics = metrics
 
     def channels(self, metrics: Sequence[Metric]) -> Sequence[int | None]:
-        """The channel of each of a node's metrics, None for one that it did not have when the track
-        began.
-        """
+        """Return the channel for each metric, or None for a metric that this track lacks."""
         known = {metric_signature(metric): channel for channel, metric in enumerate(self.metrics)}
         return [known.get(metric_signature(metric)) for metric in metrics]
 
 
 def round_value(number: float) -> float:
-    """A number without the noise of its last digits, which would double the length of answers."""
+    """Round to 9 digits. Floating-point noise would double the size of JSON responses."""
     return float(f"{number:.9g}")
 
 
 @lru_cache(maxsize=2048)
-def _value(metrics: str, metric: int, level: int) -> float:
+def _level_to_value(metrics: str, metric: int, level: int) -> float:
     return round_value(finite_value(decode_metrics(metrics)[metric], level))
 
 
 def read_segments(block: Block) -> dict[str, list[Segment]]:
-    """The known values in a block, by metric and in order of time; none if the disk spoilt it."""
-    parts = block.tier.channels_per_metric
+    """Return a block's known values by metric, ordered by time. A corrupt block has none."""
+    width = block.tier.channels_per_metric
     try:
-        metrics, track = decode_metrics(block.metrics), block.changes()
+        metrics = decode_metrics(block.metrics)
+        track = block.changes()
     except TrackError:
         return {}
-    found: list[list[Segment]] = [[] for _ in metrics]
-    held: list[list[float | None]] = [[None] * parts for _ in metrics]
-    since = [0] * len(metrics)
-    track += [(block.tier.ticks, metric * parts, None) for metric in range(len(metrics))]
+    segments: list[list[Segment]] = [[] for _ in metrics]
+    current_values: list[list[float | None]] = [[None] * width for _ in metrics]
+    changed_at = [0] * len(metrics)
+    # A final change closes the last segment of each metric.
+    track += [(block.tier.ticks, metric * width, None) for metric in range(len(metrics))]
     for at, channel, level in track:
-        metric, part = divmod(channel, parts)
-        known, begun = held[metric], since[metric]
-        if at > begun:
-            low, mean, high = known[0], known[parts // 2], known[-1]
+        metric, position = divmod(channel, width)
+        values = current_values[metric]
+        if at > changed_at[metric]:
+            # In the exact tier, all three are the same channel.
+            low, mean, high = values[0], values[width // 2], values[-1]
             if low is not None and mean is not None and high is not None:
-                found[metric].append(
-                    (
-                        block.start + begun / TICKS_PER_SECOND,
-                        block.start + at / TICKS_PER_SECOND,
-                        low,
-                        mean,
-                        high,
-                    )
-                )
-            since[metric] = at
-        known[part] = None if level is None else _value(block.metrics, metric, level)
-    return {metric.name: known for metric, known in zip(metrics, found, strict=True)}
+                start = block.start + changed_at[metric] / TICKS_PER_SECOND
+                end = block.start + at / TICKS_PER_SECOND
+                segments[metric].append((start, end, low, mean, high))
+            changed_at[metric] = at
+        values[position] = None if level is None else _level_to_value(block.metrics, metric, level)
+    return {metric.name: each for metric, each in zip(metrics, segments, strict=True)}
 
 
 class StepAggregator:
-    """`count` steps of `length` seconds from `since` on (Unix seconds), None while nothing is known
-    in them.
+    """An accumulator for the minimum, time-weighted mean and maximum in fixed steps of time.
+
+    There are `count` steps of `length` seconds, starting at `since` (Unix seconds). Iterating
+    yields a `Step` for each, or None for a step without data.
     """
 
     def __init__(self, since: float, length: float, count: int) -> None:
         self._since = since
         self._length = length
-        self._parts = [0.0] * count  # of the steps that are known
+        self._weights = [0.0] * count  # the share of each step that has data
         self._sums = [0.0] * count
         self._lows = [float("inf")] * count
         self._highs = [float("-inf")] * count
 
-    def add(self, stretches: Iterable[Segment]) -> None:
-        """Count stretches in all steps that they overlap."""
-        since, length, parts, sums, lows, highs = (
-            self._since,
-            self._length,
-            self._parts,
-            self._sums,
-            self._lows,
-            self._highs,
-        )
-        for begin, end, low, mean, high in stretches:
-            at = begin if begin > since else since  # `max` and `min` would double the time
+    def add(self, segments: Iterable[Segment]) -> None:
+        """Add segments to all steps that they overlap."""
+        # This is the hot loop of every chart. It uses local variables, and comparisons instead of
+        # `min` and `max`, which would double its time.
+        since, length = self._since, self._length
+        weights, sums, lows, highs = self._weights, self._sums, self._lows, self._highs
+        for begin, end, low, mean, high in segments:
+            at = begin if begin > since else since
             i = int((at - since) // length)
-            while at < end and i < len(parts):
+            while at < end and i < len(weights):
                 until = since + (i + 1) * length
                 if until > end:
                     until = end
-                part = (until - at) / length
-                parts[i] += part
-                # Which is never infinite, whatever others say that they measure.
-                sums[i] += mean * part
+                weight = (until - at) / length
+                weights[i] += weight
+                sums[i] += mean * weight  # a weight is at most 1, so huge values cannot overflow
                 if low < lows[i]:
                     lows[i] = low
                 if high > highs[i]:
@@ -359,33 +355,37 @@ class StepAggregator:
                 i += 1
 
     def __iter__(self) -> Iterator[Step | None]:
-        for part, total, low, high in zip(
-            self._parts, self._sums, self._lows, self._highs, strict=True
-        ):
-            yield (low, min(max(round_value(total / part), low), high), high) if part else None
+        steps = zip(self._weights, self._sums, self._lows, self._highs, strict=True)
+        for weight, total, low, high in steps:
+            if weight:
+                mean = round_value(total / weight)
+                yield low, min(max(mean, low), high), high  # rounding can leave the range
+            else:
+                yield None
 
 
 def build_chart(
     blocks: Iterable[Block], since: float, until: float, points: int, only: str | None = None
 ) -> dict[str, Any]:
-    """At most so many steps from `since` to `until` (Unix seconds): {times, metrics: {name: {mean,
-    low, high}}}.
+    """Aggregate blocks into at most `points` steps from `since` to `until` (Unix seconds).
 
-    It has all metrics, or `only` one. `times` are the beginnings of the steps, the same ones in
-    every chart of this length. A step is None where nothing is known.
+    Return {times, metrics: {name: {mean, low, high}}} for all metrics, or for the metric `only`.
+    `times` are the starts of the steps. They are multiples of the step length, so they do not
+    shift when a chart is refreshed. A step without data has the value None.
     """
     length = max(math.ceil((until - since) / points), 1)
     times = range(math.ceil(since / length) * length, math.ceil(until), length)
-    metrics: dict[str, StepAggregator] = {}
+    aggregators: dict[str, StepAggregator] = {}
     for block in blocks:
-        for metric, known in read_segments(block).items():
-            if only in (None, metric):
-                metrics.setdefault(metric, StepAggregator(times.start, length, len(times))).add(
-                    known
-                )
+        for metric, segments in read_segments(block).items():
+            if only not in (None, metric):
+                continue
+            if metric not in aggregators:
+                aggregators[metric] = StepAggregator(times.start, length, len(times))
+            aggregators[metric].add(segments)
     return {
-        "times": [*times],
-        "metrics": {metric: _columns(steps) for metric, steps in metrics.items()},
+        "times": list(times),
+        "metrics": {metric: _columns(steps) for metric, steps in aggregators.items()},
     }
 
 
@@ -395,32 +395,33 @@ def _columns(steps: Iterable[Step | None]) -> dict[str, list[float | None]]:
 
 
 def downsample(blocks: Iterable[Block], tier: Tier) -> Block:
-    """Return one block of a coarser tier for all blocks of a node in its span.
+    """Combine a node's blocks from one span of the coarser `tier` into a single block.
 
-    It has the metrics of all of them, up to `MAX_METRICS`.
+    The result has the metrics of all the blocks, up to `MAX_METRICS`. Newer blocks take precedence.
     """
-    found = [(block, read_segments(block)) for block in blocks]
-    last, _ = found[-1]
-    by_name = {metric.name: metric for metric in decode_metrics(last.metrics)}
-    for block, values in reversed(found):
-        if values:  # a damaged block has none
+    decoded = [(block, read_segments(block)) for block in blocks]
+    newest, _ = decoded[-1]
+    by_name = {metric.name: metric for metric in decode_metrics(newest.metrics)}
+    for block, segments in reversed(decoded):
+        if segments:  # a corrupt block has none
             for metric in decode_metrics(block.metrics):
                 by_name.setdefault(metric.name, metric)
-    metrics, start = [*by_name.values()][:MAX_METRICS], tier.span_start(last.start)
-    track = TrackWriter(len(metrics) * tier.channels_per_metric)
-    columns = []
+    metrics = list(by_name.values())[:MAX_METRICS]
+    start = tier.span_start(newest.start)
+
+    aggregators = []
     for metric in metrics:
-        steps = StepAggregator(start, tier.step, tier.span // tier.step)
-        for _, values in found:
-            steps.add(values.get(metric.name, ()))
-        columns.append(steps)
-    for i, row in enumerate(zip(*columns, strict=True)):
-        for number, step in enumerate(row):
-            for part in range(tier.channels_per_metric):
-                level = None if step is None else metrics[number].level(step[part])
-                track.put(
-                    i * tier.step * TICKS_PER_SECOND,
-                    number * tier.channels_per_metric + part,
-                    level,
-                )
-    return Block(tier, start, last.node, encode_metrics(metrics), bytes(track.data))
+        aggregator = StepAggregator(start, tier.step, tier.span // tier.step)
+        for _, segments in decoded:
+            aggregator.add(segments.get(metric.name, ()))
+        aggregators.append(aggregator)
+
+    width = tier.channels_per_metric
+    track = TrackWriter(len(metrics) * width)
+    for step_number, steps in enumerate(zip(*aggregators, strict=True)):
+        at = step_number * tier.step * TICKS_PER_SECOND
+        for index, step in enumerate(steps):
+            for position in range(width):
+                level = None if step is None else metrics[index].level(step[position])
+                track.put(at, index * width + position, level)
+    return Block(tier, start, newest.node, encode_metrics(metrics), bytes(track.data))

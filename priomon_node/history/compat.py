@@ -1,13 +1,13 @@
-"""Reads events that releases 0.1.0 and 0.2.0 stored.
+"""Adapts the event texts that releases 0.1.0 and 0.2.0 stored.
 
-The phrases here are a stored format, and do not follow today's wording.
+The phrases in this module are a stored format. Do not update them to today's wording.
 """
 
 from priomon_node.history.blocks import HistoryEvent
 
 
 def text_without_node_name(event: HistoryEvent) -> str:
-    """Return an event's text so that it can follow the machine's name.
+    """Return an event's text without the machine's name, which the timeline shows separately.
 
     Earlier releases stored the name in every alert.
     """

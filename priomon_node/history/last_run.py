@@ -1,7 +1,7 @@
-"""Remembers how the agent's previous run ended, in history.json beside the history.
+"""Records how the agent's previous run ended, in history.json.
 
-While the agent runs, it updates the file's modification time twice a minute. After a crash or a
-power cut, that time shows when it stopped.
+A running agent updates the file's modification time twice a minute. After a crash or a power cut,
+that time shows when the agent stopped.
 """
 
 from __future__ import annotations
@@ -15,18 +15,15 @@ from priomon_node.state import replace_file
 
 
 class LastRun(NamedTuple):
-    """Times are Unix seconds.
+    """The last known state of an agent's run. Times are Unix seconds."""
 
-    `missing_since` is the start of a gap in the history that no peer has filled yet.
-    """
-
-    seen_at: float
-    has_shut_down: bool
-    missing_since: float | None
+    seen_at: float  # when the agent was last known to be running
+    has_shut_down: bool  # whether it stopped cleanly
+    missing_since: float | None  # the start of a gap in the history that no peer has filled yet
 
 
 class LastRunFile:
-    """The file in `folder`. Methods may block."""
+    """The file history.json in `folder`. Its methods may block."""
 
     def __init__(self, folder: Path) -> None:
         self._path = folder / "history.json"

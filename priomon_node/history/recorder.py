@@ -1,11 +1,11 @@
 """Records the values that nodes publish, as they arrive.
 
-Each node has an open track, which becomes a finished block every five minutes. A value holds until
-the next one, or until the node dies, leaves or falls silent. A track has a fixed set of metrics, so
-a node that declares a new metric gets a new track at once.
+Each node has an open track, which becomes a finished block every five minutes. A value lasts until
+the next one arrives, or until the node dies, leaves or stops publishing. A track has a fixed set of
+metrics, so a node that declares a new metric gets a new track.
 
-Small machines can start with a clock that is wrong by hours. When the clock is set, the open tracks
-move to the correct time.
+Machines without a hardware clock can start with a time that is wrong by hours. When the clock is
+corrected, the open tracks move to the correct time.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ from priomon_node.history.blocks import EXACT, TICK_NS, Block, NodeTrack, encode
 
 # If a node publishes more than this in five minutes, the rest is not recorded.
 MAX_TRACK_BYTES = 16_384
-# In five minutes; metrics that are declared after that are recorded from the next block on.
+# Per five minutes. Metrics that a node declares after that are recorded from the next block on.
 MAX_TRACKS_PER_NODE = 8
-MAX_DELAY_ROUNDS = 10  # that an update may take to arrive
-# Between machines; a larger jump of this machine's clock means that it was set.
+MAX_DELAY_ROUNDS = 10  # gossip rounds that an update may take to arrive
+# The largest tolerated difference between clocks. A larger jump means that the clock was set.
 MAX_CLOCK_SKEW_SECONDS = 30.0
 SPAN_NS = EXACT.span * SECOND
 
 
 class Recorder:
-    """Records the updates of all nodes that `agent` knows, including its own.
+    """The in-memory history of all nodes that `agent` knows, including itself.
 
     `clock` returns Unix time in ns.
     """
@@ -39,20 +39,20 @@ class Recorder:
     def __init__(self, agent: Agent, clock: Callable[[], int] = time.time_ns) -> None:
         self._agent = agent
         self._clock = clock
-        # Of the current span, by node; only the last one is still written.
+        # The tracks of the current span, by node. Only a node's last track is still written.
         self._tracks: dict[str, list[NodeTrack]] = {}
         self._start = clock() // SPAN_NS * SPAN_NS
         self._clock_offset = clock() - agent.now_ns()
         self.clock_jumps = 0
-        """How often the clock has been set."""
+        """The number of times that the clock has been set."""
         self.finished: list[Block] = []
         """Blocks that will not change any more. The caller removes them after saving them."""
-        holdings = agent.replica.latest
+        latest = agent.replica.latest
         for slot, version in enumerate(agent.replica.versions):
-            times = holdings.sampled(slot, version)
-            for metric, level in holdings.changes(slot, 0, version):
+            times = latest.sampled(slot, version)
+            for metric, level in latest.changes(slot, 0, version):
                 self._record(slot, [(metric, level)], times[metric])
-        holdings.recorder = self._record
+        latest.recorder = self._record
 
     def open_blocks(self, node: str) -> list[Block]:
         """Return a node's blocks of the current span."""
@@ -60,7 +60,7 @@ class Recorder:
 
     def unsaved_blocks(self) -> list[Block]:
         """Return all blocks that are not on disk. The open ones end at the current time."""
-        now = self._now()
+        now = self._current_tick()
         return self.finished + [
             self._block(node, track, track.snapshot(now))
             for node, tracks in self._tracks.items()
@@ -70,13 +70,14 @@ class Recorder:
     def end(self, node: str) -> None:
         """Mark a node's values as unknown from now on."""
         if node in self._tracks:
-            self._tracks[node][-1].end(self._now())
+            self._tracks[node][-1].end(self._current_tick())
 
     def rotate(self) -> None:
         """Finish the blocks if their span is over, and carry the current values into new ones."""
         now = self._clock()
-        previous_offset, self._clock_offset = self._clock_offset, now - self._agent.now_ns()
-        jump = self._clock_offset - previous_offset
+        offset = now - self._agent.now_ns()
+        jump = offset - self._clock_offset
+        self._clock_offset = offset
         if abs(jump) > MAX_CLOCK_SKEW_SECONDS * SECOND:
             self._shift_tracks(jump)
         if not 0 <= now - self._start < SPAN_NS:
@@ -94,31 +95,30 @@ class Recorder:
         self._finish()
         self._start = start
         for node, tracks in previous.items():
-            if (identity := self._recently_heard(node)) is not None:
+            if (identity := self._identity_if_active(node)) is not None:
                 self._tracks[node] = [_continue_track(tracks[-1], identity.metrics, 0)]
 
     def _shift_tracks(self, jump: int) -> None:
-        """Move the open tracks by a jump of the clock (ns). Each may then lie in two spans."""
+        """Move the open tracks in time after the clock has jumped by `jump` (ns).
+
+        A moved track can overlap two spans. It is split at the boundary if the first one is over.
+        """
         self.clock_jumps += 1
-        span, offset = divmod(self._start + jump, SPAN_NS)
-        self._start, self.finished = span * SPAN_NS, []
-        is_over = self._clock() >= self._start + SPAN_NS
+        span_number, offset = divmod(self._start + jump, SPAN_NS)
+        self._start = span_number * SPAN_NS
+        self.finished = []  # these have wrong times; the backfill replaces them
+        is_first_span_over = self._clock() >= self._start + SPAN_NS
         for node, tracks in self._tracks.items():
             for index, track in enumerate(tracks):
-                first, second = NodeTrack(track.metrics), NodeTrack(track.metrics)
-                for at, channel, level in read_track(
-                    bytes(track.data), len(track.levels), EXACT.ticks
-                ):
-                    if (moved := at + offset // TICK_NS) < EXACT.ticks:
-                        first.put(moved, channel, level)
-                    second.put(moved - EXACT.ticks, channel, level)
-                if is_over and first.data:
+                first, second = _split_track(track, offset // TICK_NS)
+                if is_first_span_over and first.data:
                     self.finished.append(self._block(node, first, first.data))
-                tracks[index] = second if is_over else first
-        if is_over:
+                tracks[index] = second if is_first_span_over else first
+        if is_first_span_over:
             self._start += SPAN_NS
 
     def _record(self, slot: int, changes: Sequence[Change], sampled_at: int) -> None:
+        """Append an update from the node in `slot`. The replica calls this for every update."""
         self.rotate()
         identity = self._agent.replica.latest.identity(slot)
         metrics = identity.metrics
@@ -126,27 +126,26 @@ class Recorder:
         if tracks is None:
             tracks = self._tracks[identity.name] = [NodeTrack(metrics)]
         track = tracks[-1]
-        at = self._now() - (self._agent.now_ns() - sampled_at) // TICK_NS
-        # The node has declared its metrics again since the track began.
-        if metrics is not track.metrics:
+        at = self._current_tick() - (self._agent.now_ns() - sampled_at) // TICK_NS
+        if metrics is not track.metrics:  # the node has declared its metrics again
             channels = track.channels(metrics)
             if None in channels and len(tracks) < MAX_TRACKS_PER_NODE:
-                previous, track = track, _continue_track(track, metrics, at)
+                # There is a new metric, which needs a new track.
+                previous = track
+                track = _continue_track(previous, metrics, at)
                 previous.end(at)
                 tracks.append(track)
             else:
-                for removed in {*range(len(track.levels))} - {*channels}:
+                # Keep the track, and map the new metric numbers to its channels.
+                for removed in set(range(len(track.levels))) - set(channels):
                     track.put(at, removed, None)
-                changes = [
-                    (channel, level)
-                    for metric, level in changes
-                    if (channel := channels[metric]) is not None
-                ]
+                mapped = [(channels[metric], level) for metric, level in changes]
+                changes = [(channel, level) for channel, level in mapped if channel is not None]
         if len(track.data) < MAX_TRACK_BYTES:
             for channel, level in changes:
                 track.put(at, channel, None if level >= ABSENT else level)
 
-    def _now(self) -> int:
+    def _current_tick(self) -> int:
         """Return the ticks since the span began."""
         return min((self._clock() - self._start) // TICK_NS, EXACT.ticks)
 
@@ -158,24 +157,36 @@ class Recorder:
     def _block(self, node: str, track: NodeTrack, data: bytes | bytearray) -> Block:
         return Block(EXACT, self._start // SECOND, node, encode_metrics(track.metrics), bytes(data))
 
-    def _recently_heard(self, node: str) -> Identity | None:
-        """Return the identity of a node if it has published recently, as every live node does."""
-        holdings = self._agent.replica.latest
-        identity = holdings.current(node)
-        slot = None if identity is None else holdings.find(identity.key)
+    def _identity_if_active(self, node: str) -> Identity | None:
+        """Return a node's identity if it has published recently, as every live node does."""
+        latest = self._agent.replica.latest
+        identity = latest.current(node)
+        slot = None if identity is None else latest.find(identity.key)
         if identity is None or slot is None:
             return None
         max_silence = (
             2 * min(metric.longest_silence for metric in identity.metrics) * SECOND
             + MAX_DELAY_ROUNDS * self._agent.period
         )
-        if self._agent.now_ns() - holdings.published[slot] >= max_silence:
+        if self._agent.now_ns() - latest.published[slot] >= max_silence:
             return None
         return identity
 
 
+def _split_track(track: NodeTrack, shift: int) -> tuple[NodeTrack, NodeTrack]:
+    """Move a track forward by `shift` ticks, and return its parts in this span and in the next."""
+    first = NodeTrack(track.metrics)
+    second = NodeTrack(track.metrics)
+    for at, channel, level in read_track(bytes(track.data), len(track.levels), EXACT.ticks):
+        moved = at + shift
+        if moved < EXACT.ticks:
+            first.put(moved, channel, level)
+        second.put(moved - EXACT.ticks, channel, level)  # earlier changes set its initial levels
+    return first, second
+
+
 def _continue_track(previous: NodeTrack, metrics: Sequence[Metric], at: int) -> NodeTrack:
-    """Return a new track for `metrics` that begins at tick `at` with the last values of `previous`."""
+    """Return a new track for `metrics` that starts at tick `at` with the values of `previous`."""
     track = NodeTrack(metrics)
     for metric, channel in enumerate(previous.channels(metrics)):
         if channel is not None:

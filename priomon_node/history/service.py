@@ -1,8 +1,8 @@
-"""Keeps the history of all nodes beside a running agent, and answers queries about it.
+"""Runs the history inside an agent, and answers queries about it.
 
 The newest minutes are in memory (recorder.py), and the rest is on disk (archive.py). If the disk is
-full or hangs, the agent warns and goes on, and unsaved data waits in memory for an hour.
-backfill.py fills gaps from peers, and timeline.py prepares events for display.
+full or hangs, the agent logs a warning and keeps running, and unsaved data waits in memory for up
+to an hour.
 """
 
 from __future__ import annotations
@@ -45,37 +45,40 @@ from priomon_node.logs import EVENTS, UP, Log, format_event, style_for
 from priomon_node.machines import Json
 from priomon_node.network.peers import live_peers
 
-WRITE_SECONDS = 30.0  # between two checks for finished blocks
-WRITE_RETRY_SECONDS = 5.0  # the same while the disk fails
+WRITE_SECONDS = 30.0  # between checks for finished blocks
+WRITE_RETRY_SECONDS = 5.0  # the same interval while the disk is failing
 DISK_TIMEOUT_SECONDS = 10.0
-MAX_UNSAVED_SECONDS = 3600  # how long data waits for a disk that fails
-# Events stay in memory this long, so that their times are corrected if the clock is set soon after
-# boot.
+MAX_UNSAVED_SECONDS = 3600  # data is dropped if the disk fails for longer than this
+# Events stay in memory this long, so their times can be corrected if the clock is set after boot.
 EVENT_DELAY_SECONDS = 60.0
+EVENT_SPACING_SECONDS = 0.002  # between events that would otherwise have the same primary key
 MAX_UNSAVED_EVENTS = 10_000
-REPAIR_NOTICE_SECONDS = 600.0  # how long a repair of the file is reported
+REPAIR_NOTICE_SECONDS = 600.0  # how long the page reports a repair of the file
 MAX_EVENTS_PER_ANSWER = 2000
 # After meeting its first peer, the agent needs this long to meet all that were already running.
 DISCOVERY_NS = 60 * SECOND
-MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be a difference between clocks
+MIN_OUTAGE_SECONDS = 5.0  # a shorter time without values may only be clock skew
 
 Result = TypeVar("Result")
 
 
 class History:
-    """The history in `folder`, of at most `megabytes`."""
+    """An agent's history of all nodes, stored in `folder` and limited to `megabytes`.
+
+    Call `start` before any other method. `clock` returns Unix time in ns.
+    """
 
     def __init__(
         self, folder: Path, megabytes: float, log: Log, clock: Callable[[], int] = time.time_ns
     ) -> None:
         self.problem: str | None = None
-        """Why the history cannot be written or read now, or why its file was just repaired."""
+        """The current error of the history file, or the reason why it was just repaired."""
         self.missing_since: float | None = None
         """The start of a gap that no peer has filled yet (Unix seconds)."""
         self.awaited_upgrades: list[str] = []
         """Peers that may have the missing history, but run a release that will not send it."""
         self.backfill_error: str | None = None
-        """Why the last request for the missing history failed."""
+        """The error of the last failed request for the missing history."""
         self._advice = ""
         self._unreported_repairs: list[RepairedError] = []
         self._repair_notice_until = 0.0  # Unix seconds
@@ -88,7 +91,7 @@ class History:
         self._clock = clock
         self._worker = DiskWorker(DISK_TIMEOUT_SECONDS)
         self._save_lock = asyncio.Lock()
-        # Their times are by the agent's monotonic clock, because the wall clock may still be set.
+        # These events have times on the agent's monotonic clock, because the wall clock may jump.
         self._unsaved: list[HistoryEvent] = []
         # When the agent met its first peer; its network may come up late.
         self._first_peer_ns: int | None = None
@@ -97,7 +100,8 @@ class History:
 
     def start(self, agent: Agent) -> None:
         """Start recording the values and events of the nodes that `agent` knows."""
-        self._agent, self._recorder = agent, Recorder(agent, self._clock)
+        self._agent = agent
+        self._recorder = Recorder(agent, self._clock)
         self._record_event(agent.identity.name, "started", UP.singular)
         self._log.listeners.append(self._on_report)
 
@@ -106,7 +110,7 @@ class History:
         await self._mark_running()
         while True:
             await sleep_until_tick(WRITE_RETRY_SECONDS if self._is_failing() else WRITE_SECONDS)
-            # A write that has begun must also be removed from memory.
+            # A cancelled write would leave saved data in the list of unsaved data.
             await asyncio.shield(self.write())
 
     async def write(self) -> None:
@@ -119,7 +123,7 @@ class History:
         if self._recorder.finished or has_due_events or self._is_failing():
             await self._save()
         else:
-            await self._call(self._archive.check)
+            await self._run_on_disk(self._archive.check)
         await self._mark_running()
 
     async def close(self) -> None:
@@ -134,24 +138,20 @@ class History:
     async def query_node(
         self, node: str, since: float, until: float, points: int, only: str | None = None
     ) -> Json:
-        """Return a node's history from `since` to `until` (Unix seconds), in at most `points`
-        steps, for `only` one metric or for all.
+        """Return a node's history from `since` to `until` (Unix seconds) in at most `points` steps.
 
-        The result is {node, times, metrics, events, oldest_unix_seconds}. See `build_chart` for
-        `times` and `metrics`. Events are {unix_seconds, kind, text}.
+        The result is {node, times, metrics, events, oldest_unix_seconds}. `build_chart` describes
+        `times`, `metrics` and `only`. Each event is {unix_seconds, kind, text}.
         """
 
-        def result(blocks: Iterable[Block], events: Iterable[HistoryEvent]) -> Json:
-            own_events = remove_duplicates(event for event in events if event.kind != OUTAGE)
-            shown = [
+        def build_result(blocks: Iterable[Block], events: Iterable[HistoryEvent]) -> Json:
+            unique_events = remove_duplicates(event for event in events if event.kind != OUTAGE)
+            entries = [
                 {"unix_seconds": event.at, "kind": event.kind, "text": event.text}
-                for event in own_events
+                for event in unique_events
             ]
-            return {
-                "node": node,
-                **build_chart(blocks, since, until, points, only),
-                "events": shown,
-            }
+            chart = build_chart(blocks, since, until, points, only)
+            return {"node": node, **chart, "events": entries}
 
         unsaved_blocks = self._unsaved_blocks(node)
         unsaved_events = [
@@ -162,54 +162,51 @@ class History:
 
         def read() -> Json:
             blocks, events = self._archive.read(node, since, until)
-            return result([*blocks, *unsaved_blocks], [*events, *unsaved_events])
+            return build_result(blocks + unsaved_blocks, events + unsaved_events)
 
-        found = await self._call(read) or result(unsaved_blocks, unsaved_events)
-        return found | {"oldest_unix_seconds": self._oldest()}
+        result = await self._run_on_disk(read)
+        if result is None:  # the disk failed
+            result = build_result(unsaved_blocks, unsaved_events)
+        return result | {"oldest_unix_seconds": self._oldest()}
 
     async def events(self, since: float, until: float) -> Json:
-        """Return the timeline of all nodes from `since` to `until` (Unix seconds), as {events,
-        since_unix_seconds, oldest_unix_seconds}.
+        """Return the timeline of all nodes from `since` to `until` (Unix seconds).
 
-        `since_unix_seconds` is later than `since` if the history begins later, or if earlier events
-        did not fit into the answer.
+        The result is {events, since_unix_seconds, oldest_unix_seconds}. `since_unix_seconds` is
+        later than `since` if the history starts later, or if there were too many events.
         """
         unsaved = self._unsaved_events()
-        stored, begin = await self._call(
-            lambda: self._archive.events(since, until, MAX_EVENTS_PER_ANSWER)
-        ) or ([], None)
-        if begin is None:
-            begin = min([until, *(event.at for event in unsaved)])
-        timeline = build_timeline(
-            [*stored, *(event for event in unsaved if since <= event.at < until)]
-        )
+        read = partial(self._archive.events, since, until, MAX_EVENTS_PER_ANSWER)
+        stored, complete_since = await self._run_on_disk(read) or ([], None)
+        if complete_since is None:
+            complete_since = min([until, *(event.at for event in unsaved)])
+        recent = [event for event in unsaved if since <= event.at < until]
         return {
-            "events": timeline,
-            "since_unix_seconds": max(since, begin),
+            "events": build_timeline(stored + recent),
+            "since_unix_seconds": max(since, complete_since),
             "oldest_unix_seconds": self._oldest(),
         }
 
     async def series(
         self, node: str, metric: str, since: float, until: float
     ) -> list[tuple[float, float]]:
-        """Return the values of a metric from `since` to `until` (Unix seconds), as (time from which
-        it holds, value).
-        """
+        """Return a metric's (time, value) pairs from `since` to `until` (Unix seconds)."""
         unsaved = self._unsaved_blocks(node)
 
-        def read(blocks: Iterable[Block]) -> list[tuple[float, float]]:
-            found = [
-                stretch for block in blocks for stretch in read_segments(block).get(metric, ())
-            ]
-            return sorted(
-                (max(begin, since), mean)
-                for begin, end, _, mean, _ in found
-                if begin < until and end > since
-            )
+        def extract(blocks: Iterable[Block]) -> list[tuple[float, float]]:
+            points = []
+            for block in blocks:
+                for begin, end, _, mean, _ in read_segments(block).get(metric, ()):
+                    if begin < until and end > since:
+                        points.append((max(begin, since), mean))
+            return sorted(points)
 
-        return (
-            await self._call(lambda: read(self._archive.read(node, since, until)[0])) or []
-        ) + read(unsaved)
+        def read() -> list[tuple[float, float]]:
+            blocks, _ = self._archive.read(node, since, until)
+            return extract(blocks)
+
+        stored = await self._run_on_disk(read) or []
+        return stored + extract(unsaved)
 
     def now(self) -> float:
         """Return Unix time in seconds."""
@@ -217,20 +214,20 @@ class History:
 
     @property
     def clock_jumps(self) -> int:
-        """How often the clock has been set while the agent ran."""
+        """The number of times that the clock has been set since the agent started."""
         return self._recorder.clock_jumps
 
     async def newest(self) -> int | None:
         """Return the start of the newest blocks on disk."""
-        return await self._call(partial(self._archive.newest, self.now()))
+        return await self._run_on_disk(partial(self._archive.newest, self.now()))
 
     async def span(self, tier: Tier, before: float) -> Span | None:
-        """Return the newest span that begins before a time, like `Archive.span`, including what is
-        not on disk yet.
-        """
+        """Return the newest span that starts before a time, including unsaved data."""
         unsaved_blocks = self._recorder.unsaved_blocks() if tier is EXACT else []
         unsaved_events = self._unsaved_events()
-        stored = await self._call(lambda: self._archive.span(tier, before)) or Span(0, [], [])
+        stored = await self._run_on_disk(lambda: self._archive.span(tier, before)) or Span(
+            0, [], []
+        )
         start = max(
             (block.start for block in (*stored.blocks, *unsaved_blocks) if block.start < before),
             default=None,
@@ -244,7 +241,7 @@ class History:
         return Span(start, stored.blocks + blocks, stored.events + events)
 
     async def export_span(self, tier: Tier, before: float) -> Json:
-        """Return that span as JSON, for a peer that has a gap."""
+        """Return the result of `span` as JSON, for a peer that has a gap."""
         return encode_span(await self.span(tier, before), self.now())
 
     async def add(self, blocks: Sequence[Block], events: Sequence[HistoryEvent]) -> bool:
@@ -254,23 +251,23 @@ class History:
             self._archive.save(blocks, events, self.now())
             return self._archive.has_room
 
-        return bool(await self._call(save))
+        return bool(await self._run_on_disk(save))
 
     async def open_gap(self, since: float) -> None:
-        """Record that the history is incomplete from `since` on (Unix seconds), or from the start
-        of an earlier gap that is still open.
-        """
+        """Record a gap from `since` (Unix seconds), or extend the gap that is still open."""
         await self._read_last_run()
         self.missing_since = min(since, self.missing_since or since)
 
     def close_gap(self) -> None:
         """Record that peers have sent all they have of the missing history."""
-        self.missing_since, self.awaited_upgrades, self.backfill_error = None, [], None
+        self.missing_since = None
+        self.awaited_upgrades = []
+        self.backfill_error = None
 
     async def record_outage(self) -> None:
-        """Record an outage if no machine was running at some time since this agent's previous run.
+        """Record an outage if all machines were off at some time since this agent's previous run.
 
-        Call it after filling the gap.
+        Call this after the gap has been filled.
         """
         last_run, self._last_run = self._last_run, None
         # A generation is the start time in Unix ms.
@@ -280,10 +277,10 @@ class History:
         first_start = min(self._started_at(), *peer_starts)
         if first_start - last_run.seen_at < MIN_OUTAGE_SECONDS:
             return
-        # Every live machine has started since then. After a rolling restart, the history has values
-        # until the first of these starts.
+        # Every live machine has started since the previous run. That also happens in a rolling
+        # restart, but then the history has values up to the first of these starts.
         span = await self.span(EXACT, first_start)
-        last_sign_of_life = await self._call(
+        last_sign_of_life = await self._run_on_disk(
             partial(_last_sign_of_life, span, first_start - MIN_OUTAGE_SECONDS)
         )
         if last_sign_of_life is None:
@@ -317,61 +314,49 @@ class History:
 
     def describe_problems(self) -> Iterator[str]:
         """Yield a sentence about the current problem, if there is one."""
-        if self.problem is not None:
-            title = "The history was repaired" if self._repair_notice_until else "The history fails"
-            yield (
-                f"{title}: {self.problem} ({self._archive.file}). "
-                f"{self._advice[:1].upper()}{self._advice[1:]}."
-            )
+        if self.problem is None:
+            return
+        title = (
+            "The history was repaired" if self._repair_notice_until else "The history is failing"
+        )
+        advice = self._advice[:1].upper() + self._advice[1:]
+        yield f"{title}: {self.problem} ({self._archive.file}). {advice}."
 
     def _started_at(self) -> float:
         """Return the agent's start time (Unix seconds), by the wall clock as it is set now."""
         return self.now() - (self._agent.now_ns() - self._agent.started_ns) / SECOND
 
     def _oldest(self) -> float:
-        """Return the time to which the history reaches back (Unix seconds)."""
+        """Return the time of the oldest data (Unix seconds)."""
         started_at = self._started_at()
         return min(started_at, self._archive.oldest or started_at)
 
     async def _read_last_run(self) -> None:
-        """Find out how the previous run ended, and record it if the agent did not shut down."""
+        """Read the state of the previous run once, and record a crash if there was one."""
         async with self._save_lock:
             if self._has_read_last_run:
                 return
             self._has_read_last_run = True
-            self._last_run = last_run = await self._call(self._last_run_file.read)
+            self._last_run = last_run = await self._run_on_disk(self._last_run_file.read)
             if last_run is None:
                 return
             self.missing_since = last_run.missing_since
             if not last_run.has_shut_down:
-                own = self._agent.identity
-                # Peers receive events with the blocks of their span, so the span needs a block even
-                # though its values were lost.
-                empty_block = Block(
-                    EXACT,
-                    EXACT.span_start(last_run.seen_at),
-                    own.name,
-                    encode_metrics(own.metrics),
-                    b"",
-                )
-                await self.add(
-                    [empty_block],
-                    [
-                        HistoryEvent(
-                            last_run.seen_at, own.name, INTERRUPTED, "crashed or lost power"
-                        )
-                    ],
-                )
+                await self._record_crash(last_run.seen_at)
+
+    async def _record_crash(self, at: float) -> None:
+        own = self._agent.identity
+        event = HistoryEvent(at, own.name, INTERRUPTED, "crashed or lost power")
+        # Peers receive events together with the blocks of their span. The span therefore needs a
+        # block, although its values were lost.
+        empty_block = Block(EXACT, EXACT.span_start(at), own.name, encode_metrics(own.metrics), b"")
+        await self.add([empty_block], [event])
 
     async def _mark_running(self, has_shut_down: bool = False) -> None:
         await self._read_last_run()
+        run = LastRun(self.now(), has_shut_down, self.missing_since)
         with suppress(OSError):  # a failing disk is reported when the history itself is written
-            await self._worker.call(
-                partial(
-                    self._last_run_file.write,
-                    LastRun(self.now(), has_shut_down, self.missing_since),
-                )
-            )
+            await self._worker.call(partial(self._last_run_file.write, run))
 
     def _on_report(self, kind: str, /, **fields: Any) -> None:
         """Record an event that the agent reports, if it belongs in the history."""
@@ -384,17 +369,17 @@ class History:
             return
         if not style.singular:
             text = fields.get("summary") or format_event(kind, fields)
-        elif kind == "alert fires":  # a machine is down; the full text has its last load
+        elif kind == "alert fires":  # a machine is down, and the full text has its last values
             text = format_event(kind, fields)
         else:
             text = style.singular
         self._record_event(fields["name"], style.history_kind, text)
 
     def _was_already_running(self, node: str) -> bool:
-        """Return whether a node that this agent has just met was running before this agent started.
+        """Return whether a newly discovered node was already running when this agent started.
 
-        A generation is the time of a start (Unix ms). One in the future only shows that a clock is
-        wrong.
+        A node's generation is its start time (Unix ms). A start in the future only shows that a
+        clock is wrong.
         """
         now = self._agent.now_ns()
         if self._first_peer_ns is None:
@@ -414,21 +399,19 @@ class History:
             )
             return
         at = self._agent.now_ns() / SECOND
-        # Time, node and kind are the key on disk, so alerts of one node that fire together are
-        # stored 2 ms apart.
+        # The primary key is (time, node, kind), so alerts that fire together need distinct times.
         for earlier in reversed(self._unsaved):
-            if earlier.at < at - 0.002:
+            if earlier.at < at - EVENT_SPACING_SECONDS:
                 break
             if (earlier.node, earlier.kind) == (node, kind):
-                at = max(at, earlier.at + 0.002)
+                at = max(at, earlier.at + EVENT_SPACING_SECONDS)
                 break
         self._unsaved.append(HistoryEvent(at, node, kind, shorten(text)))
 
     def _unsaved_blocks(self, node: str) -> list[Block]:
         self._recorder.rotate()
-        return [
-            block for block in self._recorder.finished if block.node == node
-        ] + self._recorder.open_blocks(node)
+        finished = [block for block in self._recorder.finished if block.node == node]
+        return finished + self._recorder.open_blocks(node)
 
     def _unsaved_events(self) -> list[HistoryEvent]:
         """Return the events that are not on disk, with times by the wall clock as it is set now."""
@@ -438,19 +421,22 @@ class History:
     async def _save(self) -> None:
         """Write the finished blocks and the events.
 
-        Those that arrive during the write stay in memory for the next one.
+        Data that arrives during the write stays in memory for the next one.
         """
         async with self._save_lock:
             # The recorder replaces this list if the clock is set meanwhile.
             finished = self._recorder.finished
-            blocks, events, now = [*finished], self._unsaved_events(), self.now()
+            blocks = list(finished)
+            events = self._unsaved_events()
+            now = self.now()
 
             def save() -> bool:
                 self._archive.save(blocks, events, now)
                 return True
 
-            if await self._call(save):
-                del finished[: len(blocks)], self._unsaved[: len(events)]
+            if await self._run_on_disk(save):
+                del finished[: len(blocks)]
+                del self._unsaved[: len(events)]
                 if self._is_failing():
                     self._log.info("history works again")
                     self.problem = None
@@ -463,20 +449,20 @@ class History:
         """Return whether there is a problem that the next successful write clears."""
         return self.problem is not None and self.now() >= self._repair_notice_until
 
-    async def _call(self, work: Callable[[], Result]) -> Result | None:
+    async def _run_on_disk(self, work: Callable[[], Result]) -> Result | None:
         """Run `work` in the disk thread and return its result, or None if the disk fails."""
 
         def retry_after_repair() -> Result:
             try:
                 return work()
             except RepairedError as error:
-                # The repair may have taken so long that the caller no longer waits.
+                # Report it later: the caller may have timed out during a long repair.
                 self._unreported_repairs.append(error)
                 return work()
 
         try:
             return await self._worker.call(retry_after_repair)
-        except Exception as error:  # whatever is wrong with the history, the agent goes on
+        except Exception as error:  # no error in the history may stop the agent
             self._report_problem(error)
             self._repair_notice_until = 0.0
             return None
@@ -486,10 +472,11 @@ class History:
                 self._repair_notice_until = self.now() + REPAIR_NOTICE_SECONDS
 
     def _report_problem(self, error: Exception) -> None:
-        reason = str(error) or f"no answer within {DISK_TIMEOUT_SECONDS:g} s"
+        reason = str(error) or f"the disk did not respond within {DISK_TIMEOUT_SECONDS:g} s"
         if reason != self.problem:
+            code = getattr(error, "sqlite_errorcode", 0)
             advice = ADVICE_BY_CODE.get(
-                getattr(error, "sqlite_errorcode", 0), "trying again; everything else goes on"
+                code, "the agent keeps trying, and everything else still works"
             )
             self._advice = getattr(error, "advice", advice)
             self._log.warning(
@@ -499,8 +486,9 @@ class History:
 
 
 def _last_sign_of_life(span: Span | None, before: float) -> float:
-    """Return the end of the last value or run in `span` that began before a time (Unix seconds), or
-    0 if there is none.
+    """Return the last time at which `span` shows a running machine (Unix seconds), or 0.
+
+    Only values and crashes from before `before` count.
     """
     if span is None:
         return 0.0

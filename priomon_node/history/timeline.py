@@ -1,5 +1,4 @@
-"""Turns stored events into the timeline that people read: duplicates are removed, and related
-events become one entry.
+"""Turns stored events into a readable timeline, by removing duplicates and merging related events.
 
     left or interrupted, then started    "restarted"
     an outage, then the starts after it  "were all off for about 50 s"
@@ -20,21 +19,24 @@ from priomon_node.history.blocks import HistoryEvent
 from priomon_node.history.compat import text_without_node_name
 from priomon_node.logs import EVENTS, UP
 
-# Two agents record the same event within this time, which is as much as their clocks may differ.
-DUPLICATE_SECONDS = 30.0
+DUPLICATE_SECONDS = 30.0  # two agents' records of one event can differ by their clock skew
 GROUP_SECONDS = 60.0  # the same event on several machines within this time is one entry
 RESTART_SECONDS = 300.0  # a machine that is back within this time has restarted
-# Characters; releases before 0.3.0 refuse a peer's history if one event is longer.
+# In characters. Releases before 0.3.0 reject a peer's history if one event is longer.
 MAX_TEXT_LENGTH = 200
 
-# The first is recorded by the machine itself, the others by its peers.
-START_KINDS = ("started", "joined", "restarted", "returned")
+# Event kinds. These strings are stored in the history, so they cannot change.
+START_KINDS = ("started", "joined", "restarted", "returned")  # peers record all but the first
 INTERRUPTED = "interrupted"  # the agent ended without shutting down, as in a crash or a power cut
 OUTAGE = "outage"  # no machine was running; recorded at the time when the first one started again
-# By the kind of the stop.
+
+# The text of a restart, by the kind of event that preceded it.
 RESTART_TEXTS = {"left": "restarted", INTERRUPTED: "restarted after a crash or power cut"}
+# The text for several machines, by the kind of event.
 PLURAL_TEXTS = {
-    kind.history_kind: kind.plural for kind in EVENTS.values() if kind.plural and kind.history_kind
+    style.history_kind: style.plural
+    for style in EVENTS.values()
+    if style.plural and style.history_kind
 } | {"started": UP.plural}
 
 
@@ -64,9 +66,9 @@ def remove_duplicates(events: Iterable[HistoryEvent]) -> Iterator[HistoryEvent]:
 
 
 def build_timeline(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
-    """Return entries {unix_seconds, kind, nodes, text} in order of time.
+    """Return the entries {unix_seconds, kind, nodes, text}, ordered by time.
 
-    `text` continues the sentence that the names begin.
+    `text` is meant to follow the names in `nodes`, as in "web-1 and web-2 restarted".
     """
     outages: list[dict[str, Any]] = []
     by_node: dict[str, list[HistoryEvent]] = defaultdict(list)
@@ -91,9 +93,7 @@ def _entry(event: HistoryEvent, text: str) -> dict[str, Any]:
 
 
 def _merge_restarts(events: Iterable[HistoryEvent]) -> list[HistoryEvent]:
-    """Replace each stop of a machine that a start soon follows by one event, at the time of the
-    start.
-    """
+    """Replace each stop that is soon followed by a start with a single restart event."""
     merged: list[HistoryEvent] = []
     for event in events:
         stop = merged[-1] if merged else None
@@ -112,7 +112,7 @@ def _merge_restarts(events: Iterable[HistoryEvent]) -> list[HistoryEvent]:
 def _move_starts_into_outages(
     events: Iterable[HistoryEvent], outages: list[dict[str, Any]]
 ) -> Iterator[HistoryEvent]:
-    """Add a machine to each outage that its start ended, and yield its other events."""
+    """Add a machine to each outage after which it started, and yield its other events."""
     times = [outage["unix_seconds"] for outage in outages]
     ended: set[int] = set()
     for event in events:
@@ -131,8 +131,9 @@ def _move_starts_into_outages(
 
 
 def _group(events: Iterable[HistoryEvent]) -> list[dict[str, Any]]:
-    """Combine the same event on several machines, unless that would list it before an earlier event
-    of one of them.
+    """Combine the same event on several machines into one entry.
+
+    An event stays separate if combining would list it before an earlier event of its machine.
     """
     entries: list[dict[str, Any]] = []
     newest_by_text: dict[str, dict[str, Any]] = {}

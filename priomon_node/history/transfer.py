@@ -1,4 +1,4 @@
-"""The JSON in which one agent sends a span of its history to another."""
+"""Encodes and decodes the JSON in which one agent sends a span of its history to another."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from priomon_node.history.blocks import Block, HistoryEvent, Span, Tier, TrackEr
 from priomon_node.history.recorder import MAX_CLOCK_SKEW_SECONDS
 from priomon_node.history.timeline import shorten
 
-# What unexpected JSON can raise.
+# The exceptions that JSON of an unexpected shape can cause.
 MALFORMED_JSON_ERRORS = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
 
 
@@ -23,7 +23,7 @@ def encode_span(span: Span | None, now: float) -> dict[str, Any]:
         [block.node, metrics.index(block.metrics), b64encode(block.track).decode()]
         for block in blocks
     ]
-    # Earlier releases stored longer ones.
+    # Earlier releases stored texts that are longer than they accept from a peer.
     events = [event._replace(text=shorten(event.text)) for event in events]
     return {
         "unix_seconds": now,
@@ -34,43 +34,40 @@ def encode_span(span: Span | None, now: float) -> dict[str, Any]:
     }
 
 
-def decode_span(answer: dict[str, Any], tier: Tier, before: float, now: float) -> Span | None:
+def decode_span(response: dict[str, Any], tier: Tier, before: float, now: float) -> Span | None:
     """Return the span that a peer sent, without its invalid blocks and events.
 
     Raises `TrackError` if the whole answer is unusable.
     """
     try:
-        if not abs(answer["unix_seconds"] - now) <= MAX_CLOCK_SKEW_SECONDS:
+        if not abs(response["unix_seconds"] - now) <= MAX_CLOCK_SKEW_SECONDS:
             raise TrackError(f"its clock differs by more than {MAX_CLOCK_SKEW_SECONDS:g} s")
-        start = answer["start"]
+        start = response["start"]
         if start is None:
             return None
         if not (isinstance(start, int) and 0 <= start < before and start == tier.span_start(start)):
             raise TrackError(f"no span begins at {start}")
         span = Span(start, [], [])
-        for row in answer["blocks"]:
+        for row in response["blocks"]:
             with suppress(*MALFORMED_JSON_ERRORS):
                 node, metrics_index, track = row
-                block = Block(
-                    tier,
-                    start,
-                    _checked_name(node),
-                    answer["metrics"][metrics_index],
-                    b64decode(track),
-                )
+                metrics = response["metrics"][metrics_index]
+                block = Block(tier, start, _checked_name(node), metrics, b64decode(track))
                 block.changes()  # raises an error for a damaged track
                 span.blocks.append(block)
-        for row in answer["events"]:
+        for row in response["events"]:
             with suppress(*MALFORMED_JSON_ERRORS):
                 at, node, kind, text = row
                 if start <= at < start + tier.span and kind.isprintable() and isinstance(text, str):
-                    span.events.append(
-                        HistoryEvent(float(at), _checked_name(node), shorten(kind), shorten(text))
+                    event = HistoryEvent(
+                        float(at), _checked_name(node), shorten(kind), shorten(text)
                     )
+                    span.events.append(event)
     except MALFORMED_JSON_ERRORS as error:
-        raise TrackError(f"the answer cannot be used: {error}") from None
+        raise TrackError(f"invalid response: {error}") from None
     return span
 
 
 def _checked_name(node: str) -> str:
+    """Return a node's name. Raises `ValueError` if it is not a valid name."""
     return Identity(node, 1, Address("", 1)).name

@@ -1,16 +1,16 @@
-"""Alert rules: what is watched, at which threshold, for how long, and on which machines.
+"""Defines alert rules, and parses them from the key `alerts` of a settings file.
 
-All agents should have the same rules, because any of them may send a notification. So the built-in
-rules need no settings. The key `alerts` of a settings file changes them and adds new ones:
+All agents should have the same rules, because any of them may send a notification. The built-in
+rules therefore need no settings. A settings file can change them and add new ones:
 
-alerts:
-  memory_full: {above: 90, for: 10m}
-  disk_filling: off
-  disk_full: {subjects: /boot, severity: off}
-  down:                                   # the first entry that matches a machine applies
-    - {nodes: laptop-*, severity: off}
-    - {nodes: db-*, advice: Call the database team.}
-  long_queue: {metric: queue, above: 100, for: 10m}
+    alerts:
+      memory_full: {above: 90, for: 10m}
+      disk_filling: off
+      disk_full: {subjects: /boot, severity: off}
+      down:                                   # the first entry that matches a machine applies
+        - {nodes: laptop-*, severity: off}
+        - {nodes: db-*, advice: Call the database team.}
+      long_queue: {metric: queue, above: 100, for: 10m}
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
-from typing import TYPE_CHECKING, Any, Literal, get_args
+from typing import Any, Literal, Protocol, get_args
 
 from priomon_core.cluster.incidents import DOWN as DOWN
 from priomon_core.errors import SettingError
@@ -39,18 +39,25 @@ from priomon_node.settings.values import (
     warn_unknown_name,
 )
 
-if TYPE_CHECKING:
-    from priomon_node.machines import Machine
-
 Severity = Literal["critical", "warning", "off"]
-MINUTE, HOUR = 60.0, 3600.0
-MAX_NAME_LENGTH = 40  # characters of a rule's name, which travels between nodes,
-MAX_METRIC_NAME_BYTES = 70  # and bytes of a metric's name in it: a letter may take four
-PERCENT_METRICS = (CPU.name, MEMORY.name, STORAGE.name)  # of a whole, so at most 100 %
+MINUTE = 60.0
+HOUR = 3600.0
+# Rule names are part of the incident keys that nodes exchange, so they have to be short.
+MAX_NAME_LENGTH = 40  # characters
+MAX_METRIC_NAME_BYTES = 70  # in the name of an `alarm` rule; a character can take four bytes
+PERCENT_METRICS = (CPU.name, MEMORY.name, STORAGE.name)  # these never exceed 100%
 
 NAME_PATTERN = re.compile(r"[a-z][a-z0-9_]*")
 read_severity = one_of(*get_args(Severity))
 SEVERITY_RANKS = {"critical": 2, "warning": 1}
+
+
+class HasLabels(Protocol):
+    """A machine that the `nodes` of a rule can be matched against."""
+
+    @property
+    def labels(self) -> Sequence[str]:
+        """The machine's name, followed by its tags as KEY=VALUE."""
 
 
 def severity_rank(severity: str) -> int:
@@ -60,18 +67,12 @@ def severity_rank(severity: str) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """Fires for a node once its condition has held for `wait` seconds.
+    """An alert rule, which fires once its condition has held for `wait` seconds.
 
-    The condition is that `metric` is at least `above` or at most `below`; with `within`, that it
-    will reach `above` in so many seconds if it goes on as before. Without either limit, the one
-    that counts is the alarm that each node declares for its metric. A rule without a metric is
-    built in, and its name says what it watches. `nodes` are patterns of names, such as db-*, or of
-    tags, such as role=db; without any, the rule is for all nodes. `subjects` are patterns of mount
-    points that limit a rule on storage to some file systems. `advice` ends the message. `written`
-    has the keys that the user set; the other fields have their defaults.
-
-    A value that has reached a limit counts as past it until it has come back by its metric's bound,
-    also while the alert is pending.
+    The condition is that `metric` is at least `above` or at most `below`. With `within`, the
+    condition is that the metric will reach `above` in that many seconds at its current rate.
+    Without a threshold, the `alarm` value that each node declares for the metric applies. A rule
+    without a metric is built in, and its name determines what it watches.
     """
 
     name: str
@@ -81,9 +82,10 @@ class Rule:
     above: float | None = None
     below: float | None = None
     within: float | None = None
-    nodes: tuple[str, ...] = ()
-    advice: str = ""
-    subjects: tuple[str, ...] = ()
+    nodes: tuple[str, ...] = ()  # patterns such as db-* or role=db; empty means all machines
+    advice: str = ""  # appended to the notification
+    subjects: tuple[str, ...] = ()  # patterns of mount points; empty means all file systems
+    # The keys that the user set. All other fields have their defaults.
     explicit_keys: frozenset[str] = field(default=frozenset(), compare=False, repr=False)
 
     def __str__(self) -> str:
@@ -91,14 +93,14 @@ class Rule:
 
     @property
     def scope(self) -> tuple[str, tuple[str, ...], tuple[str, ...]]:
-        """The name, nodes and subjects. Setting a rule with the same scope changes this one."""
+        """The name, nodes and subjects. Two rules with the same scope are versions of one rule."""
         return self.name, tuple(sorted(set(self.nodes))), tuple(sorted(set(self.subjects)))
 
     @property
     def is_per_filesystem(self) -> bool:
-        """Whether each file system is judged on its own.
+        """Whether the rule applies to each file system separately.
 
-        A rule with `below` keeps watching the fullest one.
+        A rule on `storage` with `below` watches only the fullest file system.
         """
         return self.metric == STORAGE.name and self.above is not None and self.below is None
 
@@ -116,7 +118,7 @@ class Rule:
         return keys
 
     def describe_condition(self, unit: str) -> str:
-        """What must hold, in words; `unit` is that of the metric."""
+        """Return the condition in words. `unit` is the unit of the metric."""
         if not self.metric:
             return CONDITION_TEXTS[self.name]
         if not self.has_threshold:
@@ -127,34 +129,31 @@ class Rule:
             if limit is not None
         ]
         if self.within:
-            return (
-                f"{self.metric} will be {limits[0]} within {format_duration(self.within)} at its "
-                "current rate"
-            )
+            horizon = format_duration(self.within)
+            return f"{self.metric} will be {limits[0]} within {horizon} at its current rate"
         return f"{self.metric} is {', or '.join(limits)}"
 
     @property
     def has_threshold(self) -> bool:
-        """Whether it has limits of its own."""
+        """Whether the rule sets `above` or `below`."""
         return self.above is not None or self.below is not None
 
     @property
     def is_shown_while_pending(self) -> bool:
-        """Whether something is wrong at once, and only messages wait: with a full disk or an alarm,
-        not with a busy processor.
+        """Whether the page shows the alert before it fires.
+
+        A full disk, full memory or an alarm is a problem at once. A busy CPU is not.
         """
-        return (
-            not self.within
-            and bool(self.metric)
-            and (self.metric in (STORAGE.name, MEMORY.name) or not self.has_threshold)
-        )
+        if self.within or not self.metric:
+            return False
+        return self.metric in (STORAGE.name, MEMORY.name) or not self.has_threshold
 
 
 AWAY = "away"
 NOT_MEASURED = "not_measured"
 SAME_NAME = "same_name"
 ALARM = "alarm"
-CONDITION_TEXTS = {  # of the rules without a metric
+CONDITION_TEXTS = {  # for the rules without a metric
     DOWN: "a machine is unreachable",
     AWAY: "a machine was stopped and has not come back",
     NOT_MEASURED: "a machine cannot measure one of its metrics",
@@ -175,10 +174,9 @@ BUILT_IN_RULES = (
 
 
 def group_rules(rules: Iterable[Rule], metrics: Sequence[Metric]) -> dict[str, list[Rule]]:
-    """The rules by name, without those of other metrics. Of each list, the first rule that concerns
-    a node is in force there.
+    """Group rules by name, in order of precedence, and drop those whose metric is not in `metrics`.
 
-    `ALARM` becomes a rule for each metric that has an alarm.
+    The rule `alarm` is expanded into one rule for each metric that has an alarm threshold.
     """
     names = {metric.name for metric in metrics}
     grouped: dict[str, list[Rule]] = {}
@@ -187,9 +185,8 @@ def group_rules(rules: Iterable[Rule], metrics: Sequence[Metric]) -> dict[str, l
             for metric in metrics:
                 if metric.alarm is not None:
                     name = alarm_name(metric.name)
-                    grouped.setdefault(name, []).append(
-                        replace(rule, name=name, metric=metric.name)
-                    )
+                    alarm_rule = replace(rule, name=name, metric=metric.name)
+                    grouped.setdefault(name, []).append(alarm_rule)
         elif not rule.metric or rule.metric in names:
             grouped.setdefault(rule.name, []).append(rule)
     return grouped
@@ -215,12 +212,12 @@ def matches(patterns: Iterable[str], names: Sequence[str]) -> bool:
     )
 
 
-def rule_for(machine: Machine, entries: Iterable[Rule], subject: str = "") -> Rule | None:
-    """Return the first of the entries that matches a machine, or one `subject` on it.
+def rule_for(machine: HasLabels, candidates: Iterable[Rule], subject: str = "") -> Rule | None:
+    """Return the first rule that matches a machine, or the mount point `subject` on that machine.
 
-    Return None if none does, or if it is off.
+    Return None if no rule matches, or if the matching rule is switched off.
     """
-    for rule in entries:
+    for rule in candidates:
         if rule.nodes and not matches(rule.nodes, machine.labels):
             continue
         if rule.subjects and not (subject and matches(rule.subjects, [subject])):
@@ -229,40 +226,42 @@ def rule_for(machine: Machine, entries: Iterable[Rule], subject: str = "") -> Ru
     return None
 
 
-def rules_for(machine: Machine, rules: Mapping[str, Sequence[Rule]]) -> dict[str, Rule]:
+def rules_for(machine: HasLabels, rules: Mapping[str, Sequence[Rule]]) -> dict[str, Rule]:
     """Return the rules that apply to a machine as a whole, by name.
 
     A machine that is exempt from `down` is also exempt from `away`, unless the entry for `away`
     names machines or a severity.
     """
-    chosen = {
-        name: rule
-        for name, entries in rules.items()
-        if (rule := rule_for(machine, entries)) is not None
-    }
+    chosen = {}
+    for name, candidates in rules.items():
+        if rule := rule_for(machine, candidates):
+            chosen[name] = rule
+    is_exempt_from_down = DOWN in rules and DOWN not in chosen
     away = chosen.get(AWAY)
-    if (
-        DOWN in rules
-        and DOWN not in chosen
-        and away is not None
-        and not (away.metric or away.nodes or "severity" in away.explicit_keys)
-    ):
-        del chosen[AWAY]
+    if is_exempt_from_down and away is not None:
+        is_customized = away.metric or away.nodes or "severity" in away.explicit_keys
+        if not is_customized:
+            del chosen[AWAY]
     return chosen
 
 
 def normalize_mount_point(path: str) -> str:
-    """Return a path without the trailing slash that a shell's completion adds."""
+    """Return a path without the trailing slash that shell completion adds."""
     return path.rstrip("/") or path[:1]
 
 
-def _patterns(written: RawValue) -> tuple[str, ...]:
-    patterns = (
-        [parse_text(each) for each in written.value]
-        if isinstance(written.value, list)
-        else parse_text(written).split(",")
-    )
+def _parse_patterns(raw: RawValue) -> tuple[str, ...]:
+    if isinstance(raw.value, list):
+        return _strip_all(parse_text(item) for item in raw.value)
+    return _strip_all(parse_text(raw).split(","))
+
+
+def _strip_all(patterns: Iterable[str]) -> tuple[str, ...]:
     return tuple(pattern.strip() for pattern in patterns if pattern.strip())
+
+
+def _parse_mount_points(raw: RawValue) -> tuple[str, ...]:
+    return tuple(normalize_mount_point(pattern) for pattern in _parse_patterns(raw))
 
 
 KEY_READERS: dict[str, Callable[[RawValue], Any]] = {
@@ -271,108 +270,101 @@ KEY_READERS: dict[str, Callable[[RawValue], Any]] = {
     "below": parse_number,
     "within": parse_duration,
     "for": parse_duration,
-    "nodes": _patterns,
-    "subjects": lambda written: tuple(
-        normalize_mount_point(pattern) for pattern in _patterns(written)
-    ),
+    "nodes": _parse_patterns,
+    "subjects": _parse_mount_points,
     "severity": read_severity,
     "advice": parse_text,
 }
 
+FIELD_BY_KEY = {"for": "wait"}  # the fields of `Rule` that are not named like their keys
 
-FIELD_BY_KEY = {"for": "wait"}  # of `Rule`, where they have other names than the keys
 
+def read_rules(raw: RawValue) -> tuple[Rule, ...]:
+    """Parse the setting `alerts`, and return its rules followed by the built-in ones.
 
-def read_rules(written: RawValue) -> tuple[Rule, ...]:
-    """All rules: those of the file, then the built-in ones.
-
-    Raises `SettingsError` with every mistake.
+    Raises a `SettingsError` that lists every mistake.
     """
-    if not isinstance(written.value, dict):
-        raise SettingsError(
-            [
-                (
-                    f"{written.location}: alerts: expected names of rules with their keys, "
-                    "in a settings file"
-                )
-            ]
-        )
+    if not isinstance(raw.value, dict):
+        expected = "expected a mapping of rule names to rules, in a settings file"
+        raise SettingsError([f"{raw.location}: alerts: {expected}"])
     problems: list[str] = []
     built_in = {rule.name: rule for rule in BUILT_IN_RULES}
     rules = []
-    for name, value in written.value.items():
-        for entry in value.value if isinstance(value.value, list) else [value]:
+    for name, value in raw.value.items():
+        entries = value.value if isinstance(value.value, list) else [value]
+        for entry in entries:
+            location = f"{entry.location}: alerts.{name}"
             try:
-                if name in built_in or _keys(name, entry).keys() & {"metric", "above", "below"}:
+                if name in built_in or _defines_condition(name, entry):
                     rules.append(read_rule(name, entry))
-                else:  # nobody's own rule, but a change of one that this release has not
-                    warn_unknown_name(
-                        name, built_in, f"{entry.location}: alerts.{name}", "such rule"
-                    )
+                else:  # a typo, or a change to a built-in rule of a later release
+                    warn_unknown_name(name, built_in, location, "such rule")
             except SettingsError as error:
                 problems += error.problems
             except SettingError as error:
-                problems.append(f"{entry.location}: alerts.{name}: {error}")
+                problems.append(f"{location}: {error}")
     if problems:
         raise SettingsError(problems)
     return (*rules, *BUILT_IN_RULES)
 
 
 def read_rule(name: str, entry: RawValue) -> Rule:
-    """One rule. Raises `SettingsError` with every mistake in its keys, `SettingError` if it is
-    wrong as a whole.
+    """Parse one rule, and issue a `SettingWarning` if it can never fire.
 
-    One that can never fire gives a `SettingWarning`.
+    Raises `SettingsError` for invalid keys, and `SettingError` for an invalid combination of keys.
     """
-    rule = _read_rule(name, entry)
+    rule = _build_rule(name, entry)
     if rule.subjects and not rule.is_per_filesystem:
         raise SettingError(
             "subjects: only a rule with `above` on the metric storage can be limited to some file "
             "systems"
         )
     if rule.metric in PERCENT_METRICS and rule.above is not None and rule.above > 100:
-        text = (
-            f"{rule.metric} is never above 100 %, so this rule never fires; use off to disable it"
-        )
         warnings.warn(
-            f"{entry.location}: alerts.{name}.above: {text}", SettingWarning, stacklevel=2
+            f"{entry.location}: alerts.{name}.above: {rule.metric} is never above 100%, "
+            "so this rule never fires; use off to disable it",
+            SettingWarning,
+            stacklevel=2,
         )
     return rule
 
 
-def _read_rule(name: str, entry: RawValue) -> Rule:
-    keys = _keys(name, entry)
-    known = next((rule for rule in BUILT_IN_RULES if rule.name == name), None)
+def _build_rule(name: str, entry: RawValue) -> Rule:
+    keys = _parse_keys(name, entry)
     fields = {FIELD_BY_KEY.get(key, key): value for key, value in keys.items()}
     fields["explicit_keys"] = frozenset(keys)
-    is_own_away = name == AWAY and "metric" in keys  # 0.1.0 had no built-in rule of this name
-    if known is not None and not is_own_away:
-        if not known.metric and (
-            foreign := [key for key in keys if key in ("metric", "above", "below", "within")]
-        ):
+    built_in = next((rule for rule in BUILT_IN_RULES if rule.name == name), None)
+    is_custom_away = name == AWAY and "metric" in keys  # 0.1.0 had no built-in rule of this name
+    if built_in is not None and not is_custom_away:
+        threshold_keys = [key for key in keys if key in ("metric", "above", "below", "within")]
+        if threshold_keys and not built_in.metric:
             raise SettingError(
-                f"{', '.join(foreign)}: this rule has no limit; expected for, nodes, "
-                "severity or advice"
+                f"{', '.join(threshold_keys)}: this rule has no threshold; "
+                "expected for, nodes, severity or advice"
             )
-        return replace(known, **fields)
+        return replace(built_in, **fields)
+
     if not NAME_PATTERN.fullmatch(name) or len(name) > MAX_NAME_LENGTH:
         raise SettingError(
-            f"expected a name of up to {MAX_NAME_LENGTH} small letters, digits and underscores"
+            f"expected a name of up to {MAX_NAME_LENGTH} lowercase letters, digits and underscores"
         )
     rule = Rule(name, **fields)
     if not rule.metric or not rule.has_threshold:
-        built_in = ", ".join(each.name for each in BUILT_IN_RULES)
+        names = ", ".join(each.name for each in BUILT_IN_RULES)
         raise SettingError(
-            "a rule of your own needs a metric, and above or below; "
-            f"the built-in rules are {built_in}"
+            f"a custom rule needs `metric`, and `above` or `below`; the built-in rules are {names}"
         )
     if rule.within is not None and rule.above is None:
         raise SettingError("`within` predicts when a value reaches `above`, so it needs that key")
     return rule
 
 
-def _keys(name: str, entry: RawValue) -> dict[str, Any]:
-    """What an entry sets, which may be a severity alone."""
+def _defines_condition(name: str, entry: RawValue) -> bool:
+    return not _parse_keys(name, entry).keys().isdisjoint({"metric", "above", "below"})
+
+
+def _parse_keys(name: str, entry: RawValue) -> dict[str, Any]:
+    """Return the parsed keys of an entry. A plain string is short for its severity."""
     if isinstance(entry.value, str):
         return {"severity": read_severity(entry)}
     if not isinstance(entry.value, dict):

@@ -1,0 +1,156 @@
+"""Parses notification channels, such as ntfy:TOPIC, from the setting `notify`.
+
+`priomon_node.alerts.channel` sends messages through them.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from importlib.util import find_spec
+from pathlib import Path
+from urllib.parse import parse_qs, urlsplit
+
+from priomon_core.config import CLASS_PATH, PluginKind
+from priomon_core.errors import SettingError
+from priomon_node.settings.secrets import KeyringError, read_secrets
+from priomon_node.settings.values import RawValue, parse_text
+
+CHANNELS = PluginKind(
+    "priomon.channels",
+    {
+        "http": "priomon_node.alerts.send:webhook",
+        "https": "priomon_node.alerts.send:webhook",
+        "ntfy": "priomon_node.alerts.send:ntfy",
+        "alertmanager": "priomon_node.alerts.send:alertmanager",
+        "smtp": "priomon_node.alerts.send:mail",
+        "smtps": "priomon_node.alerts.send:mail",
+        "command": "priomon_node.alerts.send:command",
+        "apprise": "priomon_node.alerts.send:apprise",
+    },
+)
+
+FILE_PREFIX = "file:"
+NTFY_TOPIC = re.compile(r"[-\w]{1,64}", re.ASCII)
+
+
+@dataclass(frozen=True, slots=True)
+class Channel:
+    """A notification channel: its type (`name`, such as "ntfy") and its destination (`target`).
+
+    `target` may contain secrets. Use `str(channel)` in anything that users or logs see.
+    """
+
+    name: str
+    target: str = field(repr=False)
+
+    @classmethod
+    def parse(cls, line: str) -> Channel:
+        """Parse a URL, NAME:TARGET or MODULE:FUNCTION:TARGET. Raises `SettingError`."""
+        name, _, target = line.partition(":")
+        if name not in CHANNELS.built_in and name not in CHANNELS.installed():
+            function_path = CLASS_PATH.match(line)
+            package = name.partition(".")[0]
+            # If there is no such package, the name is a typo, and `resolve` reports it.
+            if function_path and find_spec(package):
+                name = function_path[0]
+                target = line[function_path.end() + 1 :]
+        CHANNELS.resolve(name)
+        if not target.strip() and name in CHANNELS.built_in:
+            raise SettingError(f"expected {name}:DESTINATION, found {line!r}")
+        is_url = target.startswith("//")
+        channel = cls(name, line if is_url else target)
+        try:
+            str(channel)
+        except ValueError:  # its message may quote a password
+            raise SettingError(f"{name}: the URL has an invalid host name") from None
+        return channel
+
+    def __str__(self) -> str:
+        if self.name == "command":
+            return f"command {self.target.split()[0]}"
+        if self.name == "apprise":  # the host part of an Apprise URL is often a token
+            return self.name
+        host = urlsplit(self.target).hostname
+        return f"{self.name} {host}" if host else self.name
+
+    def config_error(self) -> str:
+        """Return why this channel can never work, or an empty string if it looks valid."""
+        if self.name == "command":
+            return _command_error(self.target)
+        url = urlsplit(self.target)
+        try:
+            _ = url.port
+        except ValueError:
+            return "the port must be a number from 0 to 65535"
+        is_http_url = url.scheme in ("http", "https") and url.hostname
+        if self.name in ("http", "https", "alertmanager") and not is_http_url:
+            return "expected http://SERVER or https://SERVER"
+        if self.name == "ntfy" and not NTFY_TOPIC.fullmatch(url.path.rpartition("/")[2]):
+            return "the topic must be 1 to 64 letters, digits, underscores or hyphens"
+        if self.name in ("smtp", "smtps"):
+            if not url.scheme:
+                return f"expected {self.name}://SERVER/?to=ADDRESS"
+            if not url.username and "to" not in parse_qs(url.query):
+                return "the URL has no recipient; add ?to=ADDRESS"
+        return ""
+
+
+def _command_error(command: str) -> str:
+    from shlex import split  # imported late, because few agents run commands
+    from shutil import which
+
+    try:
+        program = split(command)[0]
+    except ValueError:
+        return "the command has an unclosed quote"
+    return "" if which(program) else f"the program {program} was not found"
+
+
+def _split_channels(line: str) -> Iterator[str]:
+    """Split a comma-separated list of channels. A comma may also be part of a channel."""
+    current = ""
+    for piece in line.split(","):
+        if not current:
+            current = piece
+        elif _starts_new_channel(piece, current):
+            yield current.strip()
+            current = piece
+        else:
+            current = f"{current},{piece}"
+    yield current.strip()
+
+
+def _starts_new_channel(piece: str, previous: str) -> bool:
+    name, colon, _ = piece.strip().partition(":")
+    if not colon and name != "none":
+        return False
+    if previous.startswith("command:"):  # its arguments may contain commas and colons
+        return name in CHANNELS.built_in or f"{name}:" == FILE_PREFIX
+    return True
+
+
+def _read_channel_file(path: Path) -> list[Channel]:
+    try:
+        lines, _ = read_secrets(path, "channel", "such as ntfy:my-topic")
+    except KeyringError as error:
+        raise SettingError(str(error)) from None
+    return [Channel.parse(line) for _, line in lines]
+
+
+def read_channels(raw: RawValue) -> tuple[Channel, ...]:
+    """Parse the setting `notify`, which is a list or comma-separated text. Raises `SettingError`.
+
+    file:PATH stands for the channels in that file, which only its owner may be able to read.
+    """
+    entries = raw.value if isinstance(raw.value, list) else [raw]
+    channels: list[Channel] = []
+    for entry in entries:
+        for line in _split_channels(parse_text(entry)):
+            if line.startswith(FILE_PREFIX):
+                path = Path(line.removeprefix(FILE_PREFIX)).expanduser()
+                channels += _read_channel_file(raw.folder / path)
+            elif line != "none":
+                channels.append(Channel.parse(line))
+    return tuple(dict.fromkeys(channels))
