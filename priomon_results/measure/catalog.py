@@ -1,4 +1,4 @@
-"""The catalog of measures, which gives each one a single name in reports, sweeps and goals.
+"""Gives each measure a single name for use in reports, sweeps and goals.
 
 summary.py computes the values. To add a measure, add a key there and an entry here. The names are
 stored in sweep databases and used in goals, so they must not change.

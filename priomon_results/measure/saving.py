@@ -1,5 +1,4 @@
-"""The bandwidth saving of a run over the baseline, split into what the encoding, the protocol and
-the priority filter contribute.
+"""Splits a run's bandwidth saving into the shares of encoding, protocol and priority filter.
 
 The baseline is the original prototype (the strategy `demon`): in every round, each node exchanges
 every node's record as JSON with three others, whether or not anything changed. Three steps lead

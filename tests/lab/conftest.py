@@ -1,4 +1,4 @@
-"""The verb `orchestrate` as a process, and a loop without waiting."""
+"""Provides fixtures that run `orchestrate` as a process, and an event loop in virtual time."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from tests.node.conftest import virtual_loop
 __all__ = ["orchestrating", "virtual_loop"]
 
 
-class Pages(subprocess.Popen[str]):
-    """The verb as a process that serves its pages at `port` of this machine."""
+class OrchestratorProcess(subprocess.Popen[str]):
+    """An `orchestrate` process that listens on `port`."""
 
     def __init__(self, folder: Path, *arguments: str) -> None:
         command = [
@@ -35,21 +35,21 @@ class Pages(subprocess.Popen[str]):
         self.port = int(self.until(r"^pages at http://127\.0\.0\.1:(\d+)$")[1])
 
     def until(self, pattern: str) -> re.Match[str]:
-        """Read what the process says up to a line."""
+        """Read stderr until a line matches `pattern`, and return the match."""
         assert self.stderr is not None
-        said = []
+        lines = []
         for line in self.stderr:
-            said.append(line)
-            if found := re.search(pattern, line):
-                return found
+            lines.append(line)
+            if match := re.search(pattern, line):
+                return match
             if line.startswith("internal error"):
                 break
-        raise AssertionError(f"it never said {pattern}, but: {''.join(said)}")
+        raise AssertionError(f"no line matched {pattern}: {''.join(lines)}")
 
 
 @contextmanager
-def orchestrate(folder: Path, *arguments: str) -> Iterator[Pages]:
-    with Pages(folder, *arguments) as process:
+def orchestrate(folder: Path, *arguments: str) -> Iterator[OrchestratorProcess]:
+    with OrchestratorProcess(folder, *arguments) as process:
         try:
             yield process
         finally:
@@ -57,6 +57,6 @@ def orchestrate(folder: Path, *arguments: str) -> Iterator[Pages]:
 
 
 @pytest.fixture(scope="session")
-def orchestrating() -> Callable[..., AbstractContextManager[Pages]]:
-    """Runs the verb in a folder, with arguments, as a context."""
+def orchestrating() -> Callable[..., AbstractContextManager[OrchestratorProcess]]:
+    """Return a context manager that runs `orchestrate` in a directory."""
     return orchestrate

@@ -1,4 +1,4 @@
-"""The recorder keeps an absolute schedule and never loses a row it has taken."""
+"""Tests the recorder's schedule, output files and error handling."""
 
 import csv
 import gzip
@@ -22,9 +22,7 @@ from priomon_lab.recorder import (
 
 
 class FakeClock:
-    """Time moves only when the recorder waits, or when `delays` (ns, one per wait) makes it wake
-    late.
-    """
+    """A clock that advances only while waiting. `delays` (ns, one per wait) make it wake late."""
 
     def __init__(self, delays: list[int] | None = None, stop_at: int | None = None) -> None:
         self.time = 1_000 * SECOND
@@ -43,7 +41,7 @@ class FakeClock:
 
 
 class Machine:
-    """Says the same `count` times, and then that it cannot be read."""
+    """A machine that returns constant values `count` times and then fails."""
 
     values: ClassVar[dict[str, float]] = {
         "cpu": 0.0,
@@ -53,12 +51,12 @@ class Machine:
     }
 
     def __init__(self, count: int = 1 << 30) -> None:
-        self.left = count
+        self.remaining = count
         self.missing: dict[str, str] = {}
 
     def read(self, now: int, wanted: object) -> None:
-        self.left -= 1
-        if self.left < 0:
+        self.remaining -= 1
+        if self.remaining < 0:
             self.missing = {"cpu": "/proc/stat: Permission denied"}
 
 
@@ -70,7 +68,7 @@ def rows(text: str) -> list[dict[str, str]]:
     return list(csv.DictReader(io.StringIO(text)))
 
 
-def test_a_recording_has_the_columns_that_scenarios_read() -> None:
+def test_recording_has_the_columns_that_scenarios_read() -> None:
     sink = io.StringIO()
     assert record(sink, SECOND, 2 * SECOND, FakeClock(), machine()) == Recording(
         rows=2, skipped=0, seconds=2.0
@@ -81,16 +79,16 @@ def test_a_recording_has_the_columns_that_scenarios_read() -> None:
     )
 
 
-def test_small_delays_do_not_add_up() -> None:
+def test_small_delays_do_not_accumulate() -> None:
     sink = io.StringIO()
-    done = record(sink, SECOND, 100 * SECOND, FakeClock(delays=[10_000_000] * 100), machine())
-    assert done.rows == 100
+    recording = record(sink, SECOND, 100 * SECOND, FakeClock(delays=[10_000_000] * 100), machine())
+    assert recording.rows == 100
     assert rows(sink.getvalue())[-1]["time_s"] == "100.010"
 
 
-def test_a_row_that_is_too_late_is_skipped_and_counted() -> None:
+def test_late_row_is_skipped_and_counted() -> None:
     sink = io.StringIO()
-    done = record(sink, SECOND, 8 * SECOND, FakeClock(delays=[0, 3_500_000_000]), machine())
+    recording = record(sink, SECOND, 8 * SECOND, FakeClock(delays=[0, 3_500_000_000]), machine())
     assert [row["time_s"] for row in rows(sink.getvalue())] == [
         "1.000",
         "5.500",
@@ -98,7 +96,7 @@ def test_a_row_that_is_too_late_is_skipped_and_counted() -> None:
         "7.000",
         "8.000",
     ]
-    assert done == Recording(rows=5, skipped=3, seconds=8.0)
+    assert recording == Recording(rows=5, skipped=3, seconds=8.0)
 
 
 @given(
@@ -108,30 +106,30 @@ def test_a_row_that_is_too_late_is_skipped_and_counted() -> None:
 )
 def test_rows_and_skips_add_up_to_the_schedule(interval: int, due: int, delays: list[int]) -> None:
     sink = io.StringIO()
-    done = record(sink, interval, due * interval, FakeClock(delays), machine())
-    assert done.rows + done.skipped == due
-    assert done.rows == len(rows(sink.getvalue()))
+    recording = record(sink, interval, due * interval, FakeClock(delays), machine())
+    assert recording.rows + recording.skipped == due
+    assert recording.rows == len(rows(sink.getvalue()))
 
 
-def test_a_stop_keeps_the_rows_so_far() -> None:
+def test_stop_keeps_the_written_rows() -> None:
     sink = io.StringIO()
-    done = record(sink, SECOND, 100 * SECOND, FakeClock(stop_at=3 * SECOND), machine())
-    assert done == Recording(rows=3, skipped=0, seconds=3.0)
+    recording = record(sink, SECOND, 100 * SECOND, FakeClock(stop_at=3 * SECOND), machine())
+    assert recording == Recording(rows=3, skipped=0, seconds=3.0)
     assert len(rows(sink.getvalue())) == 3
 
 
-def test_progress_is_told_after_every_row() -> None:
-    told: list[Recording] = []
-    record(io.StringIO(), SECOND, 3 * SECOND, FakeClock(), machine(), told.append)
-    assert [one.rows for one in told] == [1, 2, 3]
+def test_progress_is_reported_after_every_row() -> None:
+    updates: list[Recording] = []
+    record(io.StringIO(), SECOND, 3 * SECOND, FakeClock(), machine(), updates.append)
+    assert [update.rows for update in updates] == [1, 2, 3]
 
 
 def test_at_most_one_flush_interval_is_unflushed(tmp_path: Path) -> None:
     path = tmp_path / "out.csv.gz"
     lag: list[float] = []
 
-    def look(done: Recording) -> None:
-        # What a crash would leave: the file without its gzip trailer.
+    def measure_lag(recording: Recording) -> None:
+        # Read the file as a crash would leave it, without the gzip trailer.
         with gzip.open(path, "rt") as file:
             text = ""
             try:
@@ -139,15 +137,15 @@ def test_at_most_one_flush_interval_is_unflushed(tmp_path: Path) -> None:
                     text += character
             except EOFError:
                 pass
-        lag.append(done.seconds - (len(text.splitlines()) - 1))
+        lag.append(recording.seconds - (len(text.splitlines()) - 1))
 
     with open_sink(str(path), overwrite=False) as sink:
-        record(sink, SECOND, 23 * SECOND, FakeClock(), machine(), look)
+        record(sink, SECOND, 23 * SECOND, FakeClock(), machine(), measure_lag)
     assert max(lag) < FLUSH_INTERVAL_NS / SECOND
     assert len(lag) == 23
 
 
-def test_a_compressed_file_depends_on_its_rows_alone(tmp_path: Path) -> None:
+def test_compressed_output_is_reproducible(tmp_path: Path) -> None:
     for name in ("a.csv.gz", "b.csv.gz"):
         with open_sink(str(tmp_path / name), overwrite=False) as sink:
             record(sink, SECOND, 3 * SECOND, FakeClock(), machine())
@@ -157,7 +155,7 @@ def test_a_compressed_file_depends_on_its_rows_alone(tmp_path: Path) -> None:
     assert len(gzip.decompress(first).splitlines()) == 4
 
 
-def test_an_existing_file_is_kept_unless_told_otherwise(tmp_path: Path) -> None:
+def test_existing_file_requires_overwrite(tmp_path: Path) -> None:
     path = tmp_path / "out.csv"
     path.write_text("precious")
     with (
@@ -171,7 +169,7 @@ def test_an_existing_file_is_kept_unless_told_otherwise(tmp_path: Path) -> None:
     assert path.read_text() == "new\n"
 
 
-def test_a_missing_folder_is_named(tmp_path: Path) -> None:
+def test_missing_directory_is_reported(tmp_path: Path) -> None:
     with (
         pytest.raises(
             RecordingError, match=r"absent/out.csv: No such file or directory; create the directory"
@@ -182,7 +180,7 @@ def test_a_missing_folder_is_named(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["full.csv", "full.csv.gz"])
-def test_a_full_disk_is_one_error(tmp_path: Path, name: str) -> None:
+def test_full_disk_raises_recording_error(tmp_path: Path, name: str) -> None:
     (tmp_path / name).symlink_to("/dev/full")
     with (
         pytest.raises(RecordingError, match="No space left on device"),
@@ -191,7 +189,7 @@ def test_a_full_disk_is_one_error(tmp_path: Path, name: str) -> None:
         record(sink, SECOND, 60 * SECOND, FakeClock(), machine())
 
 
-def test_a_machine_that_cannot_be_read_is_one_error_and_keeps_the_rows(tmp_path: Path) -> None:
+def test_sampling_error_raises_recording_error_and_keeps_the_rows(tmp_path: Path) -> None:
     path = tmp_path / "out.csv"
     with (
         pytest.raises(RecordingError, match=r"cpu cannot be measured: .*: Permission denied"),
@@ -201,7 +199,7 @@ def test_a_machine_that_cannot_be_read_is_one_error_and_keeps_the_rows(tmp_path:
     assert len(rows(path.read_text())) == 2
 
 
-def test_a_stopped_clock_does_not_wait() -> None:
+def test_stopped_clock_does_not_wait() -> None:
     clock = Clock()
     assert clock.wait_until(clock.now() - 1)
     clock.stop()

@@ -1,4 +1,4 @@
-"""The verb `agent`: it starts only where an orchestrator can command it."""
+"""Tests the `agent` command's option checks."""
 
 import pytest
 from click.testing import CliRunner
@@ -9,7 +9,7 @@ TOKEN = ["--http-command-token-file", "http.token"]
 
 
 @pytest.mark.parametrize(
-    ("arguments", "words"),
+    ("arguments", "message"),
     [
         ([], "set --http-command-token-file"),
         ([*TOKEN, "--http", "off"], "the orchestrator needs HTTP"),
@@ -20,6 +20,8 @@ TOKEN = ["--http-command-token-file", "http.token"]
         ([*TOKEN, "--period", "0"], "expected 0.02 to 3600 s"),
     ],
 )
-def test_an_agent_that_cannot_be_commanded_is_refused(arguments: list[str], words: str) -> None:
-    done = CliRunner().invoke(main, ["agent", "--name", "a", *arguments])
-    assert (done.exit_code, words in done.stderr) == (2, True)
+def test_agent_rejects_settings_that_an_orchestrator_cannot_use(
+    arguments: list[str], message: str
+) -> None:
+    result = CliRunner().invoke(main, ["agent", "--name", "a", *arguments])
+    assert (result.exit_code, message in result.stderr) == (2, True)

@@ -1,6 +1,4 @@
-"""The verb `cluster` as people use it: its answer, its refusals, and what is left when it is
-interrupted or killed.
-"""
+"""Tests the `cluster` command: output, errors and cleanup after an interrupt or a kill."""
 
 from __future__ import annotations
 
@@ -36,8 +34,8 @@ network: {{latency: {{kind: uniform, low: 5 ms, high: 20 ms}}, loss: 10 %}}
 workload: {{kind: trace, path: {TRACE}}}
 measure: {{every: 200 ms, spread_every: 50 ms}}
 """
-# As `priomon`, with agents that soon miss an orchestrator.
-IMPATIENT = (
+# Runs the command with a short timeout, so that agents exit soon after it is killed.
+SHORT_TIMEOUT_SCRIPT = (
     "from priomon_lab.orchestrator import live; live.ORCHESTRATOR_TIMEOUT_SECONDS = 2.0; "
     "from priomon_lab.cli.main import main; main()"
 )
@@ -51,12 +49,10 @@ def scenario(tmp_path: Path) -> Path:
 
 
 @contextmanager
-def in_mid_run(
+def running_cluster(
     scenario: Path, output: Path, *program: str
 ) -> Iterator[tuple[subprocess.Popen[str], list[psutil.Process]]]:
-    """The verb with a long run, once rows of it are stored, and its agents; none of them outlives
-    the test.
-    """
+    """Start a long run, and yield the process and its agents once it has stored rows."""
     command = [
         sys.executable,
         *program,
@@ -72,22 +68,24 @@ def in_mid_run(
         name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")
     }
     agents: list[psutil.Process] = []
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, env=environment) as verb:
+    with subprocess.Popen(
+        command, stderr=subprocess.PIPE, text=True, env=environment
+    ) as command_process:
         try:
-            until(lambda: verb.poll() is not None or live_rows(output / "brief.db"))
-            assert verb.poll() is None, verb.communicate()[1]
-            agents += psutil.Process(verb.pid).children()
+            until(lambda: command_process.poll() is not None or has_live_rows(output / "brief.db"))
+            assert command_process.poll() is None, command_process.communicate()[1]
+            agents += psutil.Process(command_process.pid).children()
             assert len(agents) == 3
-            yield verb, agents
+            yield command_process, agents
         finally:
-            for process in (verb, *agents):
+            for process in (command_process, *agents):
                 with suppress(psutil.NoSuchProcess):
                     process.kill()
 
 
-def live_rows(path: Path) -> bool:
-    """Whether rows of a live run are committed."""
-    # Not there yet, or just being made.
+def has_live_rows(path: Path) -> bool:
+    """Return whether the store has committed rows of a live run."""
+    # The store may not exist yet.
     with suppress(StoreError), Store(path, readonly=True) as store:
         return bool(
             store.query("SELECT 1 FROM run JOIN sample ON run = id WHERE mode = 'live' LIMIT 1")
@@ -96,31 +94,34 @@ def live_rows(path: Path) -> bool:
 
 
 @pytest.mark.verify
-def test_a_live_run_is_what_its_twin_is(scenario: Path, tmp_path: Path) -> None:
-    # A busy machine can keep up such rounds.
-    calm = ["--set", "gossip.period=500ms", "--set", "duration=15s"]
-    calm += ["--set", "gossip.strategy=scuttlebutt"]  # a tree depends on who of two is heard first
-    done = CliRunner().invoke(
-        main, ["cluster", str(scenario), *calm, "-o", str(tmp_path / "out"), "--json"]
+def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None:
+    # Slow rounds keep the test reliable on a busy machine.
+    slow_rounds = ["--set", "gossip.period=500ms", "--set", "duration=15s"]
+    # A tree's shape depends on message order.
+    slow_rounds += ["--set", "gossip.strategy=scuttlebutt"]
+    result = CliRunner().invoke(
+        main, ["cluster", str(scenario), *slow_rounds, "-o", str(tmp_path / "out"), "--json"]
     )
-    document = json.loads(done.stdout)
+    document = json.loads(result.stdout)
     outside = 3 if document["comparison"]["inconclusive"] else 1
-    assert done.exit_code == (0 if document["comparison"]["inside"] else outside), done.stderr
+    assert result.exit_code == (0 if document["comparison"]["inside"] else outside), result.stderr
     (run,) = document["runs"]
     assert run["live"]["examination"]["finding"] is None
     assert run["simulated"]["examination"] is None
-    live, twin = run["live"], run["simulated"]
-    assert live["coverage_final"] == twin["coverage_final"] == 1
-    # Fewer nodes and rounds than in scenarios/live10.yaml, so this is held looser.
+    live, simulated = run["live"], run["simulated"]
+    assert live["coverage_final"] == simulated["coverage_final"] == 1
+    # The tolerances are wider than in scenarios/live10.yaml, which has more nodes and rounds.
     for measure, tolerance in (
         ("bytes_per_node_per_second", 0.1),
         ("messages_per_node_per_second", 0.1),
         ("redundancy", 0.25),
     ):
-        assert live[measure] == pytest.approx(twin[measure], rel=tolerance)
-    assert live["convergence_rounds"] == pytest.approx(twin["convergence_rounds"], abs=2)
-    assert sum(live["published"].values()) == pytest.approx(sum(twin["published"].values()), abs=4)
-    assert live["lost"]["loss"] == pytest.approx(twin["lost"]["loss"], abs=10)
+        assert live[measure] == pytest.approx(simulated[measure], rel=tolerance)
+    assert live["convergence_rounds"] == pytest.approx(simulated["convergence_rounds"], abs=2)
+    assert sum(live["published"].values()) == pytest.approx(
+        sum(simulated["published"].values()), abs=4
+    )
+    assert live["lost"]["loss"] == pytest.approx(simulated["lost"]["loss"], abs=10)
     assert live["lost"]["loss"] > 0
     rows = {row["measure"] for row in document["comparison"]["rows"]}
     assert {"convergence", "bytes per node", "lag p99"} <= rows
@@ -128,21 +129,21 @@ def test_a_live_run_is_what_its_twin_is(scenario: Path, tmp_path: Path) -> None:
     assert all(Path(picture).is_file() for picture in document["comparison"]["pictures"])
 
 
-def test_what_a_checker_objects_to_is_told_and_is_a_failure(
+def test_invariant_violation_is_reported_and_fails_the_command(
     scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("priomon_results.compare.Comparison.inside", True)
-    found = CheckResult(
+    violation = CheckResult(
         Violation("VersionsGrow", 2.0, "at node0 the version of node1 went back from 3 to 1"),
         None,
         9,
     )
-    monkeypatch.setattr(TraceMerger, "check_invariants", lambda self: found)
-    done = CliRunner().invoke(main, ["cluster", str(scenario), "-o", str(tmp_path / "out")])
-    assert done.exit_code == 1
+    monkeypatch.setattr(TraceMerger, "check_invariants", lambda self: violation)
+    result = CliRunner().invoke(main, ["cluster", str(scenario), "-o", str(tmp_path / "out")])
+    assert result.exit_code == 1
     assert (
         "checkers, seed 1: VersionsGrow at 2 s: at node0 the version of node1 went back from 3 to 1"
-        in done.stdout
+        in result.stdout
     )
     with Store(tmp_path / "out/brief.db", readonly=True) as store:
         assert store.runs()[0].summary["examination"]["finding"]["checker"] == "VersionsGrow"
@@ -150,7 +151,7 @@ def test_what_a_checker_objects_to_is_told_and_is_a_failure(
 
 
 @pytest.mark.parametrize(
-    ("setting", "words"),
+    ("setting", "message"),
     [
         (
             "gossip.strategy=demon",
@@ -167,30 +168,30 @@ def test_what_a_checker_objects_to_is_told_and_is_a_failure(
         ("nodse=3", "error: --set nodse: unknown key 'nodse'; did you mean 'nodes'?\n"),
     ],
 )
-def test_what_agents_cannot_run_is_refused_in_one_line(
-    scenario: Path, tmp_path: Path, setting: str, words: str
+def test_unsupported_scenario_is_rejected_in_one_line(
+    scenario: Path, tmp_path: Path, setting: str, message: str
 ) -> None:
-    done = CliRunner().invoke(
+    result = CliRunner().invoke(
         main, ["cluster", str(scenario), "--set", setting, "-o", str(tmp_path / "out")]
     )
-    assert (done.exit_code, done.stderr, done.stdout) == (2, words, "")
+    assert (result.exit_code, result.stderr, result.stdout) == (2, message, "")
     assert not (tmp_path / "out").exists()
 
 
-def test_a_trace_that_is_missing_is_told_before_agents_start(
+def test_missing_workload_file_is_reported_before_agents_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sys, "executable", "/nowhere/python")
     path = tmp_path / "brief.yaml"
     path.write_text(SCENARIO.replace(str(TRACE), "nothing.csv"))
-    done = CliRunner().invoke(main, ["cluster", str(path), "-o", str(tmp_path / "out")])
-    assert done.exit_code == 2
-    assert "nothing.csv" in done.stderr
+    result = CliRunner().invoke(main, ["cluster", str(path), "-o", str(tmp_path / "out")])
+    assert result.exit_code == 2
+    assert "nothing.csv" in result.stderr
 
 
-def test_a_folder_that_cannot_be_made_is_told(scenario: Path, tmp_path: Path) -> None:
-    done = CliRunner().invoke(main, ["cluster", str(scenario), "-o", str(scenario / "out")])
-    assert (done.exit_code, done.stderr) == (
+def test_unusable_output_directory_is_reported(scenario: Path, tmp_path: Path) -> None:
+    result = CliRunner().invoke(main, ["cluster", str(scenario), "-o", str(scenario / "out")])
+    assert (result.exit_code, result.stderr) == (
         1,
         (
             f"error: {scenario}/out: cannot make this folder (Not a directory); "
@@ -199,15 +200,15 @@ def test_a_folder_that_cannot_be_made_is_told(scenario: Path, tmp_path: Path) ->
     )
 
 
-def test_ctrl_c_ends_every_process_and_keeps_the_run(scenario: Path, tmp_path: Path) -> None:
-    with in_mid_run(scenario, tmp_path, "-m", "priomon_lab") as (verb, agents):
-        verb.send_signal(signal.SIGINT)
-        assert verb.wait(PATIENCE) == 130
+def test_ctrl_c_stops_all_agents_and_keeps_the_run(scenario: Path, tmp_path: Path) -> None:
+    with running_cluster(scenario, tmp_path, "-m", "priomon_lab") as (command_process, agents):
+        command_process.send_signal(signal.SIGINT)
+        assert command_process.wait(PATIENCE) == 130
         assert not any(agent.is_running() for agent in agents)
-        assert verb.stderr is not None
-        words = verb.stderr.read()
-        assert words.startswith("error: brief: interrupted at ")
-        assert words.endswith("/brief.db as run 1, marked as interrupted\n")
+        assert command_process.stderr is not None
+        message = command_process.stderr.read()
+        assert message.startswith("error: brief: interrupted at ")
+        assert message.endswith("/brief.db as run 1, marked as interrupted\n")
     with Store(tmp_path / "brief.db", readonly=True) as store:
         (run,) = store.runs()
         assert (run.mode, run.status) == ("live", "interrupted")
@@ -218,16 +219,17 @@ def test_ctrl_c_ends_every_process_and_keeps_the_run(scenario: Path, tmp_path: P
 
 
 @pytest.mark.verify
-def test_a_writer_that_is_killed_loses_nothing_earlier_and_its_agents_end(
-    scenario: Path, tmp_path: Path
-) -> None:
+def test_kill_keeps_earlier_runs_and_agents_exit(scenario: Path, tmp_path: Path) -> None:
     path = tmp_path / "brief.db"
     with Store(path) as store:
         execute(load(scenario, []), store, lambda now: None)
         before = {name: values.tolist() for name, values in store.rows(1, "sample").items()}
-    with in_mid_run(scenario, tmp_path, "-c", IMPATIENT) as (verb, agents):
-        verb.kill()
-        verb.wait()
+    with running_cluster(scenario, tmp_path, "-c", SHORT_TIMEOUT_SCRIPT) as (
+        command_process,
+        agents,
+    ):
+        command_process.kill()
+        command_process.wait()
         assert any(agent.is_running() for agent in agents)
         until(lambda: not any(agent.is_running() for agent in agents))
     with Store(path) as store:

@@ -1,4 +1,4 @@
-"""The verb `orchestrate`: what it refuses, and how it ends."""
+"""Tests the `orchestrate` command: startup errors, authentication and shutdown."""
 
 from __future__ import annotations
 
@@ -39,27 +39,25 @@ def folder(tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize(
-    "number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.verify)]
+    "signal_number", [signal.SIGTERM, pytest.param(signal.SIGINT, marks=pytest.mark.verify)]
 )
-def test_a_signal_ends_it_and_keeps_the_run_as_interrupted(
-    orchestrating: Orchestrating, folder: Path, number: signal.Signals
+def test_signal_stops_the_server_and_stores_the_run_as_interrupted(
+    orchestrating: Orchestrating, folder: Path, signal_number: signal.Signals
 ) -> None:
     with (
         orchestrating(folder, "scenarios/two.yaml") as process,
         closing(HTTPConnection("127.0.0.1", process.port)) as listener,
     ):
-        listener.request("GET", "/api/events")  # a page that stays open must not hold up the end
+        listener.request("GET", "/api/events")  # an open stream must not delay shutdown
         assert listener.getresponse().status == 200
         process.until("all nodes know each other")
-        process.send_signal(number)
+        process.send_signal(signal_number)
         assert process.wait(PATIENCE) == 0
     with Store(folder / "results/two/two.db", readonly=True) as store:
         assert [(run.mode, run.status) for run in store.runs()] == [("live", "interrupted")]
 
 
-def test_without_a_scenario_pages_are_served_to_who_knows_the_token(
-    orchestrating: Orchestrating, folder: Path
-) -> None:
+def test_token_file_protects_the_api(orchestrating: Orchestrating, folder: Path) -> None:
     (folder / "token").write_text("s3cret")
     (folder / "token").chmod(0o600)
     with (
@@ -67,9 +65,9 @@ def test_without_a_scenario_pages_are_served_to_who_knows_the_token(
         closing(HTTPConnection("127.0.0.1", process.port)) as client,
     ):
         client.request("GET", "/api/state")
-        answer = client.getresponse()
-        # On loopback too: a proxy may stand before it.
-        assert (answer.status, b"phase" in answer.read()) == (401, False)
+        response = client.getresponse()
+        # The token is required on loopback too, because a proxy may be in front.
+        assert (response.status, b"phase" in response.read()) == (401, False)
         client.request("GET", "/api/state", headers={"Authorization": "Bearer s3cret"})
         assert json.loads(client.getresponse().read())["phase"] == "idle"
         process.send_signal(signal.SIGTERM)
@@ -77,7 +75,7 @@ def test_without_a_scenario_pages_are_served_to_who_knows_the_token(
 
 
 @pytest.mark.parametrize(
-    ("arguments", "code", "told"),
+    ("arguments", "code", "message"),
     [
         (["--agents", "node"], 2, "set --token-file"),
         (
@@ -97,20 +95,20 @@ def test_without_a_scenario_pages_are_served_to_who_knows_the_token(
         (["broken.yaml"], 1, "broken.yaml:1:1: nods: unknown key"),
     ],
 )
-def test_what_cannot_start(
-    folder: Path, monkeypatch: pytest.MonkeyPatch, arguments: list[str], code: int, told: str
+def test_startup_errors_are_reported(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, arguments: list[str], code: int, message: str
 ) -> None:
     monkeypatch.chdir(folder)
     Path("broken.yaml").write_text("nods: 3\nduration: 1 s\n")
-    done = CliRunner().invoke(main, ["orchestrate", *arguments])
-    assert (done.exit_code, told in done.output) == (code, True), done.output
+    result = CliRunner().invoke(main, ["orchestrate", *arguments])
+    assert (result.exit_code, message in result.output) == (code, True), result.output
 
 
-def test_a_port_in_use_is_told(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_port_in_use_is_reported(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(folder)
     with socket.create_server(("127.0.0.1", 0)) as taken:
-        done = CliRunner().invoke(
+        result = CliRunner().invoke(
             main, ["orchestrate", "--http", f"127.0.0.1:{taken.getsockname()[1]}"]
         )
-    assert done.exit_code == 1
-    assert "cannot serve HTTP at 127.0.0.1" in done.output
+    assert result.exit_code == 1
+    assert "cannot serve HTTP at 127.0.0.1" in result.output

@@ -1,4 +1,4 @@
-"""The verb `record`: arguments, exit codes, messages, and what a signal leaves behind."""
+"""Tests the `record` command: arguments, exit codes, messages and signals."""
 
 import gzip
 import json
@@ -20,26 +20,26 @@ def run(*arguments: str) -> Result:
     return CliRunner().invoke(main, arguments)
 
 
-def test_record_writes_a_file_and_says_so(tmp_path: Path) -> None:
+def test_record_writes_a_file_and_reports_the_row_count(tmp_path: Path) -> None:
     path = tmp_path / "out.csv"
     result = run("record", "--every", "0.01", "--seconds", "0.03", "--json", str(path))
     assert result.exit_code == 0
-    told = json.loads(result.stdout)
-    assert set(told) == {"rows", "seconds", "skipped", "file"}
-    assert told["file"] == str(path)
-    assert told["rows"] + told["skipped"] == 3
-    assert len(path.read_text().splitlines()) == 1 + told["rows"]
-    assert f"{told['rows']} rows" in result.stderr
+    report = json.loads(result.stdout)
+    assert set(report) == {"rows", "seconds", "skipped", "file"}
+    assert report["file"] == str(path)
+    assert report["rows"] + report["skipped"] == 3
+    assert len(path.read_text().splitlines()) == 1 + report["rows"]
+    assert f"{report['rows']} rows" in result.stderr
 
 
-def test_a_dash_writes_rows_and_nothing_else_to_stdout() -> None:
-    done = subprocess.run(
+def test_dash_writes_only_rows_to_stdout() -> None:
+    result = subprocess.run(
         [*RECORD, "--every", "0.01", "--seconds", "0.02", "-"],
         capture_output=True,
         text=True,
         check=True,
     )
-    header, *rows = done.stdout.splitlines()
+    header, *rows = result.stdout.splitlines()
     assert header == "time_s,cpu_percent,memory_percent,network_bytes_per_second,storage_percent"
     assert rows
     assert all(len(row.split(",")) == 5 for row in rows)
@@ -75,9 +75,7 @@ def test_bad_arguments_are_usage_errors(
         ("old.csv", "--force"),
     ],
 )
-def test_an_unusable_path_is_one_line_and_exit_code_1(
-    tmp_path: Path, name: str, message: str
-) -> None:
+def test_unusable_path_fails_with_one_line(tmp_path: Path, name: str, message: str) -> None:
     (tmp_path / "old.csv").touch()
     result = run("record", "--seconds", "1", str(tmp_path / name))
     assert result.exit_code == 1
@@ -85,8 +83,10 @@ def test_an_unusable_path_is_one_line_and_exit_code_1(
     assert len(result.stderr.splitlines()) == 1
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_a_signal_ends_a_recording_with_its_rows(tmp_path: Path, number: signal.Signals) -> None:
+@pytest.mark.parametrize("signal_number", [signal.SIGINT, signal.SIGTERM])
+def test_signal_stops_the_recording_and_keeps_its_rows(
+    tmp_path: Path, signal_number: signal.Signals
+) -> None:
     path = tmp_path / "out.csv.gz"
     with subprocess.Popen(
         [*RECORD, "--every", "0.01", "--seconds", "3600", str(path)],
@@ -94,13 +94,13 @@ def test_a_signal_ends_a_recording_with_its_rows(tmp_path: Path, number: signal.
         text=True,
     ) as process:
         assert process.stderr is not None
-        # The handlers are in place before this line.
+        # The signal handlers are installed before this line is printed.
         assert process.stderr.readline().startswith("recording")
-        process.send_signal(number)
-        _, told = process.communicate(timeout=PATIENCE)
+        process.send_signal(signal_number)
+        _, stderr = process.communicate(timeout=PATIENCE)
     assert process.returncode == 0
-    kept = len(gzip.decompress(path.read_bytes()).splitlines()) - 1
-    assert told.startswith(f"{kept} rows over")
+    row_count = len(gzip.decompress(path.read_bytes()).splitlines()) - 1
+    assert stderr.startswith(f"{row_count} rows over")
 
 
 def test_recording_restores_the_signal_handlers(tmp_path: Path) -> None:

@@ -1,6 +1,4 @@
-"""Experiments of an agent, asked for over its HTTP API in virtual time: who may begin them, and
-that they always end.
-"""
+"""Tests the experiment endpoint in virtual time: authorisation, validation and timeouts."""
 
 from __future__ import annotations
 
@@ -39,8 +37,8 @@ PERIOD = SECOND // 10
 METRICS = (CPU, MEMORY)
 
 
-class Socket(asyncio.DatagramTransport):
-    """Keeps what is sent, and who it belongs to."""
+class FakeTransport(asyncio.DatagramTransport):
+    """A transport that records sent datagrams and its current protocol."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -60,7 +58,7 @@ def document(
     metrics: tuple[Metric, ...] = METRICS,
     **changes: Any,
 ) -> Any:
-    """An experiment of two nodes that begins at once."""
+    """Return the JSON assignment for a two-node experiment that starts immediately."""
     assignment = Assignment(
         run="test 1",
         start=0,
@@ -89,7 +87,7 @@ def document(
 
 
 class Node:
-    """An agent that takes part in experiments, in a loop whose time is virtual."""
+    """An agent with the experiment endpoint, running in virtual time."""
 
     def __init__(
         self,
@@ -104,10 +102,10 @@ class Node:
         )
         self.loop = loop
         self.log: list[str] = []
-        self.usual_log: list[str] = []
-        self.socket = Socket()
-        self.usual = Agent(
-            Identity("usual", 1, OWN),
+        self.regular_log: list[str] = []
+        self.socket = FakeTransport()
+        self.regular = Agent(
+            Identity("regular", 1, OWN),
             METRICS,
             GossipSettings(period=PERIOD),
             DetectionSettings(),
@@ -116,28 +114,28 @@ class Node:
             lambda now: (7.0, 8.0),
             PERIOD,
             seal,
-            lambda kind, **fields: self.usual_log.append(kind),
+            lambda kind, **fields: self.regular_log.append(kind),
             Random(1),
             Random(2),
             loop.nanoseconds,
         )
-        self.usual.node.peers = [OTHER]
-        self.socket.protocol = self.usual
+        self.regular.node.peers = [OTHER]
+        self.socket.protocol = self.regular
         self.program: Any = SimpleNamespace(
-            agent=self.usual,
+            agent=self.regular,
             transport=self.socket,
             samples=lambda now: (7.0, 8.0),
             seal=seal,
-            log=SimpleNamespace(info=self._say, warning=self._say, report=self._say),
+            log=SimpleNamespace(info=self._log, warning=self._log, report=self._log),
             stop=asyncio.Event(),
         )
         self.run(self._start(once))
 
-    def _say(self, kind: str, **fields: Any) -> None:
+    def _log(self, kind: str, **fields: Any) -> None:
         self.log.append(kind)
 
     async def _start(self, once: bool) -> None:
-        self.usual.connection_made(self.socket)
+        self.regular.connection_made(self.socket)
         tokens = Tokens()
         tokens.permissions, tokens.trusts_localhost = (
             {TOKEN: Permission.COMMAND, "reader": Permission.READ},
@@ -152,20 +150,20 @@ class Node:
         )
 
     @property
-    def at_work(self) -> bool:
-        """Whether an experiment is on."""
-        return self.program.agent is not self.usual
+    def in_experiment(self) -> bool:
+        """Whether an experiment is running."""
+        return self.program.agent is not self.regular
 
-    def run(self, story: Any) -> Any:
-        return self.loop.run_until_complete(story)
+    def run(self, coroutine: Any) -> Any:
+        return self.loop.run_until_complete(coroutine)
 
     def wait(self, seconds: float) -> None:
         self.run(asyncio.sleep(seconds))
 
-    def ask(
+    def request(
         self, method: str, query: str = "", body: Any = None, token: str = TOKEN
     ) -> tuple[int, Any]:
-        """Status and answer of a request for the experiment."""
+        """Send a request to the endpoint, and return the status and the JSON body."""
         sent: list[MutableMapping[str, Any]] = []
         content = body if isinstance(body, bytes) else json.dumps(body).encode()
 
@@ -187,121 +185,121 @@ class Node:
         return sent[0]["status"], json.loads(sent[1]["body"])
 
 
-New = Callable[..., Node]
+NodeFactory = Callable[..., Node]
 
 
 @pytest.fixture
-def node(virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> New:
-    """Makes an agent."""
+def node(virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> NodeFactory:
+    """Return a factory for agents."""
     return partial(Node, virtual_loop, monkeypatch)
 
 
 @pytest.mark.parametrize("method", ["PUT", "POST", "DELETE"])
-def test_only_who_may_command_can_turn_it(node: New, method: str) -> None:
+def test_endpoint_requires_a_command_token(node: NodeFactory, method: str) -> None:
     agent = node()
-    assert agent.ask(method, body=document(), token="guess")[0] == 401
-    assert agent.ask(method, body=document(), token="reader")[0] == 403
-    assert not agent.at_work
-    agent.ask("PUT", body=document())
+    assert agent.request(method, body=document(), token="guess")[0] == 401
+    assert agent.request(method, body=document(), token="reader")[0] == 403
+    assert not agent.in_experiment
+    agent.request("PUT", body=document())
     participant = agent.program.agent
-    assert agent.ask(method, body=document(), token="guess")[0] == 401
+    assert agent.request(method, body=document(), token="guess")[0] == 401
     assert agent.program.agent is participant
 
 
-def test_an_experiment_begins_is_read_and_ends(node: New) -> None:
+def test_experiment_can_be_started_read_and_ended(node: NodeFactory) -> None:
     agent = node()
-    status, answer = agent.ask("PUT", body=document())
-    assert (status, answer) == (201, {"run": "test 1", "name": "node0"})
-    assert agent.usual not in (agent.socket.protocol, agent.program.agent)
+    status, response = agent.request("PUT", body=document())
+    assert (status, response) == (201, {"run": "test 1", "name": "node0"})
+    assert agent.regular not in (agent.socket.protocol, agent.program.agent)
     agent.wait(1.5)
-    entries = agent.ask("POST")[1]["entries"]
+    entries = agent.request("POST")[1]["entries"]
     assert entries[0][:2] == ["born", 1]
     assert [entry[1] for entry in entries if entry[0] == "look"] == [
         number * PERIOD for number in range(1, 11)
     ]
     assert entries[-1][0] == "ending"
-    assert agent.ask("DELETE") == (200, {"run": "test 1"})
+    assert agent.request("DELETE") == (200, {"run": "test 1"})
     assert agent.log == ["experiment started", "experiment ended"]
     agent.wait(1)
-    assert "node stalled" not in agent.usual_log
+    assert "node stalled" not in agent.regular_log
 
 
-def test_there_is_one_experiment_at_a_time(node: New) -> None:
+def test_second_experiment_is_rejected(node: NodeFactory) -> None:
     agent = node()
     for method in ("POST", "DELETE"):
-        assert agent.ask(method) == (
+        assert agent.request(method) == (
             409,
             {"error": "no experiment is running; start one with PUT"},
         )
-    assert agent.ask("PUT", body=document())[0] == 201
+    assert agent.request("PUT", body=document())[0] == 201
     first = agent.program.agent
-    assert agent.ask("PUT", body=document(run="test 2")) == (
+    assert agent.request("PUT", body=document(run="test 2")) == (
         409,
         {"error": "the experiment 'test 1' is already running; end it with DELETE, or wait"},
     )
     assert agent.program.agent is first
-    agent.ask("DELETE")
-    assert agent.ask("PUT", body=document(run="test 2"))[0] == 201
+    agent.request("DELETE")
+    assert agent.request("PUT", body=document(run="test 2"))[0] == 201
 
 
-def test_the_same_run_can_be_put_off(node: New) -> None:
+def test_same_run_can_be_rescheduled(node: NodeFactory) -> None:
     agent = node()
-    agent.ask("PUT", body=document(start=SECOND))
+    agent.request("PUT", body=document(start=SECOND))
     agent.wait(1.5)
-    assert agent.ask("PUT", body=document(start=5 * SECOND))[0] == 201
+    assert agent.request("PUT", body=document(start=5 * SECOND))[0] == 201
     agent.socket.sent.clear()
     agent.wait(3)
-    assert (agent.ask("POST")[1]["entries"], agent.socket.sent) == ([], [])
+    assert (agent.request("POST")[1]["entries"], agent.socket.sent) == ([], [])
     agent.wait(1)
-    assert agent.ask("POST")[1]["entries"][0] == ["born", 1, 0]
-    assert agent.ask("DELETE")[0] == 200
-    assert agent.program.agent is agent.usual
+    assert agent.request("POST")[1]["entries"][0] == ["born", 1, 0]
+    assert agent.request("DELETE")[0] == 200
+    assert agent.program.agent is agent.regular
 
 
-def test_the_usual_agent_rests_meanwhile_and_gossips_again_afterwards(node: New) -> None:
+def test_regular_agent_pauses_during_an_experiment(node: NodeFactory) -> None:
     agent = node()
     agent.wait(1)
-    assert (before := agent.usual.counters["datagrams_sent"]) >= 9
-    agent.ask("PUT", body=document(start=SECOND))
+    assert (before := agent.regular.counters["datagrams_sent"]) >= 9
+    agent.request("PUT", body=document(start=SECOND))
     agent.wait(2)
-    assert agent.usual.counters["datagrams_sent"] == before
+    assert agent.regular.counters["datagrams_sent"] == before
     assert len(agent.socket.sent) > before
-    agent.ask("DELETE")
-    assert agent.socket.protocol is agent.program.agent is agent.usual
+    agent.request("DELETE")
+    assert agent.socket.protocol is agent.program.agent is agent.regular
     agent.wait(1)
-    assert agent.usual.counters["datagrams_sent"] >= before + 9
-    assert agent.usual.counters["samples"] >= 19
+    assert agent.regular.counters["datagrams_sent"] >= before + 9
+    assert agent.regular.counters["samples"] >= 19
 
 
-def test_a_trace_can_be_read_again_until_it_is_acknowledged(node: New) -> None:
+def test_trace_is_kept_until_acknowledged(node: NodeFactory) -> None:
     agent = node()
-    agent.ask("PUT", body=document())
+    agent.request("PUT", body=document())
     agent.wait(0.55)
-    whole = agent.ask("POST", "since=0")[1]
-    assert whole == agent.ask("POST", "since=0")[1] == agent.ask("POST")[1]
-    assert whole["first"] == 0
-    rest = agent.ask("POST", "since=3")[1]
-    assert (rest["first"], rest["entries"]) == (3, whole["entries"][3:])
-    # Those before are dropped.
-    assert agent.ask("POST", "since=3")[1] == agent.ask("POST", "since=0")[1] == rest
+    full = agent.request("POST", "since=0")[1]
+    assert full == agent.request("POST", "since=0")[1] == agent.request("POST")[1]
+    assert full["first"] == 0
+    rest = agent.request("POST", "since=3")[1]
+    assert (rest["first"], rest["entries"]) == (3, full["entries"][3:])
+    # Earlier entries have been discarded.
+    assert agent.request("POST", "since=3")[1] == agent.request("POST", "since=0")[1] == rest
     agent.wait(0.2)
-    later = agent.ask("POST", "since=3")[1]["entries"]
+    later = agent.request("POST", "since=3")[1]["entries"]
     assert later[: len(rest["entries"])] == rest["entries"]
     assert len(later) > len(rest["entries"])
 
 
 @pytest.mark.parametrize("since", ["-1", "one", "1.5", "9" * 5000, "7"])
-def test_a_wrong_place_in_the_trace_is_refused(node: New, since: str) -> None:
+def test_invalid_trace_index_is_rejected(node: NodeFactory, since: str) -> None:
     agent = node()
-    agent.ask("PUT", body=document())
-    status, answer = agent.ask("POST", f"since={since}")
-    assert (status, answer["error"][:6]) == (400, "since:")
+    agent.request("PUT", body=document())
+    status, response = agent.request("POST", f"since={since}")
+    assert (status, response["error"][:6]) == (400, "since:")
     agent.wait(0.35)
-    assert agent.ask("POST")[1]["first"] == 0
+    assert agent.request("POST")[1]["first"] == 0
 
 
 @pytest.mark.parametrize(
-    ("body", "status", "words"),
+    ("body", "status", "message"),
     [
         (b"{", 400, "expected a JSON document"),
         (b"[" * 100_000, 400, "expected a JSON document"),
@@ -324,72 +322,73 @@ def test_a_wrong_place_in_the_trace_is_refused(node: New, since: str) -> None:
     ],
     ids=["no JSON", "deep", "large", "empty", "no time", "sealed", "not measured"],
 )
-def test_what_cannot_be_done_is_refused_and_changes_nothing(
-    node: New, body: Any, status: int, words: str
+def test_invalid_assignment_is_rejected_without_side_effects(
+    node: NodeFactory, body: Any, status: int, message: str
 ) -> None:
     agent = node()
-    found, answer = agent.ask("PUT", body=body)
-    assert found == status
-    assert words in answer["error"]
-    assert not agent.at_work
-    assert agent.ask("PUT", body=document())[0] == 201
+    actual_status, response = agent.request("PUT", body=body)
+    assert actual_status == status
+    assert message in response["error"]
+    assert not agent.in_experiment
+    assert agent.request("PUT", body=document())[0] == 201
 
 
-def test_an_agent_with_a_key_refuses_a_plain_experiment(node: New) -> None:
+def test_agent_with_a_key_rejects_an_unencrypted_experiment(node: NodeFactory) -> None:
     agent = node(Seal(Keyring((Key.generate(),)), "test"))
-    status, answer = agent.ask("PUT", body=document())
+    status, response = agent.request("PUT", body=document())
     assert status == 400
-    assert answer["error"] == (
+    assert response["error"] == (
         "this agent has a key, but the assignment requires plain datagrams; set gossip.sealed: true"
     )
-    assert agent.ask("PUT", body=document(sealed=True))[0] == 201
+    assert agent.request("PUT", body=document(sealed=True))[0] == 201
     agent.wait(1.5)
-    assert {data[0] for data in agent.socket.sent} == {0xE1}  # the mark of a sealed datagram
+    # The first byte of an encrypted datagram.
+    assert {data[0] for data in agent.socket.sent} == {0xE1}
 
 
-def test_the_machine_is_measured_in_the_order_of_the_assignment(node: New) -> None:
+def test_samples_follow_the_metric_order_of_the_assignment(node: NodeFactory) -> None:
     agent = node()
-    agent.ask("PUT", body=document(metrics=(MEMORY, CPU), samples=None))
+    agent.request("PUT", body=document(metrics=(MEMORY, CPU), samples=None))
     agent.wait(1.5)
-    sampled = [entry[1] for entry in agent.ask("POST")[1]["entries"] if entry[0] == "sampled"]
-    assert sampled == [[8.0, 7.0]] * 11  # one at once, and one in each period
+    sampled = [entry[1] for entry in agent.request("POST")[1]["entries"] if entry[0] == "sampled"]
+    assert sampled == [[8.0, 7.0]] * 11  # one at the start and one per period
 
 
-def test_an_orchestrator_that_is_silent_loses_its_agent(node: New) -> None:
+def test_experiment_times_out_without_requests(node: NodeFactory) -> None:
     agent = node()
-    agent.ask("PUT", body=document(duration=100, patience=3))
-    for _ in range(5):  # it asks in time
+    agent.request("PUT", body=document(duration=100, patience=3))
+    for _ in range(5):
         agent.wait(2.9)
-        assert agent.ask("POST")[0] == 200
+        assert agent.request("POST")[0] == 200
     agent.wait(2.9)
-    assert agent.at_work
+    assert agent.in_experiment
     agent.wait(0.2)
     assert agent.log[-2:] == ["experiment timed out", "experiment ended"]
-    assert not agent.at_work
-    assert agent.ask("POST")[0] == 409
-    agent.ask("PUT", body=document(duration=100, patience=3))
-    agent.ask("DELETE")
+    assert not agent.in_experiment
+    assert agent.request("POST")[0] == 409
+    agent.request("PUT", body=document(duration=100, patience=3))
+    agent.request("DELETE")
     agent.wait(10)
-    # Who has ended it is not waited for.
+    # Ending an experiment cancels its timeout.
     assert agent.log[-2:] == ["experiment started", "experiment ended"]
 
 
-def test_an_orchestrator_that_never_ends_it_loses_its_agent_too(node: New) -> None:
+def test_experiment_times_out_after_its_duration(node: NodeFactory) -> None:
     agent = node()
-    agent.ask("PUT", body=document(duration=10, patience=3))
+    agent.request("PUT", body=document(duration=10, patience=3))
     for _ in range(15):
         agent.wait(1)
-        assert agent.ask("POST")[0] == 200
+        assert agent.request("POST")[0] == 200
     agent.wait(1.1)
-    assert agent.ask("POST")[0] == 409
-    assert not agent.at_work
+    assert agent.request("POST")[0] == 409
+    assert not agent.in_experiment
 
 
 @pytest.mark.parametrize(
-    "faults", [[(0.5, 3.5)], [(0.5, 3.5), (3.5, 6.5), (6.5, 9.5)]], ids=["once", "again and again"]
+    "faults", [[(0.5, 3.5)], [(0.5, 3.5), (3.5, 6.5), (6.5, 9.5)]], ids=["once", "repeatedly"]
 )
-def test_an_agent_that_stands_still_leaves_as_soon_as_its_patience_is_over(
-    node: New, monkeypatch: pytest.MonkeyPatch, faults: list[tuple[float, float]]
+def test_paused_agent_times_out(
+    node: NodeFactory, monkeypatch: pytest.MonkeyPatch, faults: list[tuple[float, float]]
 ) -> None:
     agent = node()
 
@@ -403,20 +402,22 @@ def test_an_agent_that_stands_still_leaves_as_soon_as_its_patience_is_over(
         for span in faults
         for when, action in zip(span, (PauseNode(0), ResumeNode(0)), strict=True)
     )
-    agent.ask("PUT", body=document(duration=100, patience=3, actions=to_json(planned)))
+    agent.request("PUT", body=document(duration=100, patience=3, actions=to_json(planned)))
     agent.wait(0.6)
     assert agent.loop.now < 4
-    assert not agent.at_work
+    assert not agent.in_experiment
 
 
-@pytest.mark.parametrize("asked", [True, False])
-def test_an_agent_of_one_experiment_ends_after_it_or_if_none_comes(node: New, asked: bool) -> None:
+@pytest.mark.parametrize("started", [True, False])
+def test_once_agent_exits_after_its_experiment_or_when_idle(
+    node: NodeFactory, started: bool
+) -> None:
     agent = node(once=True)
-    if asked:
-        agent.ask("PUT", body=document(duration=1000, patience=200))
+    if started:
+        agent.request("PUT", body=document(duration=1000, patience=200))
         agent.wait(IDLE_TIMEOUT_SECONDS + 1)
         assert not agent.program.stop.is_set()
-        agent.ask("DELETE")
+        agent.request("DELETE")
     else:
         agent.wait(IDLE_TIMEOUT_SECONDS - 1)
         assert not agent.program.stop.is_set()

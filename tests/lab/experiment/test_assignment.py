@@ -1,6 +1,4 @@
-"""Assignments and events travel as JSON and arrive as they were; whatever is missing or wrong is
-refused by name.
-"""
+"""Tests the JSON encoding and validation of assignments and events."""
 
 from __future__ import annotations
 
@@ -47,8 +45,8 @@ from tests.node.test_log_events import EVENTS
 Json = dict[str, Any]
 
 NANOSECONDS = st.integers(1, 2**62)
-STEPS = st.integers(MIN_INTERVAL_NS, 2**62)
-SHARES = st.floats(0, 1)
+INTERVALS = st.integers(MIN_INTERVAL_NS, 2**62)
+FRACTIONS = st.floats(0, 1)
 
 
 def latencies() -> st.SearchStrategy[Distribution]:
@@ -65,8 +63,8 @@ def latencies() -> st.SearchStrategy[Distribution]:
 GROUPS = st.lists(st.frozensets(st.integers(0, 2**16)), max_size=3).map(tuple)
 LOSSES = st.builds(
     Loss,
-    SHARES,
-    SHARES,
+    FRACTIONS,
+    FRACTIONS,
     st.integers(0, 2**50),
     st.integers(0, 2**50),
     st.sampled_from(("node", "link")),
@@ -79,8 +77,8 @@ MODELS = st.builds(
     LOSSES,
     st.none() | st.integers(1, 2**50),
     st.integers(0, 2**50),
-    SHARES,
-    SHARES,
+    FRACTIONS,
+    FRACTIONS,
     st.integers(1, 2**50),
 )
 PRINTABLE = st.characters(exclude_categories=("C", "Z"))
@@ -96,10 +94,10 @@ def metrics(draw: st.DrawFn) -> tuple[Metric, ...]:
             unique=True,
         )
     )
-    declared = []
+    metric_list = []
     for name in names:
         log = draw(st.booleans())
-        declared.append(
+        metric_list.append(
             Metric(
                 name=name,
                 unit=draw(st.text(PRINTABLE, max_size=5)),
@@ -113,31 +111,31 @@ def metrics(draw: st.DrawFn) -> tuple[Metric, ...]:
                 filter=draw(st.sampled_from(("none", "schedule", "bounded"))),
             )
         )
-    return tuple(declared)
+    return tuple(metric_list)
 
 
 @st.composite
 def actions(draw: st.DrawFn, node: int) -> tuple[TimedAction, ...]:
-    """Some of each kind; what begins also ends."""
+    """Draw actions of every type, in which each fault also ends."""
     nodes = st.frozensets(st.integers(0, 9))
-    made: list[Action] = []
+    result: list[Action] = []
     for number in range(draw(st.integers(0, 3))):
-        made += [
+        result += [
             CutLinks(number, draw(nodes), draw(nodes)),
             DegradeLinks(number, draw(nodes), draw(MODELS)),
             HealLinks(number),
             RestoreLinks(number),
         ]
-        made += [
+        result += [
             PauseNode(node, draw(st.sampled_from(("pause", "starve")))),
             ResumeNode(node),
             SkewClock(node, draw(st.floats(0.5, 2))),
         ]
-        made += [StopNode(node, draw(st.booleans())), StartNode(node, number + 2)]
+        result += [StopNode(node, draw(st.booleans())), StartNode(node, number + 2)]
     return tuple(
         zip(
-            sorted(draw(st.lists(NANOSECONDS, min_size=len(made), max_size=len(made)))),
-            made,
+            sorted(draw(st.lists(NANOSECONDS, min_size=len(result), max_size=len(result)))),
+            result,
             strict=True,
         )
     )
@@ -155,9 +153,9 @@ def assignments(draw: st.DrawFn) -> Assignment:
     )
     own = draw(st.integers(0, len(addresses) - 1))
     others = [index for index in range(len(addresses)) if index != own]
-    declared = draw(metrics())
-    row = st.tuples(*[st.floats(allow_infinity=False)] * len(declared))
-    some = st.lists(st.sampled_from(others), unique=True) if others else st.just([])
+    metric_list = draw(metrics())
+    row = st.tuples(*[st.floats(allow_infinity=False)] * len(metric_list))
+    peer_lists = st.lists(st.sampled_from(others), unique=True) if others else st.just([])
     return Assignment(
         run=draw(st.text()),
         start=draw(NANOSECONDS),
@@ -167,8 +165,8 @@ def assignments(draw: st.DrawFn) -> Assignment:
         name=draw(st.from_regex(r"[a-z0-9-]{1,63}", fullmatch=True)),
         node=own,
         nodes=tuple(addresses),
-        peers=tuple(draw(some)),
-        metrics=declared,
+        peers=tuple(draw(peer_lists)),
+        metrics=metric_list,
         gossip=draw(
             st.builds(
                 GossipSettings,
@@ -183,20 +181,20 @@ def assignments(draw: st.DrawFn) -> Assignment:
             )
         ),
         sealed=draw(st.booleans()),
-        sample_every=draw(STEPS),
+        sample_every=draw(INTERVALS),
         samples=draw(st.none() | st.lists(row, min_size=1, max_size=4).map(tuple)),
-        follow_every=draw(STEPS),
-        probe_every=draw(STEPS),
+        follow_every=draw(INTERVALS),
+        probe_every=draw(INTERVALS),
         link=draw(MODELS),
-        links={target: draw(MODELS) for target in draw(some)},
-        lines={place: draw(MODELS) for node in draw(some) for place in (node, ~node)},
+        links={target: draw(MODELS) for target in draw(peer_lists)},
+        lines={place: draw(MODELS) for node in draw(peer_lists) for place in (node, ~node)},
         hops=draw(st.none() | st.tuples(*[st.integers(0, 65535)] * len(addresses))),
         actions=draw(actions(own)),
     )
 
 
 def comparable(assignment: Assignment) -> Json:
-    """All that is said, with NaN as a text that equals itself."""
+    """Return the fields as a dict, with NaN replaced by a string so that it compares equal."""
     rows = assignment.samples and [
         ["nan" if math.isnan(value) else value for value in row] for row in assignment.samples
     ]
@@ -207,16 +205,16 @@ def comparable(assignment: Assignment) -> Json:
 
 
 @given(assignments())
-def test_an_assignment_arrives_as_it_was(assignment: Assignment) -> None:
-    arrived = read_assignment(json.loads(json.dumps(to_json(assignment), allow_nan=False)))
-    assert comparable(arrived) == comparable(assignment)
-    assert [type(metric.priority) for metric in arrived.metrics] == [Priority] * len(
-        arrived.metrics
+def test_assignment_round_trip(assignment: Assignment) -> None:
+    decoded = read_assignment(json.loads(json.dumps(to_json(assignment), allow_nan=False)))
+    assert comparable(decoded) == comparable(assignment)
+    assert [type(metric.priority) for metric in decoded.metrics] == [Priority] * len(
+        decoded.metrics
     )
 
 
 @pytest.mark.parametrize("event", [event for event, *_ in EVENTS])
-def test_an_event_arrives_as_it_was(event: Event) -> None:
+def test_event_round_trip(event: Event) -> None:
     assert (
         from_json(
             "event", json.loads(json.dumps(to_json(event))), EVENT_TYPES[event_type_name(event)]
@@ -226,7 +224,7 @@ def test_an_event_arrives_as_it_was(event: Event) -> None:
 
 
 def document(**changes: Any) -> Json:
-    """The assignment of the second of three nodes."""
+    """Return the JSON assignment of the second of three nodes, with `changes` applied."""
     assignment = Assignment(
         run="test 1",
         start=2**60,
@@ -258,11 +256,11 @@ def document(**changes: Any) -> Json:
             (9, SkewClock(1, 1.5)),
         ),
     )
-    made: Json = json.loads(json.dumps(to_json(assignment)))
-    return made | changes
+    result: Json = json.loads(json.dumps(to_json(assignment)))
+    return result | changes
 
 
-WRONG: Json = {
+INVALID_VALUES: Json = {
     "run": 1,
     "start": "now",
     "duration": 0,
@@ -275,7 +273,7 @@ WRONG: Json = {
     "metrics": {},
     "gossip": [],
     "detection": None,
-    "sealed": "false",  # which Python would take for true
+    "sealed": "false",  # a truthy string
     "sample_every": True,
     "samples": [[1.0, 2.0]],
     "follow_every": 2**63,
@@ -288,58 +286,58 @@ WRONG: Json = {
 }
 
 
-def refused(wrong: object, *words: str) -> None:
+def assert_rejected(invalid: object, *fragments: str) -> None:
     with pytest.raises(SettingError) as caught:
-        read_assignment(wrong)
-    for word in words:
-        assert word in str(caught.value)
+        read_assignment(invalid)
+    for fragment in fragments:
+        assert fragment in str(caught.value)
 
 
-def test_the_document_that_is_spoilt_below_is_whole() -> None:
+def test_base_document_is_valid() -> None:
     assert read_assignment(document()).hops == (1, 0, 3)
-    assert {"type"} | WRONG.keys() == document().keys()
+    assert {"type"} | INVALID_VALUES.keys() == document().keys()
 
 
-@pytest.mark.parametrize("field", WRONG)
-def test_a_missing_or_wrong_field_is_named(field: str) -> None:
-    short = document()
-    del short[field]
-    refused(short, "assignment: ", f"expected the field {field};")
-    refused(document(**{field: WRONG[field]}), field)
+@pytest.mark.parametrize("field", INVALID_VALUES)
+def test_missing_or_invalid_field_is_named(field: str) -> None:
+    incomplete = document()
+    del incomplete[field]
+    assert_rejected(incomplete, "assignment: ", f"expected the field {field};")
+    assert_rejected(document(**{field: INVALID_VALUES[field]}), field)
 
 
 @pytest.mark.parametrize("field", sorted(document()["metrics"][0].keys() - {"type"}))
-def test_a_missing_or_wrong_field_of_a_metric_is_named(field: str) -> None:
+def test_missing_or_invalid_metric_field_is_named(field: str) -> None:
     metric = document()["metrics"][0]
-    refused(
+    assert_rejected(
         document(metrics=[{name: value for name, value in metric.items() if name != field}]),
         "metrics[0]: found [",
         f"the field {field};",
     )
-    refused(document(metrics=[metric | {field: []}]), f"metrics[0].{field}: found []")
+    assert_rejected(document(metrics=[metric | {field: []}]), f"metrics[0].{field}: found []")
 
 
 @pytest.mark.parametrize("field", sorted(document()["gossip"].keys() - {"type"}))
-def test_a_missing_or_wrong_field_of_the_gossip_is_named(field: str) -> None:
+def test_missing_or_invalid_gossip_field_is_named(field: str) -> None:
     gossip = document()["gossip"]
-    refused(
+    assert_rejected(
         document(gossip={name: value for name, value in gossip.items() if name != field}),
         "gossip: ",
         f"the field {field};",
     )
-    wrong, expected = (
+    invalid, expected = (
         (1, "found 1, expected str") if field == "strategy" else ("1", "found '1', expected int")
     )
-    refused(document(gossip=gossip | {field: wrong}), f"gossip.{field}: {expected}")
+    assert_rejected(document(gossip=gossip | {field: invalid}), f"gossip.{field}: {expected}")
 
 
 def action(**fields: Any) -> Json:
-    """An assignment with this one action."""
+    """Return a JSON assignment with a single action."""
     return document(actions=[[1, fields]])
 
 
 @pytest.mark.parametrize(
-    ("spoilt", "words"),
+    ("invalid", "message"),
     [
         ([], "assignment: found [], expected an object"),
         (
@@ -459,24 +457,22 @@ def action(**fields: Any) -> Json:
         ),
     ],
 )
-def test_parts_that_do_not_fit_are_refused_in_words(spoilt: object, words: str) -> None:
-    refused(spoilt, words)
+def test_invalid_assignment_is_rejected_with_a_reason(invalid: object, message: str) -> None:
+    assert_rejected(invalid, message)
 
 
 @pytest.mark.parametrize(("part", "setting"), [("gossip", "strategy"), ("detection", "detector")])
-def test_only_the_agents_of_an_orchestrator_s_own_import_what_it_names(
-    part: str, setting: str
-) -> None:
-    theirs = document(**{part: document()[part] | {setting: "their_module:Theirs"}})
-    refused(theirs, "this agent does not import their_module:Theirs for an experiment")
+def test_class_names_require_may_import(part: str, setting: str) -> None:
+    custom = document(**{part: document()[part] | {setting: "their_module:Theirs"}})
+    assert_rejected(custom, "this agent does not import their_module:Theirs for an experiment")
     if setting == "strategy":
         with pytest.raises(SettingError, match="No module named 'their_module'"):
-            read_assignment(theirs, may_import=True)
+            read_assignment(custom, may_import=True)
     else:
-        assert read_assignment(theirs, may_import=True).detection.detector == "their_module:Theirs"
+        assert read_assignment(custom, may_import=True).detection.detector == "their_module:Theirs"
 
 
-def test_links_start_at_the_node() -> None:
+def test_new_links_uses_the_link_models_and_hops() -> None:
     links = read_assignment(document()).new_links()
     assert links.arrivals(1, 0, 100, 1_000) == (1_005,)
     (arrival,) = links.arrivals(1, 2, 100, 1_000)

@@ -1,6 +1,4 @@
-"""Participants of experiments in virtual time, joined by wires without sockets: what they do is
-what the simulator does.
-"""
+"""Tests that participants, connected in memory and in virtual time, match the simulator."""
 
 from __future__ import annotations
 
@@ -46,13 +44,13 @@ from tests.delays import constant, uniform
 METRICS = (CPU, MEMORY)
 PERIOD = SECOND // 10
 DURATION = 3 * SECOND
-# Unix time of the run's start; the machine's monotonic clock has a zero of its own.
+# The start of the run in Unix time. The monotonic clock has a different origin.
 START = 5 * SECOND
 MONOTONIC = 77 * SECOND
 NODES = 5
-# Nearly equal, so that no two datagrams arrive in one nanosecond.
+# The latency varies slightly, so that no two datagrams arrive in the same nanosecond.
 PERFECT = LinkModel(uniform(1_000_000, 1_100_000))
-POOR = LinkModel(uniform(5_000_000, 50_000_000), Loss(0.2), duplicate=0.1)
+LOSSY = LinkModel(uniform(5_000_000, 50_000_000), Loss(0.2), duplicate=0.1)
 NARROW = LinkModel(
     uniform(5_000_000, 50_000_000), Loss(0.05, 0.2, SECOND, SECOND), bandwidth=40_000, queue=200
 )
@@ -65,10 +63,10 @@ def assignments(
     seed: int = 1,
     **changes: Any,
 ) -> list[Assignment]:
-    """The assignments of all nodes, everybody gossiping with everybody."""
+    """Return the assignments of a fully connected cluster."""
     own = node_identities(nodes)
     random = np.random.default_rng(seed)
-    made = [
+    result = [
         Assignment(
             run="test",
             start=START,
@@ -95,11 +93,11 @@ def assignments(
         )
         for index, identity in enumerate(own)
     ]
-    return [replace(each, **changes) for each in made]
+    return [replace(each, **changes) for each in result]
 
 
 class Wire(asyncio.DatagramTransport):
-    """Carries what one node sends to the others, at once, and keeps count."""
+    """A transport that records datagrams and delivers them immediately."""
 
     def __init__(
         self, loop: asyncio.AbstractEventLoop, source: Address, wires: dict[Address, Wire]
@@ -120,19 +118,19 @@ class Wire(asyncio.DatagramTransport):
         self.protocol = protocol
 
 
-def never(seconds: float) -> None:
-    raise AssertionError("nobody stands still here")
+def fail_on_pause(seconds: float) -> None:
+    raise AssertionError("unexpected pause")
 
 
 class Cluster:
-    """The participants of a run, in one loop that starts 1 s before the run does."""
+    """The participants of a run, in an event loop that starts 1 s before the run."""
 
     def __init__(
         self,
         loop: Any,
         assigned: Sequence[Assignment],
         measure: Callable[[int], Sequence[float]] = lambda now: (),
-        sleep: Callable[[float], None] = never,
+        sleep: Callable[[float], None] = fail_on_pause,
     ) -> None:
         self.loop = loop
         self._sleep = sleep
@@ -142,7 +140,7 @@ class Cluster:
         self._assignments = assigned
         self._measure = measure
         by_address: dict[Address, Wire] = {}
-        by_address |= {one.address: Wire(loop, one.address, by_address) for one in assigned}
+        by_address |= {item.address: Wire(loop, item.address, by_address) for item in assigned}
         self.wires = [*by_address.values()]
 
     def _participant(self, assignment: Assignment, wire: Wire) -> Participant:
@@ -159,7 +157,7 @@ class Cluster:
 
     @property
     def agents(self) -> list[Agent]:
-        """The present or last life of every node."""
+        """The latest agent of every node."""
         return [
             participant.current.agent
             for participant in self.participants
@@ -171,27 +169,27 @@ class Cluster:
         seconds: float = 1 + DURATION / SECOND + 0.01,
         meanwhile: Callable[[], None] = lambda: None,
     ) -> Cluster:
-        """Let time pass; `meanwhile` is called in the middle of the run, 1.55 s after its start."""
+        """Advance time by `seconds`, and call `meanwhile` 1.55 s into the run."""
 
-        async def story() -> None:
+        async def scenario() -> None:
             self.loop.call_later(2.55, meanwhile)
             self.participants = [
-                self._participant(one, wire)
-                for one, wire in zip(self._assignments, self.wires, strict=True)
+                self._participant(item, wire)
+                for item, wire in zip(self._assignments, self.wires, strict=True)
             ]
             await asyncio.sleep(seconds)
 
-        self.loop.run_until_complete(story())
+        self.loop.run_until_complete(scenario())
         return self
 
 
 def simulated(assigned: Sequence[Assignment]) -> Driver:
-    """The same run in the simulator, at its end."""
+    """Simulate the same run to its end."""
     (first, *_), count = assigned, len(assigned)
-    series = [np.array(one.samples) for one in assigned]
+    series = [np.array(item.samples) for item in assigned]
     peers = [[peer for peer in range(count) if peer != node] for node in range(count)]
     links = Links(count, first.seed, first.link)
-    twin = Driver(
+    driver = Driver(
         Clock(),
         first.metrics,
         first.gossip,
@@ -202,36 +200,36 @@ def simulated(assigned: Sequence[Assignment]) -> Driver:
         first.sample_every,
         1,
     )
-    twin.clock.run_to(first.duration)
-    return twin
+    driver.clock.run_to(first.duration)
+    return driver
 
 
 def entries(participant: Participant, kind: str) -> list[list[Any]]:
     return [entry[1:] for entry in participant.trace if entry[0] == kind]
 
 
-def looks(participant: Participant) -> list[int]:
-    """The numbers of the intervals after which it looked."""
+def probe_numbers(participant: Participant) -> list[int]:
+    """Return the interval numbers of all probes."""
     return [now // participant.assignment.follow_every for now, _ in entries(participant, "look")]
 
 
-def probes(participant: Participant) -> list[int]:
-    """The same of the looks at which it also recorded what it had done."""
+def snapshot_numbers(participant: Participant) -> list[int]:
+    """Return the interval numbers of the probes that have a full snapshot."""
     return [
         now // participant.assignment.probe_every
-        for now, said in entries(participant, "look")
-        if "truth" in said
+        for now, state in entries(participant, "look")
+        if "truth" in state
     ]
 
 
-@pytest.mark.parametrize("model", [PERFECT, POOR], ids=["perfect", "poor"])
+@pytest.mark.parametrize("model", [PERFECT, LOSSY], ids=["perfect", "poor"])
 @pytest.mark.parametrize(
     "sample_every", [PERIOD, PERIOD // 3], ids=["sampling each round", "sampling more often"]
 )
 @pytest.mark.parametrize("metrics", [(CPU,), METRICS], ids=["one metric", "two metrics"])
-# In rumor, feedback that comes while slots move is dropped by agents.
+# Rumor is excluded, because agents drop feedback that arrives while slots are being moved.
 @pytest.mark.parametrize("strategy", ["scuttlebutt", "tree"])
-def test_agents_do_what_the_simulator_does(
+def test_agents_match_the_simulator(
     virtual_loop: Any,
     model: LinkModel,
     sample_every: int,
@@ -244,83 +242,82 @@ def test_agents_do_what_the_simulator_does(
         sample_every=sample_every,
         gossip=GossipSettings(strategy=strategy, period=PERIOD),
     )
-    twin, played = simulated(assigned), Cluster(virtual_loop, assigned).run().participants
-    endings = [entries(participant, "ending")[0][1] for participant in played]
-    assert [ending["datagrams_sent"] for ending in endings] == twin.traffic.datagrams_sent
-    # An agent knows of a relayed metric when it came, not when it changed, and so repeats one now
-    # and then.
+    driver, live = simulated(assigned), Cluster(virtual_loop, assigned).run().participants
+    endings = [entries(participant, "ending")[0][1] for participant in live]
+    assert [ending["datagrams_sent"] for ending in endings] == driver.traffic.datagrams_sent
+    # An agent only knows when a relayed metric arrived, so it sometimes resends an unchanged one.
     for ending, sent, received in zip(
-        endings, twin.traffic.bytes_sent, twin.traffic.bytes_received, strict=True
+        endings, driver.traffic.bytes_sent, driver.traffic.bytes_received, strict=True
     ):
         assert sent <= ending["bytes_sent"] <= sent * (1.005 if len(metrics) > 1 else 1)
         assert received <= ending["bytes_received"] <= received * (1.005 if len(metrics) > 1 else 1)
     delivered = sum(ending["delivered"] for ending in endings)
     if strategy == "scuttlebutt":
-        assert delivered == twin.updates_delivered() > 0
+        assert delivered == driver.updates_delivered() > 0
     else:
-        # Whoever introduces all it knows to a new neighbour also tells it of itself, which agents
-        # do not count.
-        assert 0.99 * twin.updates_delivered() <= delivered <= twin.updates_delivered()
+        # A full sync with a new neighbour includes that neighbour's own state, which agents do not
+        # count.
+        assert 0.99 * driver.updates_delivered() <= delivered <= driver.updates_delivered()
     assert {
-        cause: sum(ending["lost"][cause] for ending in endings) for cause in twin.links.lost
-    } == twin.links.lost
-    assert (twin.links.lost["loss"] > 0) == (model is POOR)
-    assert [ending["truth"] for ending in endings] == twin.true_values().tolist()
+        cause: sum(ending["lost"][cause] for ending in endings) for cause in driver.links.lost
+    } == driver.links.lost
+    assert (driver.links.lost["loss"] > 0) == (model is LOSSY)
+    assert [ending["truth"] for ending in endings] == driver.true_values().tolist()
     for node, (participant, ending, publisher) in enumerate(
-        zip(played, endings, [node.publisher for node in twin.nodes], strict=True)
+        zip(live, endings, [node.publisher for node in driver.nodes], strict=True)
     ):
         assert dict(zip(ending["held"][::2], ending["held"][1::2], strict=True)) == dict(
-            zip(twin.publications.keys, twin.versions[node].tolist(), strict=True)
+            zip(driver.publications.keys, driver.versions[node].tolist(), strict=True)
         )
         assert (ending["published"], ending["filtered"]) == (
             publisher.published,
             publisher.filtered,
         )
-        told = entries(participant, "published")
-        assert [version for version, *_ in told] == list(
-            range(1, twin.publications.newest[node] + 1)
+        updates = entries(participant, "published")
+        assert [version for version, *_ in updates] == list(
+            range(1, driver.publications.newest[node] + 1)
         )
-        times = twin.publications.times[node, 1 : len(told) + 1]
-        # Ns: the loop counts in seconds.
-        assert np.abs(np.array([now for _, now, _ in told]) - times).max() <= 2
-        assert [tuple(map(tuple, changes)) for *_, changes in told] == [
-            twin.publications.changes(node, version - 1, version) for version, *_ in told
+        times = driver.publications.times[node, 1 : len(updates) + 1]
+        # Allow 2 ns, because the event loop measures time in float seconds.
+        assert np.abs(np.array([now for _, now, _ in updates]) - times).max() <= 2
+        assert [tuple(map(tuple, changes)) for *_, changes in updates] == [
+            driver.publications.changes(node, version - 1, version) for version, *_ in updates
         ]
 
 
-def test_datagrams_wait_for_the_lines_of_agents_as_they_do_in_the_simulator(
+def test_bandwidth_limits_match_the_simulator(
     virtual_loop: Any,
 ) -> None:
     assigned = assignments(
         model=NARROW, metrics=(CPU,), gossip=GossipSettings(strategy="scuttlebutt", period=PERIOD)
     )
-    twin, played = simulated(assigned), Cluster(virtual_loop, assigned).run().participants
-    endings = [entries(participant, "ending")[0][1] for participant in played]
+    driver, live = simulated(assigned), Cluster(virtual_loop, assigned).run().participants
+    endings = [entries(participant, "ending")[0][1] for participant in live]
     for name in ("datagrams_sent", "bytes_sent", "bytes_received"):
-        assert [ending[name] for ending in endings] == getattr(twin.traffic, name)
+        assert [ending[name] for ending in endings] == getattr(driver.traffic, name)
     assert [ending["unsent"] for ending in endings] == [
-        twin.links.unsent_bytes(node, DURATION) for node in range(NODES)
+        driver.links.unsent_bytes(node, DURATION) for node in range(NODES)
     ]
     assert {
-        cause: sum(ending["lost"][cause] for ending in endings) for cause in twin.links.lost
-    } == twin.links.lost
-    assert twin.links.lost["queue"] > 0 < twin.links.lost["loss"]
+        cause: sum(ending["lost"][cause] for ending in endings) for cause in driver.links.lost
+    } == driver.links.lost
+    assert driver.links.lost["queue"] > 0 < driver.links.lost["loss"]
 
 
-@pytest.mark.parametrize(("strategy", "most"), [("tree", 0.003), ("scuttlebutt", 0.01)])
-def test_after_losses_agents_pass_on_little_more_than_has_changed(
-    virtual_loop: Any, strategy: str, most: float
+@pytest.mark.parametrize(("strategy", "tolerance"), [("tree", 0.003), ("scuttlebutt", 0.01)])
+def test_traffic_under_loss_is_close_to_the_simulator(
+    virtual_loop: Any, strategy: str, tolerance: float
 ) -> None:
-    """Metrics that change now and then, so that most news tell of some of them only."""
-    # All leave at the same time.
+    """Use metrics that rarely change, so that most updates contain only some of them."""
+    # With equal priorities, all metrics are published together.
     metrics = tuple(replace(metric, priority=Priority.MEDIUM) for metric in (CPU, MEMORY, STORAGE))
     nodes, seconds, gossip = 10, 60, GossipSettings(strategy=strategy)
-    # In bounds.
+    # Random walks in units of each metric's error bound.
     walks = np.random.default_rng(1).normal(0, 0.4, (nodes, seconds, len(metrics))).cumsum(axis=1)
     values = 50 + walks * [metric.bound for metric in metrics]
     assigned = assignments(
         nodes,
-        POOR,
+        LOSSY,
         metrics,
         gossip=gossip,
         sample_every=gossip.period,
@@ -328,30 +325,32 @@ def test_after_losses_agents_pass_on_little_more_than_has_changed(
         patience=99 * SECOND,
     )
     assigned = [
-        replace(one, samples=tuple(map(tuple, rows)))
-        for one, rows in zip(assigned, values.tolist(), strict=True)
+        replace(item, samples=tuple(map(tuple, rows)))
+        for item, rows in zip(assigned, values.tolist(), strict=True)
     ]
-    twin, played = (
+    driver, live = (
         simulated(assigned),
         Cluster(virtual_loop, assigned).run(seconds + 1.01).participants,
     )
-    endings = [entries(participant, "ending")[0][1] for participant in played]
-    assert [ending["datagrams_sent"] for ending in endings] == twin.traffic.datagrams_sent
+    endings = [entries(participant, "ending")[0][1] for participant in live]
+    assert [ending["datagrams_sent"] for ending in endings] == driver.traffic.datagrams_sent
     assert sum(ending["bytes_sent"] for ending in endings) == pytest.approx(
-        sum(twin.traffic.bytes_sent), rel=most
+        sum(driver.traffic.bytes_sent), rel=tolerance
     )
 
 
-def test_samples_are_the_given_rows_used_again_from_the_first(virtual_loop: Any) -> None:
-    (one,) = assignments(1, samples=((10.0, 1.0), (math.nan, 2.0), (90.0, 3.0)), probe_every=PERIOD)
-    (played,) = Cluster(virtual_loop, [one]).run(1.95).participants
-    truths = [said["truth"] for _, said in entries(played, "look")]
-    # The first was measured and told at once.
+def test_given_samples_are_replayed_in_a_loop(virtual_loop: Any) -> None:
+    (item,) = assignments(
+        1, samples=((10.0, 1.0), (math.nan, 2.0), (90.0, 3.0)), probe_every=PERIOD
+    )
+    (live,) = Cluster(virtual_loop, [item]).run(1.95).participants
+    truths = [state["truth"] for _, state in entries(live, "look")]
+    # The first row is sampled at the start, before any probe.
     assert truths[:7] == ([[10.0, 1.0], [None, 2.0], [90.0, 3.0]] * 3)[1:8]
-    assert entries(played, "sampled") == []
+    assert entries(live, "sampled") == []
 
 
-def test_without_samples_it_measures_its_machine_and_tells_what(virtual_loop: Any) -> None:
+def test_machine_is_sampled_if_no_samples_are_given(virtual_loop: Any) -> None:
     times: list[int] = []
 
     def measure(now: int) -> list[float]:
@@ -360,49 +359,49 @@ def test_without_samples_it_measures_its_machine_and_tells_what(virtual_loop: An
             raise OSError("the disk is gone")
         return [math.nan, 10.0 * len(times)]
 
-    (one,) = assignments(1, samples=None)
-    cluster = Cluster(virtual_loop, [one], measure).run(1.5)
-    (played,) = cluster.participants
-    assert entries(played, "sampled") == [
+    (item,) = assignments(1, samples=None)
+    cluster = Cluster(virtual_loop, [item], measure).run(1.5)
+    (live,) = cluster.participants
+    assert entries(live, "sampled") == [
         [[None, 10.0]],
         *([[None, 10.0 * count]] for count in (3, 4, 5, 6)),
     ]
     assert cluster.reports == ["sample failed"]
-    assert times[0] >= MONOTONIC + SECOND  # the machine's clock, which rates are measured by
-    assert times[1] - times[0] <= PERIOD  # it measures at once, and then in the periods of its own
+    assert times[0] >= MONOTONIC + SECOND  # rates are based on the monotonic clock
+    assert times[1] - times[0] <= PERIOD  # the first sample is taken at the start
     assert np.diff(times[1:]).tolist() == pytest.approx([PERIOD] * 4, abs=2)
 
 
-def test_the_trace_has_a_look_at_every_instant_and_the_end(virtual_loop: Any) -> None:
-    (one, *_) = assigned = assignments(duration=SECOND + SECOND // 4, probe_every=SECOND // 2)
+def test_trace_has_every_probe_and_a_final_snapshot(virtual_loop: Any) -> None:
+    (item, *_) = assigned = assignments(duration=SECOND + SECOND // 4, probe_every=SECOND // 2)
     cluster = Cluster(virtual_loop, assigned).run(5)
-    played, agent = cluster.participants[0], cluster.agents[0]
-    assert looks(played) == list(range(1, 13))
-    assert probes(played) == [1, 2]
-    assert [entry[0] for entry in played.trace].count("ending") == 1
-    assert played.trace[-1][:2] == ["ending", one.duration + 1]
+    live, agent = cluster.participants[0], cluster.agents[0]
+    assert probe_numbers(live) == list(range(1, 13))
+    assert snapshot_numbers(live) == [1, 2]
+    assert [entry[0] for entry in live.trace].count("ending") == 1
+    assert live.trace[-1][:2] == ["ending", item.duration + 1]
     held = [
-        dict(zip(said["held"][::2], said["held"][1::2], strict=True))
-        for _, said in entries(played, "look")
+        dict(zip(state["held"][::2], state["held"][1::2], strict=True))
+        for _, state in entries(live, "look")
     ]
     assert len(held[-1]) == NODES
     for before, after in pairwise(held):
         assert all(after[key] >= version for key, version in before.items())
-    own = {version: now for version, now, _ in entries(played, "published")}
+    own = {version: now for version, now, _ in entries(live, "published")}
     for instant, row in enumerate(held, 1):
-        published = [version for version, now in own.items() if now <= instant * one.follow_every]
+        published = [version for version, now in own.items() if now <= instant * item.follow_every]
         assert row.get(agent.identity.key, 0) == max(published, default=0)
 
 
-def test_after_its_end_it_rests(virtual_loop: Any) -> None:
+def test_nothing_is_sent_after_the_end(virtual_loop: Any) -> None:
     cluster = Cluster(virtual_loop, assignments(model=LinkModel(constant(PERIOD)), duration=SECOND))
     sent: list[int] = []
-    # The middle of DURATION is after their end.
+    # The callback runs after the end of the run.
     cluster.run(5, lambda: sent.extend(len(wire.sent) for wire in cluster.wires))
     assert [len(wire.sent) for wire in cluster.wires] == sent
     for participant, count in zip(cluster.participants, sent, strict=True):
         ((_, ending),) = entries(participant, "ending")
-        # What the links still held is not delivered to the next run.
+        # Datagrams still in flight at the end are dropped.
         assert 0 < count < ending["datagrams_sent"]
         assert participant.trace[-1][0] == "ending"
 
@@ -411,7 +410,7 @@ def test_after_its_end_it_rests(virtual_loop: Any) -> None:
     ("stall", "missed", "missed_probes"),
     [(0.04, set(), set()), (0.73, set(range(16, 22)), {2}), (1.2, set(range(16, 27)), {2})],
 )
-def test_looks_that_a_stall_made_late_are_left_out(
+def test_probes_missed_during_a_stall_are_skipped(
     virtual_loop: Any, stall: float, missed: set[int], missed_probes: set[int]
 ) -> None:
     def pause() -> None:
@@ -419,57 +418,57 @@ def test_looks_that_a_stall_made_late_are_left_out(
 
     cluster = Cluster(virtual_loop, assignments(1)).run(meanwhile=pause)
     ((participant,), (agent,)) = cluster.participants, cluster.agents
-    assert set(looks(participant)) == set(range(1, 31)) - missed
-    assert set(probes(participant)) == {1, 2, 3} - missed_probes
-    # The past is not made up for.
+    assert set(probe_numbers(participant)) == set(range(1, 31)) - missed
+    assert set(snapshot_numbers(participant)) == {1, 2, 3} - missed_probes
+    # Missed samples are not taken later.
     assert agent.counters["samples"] <= DURATION / PERIOD - math.floor(stall * SECOND / PERIOD) + 1
 
 
-def test_a_wall_clock_that_jumps_does_not_matter(virtual_loop: Any) -> None:
+def test_wall_clock_jump_has_no_effect(virtual_loop: Any) -> None:
     def jump() -> None:
         cluster.unix_error = 3600 * SECOND
 
     cluster = Cluster(virtual_loop, assignments(2))
     cluster.run(meanwhile=jump)
     for participant in cluster.participants:
-        assert looks(participant) == list(range(1, 31))
+        assert probe_numbers(participant) == list(range(1, 31))
 
 
-def test_nothing_leaves_for_an_address_outside_the_run(virtual_loop: Any) -> None:
+def test_nothing_is_sent_to_addresses_outside_the_run(virtual_loop: Any) -> None:
     cluster = Cluster(virtual_loop, assignments(2)).run(1.9)
     first, second = cluster.agents
     before = dict(second.counters)
     digest = cluster.wires[0].sent[0]
 
-    async def hear() -> None:
+    async def receive() -> None:
         second.datagram_received(digest, ("10.9.9.9", 7946))
 
-    virtual_loop.run_until_complete(hear())
+    virtual_loop.run_until_complete(receive())
     assert second.counters["datagrams_received"] == before["datagrams_received"] + 1
     assert second.counters["datagrams_sent"] == before["datagrams_sent"]
     assert first.counters["datagrams_sent"] > 0
 
 
-def test_datagrams_of_another_run_are_not_understood(virtual_loop: Any) -> None:
+def test_datagrams_from_another_run_are_dropped(virtual_loop: Any) -> None:
     assigned = assignments(2)
     cluster = Cluster(virtual_loop, [assigned[0], replace(assigned[1], run="another")]).run()
     for participant in cluster.participants:
         ((_, ending),) = entries(participant, "ending")
         assert ending["dropped"]["dropped_other_cluster"] > 0
-        assert len(ending["held"]) == 2  # itself
+        assert len(ending["held"]) == 2  # only its own key and version
 
 
-def test_a_signal_ends_a_standstill() -> None:
-    heard: list[int] = []
-    usual = signal.signal(signal.SIGTERM, lambda number, frame: heard.append(number))
+def test_signal_interrupts_block_process() -> None:
+    received: list[int] = []
+    previous_handler = signal.signal(signal.SIGTERM, lambda number, frame: received.append(number))
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
     try:
-        signal.raise_signal(signal.SIGTERM)  # it comes when somebody waits for it
+        signal.raise_signal(signal.SIGTERM)  # pending until sigtimedwait() receives it
         block_process(3600)
     finally:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTERM])
-        signal.signal(signal.SIGTERM, usual)
-    assert heard == [signal.SIGTERM], "and is still heard by who ends the agent"
+        signal.signal(signal.SIGTERM, previous_handler)
+    assert received == [signal.SIGTERM], "the regular handler must still run"
 
 
 FAULTS = TypeAdapter(Faults).validate_python(
@@ -482,14 +481,12 @@ FAULTS = TypeAdapter(Faults).validate_python(
         {"kind": "crash", "at": "8 s", "nodes": "node0, node2"},
     ]
 )
-# So that verdicts and rounds do not fall into one nanosecond.
-WATCHFUL = DetectionSettings(probe_timeout=53_000_000)
+# An odd timeout keeps failure detection and gossip rounds out of the same nanosecond.
+DETECTION = DetectionSettings(probe_timeout=53_000_000)
 
 
-def concerning(node: int, actions: Sequence[TimedAction]) -> tuple[TimedAction, ...]:
-    """What the orchestrator tells a node's agent: what happens to others, it learns as any node
-    does.
-    """
+def actions_for(node: int, actions: Sequence[TimedAction]) -> tuple[TimedAction, ...]:
+    """Return the actions that the orchestrator would send to `node`."""
     return tuple(planned for planned in actions if getattr(planned[1], "node", node) == node)
 
 
@@ -502,46 +499,51 @@ def concerning(node: int, actions: Sequence[TimedAction]) -> tuple[TimedAction, 
         ((1.0, SkewClock(0, 2.0)), 2.5),
     ],
 )
-def test_a_pause_lasts_until_the_node_goes_on_or_stops_or_the_run_ends(
+def test_pause_lasts_until_resume_stop_or_end_of_run(
     virtual_loop: Any, ends: tuple[float, Action], seconds: float
 ) -> None:
     slept: list[float] = []
     actions = ((SECOND // 2, PauseNode(0)), (round(ends[0] * SECOND), ends[1]))
-    (one,) = assignments(1, actions=actions, patience=2 * SECOND if seconds == 2.0 else 9 * SECOND)
-    Cluster(virtual_loop, [one], sleep=slept.append).run()
+    (item,) = assignments(1, actions=actions, patience=2 * SECOND if seconds == 2.0 else 9 * SECOND)
+    Cluster(virtual_loop, [item], sleep=slept.append).run()
     assert slept == [pytest.approx(seconds)]
 
 
-def test_faults_happen_to_agents_as_they_do_in_the_simulator(virtual_loop: Any) -> None:
+def test_faults_match_the_simulator(virtual_loop: Any) -> None:
     duration = 12 * SECOND
     timeline = Timeline(
-        FAULTS, [one.name for one in node_identities(NODES)], 1, duration, lambda conditions: POOR
+        FAULTS,
+        [item.name for item in node_identities(NODES)],
+        1,
+        duration,
+        lambda conditions: LOSSY,
     )
-    lives = Generations.of(timeline.generations)
-    # A tree depends on who of two was heard first, which no two clocks agree upon to the
-    # nanosecond.
+    generations = Generations.of(timeline.generations)
+    # A tree's shape depends on message order, which differs by nanoseconds between the clocks.
     gossip = GossipSettings(strategy="scuttlebutt", period=PERIOD)
     plain = assignments(
-        model=LinkModel(constant(3_000_000)), duration=duration, gossip=gossip, detection=WATCHFUL
+        model=LinkModel(constant(3_000_000)), duration=duration, gossip=gossip, detection=DETECTION
     )
-    told = [replace(one, actions=concerning(one.node, timeline.actions)) for one in plain]
+    with_faults = [
+        replace(item, actions=actions_for(item.node, timeline.actions)) for item in plain
+    ]
     peers = [[peer for peer in range(NODES) if peer != node] for node in range(NODES)]
-    twin = Driver(
+    driver = Driver(
         Clock(),
         METRICS,
         plain[0].gossip,
         create_strategy,
         peers,
         Links(NODES, 1, plain[0].link),
-        [np.array(one.samples) for one in plain],
+        [np.array(item.samples) for item in plain],
         PERIOD,
         1,
-        detection=WATCHFUL,
+        detection=DETECTION,
         generations=timeline.generations,
     )
-    schedule_faults(twin, timeline)
-    twin.clock.run_to(duration)
-    participants = Cluster(virtual_loop, told).run(1 + duration / SECOND + 0.01).participants
+    schedule_faults(driver, timeline)
+    driver.clock.run_to(duration)
+    participants = Cluster(virtual_loop, with_faults).run(1 + duration / SECOND + 0.01).participants
     for node, participant in enumerate(participants):
         assert [generation for generation, _ in entries(participant, "born")] == list(
             range(1, timeline.generations[node] + 1)
@@ -552,58 +554,59 @@ def test_faults_happen_to_agents_as_they_do_in_the_simulator(virtual_loop: Any) 
             if snapshot is not None
         ]
         assert sum(snapshot["datagrams_sent"] for snapshot in snapshots) == pytest.approx(
-            twin.traffic.datagrams_sent[node], rel=0.02
+            driver.traffic.datagrams_sent[node], rel=0.02
         )
         assert sum(snapshot["bytes_sent"] for snapshot in snapshots) == pytest.approx(
-            twin.traffic.bytes_sent[node], rel=0.02
+            driver.traffic.bytes_sent[node], rel=0.02
         )
         for snapshot in snapshots:
-            assert all(claim == true for claim, true, _ in snapshot["sendings"])
+            assert all(predicted == actual for predicted, actual, _ in snapshot["sendings"])
             assert sum(count for *_, count in snapshot["sendings"]) == snapshot["datagrams_sent"]
             assert (
-                sum((true + UDP_IPV4_HEADERS) * count for _, true, count in snapshot["sendings"])
+                sum(
+                    (actual + UDP_IPV4_HEADERS) * count for _, actual, count in snapshot["sendings"]
+                )
                 == snapshot["bytes_sent"]
             )
-    # Those that run at the end.
-    for node in (lives.names.index(name) for name in ("node1", "node3", "node4")):
+    # These nodes are running at the end.
+    for node in (generations.names.index(name) for name in ("node1", "node3", "node4")):
         ((_, ending),) = entries(participants[node], "ending")
-        watch = twin.nodes[node].detection
+        watch = driver.nodes[node].detection
         assert watch is not None
-        beliefs = dict(zip(ending["beliefs"][::2], ending["beliefs"][1::2], strict=True))
-        assert beliefs == {
-            key: belief.state for key, belief in watch.membership.peer_states.items()
-        }
-        assert {State.DEAD} <= {*beliefs.values()}
+        states = dict(zip(ending["beliefs"][::2], ending["beliefs"][1::2], strict=True))
+        assert states == {key: member.state for key, member in watch.membership.peer_states.items()}
+        assert {State.DEAD} <= {*states.values()}
         assert ending["kept"] == [
             watch.membership.claims.count,
             len(watch.membership.departed),
             len(watch.membership.refused),
         ]
     ends = {
-        lives.names[node]: len(entries(participant, "over"))
+        generations.names[node]: len(entries(participant, "over"))
         for node, participant in enumerate(participants)
     }
     assert ends == {"node0": 1, "node1": 1, "node2": 2, "node3": 0, "node4": 0}
-    seen = sorted(
+    expected = sorted(
         (at, type(event).__name__.lower(), event.name, observer)
-        for at, observer, event in twin.take_membership_events()
+        for at, observer, event in driver.take_membership_events()
         if isinstance(event, Died | Left)
     )
     found = sorted(
-        (at, event["event"], event["name"], lives.slots[node][born - 1])
+        (at, event["event"], event["name"], generations.slots[node][generation - 1])
         for node, participant in enumerate(participants)
-        for born, at, event in noticed(participant)
+        for generation, at, event in membership_events(participant)
         if event["event"] in ("died", "left")
     )
-    assert len(seen) > 10
-    assert [one[1:] for one in found] == [one[1:] for one in seen]
+    assert len(expected) > 10
+    assert [item[1:] for item in found] == [item[1:] for item in expected]
     assert (
-        np.abs(np.array([one[0] for one in found]) - [one[0] for one in seen]).max() < PERIOD / 10
+        np.abs(np.array([item[0] for item in found]) - [item[0] for item in expected]).max()
+        < PERIOD / 10
     )
 
 
-def noticed(participant: Participant) -> Iterator[tuple[int, int, Any]]:
-    """In which generation, when and what a node noticed."""
+def membership_events(participant: Participant) -> Iterator[tuple[int, int, Any]]:
+    """Yield the generation, time and content of each membership event."""
     generation = 0
     for kind, *content in participant.trace:
         if kind == "born":
@@ -613,7 +616,7 @@ def noticed(participant: Participant) -> Iterator[tuple[int, int, Any]]:
 
 
 @pytest.mark.parametrize(("stall", "is_late"), [(0.0, False), (0.73, True)])
-def test_a_late_timer_is_recorded(virtual_loop, stall, is_late):
+def test_late_probe_is_recorded(virtual_loop, stall, is_late):
     def pause():
         virtual_loop.now += stall
 

@@ -1,4 +1,4 @@
-"""What runs left is found, and nothing that lies elsewhere is."""
+"""Tests that the archive finds results, and serves nothing outside their directory."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from priomon_results.compare import Comparison
 from priomon_results.schema import RunHeader
 from priomon_results.store import Store
 
-SUMMARY_OF = {"live": 1.0, "sim": 1.02}
+SCALE_BY_MODE = {"live": 1.0, "sim": 1.02}
 
 
 def summary(scale: float) -> dict[str, Any]:
@@ -35,7 +35,7 @@ def summary(scale: float) -> dict[str, Any]:
     }
 
 
-def leave_run(folder: Path, mode: Any, status: Any = "complete") -> None:
+def write_run(folder: Path, mode: Any, status: Any = "complete") -> None:
     header = RunHeader(
         mode=mode,
         scenario=folder.name,
@@ -54,52 +54,50 @@ def leave_run(folder: Path, mode: Any, status: Any = "complete") -> None:
             wall_seconds=1.0,
             virtual_seconds=10.0,
             trace_hash="",
-            summary=summary(SUMMARY_OF[mode]),
+            summary=summary(SCALE_BY_MODE[mode]),
         )
 
 
 @pytest.fixture
 def results(tmp_path: Path) -> Path:
-    """Results of one scenario, live and simulated, with a report and a picture; and secrets beside
-    the folder of results.
-    """
+    """Create a results directory with a live and a simulated run, and secret files next to it."""
     folder = tmp_path / "results" / "three"
-    leave_run(folder, "live")
-    leave_run(folder, "sim")
+    write_run(folder, "live")
+    write_run(folder, "sim")
     (folder / "report.html").write_text("<p>report</p>")
     (folder / "compare").mkdir()
     (folder / "compare" / "lag.svg").write_text("<svg/>")
     (tmp_path / "secret.html").write_text("secret")
     (tmp_path / "elsewhere").mkdir()
     (tmp_path / "elsewhere" / "report.html").write_text("secret")
-    leave_run(tmp_path / "other" / "outside", "live")
+    write_run(tmp_path / "other" / "outside", "live")
     return tmp_path / "results"
 
 
-def test_what_runs_left_is_listed(results: Path) -> None:
-    (found,) = Archive(results).all()
-    assert (found.name, found.problem) == ("three", None)
-    assert [(run.id, run.mode) for run in found.runs] == [(2, "sim"), (1, "live")]
-    assert found.files == {"report.html", "compare/lag.svg"}
+def test_all_lists_runs_and_files(results: Path) -> None:
+    (entry,) = Archive(results).all()
+    assert (entry.name, entry.problem) == ("three", None)
+    assert [(run.id, run.mode) for run in entry.runs] == [(2, "sim"), (1, "live")]
+    assert entry.files == {"report.html", "compare/lag.svg"}
 
 
-def test_live_and_simulated_are_compared(results: Path) -> None:
+def test_live_and_simulated_runs_are_compared(results: Path) -> None:
     archive = Archive(results)
-    compared = archive.results("three").comparison()
-    assert isinstance(compared, Comparison)
-    assert compared.names == ("simulated", "live")
-    rows = {row.measure.name: row for row in compared.rows}
+    comparison = archive.results("three").comparison()
+    assert isinstance(comparison, Comparison)
+    assert comparison.names == ("simulated", "live")
+    rows = {row.measure.name: row for row in comparison.rows}
     assert (rows["bytes per node"].a.median, rows["bytes per node"].b.median) == (102.0, 100.0)
-    assert compared.outside == [name for name, row in rows.items() if row.inside is False]
+    assert comparison.outside == [name for name, row in rows.items() if row.inside is False]
 
 
-def test_one_group_of_runs_is_not_compared(tmp_path: Path) -> None:
-    leave_run(tmp_path / "results" / "alone", "live")
+def test_single_group_is_not_compared(tmp_path: Path) -> None:
+    write_run(tmp_path / "results" / "alone", "live")
     archive = Archive(tmp_path / "results")
     assert "there is only one group" in str(archive.results("alone").comparison())
 
 
-def test_a_store_that_is_none_is_told_and_hides_no_other(results: Path) -> None:
+def test_corrupt_store_is_reported_without_hiding_others(results: Path) -> None:
     (results / "broken").mkdir()
     (results / "broken" / "broken.db").write_text("this is no database" * 100)
     broken, three = Archive(results).all()
@@ -107,7 +105,7 @@ def test_a_store_that_is_none_is_told_and_hides_no_other(results: Path) -> None:
     assert three.problem is None and len(three.runs) == 2
 
 
-def test_files_are_served_by_kind(results: Path) -> None:
+def test_file_returns_the_media_type(results: Path) -> None:
     archive = Archive(results)
     assert archive.file("three", "report.html") == (results / "three/report.html", "text/html")
     assert archive.file("three", "compare/lag.svg")[1] == "image/svg+xml"
@@ -116,7 +114,7 @@ def test_files_are_served_by_kind(results: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "path"),
     [
-        ("three", "three.db"),  # a live database is not for copying
+        ("three", "three.db"),  # a database in use must not be copied
         ("three", "three.db-lock"),
         ("three", "nothing.html"),
         ("three", "compare"),
@@ -131,7 +129,7 @@ def test_files_are_served_by_kind(results: Path) -> None:
         ("three", "x" * 5000 + ".html"),
     ],
 )
-def test_nothing_outside_of_the_results_is_served(results: Path, name: str, path: str) -> None:
+def test_file_rejects_paths_outside_the_results(results: Path, name: str, path: str) -> None:
     outside = results.parent
     (results / "three" / "linked.html").symlink_to(outside / "secret.html")
     (results / "three" / "folder").symlink_to(outside / "elsewhere")
@@ -140,7 +138,7 @@ def test_nothing_outside_of_the_results_is_served(results: Path, name: str, path
         Archive(results).file(name, path)
 
 
-def test_a_link_that_stays_inside_is_followed(results: Path) -> None:
+def test_file_follows_symlinks_within_the_results(results: Path) -> None:
     (results / "three" / "again.html").symlink_to(results / "three" / "report.html")
     assert Archive(results).file("three", "again.html")[0].read_text() == "<p>report</p>"
 
@@ -148,23 +146,23 @@ def test_a_link_that_stays_inside_is_followed(results: Path) -> None:
 @pytest.mark.parametrize(
     "name", ["..", ".", "", "four", "doorway", "../other/outside", "x" * 5000, "\0"]
 )
-def test_a_folder_elsewhere_holds_no_results(results: Path, name: str) -> None:
+def test_results_rejects_directories_outside_the_root(results: Path, name: str) -> None:
     (results / "doorway").symlink_to(results.parent / "other" / "outside")
     archive = Archive(results)
     with pytest.raises(NotFoundError, match="there are no results called"):
         archive.results(name)
-    assert [found.name for found in archive.all()] == ["three"]
+    assert [entry.name for entry in archive.all()] == ["three"]
 
 
-def test_a_store_beside_the_results_that_is_linked_is_not_read(results: Path) -> None:
+def test_symlinked_store_outside_the_root_is_ignored(results: Path) -> None:
     (results / "three" / "stranger.db").symlink_to(
         results.parent / "other" / "outside" / "outside.db"
     )
-    found = Archive(results).results("three")
-    assert {run.scenario for run in found.runs} == {"three"}
+    entry = Archive(results).results("three")
+    assert {run.scenario for run in entry.runs} == {"three"}
 
 
-def test_runs_that_did_not_end_well_are_listed_too(tmp_path: Path) -> None:
-    leave_run(tmp_path / "results" / "cut", "live", "interrupted")
-    (found,) = Archive(tmp_path / "results").all()
-    assert [run.status for run in found.runs] == ["interrupted"]
+def test_interrupted_runs_are_listed(tmp_path: Path) -> None:
+    write_run(tmp_path / "results" / "cut", "live", "interrupted")
+    (entry,) = Archive(tmp_path / "results").all()
+    assert [run.status for run in entry.runs] == ["interrupted"]

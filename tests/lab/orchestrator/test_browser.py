@@ -1,6 +1,4 @@
-"""The pages in a real browser, with real agents: by mouse, by keyboard alone, on a phone, in the
-dark, and when something dies.
-"""
+"""Tests the web UI in a browser with real agents: mouse, keyboard, phone, dark mode, failures."""
 
 from __future__ import annotations
 
@@ -25,7 +23,7 @@ Orchestrating = Callable[..., AbstractContextManager[Any]]
 
 TRACE = Path(__file__).parents[3] / "scenarios/traces/workstation.csv.gz"
 SCENARIO = f"""
-description: Four nodes, for a look.
+description: Four nodes for the browser tests.
 nodes: 4
 duration: 4 s
 gossip: {{period: 500 ms, sealed: true}}
@@ -36,38 +34,38 @@ measure: {{every: 500 ms, spread_every: 500 ms}}
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    made = tmp_path_factory.mktemp("site")
-    (made / "scenarios").mkdir()
-    (made / "scenarios" / "four.yaml").write_text(SCENARIO)
-    (made / "scenarios" / "old.yaml").write_text(SCENARIO + "start: known\n")
-    return made
+    directory = tmp_path_factory.mktemp("site")
+    (directory / "scenarios").mkdir()
+    (directory / "scenarios" / "four.yaml").write_text(SCENARIO)
+    (directory / "scenarios" / "old.yaml").write_text(SCENARIO + "start: known\n")
+    return directory
 
 
 @pytest.fixture(scope="module")
 def pages(orchestrating: Orchestrating, folder: Path) -> Iterator[Any]:
-    """An orchestrator that all tests share, which have to leave it without a run that goes on."""
+    """Start a shared orchestrator. Tests must leave it idle."""
     with orchestrating(folder) as process:
         yield process
 
 
 @pytest.fixture
-def guest(visitor: Visitor, pages: Any) -> Visitor:
+def user(visitor: Visitor, pages: Any) -> Visitor:
     visitor.site = f"http://127.0.0.1:{pages.port}"
     return visitor
 
 
 @pytest.fixture(scope="module")
 def finished(pages: Any) -> None:
-    """A run that is complete."""
-    order = Request(
+    """Complete one run."""
+    request = Request(
         f"http://127.0.0.1:{pages.port}/start", json.dumps({"scenario": "four", "seed": 7}).encode()
     )
-    order.add_header("Content-Type", "application/json")
-    with urlopen(order):
+    request.add_header("Content-Type", "application/json")
+    with urlopen(request):
         pages.until("comparison finished")
 
 
-def test_a_run_from_its_start_to_its_report(
+def test_run_from_start_to_report(
     orchestrating: Orchestrating, folder: Path, visitor: Visitor
 ) -> None:
     with orchestrating(folder, "--results", "elsewhere") as process:
@@ -76,7 +74,7 @@ def test_a_run_from_its_start_to_its_report(
         visitor.until("h1", "Nothing has run yet")
         visitor.keep("empty")
         visitor.press("Start a run")
-        assert "Four nodes, for a look." in visitor.read("fieldset")
+        assert "Four nodes for the browser tests." in visitor.read("fieldset")
         assert "real agents start with no state" in visitor.read(".problems")
         visitor.keep("start")
         first = visitor.driver.current_window_handle
@@ -87,7 +85,7 @@ def test_a_run_from_its_start_to_its_report(
         visitor.press("Start")
         visitor.until("#title", "four")
 
-        visitor.driver.switch_to.window(second)  # where the form is still as it was
+        visitor.driver.switch_to.window(second)  # this tab still shows the form
         visitor.press("Start")
         visitor.until("h1", "Conflict")
         assert (
@@ -122,31 +120,31 @@ def test_a_run_from_its_start_to_its_report(
         assert visitor.complaints() == []
 
 
-def test_a_run_is_started_and_stopped_with_the_keyboard_alone(guest: Visitor) -> None:
-    guest.open("/")
-    guest.tab_to("Skip to the content")
-    guest.tab_to("Start")  # in the navigation
-    guest.strike(Keys.ENTER)
-    guest.until("h1", "Start a run")
-    guest.tab_to("Start")  # in the navigation again
-    guest.tab_to("Start")  # of the form
-    guest.keep("keyboard")
-    guest.strike(Keys.ENTER)
-    guest.until("#phase", "Running the scenario on real agents")
-    guest.tab_to("Stop")
-    guest.strike(Keys.ENTER)
-    guest.until("#phase", "Stopped")
-    assert guest.complaints() == []
+def test_run_can_be_started_and_stopped_by_keyboard(user: Visitor) -> None:
+    user.open("/")
+    user.tab_to("Skip to the content")
+    user.tab_to("Start")  # in the navigation
+    user.strike(Keys.ENTER)
+    user.until("h1", "Start a run")
+    user.tab_to("Start")  # in the navigation again
+    user.tab_to("Start")  # the form's button
+    user.keep("keyboard")
+    user.strike(Keys.ENTER)
+    user.until("#phase", "Running the scenario on real agents")
+    user.tab_to("Stop")
+    user.strike(Keys.ENTER)
+    user.until("#phase", "Stopped")
+    assert user.complaints() == []
 
 
 @pytest.mark.usefixtures("finished")
-def test_a_live_run_can_be_watched_and_its_page_reaches_nothing_else(guest: Visitor) -> None:
-    guest.open("/runs/four/report.html")
-    guest.driver.find_element(By.PARTIAL_LINK_TEXT, "Watch this run").click()
-    guest.until("#about", "4 machines, no server.")
-    guest.until("#source", "Real agents, four, seed 7")
-    assert guest.driver.execute_script("return origin") == "null"
-    assert guest.complaints() == []
+def test_player_of_a_live_run_is_sandboxed(user: Visitor) -> None:
+    user.open("/runs/four/report.html")
+    user.driver.find_element(By.PARTIAL_LINK_TEXT, "Watch this run").click()
+    user.until("#about", "4 machines, no server.")
+    user.until("#source", "Real agents, four, seed 7")
+    assert user.driver.execute_script("return origin") == "null"
+    assert user.complaints() == []
 
 
 @pytest.mark.usefixtures("finished")
@@ -154,26 +152,28 @@ def test_a_live_run_can_be_watched_and_its_page_reaches_nothing_else(guest: Visi
 @pytest.mark.parametrize(
     "path", ["/", "/start", "/runs", "/runs/four", "/runs/four/report.html", "/runs/none"]
 )
-def test_pages_fit_a_phone_and_can_be_read(guest: Visitor, path: str, colours: str) -> None:
-    guest.emulate(colours, **PHONE)
-    guest.open(path)
+def test_pages_fit_a_phone_and_are_legible(user: Visitor, path: str, colours: str) -> None:
+    user.emulate(colours, **PHONE)
+    user.open(path)
     if path == "/":
-        guest.until("#phase", "Complete")
-    guest.pictures()
-    guest.keep(f"phone-{colours}-{path.strip('/').replace('/', '-') or 'live'}")
-    width, scrolled = guest.driver.execute_script(
+        user.until("#phase", "Complete")
+    user.pictures()
+    user.keep(f"phone-{colours}-{path.strip('/').replace('/', '-') or 'live'}")
+    width, scrolled = user.driver.execute_script(
         "return [innerWidth, document.documentElement.scrollWidth]"
     )
     assert (width, scrolled) == (PHONE["width"], PHONE["width"])
-    guest.until_legible()
-    paper = guest.driver.execute_script("return getComputedStyle(document.body).backgroundColor")
-    assert (sum(map(int, re.findall(r"\d+", paper))) < 3 * 64) == (colours == "dark")
-    assert guest.complaints() == (
-        [] if path != "/runs/none" else [f"{guest.site}{path} - {NOT_FOUND}"]
+    user.until_legible()
+    background = user.driver.execute_script(
+        "return getComputedStyle(document.body).backgroundColor"
+    )
+    assert (sum(map(int, re.findall(r"\d+", background))) < 3 * 64) == (colours == "dark")
+    assert user.complaints() == (
+        [] if path != "/runs/none" else [f"{user.site}{path} - {NOT_FOUND}"]
     )
 
 
-def test_who_dies_in_mid_run_is_shown(
+def test_dead_agent_and_lost_connection_are_shown(
     orchestrating: Orchestrating, folder: Path, visitor: Visitor
 ) -> None:
     with orchestrating(folder, "--results", "deadly") as process:
@@ -186,7 +186,7 @@ def test_who_dies_in_mid_run_is_shown(
         agents[0].kill()
         visitor.until("#answering", "3 of 4")
         assert " (silent)" in visitor.read("#nodes tr.silent")
-        visitor.until("#coverage", "100%")  # of those that are left
+        visitor.until("#coverage", "100%")  # among the remaining nodes
         assert re.search(
             r"node\d at 127.0.0.1:\d+ has not responded for \d s", visitor.read("#log")
         )
@@ -196,4 +196,4 @@ def test_who_dies_in_mid_run_is_shown(
         visitor.until("#connection", "no connection to the orchestrator")
         visitor.keep("disconnected")
         for agent in agents:
-            agent.kill()  # they would go by themselves, in half a minute
+            agent.kill()  # faster than waiting for their timeout

@@ -1,4 +1,4 @@
-"""Agents as processes on this machine: up together, and gone whatever happens."""
+"""Tests starting and stopping local agent processes."""
 
 from __future__ import annotations
 
@@ -18,32 +18,34 @@ from priomon_lab.orchestrator.fleet import AgentProcess, Fleet, StartError
 from tests.until import PATIENCE
 
 
-def pretend(monkeypatch: pytest.MonkeyPatch, folder: Path, program: str) -> None:
-    """Let a shell program take the place of Python in new processes."""
+def fake_interpreter(monkeypatch: pytest.MonkeyPatch, folder: Path, program: str) -> None:
+    """Replace the Python interpreter of new processes with a shell script."""
     script = folder / "python"
     script.write_text(f"#!/bin/sh\n{program}\n")
     script.chmod(0o700)
     monkeypatch.setattr(sys, "executable", str(script))
 
 
-def test_agents_are_up_together_and_gone_afterwards(
+def test_fleet_starts_all_agents_and_stops_them(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    end = AgentProcess.wait_or_kill
+    original = AgentProcess.wait_or_kill
 
-    def wait_for_all_but_one(process: AgentProcess, patience: float) -> None:
-        end(process, 0.1 if process is fleet.processes[1] else PATIENCE)
+    def wait_for_all_but_one(process: AgentProcess, timeout: float) -> None:
+        original(process, 0.1 if process is fleet.processes[1] else PATIENCE)
 
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.setattr(AgentProcess, "wait_or_kill", wait_for_all_but_one)
     with Fleet(3, sealed=True) as fleet:
-        assert [*tmp_path.iterdir()] == []  # key and token are on the disk no longer
-        found = [member.client.request("GET", "/v1/status", "name") for member in fleet.members]
-        assert [one["name"] for one in found] == ["agent0", "agent1", "agent2"]
-        assert [one["address"] for one in found] == [str(member.gossip) for member in fleet.members]
+        assert [*tmp_path.iterdir()] == []  # the key and token files have been deleted
+        statuses = [member.client.request("GET", "/v1/status", "name") for member in fleet.members]
+        assert [status["name"] for status in statuses] == ["agent0", "agent1", "agent2"]
+        assert [status["address"] for status in statuses] == [
+            str(member.gossip) for member in fleet.members
+        ]
         processes = [psutil.Process(process.popen.pid) for process in fleet.processes]
         assert not any("no key" in line for process in fleet.processes for line in process.log)
-        processes[1].send_signal(signal.SIGSTOP)  # which no polite signal ends
+        processes[1].send_signal(signal.SIGSTOP)  # a stopped process ignores SIGTERM
         processes[2].kill()
     assert not any(process.is_running() for process in processes)
     assert [process.popen.returncode for process in fleet.processes] == [
@@ -54,7 +56,7 @@ def test_agents_are_up_together_and_gone_afterwards(
 
 
 @pytest.mark.parametrize(
-    ("program", "words"),
+    ("program", "message"),
     [
         (
             "echo 'no port is free' >&2; exit 3",
@@ -67,14 +69,14 @@ def test_agents_are_up_together_and_gone_afterwards(
         ),
     ],
 )
-def test_an_agent_that_does_not_come_up_is_told_with_its_last_words(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, program: str, words: str
+def test_startup_failure_includes_the_last_log_line(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, program: str, message: str
 ) -> None:
-    pretend(monkeypatch, tmp_path, program)
+    fake_interpreter(monkeypatch, tmp_path, program)
     fleet, later = Fleet(2, sealed=False), count(0.0, fleet_module.START_TIMEOUT_SECONDS)
 
     def monotonic() -> float:
-        """Time flies as soon as the agents that never come up have said all."""
+        """Jump past the deadline once the hanging agents have written their output."""
         return (
             next(later)
             if all('{"message": 5}' in process.log for process in fleet.processes)
@@ -86,12 +88,12 @@ def test_an_agent_that_does_not_come_up_is_told_with_its_last_words(
     )
     with pytest.raises(StartError) as caught, fleet:
         pass
-    assert str(caught.value) == words
+    assert str(caught.value) == message
     assert len(fleet.processes) == 2
     assert all(process.popen.returncode is not None for process in fleet.processes)
 
 
-def test_a_program_that_cannot_be_started_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_interpreter_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "executable", "/nowhere/python")
     with (
         pytest.raises(StartError, match=r"cannot start agent0 .No such file.*; use fewer nodes"),
@@ -100,10 +102,10 @@ def test_a_program_that_cannot_be_started_is_told(monkeypatch: pytest.MonkeyPatc
         pass
 
 
-def test_an_interruption_while_agents_start_leaves_none(
+def test_interrupt_during_startup_stops_all_agents(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    pretend(monkeypatch, tmp_path, "exec sleep 100")
+    fake_interpreter(monkeypatch, tmp_path, "exec sleep 100")
     fleet = Fleet(3, sealed=False)
 
     pauses, pause = iter([KeyboardInterrupt]), time.sleep

@@ -1,6 +1,4 @@
-"""The recorded history of a live run before the checkers: what is sound passes, what is broken is
-found, what is not known is no lie.
-"""
+"""Tests invariant checks on the history of a live run, including incomplete histories."""
 
 from __future__ import annotations
 
@@ -23,242 +21,252 @@ from priomon_sim.invariants.rules import refutation_time
 PEERS = [[1, 2], [0, 2], [0, 1]]
 HEADERS = 28
 LIMIT = GossipSettings().datagram_limit
-Held = dict[str, int]
+Versions = dict[str, int]
 
 
-class Told:
-    """What the agents of a, b and c told. Each published at 0.5 s, 1.5 s and so on, unless
-    `publish` says otherwise; b may live twice.
-
-    Lives are called by their nodes, and the second of b `b2`.
-    """
+class HistoryBuilder:
+    """Builds the history of nodes a, b and c. The second generation of b is called `b2`."""
 
     def __init__(self, *actions: TimedAction, detector: str = "swim") -> None:
-        lives = Generations.of(
+        generations = Generations.of(
             [1, 2 if any(isinstance(action, StartNode) for _, action in actions) else 1, 1]
         )
         detection = DetectionSettings(detector=detector)
         self.cluster = ClusterInfo(
-            lives, PEERS, GossipSettings(), detection, loss=0.0, overhead=HEADERS
+            generations, PEERS, GossipSettings(), detection, loss=0.0, overhead=HEADERS
         )
-        self.slots = dict(zip("abc", (slots[0] for slots in lives.slots), strict=True))
-        if len(lives.slots[1]) > 1:
-            self.slots["b2"] = lives.slots[1][1]
-        self.ledger = PublicationLog(lives.origins, [CPU])
+        self.slots = dict(zip("abc", (slots[0] for slots in generations.slots), strict=True))
+        if len(generations.slots[1]) > 1:
+            self.slots["b2"] = generations.slots[1][1]
+        self.publications = PublicationLog(generations.origins, [CPU])
         self.history = History(self.cluster, actions, SECOND)
-        self.snapshots = [self.did({}) for _ in lives.origins]
+        self.snapshots = [self.snapshot({}) for _ in generations.origins]
 
-    def key(self, life: str) -> int:
-        return self.cluster.generations.origins[self.slots[life]].key
+    def key(self, name: str) -> int:
+        return self.cluster.generations.origins[self.slots[name]].key
 
-    def publish(self, life: str, *seconds: float) -> Told:
-        slot = self.slots[life]
+    def publish(self, name: str, *seconds: float) -> HistoryBuilder:
+        slot = self.slots[name]
         for when in seconds:
-            self.ledger.publish(slot, self.ledger.newest[slot] + 1, [(0, 5)], round(when * SECOND))
+            self.publications.publish(
+                slot, self.publications.newest[slot] + 1, [(0, 5)], round(when * SECOND)
+            )
         return self
 
-    def did(
+    def snapshot(
         self,
-        held: Held,
-        beliefs: dict[int, State] | None = None,
-        sendings: Sequence[tuple[int, int]] = (),
-        **more: Any,
+        versions: Versions,
+        states: dict[int, State] | None = None,
+        sizes_sent: Sequence[tuple[int, int]] = (),
+        **overrides: Any,
     ) -> Any:
-        """The snapshots of a life that holds these versions; keywords replace what it told."""
-        said = {
+        """Return a snapshot with the given versions. Keyword arguments override its fields."""
+        fields = {
             "held": [
-                number for life, version in held.items() for number in (self.key(life), version)
+                number for name, version in versions.items() for number in (self.key(name), version)
             ],
-            "beliefs": [
-                number for key, state in (beliefs or {}).items() for number in (key, state)
-            ],
+            "beliefs": [number for key, state in (states or {}).items() for number in (key, state)],
             "kept": [0, 0, 0],
-            "bytes_sent": sum(true + HEADERS for _, true in sendings),
+            "bytes_sent": sum(actual + HEADERS for _, actual in sizes_sent),
             "unsent": 0,
-            "sendings": [[claim, true, 1] for claim, true in sendings],
+            "sendings": [[predicted, actual, 1] for predicted, actual in sizes_sent],
         }
-        return said | more
+        return fields | overrides
 
-    def look(self, second: float, **snapshots: Any) -> Told:
-        """A probe at which these lives looked."""
-        for life, said in snapshots.items():
-            self.snapshots[self.slots[life]] = said
+    def probe(self, second: float, **snapshots: Any) -> HistoryBuilder:
+        """Record a probe in which the given generations took part."""
+        for name, fields in snapshots.items():
+            self.snapshots[self.slots[name]] = fields
         self.history.record(
-            round(second * SECOND), [self.slots[life] for life in snapshots], self.snapshots
+            round(second * SECOND), [self.slots[name] for name in snapshots], self.snapshots
         )
         return self
 
-    def all_look(self, second: float, version: int, looking: str = "abc", **different: Any) -> Told:
-        """A probe at which all hold one version of all, but those for whom `different` says
-        otherwise.
-        """
-        same = self.did(dict.fromkeys("abc", version))
-        return self.look(second, **{life: different.get(life, same) for life in looking})
+    def probe_all(
+        self, second: float, version: int, names: str = "abc", **overrides: Any
+    ) -> HistoryBuilder:
+        """Record a probe at which nodes without an override have `version` of every origin."""
+        same = self.snapshot(dict.fromkeys("abc", version))
+        return self.probe(second, **{name: overrides.get(name, same) for name in names})
 
-    def examine(self, *ended: str) -> CheckResult:
-        return self.history.check_invariants(self.ledger, [self.slots[life] for life in ended])
+    def check(self, *ended: str) -> CheckResult:
+        return self.history.check_invariants(
+            self.publications, [self.slots[name] for name in ended]
+        )
 
     def finding(self, *ended: str) -> tuple[str, float] | None:
-        """Which checker objects, and when."""
-        found = self.examine(*ended).finding
-        return None if found is None else (found.checker, found.at)
+        """Return the name and time of the first violation, or None."""
+        result = self.check(*ended).finding
+        return None if result is None else (result.checker, result.at)
 
 
-def sound(*actions: TimedAction) -> Told:
-    told = Told(*actions)
-    for life in "abc":
-        told.publish(life, 0.5, 1.5, 2.5)
-    return told.all_look(1, 1).all_look(2, 2)
+def valid_history(*actions: TimedAction) -> HistoryBuilder:
+    builder = HistoryBuilder(*actions)
+    for name in "abc":
+        builder.publish(name, 0.5, 1.5, 2.5)
+    return builder.probe_all(1, 1).probe_all(2, 2)
 
 
-def test_a_sound_history_passes() -> None:
-    found = sound().all_look(3, 3).examine("a", "b", "c")
-    assert (found.finding, found.converged_after, found.messages) == (None, 1.0, 0)
-    assert str(found) == "ok: 0 messages; all nodes agreed after 1.0 s of calm"
-    assert Told().examine().finding is None  # nobody has told of anything
+def test_valid_history_passes() -> None:
+    result = valid_history().probe_all(3, 3).check("a", "b", "c")
+    assert (result.finding, result.converged_after, result.messages) == (None, 1.0, 0)
+    assert str(result) == "ok: 0 messages; all nodes agreed after 1.0 s of calm"
+    assert HistoryBuilder().check().finding is None  # an empty history
 
 
-def test_a_version_that_goes_back() -> None:
-    told = sound()
-    assert told.all_look(3, 3, b=told.did({"a": 1, "b": 3, "c": 3})).finding("a", "b", "c") == (
+def test_decreasing_version_is_a_violation() -> None:
+    builder = valid_history()
+    assert builder.probe_all(3, 3, b=builder.snapshot({"a": 1, "b": 3, "c": 3})).finding(
+        "a", "b", "c"
+    ) == (
         "VersionsGrow",
         3.0,
     )
 
 
 @pytest.mark.parametrize("version", [4, 60_000])
-def test_a_version_that_nobody_published(version: int) -> None:
-    told = sound()
-    told.all_look(3, 3, b=told.did({"a": version, "b": 3, "c": 3}))
-    assert told.finding("a", "b", "c") == ("HeldWasPublished", 3.0)
+def test_unpublished_version_is_a_violation(version: int) -> None:
+    builder = valid_history()
+    builder.probe_all(3, 3, b=builder.snapshot({"a": version, "b": 3, "c": 3}))
+    assert builder.finding("a", "b", "c") == ("HeldWasPublished", 3.0)
 
 
-def test_own_publications_that_are_lost() -> None:
-    told = sound()
-    assert told.all_look(3, 3, b=told.did({"a": 3, "b": 2, "c": 3})).finding("a", "b", "c") == (
+def test_losing_own_updates_is_a_violation() -> None:
+    builder = valid_history()
+    assert builder.probe_all(3, 3, b=builder.snapshot({"a": 3, "b": 2, "c": 3})).finding(
+        "a", "b", "c"
+    ) == (
         "HeldWasPublished",
         3.0,
     )
 
 
-def test_looks_need_not_be_at_one_time() -> None:
-    told = sound().publish("a", 3.02)
-    # B looked 30 ms late, and a published between.
-    told.all_look(3, 3, b=told.did({"a": 4, "b": 3, "c": 3}))
-    told.all_look(4, 3, **{life: told.did({"a": 4, "b": 3, "c": 3}) for life in "abc"})
-    assert told.finding("a", "b", "c") is None
-    ahead = sound().publish("a", 4.01)
-    # Nobody looks late by more than an interval.
-    ahead.all_look(3, 3, b=ahead.did({"a": 4, "b": 3, "c": 3}))
+def test_probes_may_be_slightly_apart() -> None:
+    builder = valid_history().publish("a", 3.02)
+    # Node b probed 30 ms late, and a published in the meantime.
+    builder.probe_all(3, 3, b=builder.snapshot({"a": 4, "b": 3, "c": 3}))
+    builder.probe_all(4, 3, **{name: builder.snapshot({"a": 4, "b": 3, "c": 3}) for name in "abc"})
+    assert builder.finding("a", "b", "c") is None
+    ahead = valid_history().publish("a", 4.01)
+    # A probe is never late by more than one interval.
+    ahead.probe_all(3, 3, b=ahead.snapshot({"a": 4, "b": 3, "c": 3}))
     assert ahead.finding("a", "b", "c") == ("HeldWasPublished", 3.0)
 
 
-def test_what_a_killed_process_took_with_it_counts_as_published_once_it_is_silent() -> None:
-    told = sound()
-    beyond = told.did({"a": 5, "b": 3, "c": 3})
-    told.look(3, b=beyond, c=beyond)
-    assert told.finding("b", "c") is None
-    # It has told all, and this was not in it.
-    assert told.finding("a", "b", "c") == ("HeldWasPublished", 3.0)
-    early = sound()
-    early.all_look(3, 3, b=early.did({"a": 5, "b": 3, "c": 3})).look(
+def test_lost_trace_of_a_killed_process_counts_as_published() -> None:
+    builder = valid_history()
+    beyond = builder.snapshot({"a": 5, "b": 3, "c": 3})
+    builder.probe(3, b=beyond, c=beyond)
+    assert builder.finding("b", "c") is None
+    # If a's trace is complete, the version was never published.
+    assert builder.finding("a", "b", "c") == ("HeldWasPublished", 3.0)
+    early = valid_history()
+    early.probe_all(3, 3, b=early.snapshot({"a": 5, "b": 3, "c": 3})).probe(
         4, b=early.snapshots[early.slots["b"]]
     )
-    assert early.finding("b", "c") == ("HeldWasPublished", 3.0)  # a itself looked after that
+    assert early.finding("b", "c") == ("HeldWasPublished", 3.0)  # a probed after that
 
 
-def test_an_older_generation_that_comes_back() -> None:
-    told = sound((3 * SECOND, StopNode(1)), (4 * SECOND, StartNode(1, 2))).publish("b2", 4.5)
+def test_returning_old_generation_is_a_violation() -> None:
+    builder = valid_history((3 * SECOND, StopNode(1)), (4 * SECOND, StartNode(1, 2))).publish(
+        "b2", 4.5
+    )
     second = {"a": 3, "b2": 1, "c": 3}
     back = second | {"b": 2}
-    told.all_look(3, 3, "ac")
-    told.look(5, a=told.did(second), b2=told.did(second), c=told.did(second))
-    told.look(6, a=told.did(second), b2=told.did(second), c=told.did(back))
-    assert told.finding("a", "b", "c") == ("NoResurrection", 6.0)
-
-
-def test_a_life_that_replaced_another_is_no_step_back() -> None:
-    told = sound((3 * SECOND, StopNode(1)), (4 * SECOND, StartNode(1, 2))).publish("b2", 4.5)
-    second = told.did({"a": 3, "b2": 1, "c": 3})
-    found = (
-        told.all_look(3, 3, "ac")
-        .look(5, a=second, b2=second, c=second)
-        .look(6, a=second, b2=second, c=second)
-        .examine("b")
+    builder.probe_all(3, 3, "ac")
+    builder.probe(
+        5, a=builder.snapshot(second), b2=builder.snapshot(second), c=builder.snapshot(second)
     )
-    assert (found.finding, found.converged_after) == (None, 1.0)
+    builder.probe(
+        6, a=builder.snapshot(second), b2=builder.snapshot(second), c=builder.snapshot(back)
+    )
+    assert builder.finding("a", "b", "c") == ("NoResurrection", 6.0)
 
 
-def judging(told: Told, state: State) -> Any:
-    return told.did(dict.fromkeys("abc", 3), {told.key("b"): state})
+def test_restart_is_not_a_violation() -> None:
+    builder = valid_history((3 * SECOND, StopNode(1)), (4 * SECOND, StartNode(1, 2))).publish(
+        "b2", 4.5
+    )
+    second = builder.snapshot({"a": 3, "b2": 1, "c": 3})
+    result = (
+        builder.probe_all(3, 3, "ac")
+        .probe(5, a=second, b2=second, c=second)
+        .probe(6, a=second, b2=second, c=second)
+        .check("b")
+    )
+    assert (result.finding, result.converged_after) == (None, 1.0)
 
 
-def test_the_living_that_are_held_dead_for_long_or_for_gone_at_all() -> None:
-    told = sound()
-    limit = refutation_time(3, told.cluster.gossip, told.cluster.detection, 0.0) // SECOND
+def view_of_b(builder: HistoryBuilder, state: State) -> Any:
+    return builder.snapshot(dict.fromkeys("abc", 3), {builder.key("b"): state})
+
+
+def test_lasting_false_death_or_false_leave_is_a_violation() -> None:
+    builder = valid_history()
+    limit = refutation_time(3, builder.cluster.gossip, builder.cluster.detection, 0.0) // SECOND
     for second in (3, 4, limit + 2, limit + 4):
-        told.all_look(second, 3, a=judging(told, State.DEAD))
-    assert told.finding("a", "b", "c") == ("DeathsRefuted", limit + 4)
-    told = sound()
-    assert told.all_look(3, 3, a=judging(told, State.LEFT)).finding("a", "b", "c") == (
+        builder.probe_all(second, 3, a=view_of_b(builder, State.DEAD))
+    assert builder.finding("a", "b", "c") == ("DeathsRefuted", limit + 4)
+    builder = valid_history()
+    assert builder.probe_all(3, 3, a=view_of_b(builder, State.LEFT)).finding("a", "b", "c") == (
         "DeathsRefuted",
         3.0,
     )
 
 
-def test_who_is_not_there_may_be_held_dead_and_keeps_the_calm_from_beginning() -> None:
-    told = sound()
-    limit = refutation_time(3, told.cluster.gossip, told.cluster.detection, 0.0) // SECOND
-    dead = judging(told, State.DEAD)
+def test_absent_node_may_be_considered_dead() -> None:
+    builder = valid_history()
+    limit = refutation_time(3, builder.cluster.gossip, builder.cluster.detection, 0.0) // SECOND
+    dead = view_of_b(builder, State.DEAD)
     for second in (3, 4, 5, limit + 4, 10 * limit):
-        told.look(second, a=dead, c=dead)  # b's process is gone, which no fault says
-    found = told.examine("a", "c")
-    assert (found.finding, found.converged_after) == (None, None)
+        builder.probe(second, a=dead, c=dead)  # b's process died without a fault
+    result = builder.check("a", "c")
+    assert (result.finding, result.converged_after) == (None, None)
 
 
-def test_a_look_that_is_missing_now_and_then_means_nothing() -> None:
-    told = sound((int(2.5 * SECOND), StopNode(1)))
-    dead = judging(told, State.DEAD)
+def test_single_missed_probes_are_ignored() -> None:
+    builder = valid_history((int(2.5 * SECOND), StopNode(1)))
+    dead = view_of_b(builder, State.DEAD)
     for second in range(3, 2 + MISSED_PROBES_UNTIL_ABSENT):
-        told.look(second, a=dead)  # c is stalled: what it holds is what it held
-    found = told.look(2 + MISSED_PROBES_UNTIL_ABSENT, a=dead, c=dead).examine("a", "b", "c")
-    assert (found.finding, found.converged_after) == (None, MISSED_PROBES_UNTIL_ABSENT - 0.5)
+        builder.probe(second, a=dead)  # c is stalled and keeps its state
+    result = builder.probe(2 + MISSED_PROBES_UNTIL_ABSENT, a=dead, c=dead).check("a", "b", "c")
+    assert (result.finding, result.converged_after) == (None, MISSED_PROBES_UNTIL_ABSENT - 0.5)
 
 
-def test_what_never_agrees() -> None:
-    told = sound()
-    apart = told.did({"a": 3, "c": 3, "b": 0})
+def test_lack_of_convergence_is_a_violation() -> None:
+    builder = valid_history()
+    apart = builder.snapshot({"a": 3, "c": 3, "b": 0})
     for second in (3, 10_000):
-        told.all_look(second, 3, a=apart)
-    # The version fell to nothing; without that, only the lasting disagreement is left.
-    assert told.finding("a", "b", "c") == ("VersionsGrow", 3.0)
-    told = Told()
-    for life in "abc":
-        told.publish(life, 0.5)
+        builder.probe_all(second, 3, a=apart)
+    # A version that drops to zero is reported first. The second history only fails to converge.
+    assert builder.finding("a", "b", "c") == ("VersionsGrow", 3.0)
+    builder = HistoryBuilder()
+    for name in "abc":
+        builder.publish(name, 0.5)
     for second in (1, 10_000):
-        told.all_look(second, 1, a=told.did({"a": 1, "c": 1}))
-    assert told.finding("a", "b", "c") == ("Converges", 10_000.0)
+        builder.probe_all(second, 1, a=builder.snapshot({"a": 1, "c": 1}))
+    assert builder.finding("a", "b", "c") == ("Converges", 10_000.0)
 
 
-def test_bytes_that_are_counted_wrong() -> None:
-    told = sound()
-    honest = told.did(dict.fromkeys("abc", 3), sendings=[(100, 100), (80, 80)])
-    assert honest["bytes_sent"] == 236
-    found = told.all_look(3, 3, a=honest).all_look(4, 3, a=honest).examine("a", "b", "c")
-    assert (found.finding, found.messages) == (None, 2)
-    told = sound()
-    assert told.all_look(3, 3, a=honest | {"bytes_sent": 235}).finding("a", "b", "c") == (
+def test_wrong_byte_count_is_a_violation() -> None:
+    builder = valid_history()
+    correct = builder.snapshot(dict.fromkeys("abc", 3), sizes_sent=[(100, 100), (80, 80)])
+    assert correct["bytes_sent"] == 236
+    result = builder.probe_all(3, 3, a=correct).probe_all(4, 3, a=correct).check("a", "b", "c")
+    assert (result.finding, result.messages) == (None, 2)
+    builder = valid_history()
+    assert builder.probe_all(3, 3, a=correct | {"bytes_sent": 235}).finding("a", "b", "c") == (
         "BytesCounted",
         3.0,
     )
 
 
 @pytest.mark.parametrize("sizes", [(LIMIT + 1, LIMIT + 1), (90, 100)])
-def test_datagrams_that_are_too_long_or_not_what_they_claim(sizes: tuple[int, int]) -> None:
-    told = sound()
-    assert told.all_look(3, 3, a=told.did(dict.fromkeys("abc", 3), sendings=[sizes])).finding(
-        "a", "b", "c"
-    ) == ("DatagramsFit", 3.0)
+def test_oversized_or_mispredicted_datagram_is_a_violation(sizes: tuple[int, int]) -> None:
+    builder = valid_history()
+    assert builder.probe_all(
+        3, 3, a=builder.snapshot(dict.fromkeys("abc", 3), sizes_sent=[sizes])
+    ).finding("a", "b", "c") == ("DatagramsFit", 3.0)
 
 
 @pytest.mark.parametrize(
@@ -270,16 +278,18 @@ def test_datagrams_that_are_too_long_or_not_what_they_claim(sizes: tuple[int, in
         {"beliefs": [12345, State.DEAD]},
     ],
 )
-def test_memory_that_grows(broken: dict[str, Any]) -> None:
-    told = sound()
-    assert told.all_look(3, 3, a=told.did(dict.fromkeys("abc", 3)) | broken).finding(
+def test_unbounded_tables_are_a_violation(broken: dict[str, Any]) -> None:
+    builder = valid_history()
+    assert builder.probe_all(3, 3, a=builder.snapshot(dict.fromkeys("abc", 3)) | broken).finding(
         "a", "b", "c"
     ) == ("MemoryBounded", 3.0)
 
 
-def test_nodes_that_do_not_judge_keep_nothing_for_it() -> None:
-    told = Told(detector="none")
-    for life in "abc":
-        told.publish(life, 0.5)
-    told.all_look(1, 1, **{life: told.did(dict.fromkeys("abc", 1), kept=None) for life in "abc"})
-    assert told.examine("a", "b", "c").finding is None
+def test_history_without_failure_detection_passes() -> None:
+    builder = HistoryBuilder(detector="none")
+    for name in "abc":
+        builder.publish(name, 0.5)
+    builder.probe_all(
+        1, 1, **{name: builder.snapshot(dict.fromkeys("abc", 1), kept=None) for name in "abc"}
+    )
+    assert builder.check("a", "b", "c").finding is None

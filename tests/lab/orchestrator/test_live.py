@@ -1,8 +1,4 @@
-"""Scenarios run by real agents on loopback: undisturbed, and with agents that are killed or
-suspended in mid-run.
-
-What compares them with a simulation has rounds of half a second, which a busy machine can keep up.
-"""
+"""Tests live runs on loopback. Slow rounds keep them reliable on a busy machine."""
 
 from __future__ import annotations
 
@@ -50,62 +46,62 @@ def scenario(folder: Path, text: str = SCENARIO, **settings: str) -> Scenario:
 
 
 @pytest.fixture(autouse=True)
-def brisk(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Look more often than once a second, at runs of a few seconds; and wait for agents that a busy
-    machine or a test holds up.
-    """
+def fast_polling(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Poll more often, and wait longer for agents on a busy machine."""
     monkeypatch.setattr(live, "POLL_INTERVAL_SECONDS", 0.2)
     monkeypatch.setattr(live, "AGENT_TIMEOUT_SECONDS", 15.0)
 
 
-def undisturbed(now: int) -> None:
+def ignore_progress(now: int) -> None:
     pass
 
 
 @contextmanager
-def watch(one: Scenario, mode: str) -> Iterator[Callable[[int], None]]:
-    yield undisturbed
+def no_progress(config: Scenario, mode: str) -> Iterator[Callable[[int], None]]:
+    yield ignore_progress
 
 
 def run_live(
-    one: Scenario,
+    config: Scenario,
     fleet: Fleet,
     store: Store,
     progress: Callable[[int], None],
     stop: Event | None = None,
 ) -> RunRows:
-    number, _, _ = execute_live(one, fleet.members, store, progress, stop or Event())
+    number, _, _ = execute_live(config, fleet.members, store, progress, stop or Event())
     return RunRows(
         store.run(number),
         {table: store.rows(number, table) for table in ("sample", "node_sample")}.__getitem__,
     )
 
 
-def living(rows: RunRows) -> dict[float, int]:
-    """How many nodes lived at each probe, by time in seconds."""
+def live_counts(rows: RunRows) -> dict[float, int]:
+    """Return the number of running nodes at each probe, by time in seconds."""
     sample = rows.rows("sample")
     return dict(zip(sample["t"].tolist(), sample["live"].tolist(), strict=True))
 
 
 @pytest.mark.verify
-def test_what_machines_measure_is_replayed_by_the_twin(tmp_path: Path) -> None:
-    one = scenario(
+def test_simulation_replays_the_live_samples(tmp_path: Path) -> None:
+    config = scenario(
         tmp_path,
         SCENARIO.replace(f"workload: {{kind: trace, path: {TRACE}}}", ""),
-        # Idle machines have news, too.
+        # Make sure that an idle machine publishes updates too.
         **{"gossip.sealed": "true", "metrics.cpu.filter": "none", "metrics.memory.bound": "0.01"},
-        **{"gossip.strategy": "scuttlebutt"},  # a tree depends on who of two is heard first
+        **{"gossip.strategy": "scuttlebutt"},  # a tree's shape depends on message order
     )
 
     @contextmanager
-    def agents(one: Scenario) -> Iterator[Sequence[Member]]:
-        with Fleet(one.nodes, one.gossip.sealed) as fleet:
+    def agents(config: Scenario) -> Iterator[Sequence[Member]]:
+        with Fleet(config.nodes, config.gossip.sealed) as fleet:
             yield fleet.members
             for process in fleet.processes:
-                # Each takes part once, and nobody has to end it.
+                # An agent with --once exits by itself.
                 assert process.popen.wait(PATIENCE) == 0
 
-    ((lived, twin),), _ = validate([one], agents, tmp_path, watch, Event(), ["cluster"])
+    ((observed, predicted),), _ = validate(
+        [config], agents, tmp_path, no_progress, Event(), ["cluster"]
+    )
     with Store(tmp_path / "brief.db", readonly=True) as store:
         assert [(run.mode, run.status) for run in store.runs()] == [
             ("live", "complete"),
@@ -113,53 +109,55 @@ def test_what_machines_measure_is_replayed_by_the_twin(tmp_path: Path) -> None:
         ]
         real, simulated = (store.load(run.id) for run in store.runs())
         assert "replay what live nodes measured" in simulated.run.notes[0]
-        # Each node took its samples at the same phases, so it published the same ones; the last may
-        # fall on either side of the end.
+        # Both runs sample at the same times. Only the last sample may fall on either side of the
+        # end.
         difference = np.abs(
             real.rows("metric_count")["published"] - simulated.rows("metric_count")["published"]
         )
         assert difference.max() <= 1
-        assert living(real).keys() == living(simulated).keys()
-        assert np.median([*living(real).values()]) == 3
+        assert live_counts(real).keys() == live_counts(simulated).keys()
+        assert np.median([*live_counts(real).values()]) == 3
         sent, received = (
             real.rows("node_sample")[name][-3:].sum() for name in ("bytes_sent", "bytes_received")
         )
-    assert lived["coverage_final"] == twin["coverage_final"] == 1
-    assert lived["bytes_per_node_per_second"] == pytest.approx(
-        twin["bytes_per_node_per_second"], rel=0.1
+    assert observed["coverage_final"] == predicted["coverage_final"] == 1
+    assert observed["bytes_per_node_per_second"] == pytest.approx(
+        predicted["bytes_per_node_per_second"], rel=0.1
     )
-    assert lived["convergence_rounds"] == pytest.approx(twin["convergence_rounds"], abs=2)
-    assert lived["published"]["cpu"] > 0
-    assert lived["examination"]["finding"] is None and lived["examination"]["converged_after"] < 10
-    # Nothing is lost here: what the nodes count as sent, the others count as received, but for what
-    # was on its way at the last look.
+    assert observed["convergence_rounds"] == pytest.approx(predicted["convergence_rounds"], abs=2)
+    assert observed["published"]["cpu"] > 0
+    assert (
+        observed["examination"]["finding"] is None
+        and observed["examination"]["converged_after"] < 10
+    )
+    # There is no loss, so only datagrams in flight at the last probe are missing.
     assert 0.97 * sent < received < 1.03 * sent
 
 
 @pytest.mark.verify
-def test_an_agent_that_is_killed_is_missing_and_the_run_completes(
+def test_run_completes_when_an_agent_is_killed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(live, "AGENT_TIMEOUT_SECONDS", 5.0)
-    one = scenario(tmp_path)
-    with Store(tmp_path / "test.db") as store, Fleet(one.nodes, sealed=False) as fleet:
+    config = scenario(tmp_path)
+    with Store(tmp_path / "test.db") as store, Fleet(config.nodes, sealed=False) as fleet:
 
         def kill(now: int) -> None:
             if now >= 5e9:
                 fleet.processes[1].popen.kill()
 
-        rows = run_live(one, fleet, store, kill)
+        rows = run_live(config, fleet, store, kill)
     assert rows.run.status == "complete"
-    lived = living(rows)
-    assert (lived[2.0], lived[10.0]) == (3, 2)
-    assert rows.rows("sample")["coverage"][-1] == 1  # those that are left know each other
+    observed = live_counts(rows)
+    assert (observed[2.0], observed[10.0]) == (3, 2)
+    assert rows.rows("sample")["coverage"][-1] == 1  # among the remaining nodes
     assert rows.run.summary["virtual_seconds"] == pytest.approx(10)
 
 
 @pytest.mark.verify
-def test_an_agent_that_is_suspended_comes_back_and_catches_up(tmp_path: Path) -> None:
-    one = scenario(tmp_path, duration="20 s")
-    with Store(tmp_path / "test.db") as store, Fleet(one.nodes, sealed=False) as fleet:
+def test_suspended_agent_catches_up(tmp_path: Path) -> None:
+    config = scenario(tmp_path, duration="20 s")
+    with Store(tmp_path / "test.db") as store, Fleet(config.nodes, sealed=False) as fleet:
         process = fleet.processes[1].popen
         stopped: list[int] = []
 
@@ -170,11 +168,11 @@ def test_an_agent_that_is_suspended_comes_back_and_catches_up(tmp_path: Path) ->
                 wake.start()
 
         wake = Timer(7.5, process.send_signal, [signal.SIGCONT])
-        rows = run_live(one, fleet, store, suspend)
-    lived = living(rows)
-    assert lived[2.0] == 3
-    assert 3 <= [*lived.values()].count(2) <= 10  # probes in the 7.5 s
-    assert (lived[20.0], rows.rows("sample")["coverage"][-1]) == (3, 1)
+        rows = run_live(config, fleet, store, suspend)
+    observed = live_counts(rows)
+    assert observed[2.0] == 3
+    assert 3 <= [*observed.values()].count(2) <= 10  # probes in the 7.5 s
+    assert (observed[20.0], rows.rows("sample")["coverage"][-1]) == (3, 1)
     last = rows.rows("node_sample")
     assert last["known"][last["t"] == 20.0].tolist() == [3, 3, 3]
     assert rows.rows("sample")["lag_p99"][-1] < 5
@@ -192,19 +190,19 @@ faults:
 
 
 @pytest.mark.verify
-def test_faults_happen_to_agents_as_to_their_twin(tmp_path: Path) -> None:
+def test_faults_match_the_simulation(tmp_path: Path) -> None:
     seeds = [
         scenario(tmp_path, SCENARIO + FAULTS, nodes="5", duration="45 s", seed=str(seed))
         for seed in (1, 2, 3)
     ]
-    pairs, _ = validate(seeds, start_agents, tmp_path, watch, Event(), ["cluster"])
-    lived, twin = pairs[0]
+    pairs, _ = validate(seeds, start_agents, tmp_path, no_progress, Event(), ["cluster"])
+    observed, predicted = pairs[0]
     with Store(tmp_path / "brief.db", readonly=True) as store:
         real, simulated = (store.load(run.id) for run in store.runs()[:2])
-        real_living, simulated_living = living(real), living(simulated)
-        assert real_living.keys() == simulated_living.keys()
-        differing = [t for t, number in real_living.items() if number != simulated_living[t]]
-        assert len(differing) <= 5  # where a node comes or goes about the time of a look
+        real_counts, simulated_counts = live_counts(real), live_counts(simulated)
+        assert real_counts.keys() == simulated_counts.keys()
+        differing = [t for t, number in real_counts.items() if number != simulated_counts[t]]
+        assert len(differing) <= 5  # a node may start or stop close to a probe
         for rows in (real, simulated):
             assert [*rows.rows("fault")["kind"]] == [
                 "skew",
@@ -214,33 +212,33 @@ def test_faults_happen_to_agents_as_to_their_twin(tmp_path: Path) -> None:
                 "partition",
                 "leave",
             ]
-        # All trust each other again.
+        # All nodes consider each other alive again.
         assert (real.rows("belief")["low"][-1], real.rows("belief")["high"][-1]) == (5, 5)
-    assert lived["coverage_final"] == twin["coverage_final"] == 1
-    assert lived["examination"]["finding"] is None, lived["examination"]["verdict"]
-    # Of the 12.5 s after the last node is back.
-    assert lived["examination"]["converged_after"] < 12.5
+    assert observed["coverage_final"] == predicted["coverage_final"] == 1
+    assert observed["examination"]["finding"] is None, observed["examination"]["verdict"]
+    # The run lasts 12.5 s after the last node returns.
+    assert observed["examination"]["converged_after"] < 12.5
     # The traffic of recovering from faults varies by about 6% from run to run on each side, so a
     # single pair cannot show agreement.
     live_bytes, simulated_bytes = np.mean(
         [[summary["bytes_per_node_per_second"] for summary in pair] for pair in pairs], axis=0
     )
     assert live_bytes == pytest.approx(simulated_bytes, rel=0.15)
-    for found in (lived["detection"], twin["detection"]):
-        assert (found["crashes"], found["leaves"], found["unnoticed"]) == (1, 1, 0)
-        assert 0.25 < found["seconds"]["first"]["max"] < 10
-        assert found["false_deaths"]["healthy"] == 0
+    for detection in (observed["detection"], predicted["detection"]):
+        assert (detection["crashes"], detection["leaves"], detection["unnoticed"]) == (1, 1, 0)
+        assert 0.25 < detection["seconds"]["first"]["max"] < 10
+        assert detection["false_deaths"]["healthy"] == 0
 
 
-def test_agents_of_a_busy_machine_start_later_but_together(
+def test_start_is_postponed_if_assignments_are_slow(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock = 0.0
     starts: list[int] = []
     runs: set[str] = set()
 
-    class Busy:
-        """An agent that takes a second for every answer."""
+    class SlowClient:
+        """A client whose requests each take one second."""
 
         def request(self, method: str, path: str, field: str, document: Any = None) -> Any:
             nonlocal clock
@@ -256,53 +254,53 @@ def test_agents_of_a_busy_machine_start_later_but_together(
     monkeypatch.setattr(
         live, "time", SimpleNamespace(monotonic=lambda: clock, time_ns=lambda: round(clock * 1e9))
     )
-    one = scenario(tmp_path, nodes="2")
-    client: Any = Busy()
+    config = scenario(tmp_path, nodes="2")
+    client: Any = SlowClient()
     writer: Any = None
     stop = Event()
     stop.set()
     LiveRun(
-        one,
-        plan_cluster(one),
+        config,
+        plan_cluster(config),
         [Member("agent", Address("127.0.0.1", port), client) for port in (1, 2)],
         writer,
-        undisturbed,
+        ignore_progress,
     ).run(stop)
-    # Two assignments took two seconds, which was too late.
+    # Sending two assignments took two seconds, so the start was postponed.
     assert [round(start / 1e9, 2) for start in starts] == [1.04, 1.04, 10, 10]
     assert len(runs) == 1
 
 
-def test_a_run_without_agents_fails_and_says_so(
+def test_run_fails_when_all_agents_are_gone(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(live, "AGENT_TIMEOUT_SECONDS", 0.5)
-    one = scenario(tmp_path, nodes="2", duration="60 s")
-    with Store(tmp_path / "test.db") as store, Fleet(one.nodes, sealed=False) as fleet:
+    config = scenario(tmp_path, nodes="2", duration="60 s")
+    with Store(tmp_path / "test.db") as store, Fleet(config.nodes, sealed=False) as fleet:
 
         def kill_all(now: int) -> None:
             for process in fleet.processes:
                 process.popen.kill()
 
         with pytest.raises(LiveError, match=r"brief: no agent has responded for 0.5 s"):
-            run_live(one, fleet, store, kill_all)
+            run_live(config, fleet, store, kill_all)
         assert [run.status for run in store.runs()] == ["failed"]
 
 
-def test_a_run_that_is_stopped_keeps_what_it_saw_and_lets_its_agents_go(tmp_path: Path) -> None:
-    one = scenario(tmp_path, nodes="2", duration="60 s")
+def test_stopped_run_keeps_its_results_and_releases_the_agents(tmp_path: Path) -> None:
+    config = scenario(tmp_path, nodes="2", duration="60 s")
     stop = Event()
 
-    def soon(now: int) -> None:
+    def stop_after_two_seconds(now: int) -> None:
         if now >= 2e9:
             stop.set()
 
-    with Store(tmp_path / "test.db") as store, Fleet(one.nodes, sealed=False) as fleet:
+    with Store(tmp_path / "test.db") as store, Fleet(config.nodes, sealed=False) as fleet:
         with pytest.raises(
             InterruptedRunError,
             match=r"brief: interrupted at .* of 60 s; partial results are in .*/test.db as run 1",
         ):
-            run_live(one, fleet, store, soon, stop)
+            run_live(config, fleet, store, stop_after_two_seconds, stop)
         (run,) = store.runs()
         assert run.status == "interrupted"
         assert len(store.rows(run.id, "sample")["t"]) >= 2
@@ -311,7 +309,7 @@ def test_a_run_that_is_stopped_keeps_what_it_saw_and_lets_its_agents_go(tmp_path
 
 
 @pytest.mark.parametrize(
-    ("settings", "words"),
+    ("settings", "message"),
     [
         (
             {"gossip.strategy": "demon"},
@@ -338,24 +336,24 @@ def test_a_run_that_is_stopped_keeps_what_it_saw_and_lets_its_agents_go(tmp_path
         ),
     ],
 )
-def test_what_only_a_simulator_can_run_is_refused(
-    tmp_path: Path, settings: dict[str, str], words: str
+def test_unsupported_scenario_is_rejected(
+    tmp_path: Path, settings: dict[str, str], message: str
 ) -> None:
     with pytest.raises(SettingError) as caught:
         check_live_scenario(scenario(tmp_path, **settings))
-    assert str(caught.value) == words
+    assert str(caught.value) == message
 
 
-def test_a_run_needs_as_many_agents_as_nodes_and_all_must_answer(tmp_path: Path) -> None:
-    one = scenario(tmp_path, nodes="2")
+def test_run_requires_one_reachable_agent_per_node(tmp_path: Path) -> None:
+    config = scenario(tmp_path, nodes="2")
     gone = Member("gone", Address("127.0.0.1", 1), Client("http://127.0.0.1:1"))
     other = Member("other", Address("127.0.0.1", 2), Client("http://127.0.0.1:2"))
     writer: Any = None
     with pytest.raises(
         LiveError, match="brief needs 2 agents, found 1; set nodes, or start more agents"
     ):
-        LiveRun(one, plan_cluster(one), [gone], writer, undisturbed)
+        LiveRun(config, plan_cluster(config), [gone], writer, ignore_progress)
     with pytest.raises(
         UnreachableError, match=r"no agent answers at http://127.0.0.1:[12] .*refused"
     ):
-        LiveRun(one, plan_cluster(one), [gone, other], writer, undisturbed).run(Event())
+        LiveRun(config, plan_cluster(config), [gone, other], writer, ignore_progress).run(Event())

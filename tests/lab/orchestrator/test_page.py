@@ -1,4 +1,4 @@
-"""What the files of the orchestrator's pages agree on."""
+"""Tests that the orchestrator's HTML, CSS and JavaScript files are consistent."""
 
 from __future__ import annotations
 
@@ -11,24 +11,22 @@ STATIC = PAGE / "static"
 VENDOR = STATIC / "vendor"
 
 
-def test_the_script_speaks_of_elements_that_are_there() -> None:
+def test_script_only_uses_existing_element_ids() -> None:
     ids = set(re.findall(r'\bid="([\w-]+)"', (PAGE / "live.html").read_text("utf-8")))
-    asked = set(
-        re.findall(r'(?:byId|setText)\("([\w-]+)"', (STATIC / "page.js").read_text("utf-8"))
-    )
-    assert {"coverage", "topology", "log"} <= asked
-    assert asked <= ids
+    used = set(re.findall(r'(?:byId|setText)\("([\w-]+)"', (STATIC / "page.js").read_text("utf-8")))
+    assert {"coverage", "topology", "log"} <= used
+    assert used <= ids
 
 
-def test_columns_of_the_table_are_those_of_the_script() -> None:
-    heads = re.findall(r'\("(\w+)", "[A-Z][\w ]+"\)', (PAGE / "live.html").read_text("utf-8"))
-    assert heads == re.findall(
+def test_table_headers_match_the_script() -> None:
+    headers = re.findall(r'\("(\w+)", "[A-Z][\w ]+"\)', (PAGE / "live.html").read_text("utf-8"))
+    assert headers == re.findall(
         r'^  \["(\w+)", ', (STATIC / "table.js").read_text("utf-8"), re.MULTILINE
     )
 
 
-def test_the_style_that_cytoscape_would_add_is_in_ours() -> None:
-    """Its own style element would be refused, so the page has one under the same id."""
+def test_page_provides_the_cytoscape_style() -> None:
+    """The content security policy blocks Cytoscape's style element, so the page provides it."""
     added = re.search(
         r'"(_+cytoscape_stylesheet)",\w="(_+cytoscape_container)"',
         (VENDOR / "cytoscape.esm.min.mjs").read_text("utf-8"),

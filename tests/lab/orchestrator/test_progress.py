@@ -1,4 +1,4 @@
-"""What a page shows of a run is what was seen of it."""
+"""Tests the progress of a run as the web UI receives it."""
 
 from __future__ import annotations
 
@@ -24,40 +24,40 @@ def node(name: str, sent: int) -> dict[str, Any]:
     }
 
 
-def seen(progress: Progress, seconds: float, *sent: int) -> Progress:
+def add_probe(progress: Progress, seconds: float, *sent: int) -> Progress:
     return progress.with_probe(
         seconds, 0.5, [node(f"node{number}", count) for number, count in enumerate(sent)]
     )
 
 
 @given(st.integers(1, 6 * MAX_POINTS))
-def test_a_long_curve_is_thinned_evenly(count: int) -> None:
+def test_long_series_is_thinned_evenly(count: int) -> None:
     progress = Progress(duration_seconds=float(count))
     for second in range(1, count + 1):
-        progress = seen(progress, float(second), 0)
+        progress = add_probe(progress, float(second), 0)
     times = [point[0] for point in progress.points]
     assert min(count, MAX_POINTS // 2) <= len(times) <= MAX_POINTS
     steps = {after - before for before, after in pairwise(times)}
     assert len(steps) <= 1
 
 
-def test_rates_are_those_since_the_probe_before() -> None:
-    progress = seen(
-        seen(Progress(phase="live", duration_seconds=10.0), 2.0, 100, 300), 4.0, 500, 400
+def test_rates_are_relative_to_the_previous_probe() -> None:
+    progress = add_probe(
+        add_probe(Progress(phase="live", duration_seconds=10.0), 2.0, 100, 300), 4.0, 500, 400
     )
-    assert [one["bytes_per_second"] for one in progress.nodes] == [200.0, 50.0]
+    assert [entry["bytes_per_second"] for entry in progress.nodes] == [200.0, 50.0]
     assert progress.points == ((2.0, 0.5, 100.0, 150.0), (4.0, 0.5, 125.0, 200.0))
     assert progress.seconds_left(0.0) == 6.0
 
 
-def test_a_second_look_at_the_same_probe_adds_no_point() -> None:
-    progress = seen(seen(Progress(phase="live"), 2.0, 100, 300), 2.0, 100, 300)
-    assert [one["bytes_per_second"] for one in progress.nodes] == [50.0, 150.0]
+def test_repeated_probe_adds_no_point() -> None:
+    progress = add_probe(add_probe(Progress(phase="live"), 2.0, 100, 300), 2.0, 100, 300)
+    assert [entry["bytes_per_second"] for entry in progress.nodes] == [50.0, 150.0]
     assert len(progress.points) == 1
 
 
 @pytest.mark.parametrize(
-    ("phase", "left"),
+    ("phase", "remaining"),
     [
         ("gathering", None),
         ("live", 15.0),
@@ -66,12 +66,12 @@ def test_a_second_look_at_the_same_probe_adds_no_point() -> None:
         ("complete", None),
     ],
 )
-def test_the_time_that_is_left(phase: str, left: float | None) -> None:
+def test_seconds_left_depends_on_the_phase(phase: str, remaining: float | None) -> None:
     progress = Progress(phase=phase, since=100.0, duration_seconds=20.0, t_seconds=5.0)  # type: ignore[arg-type]
-    assert progress.seconds_left(103.0) == left
+    assert progress.seconds_left(103.0) == remaining
 
 
-def test_the_log_is_bounded_and_keeps_the_newest() -> None:
+def test_log_keeps_only_the_newest_lines() -> None:
     progress = Progress()
     for number in range(MAX_LOG_LINES + 5):
         progress = progress.with_log_line(f"line {number}")
@@ -79,8 +79,8 @@ def test_the_log_is_bounded_and_keeps_the_newest() -> None:
     assert progress.log[-1]["line"] == f"line {MAX_LOG_LINES + 4}"
 
 
-def test_the_document_is_json_and_news_are_its_smaller_part() -> None:
-    progress = seen(
+def test_update_document_omits_the_layout_and_points() -> None:
+    progress = add_probe(
         Progress(number=1, phase="live", picture={"names": ["node0", "node1"]}), 2.0, 100, 300
     )
     document = json.loads(json.dumps(progress.document(), allow_nan=False))
@@ -89,6 +89,6 @@ def test_the_document_is_json_and_news_are_its_smaller_part() -> None:
     assert set(document) - set(progress.update_document()) == {"picture", "points"}
 
 
-def test_nothing_seen_yet_is_no_rows() -> None:
+def test_document_is_empty_before_the_first_probe() -> None:
     assert Progress().document()["nodes"] == ()
     assert Progress().document()["point"] is None

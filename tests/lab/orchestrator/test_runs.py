@@ -1,4 +1,4 @@
-"""One run at a time: what starts it, what stops it, and what it says when it cannot go on."""
+"""Tests starting, stopping and failing runs with `RunManager`."""
 
 from __future__ import annotations
 
@@ -36,15 +36,15 @@ measure: {{every: 200 ms, spread_every: 50 ms}}
 
 
 @contextmanager
-def never(scenario: Scenario, say: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
-    """Agents that do not come, until somebody stops to wait for them."""
+def no_agents(scenario: Scenario, log: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
+    """Wait for agents until the run is stopped."""
     stop.wait()
     raise InterruptedRunError("stopped while waiting for agents")
     yield []
 
 
-def local(
-    scenario: Scenario, say: LogLine, stop: Event
+def local_agents(
+    scenario: Scenario, log: LogLine, stop: Event
 ) -> AbstractContextManager[Sequence[Member]]:
     return start_agents(scenario)
 
@@ -57,7 +57,7 @@ def scenario(tmp_path: Path) -> Path:
 
 
 @contextmanager
-def running(agents: Any, tmp_path: Path) -> Iterator[RunManager]:
+def run_manager(agents: Any, tmp_path: Path) -> Iterator[RunManager]:
     runs = RunManager(tmp_path / "results", agents)
     try:
         yield runs
@@ -65,18 +65,18 @@ def running(agents: Any, tmp_path: Path) -> Iterator[RunManager]:
         runs.close()
 
 
-def ended(runs: RunManager) -> RunManager:
+def wait_for_end(runs: RunManager) -> RunManager:
     assert runs._thread is not None
     runs._thread.join()
     return runs
 
 
 @pytest.mark.verify
-def test_a_run_is_live_then_simulated_then_compared(scenario: Path, tmp_path: Path) -> None:
-    with running(local, tmp_path) as runs:
-        # A busy machine can keep up such rounds.
+def test_run_is_executed_simulated_and_compared(scenario: Path, tmp_path: Path) -> None:
+    with run_manager(local_agents, tmp_path) as runs:
+        # Slow rounds keep the test reliable on a busy machine.
         runs.start(scenario, [("gossip.period", "500 ms"), ("duration", "10 s")])
-        progress = ended(runs).progress
+        progress = wait_for_end(runs).progress
     assert progress.phase == "complete", progress.log
     assert progress.inside is not None
     assert progress.points[-1][1] == 1.0
@@ -101,9 +101,7 @@ def test_a_run_is_live_then_simulated_then_compared(scenario: Path, tmp_path: Pa
 
 
 @pytest.mark.parametrize(("settings", "seeds"), [([], [1, 2, 3, 4, 5, 6]), ([("seed", "9")], [9])])
-def test_the_default_protocol_is_validated_over_several_seeds_and_ends_with_a_link(
-    tmp_path, monkeypatch, settings, seeds
-):
+def test_scenario_with_seeds_runs_each_seed_and_logs_a_link(tmp_path, monkeypatch, settings, seeds):
     validated, lines = [], []
 
     def validate(scenarios, *arguments):
@@ -113,30 +111,32 @@ def test_the_default_protocol_is_validated_over_several_seeds_and_ends_with_a_li
         )
 
     monkeypatch.setattr(runs_module, "validate", validate)
-    runs = RunManager(tmp_path, never, lines.append)
+    runs = RunManager(tmp_path, no_agents, lines.append)
     runs.url = "http://localhost:4000"
     runs.start(TRACE.parents[1] / "live10-loss20.yaml", settings)
-    assert ended(runs).progress.inconclusive == "the host was overloaded"
-    assert [(one.gossip.strategy, one.seed) for one in validated] == [
+    assert wait_for_end(runs).progress.inconclusive == "the host was overloaded"
+    assert [(config.gossip.strategy, config.seed) for config in validated] == [
         ("tree", seed) for seed in seeds
     ]
     assert lines[-1] == "see the comparison at http://localhost:4000/runs/live10-loss20"
 
 
-def test_a_run_to_which_a_checker_objects_has_failed(
+def test_invariant_violation_is_reported_as_the_problem(
     scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     examination = {
         "finding": {"checker": "VersionsGrow"},
         "verdict": "VersionsGrow at 3 s: a version went back",
     }
-    found = SimpleNamespace(inside=True, inconclusive=None, verdict="all is inside")
+    comparison = SimpleNamespace(inside=True, inconclusive=None, verdict="all is inside")
     monkeypatch.setattr(
-        runs_module, "validate", lambda *arguments: ([({"examination": examination}, {})], found)
+        runs_module,
+        "validate",
+        lambda *arguments: ([({"examination": examination}, {})], comparison),
     )
-    with running(never, tmp_path) as runs:
+    with run_manager(no_agents, tmp_path) as runs:
         runs.start(scenario)
-        progress = ended(runs).progress
+        progress = wait_for_end(runs).progress
     assert (progress.phase, progress.inside, progress.problem) == (
         "complete",
         True,
@@ -144,19 +144,19 @@ def test_a_run_to_which_a_checker_objects_has_failed(
     )
 
 
-def test_a_run_that_is_stopped_is_kept_as_interrupted(scenario: Path, tmp_path: Path) -> None:
-    seen = Event()
-    with running(local, tmp_path) as runs:
+def test_stopped_run_is_stored_as_interrupted(scenario: Path, tmp_path: Path) -> None:
+    converged = Event()
+    with run_manager(local_agents, tmp_path) as runs:
 
         def echo(line: str) -> None:
             if line.startswith("all nodes know"):
-                seen.set()
+                converged.set()
 
         runs._echo = echo
         runs.start(scenario, [("duration", "100 s")])
-        assert seen.wait(PATIENCE)
+        assert converged.wait(PATIENCE)
         runs.stop()
-        progress = ended(runs).progress
+        progress = wait_for_end(runs).progress
     assert progress.phase == "interrupted"
     with Store(tmp_path / "results/three/three.db", readonly=True) as store:
         (run,) = store.runs()
@@ -164,37 +164,37 @@ def test_a_run_that_is_stopped_is_kept_as_interrupted(scenario: Path, tmp_path: 
     assert 0 < (run.virtual_seconds or 0) < 90
 
 
-def test_a_second_start_is_told_that_one_runs(scenario: Path, tmp_path: Path) -> None:
-    with running(never, tmp_path) as runs:
+def test_second_start_is_rejected(scenario: Path, tmp_path: Path) -> None:
+    with run_manager(no_agents, tmp_path) as runs:
         first = runs.start(scenario)
         with pytest.raises(ConflictError, match="three is already running; stop it"):
             runs.start(scenario)
         assert runs.progress.number == first.number
         runs.stop()
-        assert ended(runs).progress.phase == "interrupted"
+        assert wait_for_end(runs).progress.phase == "interrupted"
         assert runs.start(scenario).number == first.number + 1
 
 
-def test_stop_without_a_run(scenario: Path, tmp_path: Path) -> None:
-    with running(never, tmp_path) as runs:
+def test_stop_fails_when_idle(scenario: Path, tmp_path: Path) -> None:
+    with run_manager(no_agents, tmp_path) as runs:
         with pytest.raises(ConflictError, match="nothing is running"):
             runs.stop()
         runs.start(scenario)
         runs.stop()
-        ended(runs)
+        wait_for_end(runs)
         with pytest.raises(ConflictError, match="nothing is running"):
             runs.stop()
 
 
-def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> None:
+def test_missing_agents_fail_the_run(scenario: Path, tmp_path: Path) -> None:
     @contextmanager
-    def too_few(scenario: Scenario, say: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
+    def too_few(scenario: Scenario, log: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
         raise AgentError("2 of 3 agents responded within 60 s; missing: node:7947 (refused)")
         yield []
 
-    with running(too_few, tmp_path) as runs:
+    with run_manager(too_few, tmp_path) as runs:
         runs.start(scenario)
-        progress = ended(runs).progress
+        progress = wait_for_end(runs).progress
     assert progress.phase == "failed"
     assert (
         progress.problem
@@ -205,7 +205,7 @@ def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize(
-    ("overrides", "error", "told"),
+    ("overrides", "error", "message"),
     [
         ([("nodes", "many")], ScenarioError, "--set nodes"),
         ([("gosip.period", "1 s")], ScenarioError, "gossip"),
@@ -217,45 +217,45 @@ def test_agents_that_do_not_come_are_told(scenario: Path, tmp_path: Path) -> Non
         ([("start", "known")], SettingError, "real agents start with no state"),
     ],
 )
-def test_a_scenario_that_cannot_be_run_starts_nothing(
+def test_invalid_scenario_starts_nothing(
     scenario: Path,
     tmp_path: Path,
     overrides: list[tuple[str, str]],
     error: type[Exception],
-    told: str,
+    message: str,
 ) -> None:
-    with running(never, tmp_path) as runs:
-        with pytest.raises(error, match=told):
+    with run_manager(no_agents, tmp_path) as runs:
+        with pytest.raises(error, match=message):
             runs.start(scenario, overrides)
         assert runs.progress.number == 0
         runs.start(scenario)
 
 
-def test_results_that_cannot_be_kept_start_nothing(scenario: Path, tmp_path: Path) -> None:
+def test_unwritable_results_start_nothing(scenario: Path, tmp_path: Path) -> None:
     (tmp_path / "results").write_text("a file where the folder should be")
-    with running(never, tmp_path) as runs:
+    with run_manager(no_agents, tmp_path) as runs:
         with pytest.raises(OutputError, match=r"results/three: cannot write results \(.*--results"):
             runs.start(scenario)
         assert runs.progress.number == 0
 
 
-def test_settings_and_seed_reach_the_run(scenario: Path, tmp_path: Path) -> None:
-    with running(never, tmp_path) as runs:
+def test_overrides_and_seed_apply_to_the_run(scenario: Path, tmp_path: Path) -> None:
+    with run_manager(no_agents, tmp_path) as runs:
         progress = runs.start(scenario, [("nodes", "5"), ("seed", "7")])
     assert (progress.node_count, progress.seed, progress.duration_seconds) == (5, 7, 2.0)
     assert progress.log[0]["line"] == "waiting for 5 agents"
 
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
-def test_a_fault_of_the_program_is_told_as_one(scenario: Path, tmp_path: Path) -> None:
+def test_internal_error_fails_the_run(scenario: Path, tmp_path: Path) -> None:
     @contextmanager
-    def broken(scenario: Scenario, say: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
+    def broken(scenario: Scenario, log: LogLine, stop: Event) -> Iterator[Sequence[Member]]:
         raise ZeroDivisionError("by zero")
         yield []
 
-    with running(broken, tmp_path) as runs:
+    with run_manager(broken, tmp_path) as runs:
         runs.start(scenario)
-        progress = ended(runs).progress
+        progress = wait_for_end(runs).progress
     assert (progress.phase, progress.problem) == (
         "failed",
         "internal error: ZeroDivisionError: by zero",

@@ -1,4 +1,4 @@
-"""Live runs and their simulations, without agents: another simulation stands in for what they did."""
+"""Tests `validate`, with a second simulation in place of real agents."""
 
 from __future__ import annotations
 
@@ -21,33 +21,33 @@ SCENARIO = (
 )
 
 
-def test_all_seeds_are_compared_whenever_the_start_of_each_ended(
+def test_seeds_with_different_warmups_are_compared(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "brief.yaml"
     path.write_text(SCENARIO)
-    starts = {1: 4.0, 2: 6.0}
+    warmups = {1: 4.0, 2: 6.0}
 
-    def as_if_live(
+    def fake_execute_live(
         scenario: Scenario, members: Any, store: Store, *more: Any
     ) -> tuple[int, dict[str, Any], None]:
         number, summary = execute(scenario, store, lambda now: None)
         with store.transaction() as connection:
             connection.execute("UPDATE run SET mode = 'live' WHERE id = ?", (number,))
-        return number, summary | {"start_up": {"seconds": starts[scenario.seed]}}, None
+        return number, summary | {"start_up": {"seconds": warmups[scenario.seed]}}, None
 
-    monkeypatch.setattr(validation, "execute_live", as_if_live)
-    both = [load(path, [("seed", str(seed))]) for seed in starts]
-    pairs, found = validation.validate(
-        both,
+    monkeypatch.setattr(validation, "execute_live", fake_execute_live)
+    scenarios = [load(path, [("seed", str(seed))]) for seed in warmups]
+    pairs, comparison = validation.validate(
+        scenarios,
         lambda _: nullcontext([]),
         tmp_path,
         lambda *_: nullcontext(lambda now: None),
         Event(),
         ["cluster"],
     )
-    assert [twin["start_up"]["seconds"] for _, twin in pairs] == pytest.approx(
-        [*starts.values()], abs=1
+    assert [simulated["start_up"]["seconds"] for _, simulated in pairs] == pytest.approx(
+        [*warmups.values()], abs=1
     )
-    assert found.names == ("simulated", "live")
-    assert [len(group) for group in found.groups] == [2, 2]
+    assert comparison.names == ("simulated", "live")
+    assert [len(group) for group in comparison.groups] == [2, 2]
