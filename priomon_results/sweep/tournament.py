@@ -173,7 +173,7 @@ class Tournament:
         else:
             cost = "the least traffic"
             if best.excess != 1:
-                cost = f"{best.excess:.3g} times the least possible traffic (geometric mean)"
+                cost = f"{best.excess:.3g} times the winners' traffic (geometric mean)"
             result = f"{best.strategy} wins: it meets the goal in {everywhere} with {cost}."
         return [f"Goal: {', '.join(map(str, self.goals))}.", result]
 

@@ -12,9 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.conftest import virtual_loop
-
-__all__ = ["orchestrating", "virtual_loop"]
+from tests.support.virtual_cluster import VirtualLoop
 
 
 class OrchestratorProcess(subprocess.Popen[str]):
@@ -60,3 +58,11 @@ def orchestrate(folder: Path, *arguments: str) -> Iterator[OrchestratorProcess]:
 def orchestrating() -> Callable[..., AbstractContextManager[OrchestratorProcess]]:
     """Return a context manager that runs `orchestrate` in a directory."""
     return orchestrate
+
+
+@pytest.fixture
+def virtual_loop() -> Iterator[VirtualLoop]:
+    """Yield an event loop that skips ahead instead of waiting."""
+    loop = VirtualLoop()
+    yield loop
+    loop.close()

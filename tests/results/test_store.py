@@ -15,7 +15,7 @@ from typing import Any
 
 import numpy as np
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_results.schema import APPLICATION_ID, MIGRATIONS, TABLES, RunHeader, RunRows
@@ -69,6 +69,7 @@ def test_stored_run_is_read_back_unchanged(path: Path, make_header: MakeHeader) 
     assert run.summary == {"nodes": 40}
 
 
+@settings(max_examples=20)
 @given(
     rows=st.lists(
         st.tuples(

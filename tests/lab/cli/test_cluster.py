@@ -129,6 +129,7 @@ def test_live_run_matches_its_simulation(scenario: Path, tmp_path: Path) -> None
     assert all(Path(picture).is_file() for picture in document["comparison"]["pictures"])
 
 
+@pytest.mark.verify
 def test_invariant_violation_is_reported_and_fails_the_command(
     scenario: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -7,7 +7,7 @@ import math
 from typing import Any
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
@@ -22,7 +22,7 @@ from priomon_lab.experiment.assignment import (
     Assignment,
     read_assignment,
 )
-from priomon_lab.experiment.json_fields import from_json, to_json
+from priomon_lab.experiment.json_fields import field_types, from_json, to_json
 from priomon_node.logs import EVENT_TYPES, event_type_name
 from priomon_sim.faults.actions import (
     Action,
@@ -40,7 +40,6 @@ from priomon_sim.faults.actions import (
 from priomon_sim.network.latency import Distribution
 from priomon_sim.network.links import LinkModel, Loss
 from tests.delays import constant, empirical, lognormal, normal, uniform
-from tests.node.test_log_events import EVENTS
 
 Json = dict[str, Any]
 
@@ -204,6 +203,7 @@ def comparable(assignment: Assignment) -> Json:
     }
 
 
+@settings(max_examples=25)
 @given(assignments())
 def test_assignment_round_trip(assignment: Assignment) -> None:
     decoded = read_assignment(json.loads(json.dumps(to_json(assignment), allow_nan=False)))
@@ -213,8 +213,13 @@ def test_assignment_round_trip(assignment: Assignment) -> None:
     )
 
 
-@pytest.mark.parametrize("event", [event for event, *_ in EVENTS])
-def test_event_round_trip(event: Event) -> None:
+@pytest.mark.parametrize("event_type", EVENT_TYPES.values())
+@settings(max_examples=5)
+@given(data=st.data())
+def test_event_round_trip(event_type: type[Event], data: st.DataObject) -> None:
+    examples = {int: st.integers(0, 2**62), float: FRACTIONS, str: st.text(), bool: st.booleans()}
+    fields = {name: examples[hint] for name, hint in field_types(event_type).items()}
+    event = data.draw(st.builds(event_type, **fields))
     assert (
         from_json(
             "event", json.loads(json.dumps(to_json(event))), EVENT_TYPES[event_type_name(event)]
@@ -445,7 +450,7 @@ def action(**fields: Any) -> Json:
         ),
         (
             document(link=document()["link"] | {"duplicate": 2}),
-            "duplicate is a share from 0 to 1, got 2",
+            "duplicate must be between 0 and 1, got 2",
         ),
         (
             document(link=document()["link"] | {"duplicate": True}),

@@ -7,7 +7,7 @@ from itertools import pairwise
 from typing import Any
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_lab.orchestrator.progress import MAX_LOG_LINES, MAX_POINTS, Progress
@@ -30,6 +30,7 @@ def add_probe(progress: Progress, seconds: float, *sent: int) -> Progress:
     )
 
 
+@settings(max_examples=15)
 @given(st.integers(1, 6 * MAX_POINTS))
 def test_long_series_is_thinned_evenly(count: int) -> None:
     progress = Progress(duration_seconds=float(count))

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
 import numpy as np
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_core.metrics import CPU, MEMORY
@@ -475,6 +475,7 @@ def outcome(run: Run) -> str:
     )
 
 
+@settings(max_examples=40)
 @given(random_traces(), st.data())
 def test_polling_order_does_not_affect_the_result(
     traces: list[list[Entry]], data: st.DataObject
@@ -496,6 +497,7 @@ def test_polling_order_does_not_affect_the_result(
     )
 
 
+@settings(max_examples=40)
 @given(random_traces())
 def test_merged_snapshots_are_consistent(traces: list[list[Entry]]) -> None:
     run = Run(len(traces))

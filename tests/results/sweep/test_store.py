@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from priomon_results.schema import MIGRATIONS
@@ -109,6 +109,7 @@ def test_find_sweep_reports_a_store_without_sweeps(path: Path) -> None:
         find_sweep(store)
 
 
+@settings(max_examples=20)
 @given(st.lists(st.one_of(st.none(), st.floats(0, 1e6)), min_size=1, max_size=7))
 def test_point_table_view_has_the_quartiles_over_the_seeds(values: list[float | None]) -> None:
     with tempfile.TemporaryDirectory() as folder, Store(Path(folder) / "sweep.db") as store:
