@@ -84,7 +84,7 @@ class Crowd(VirtualCluster):
             replica.values.store(slot, Update(1, 0, levels), self.agent.now_ns())
             replica.versions[slot] = 1
         replica.survey()
-        self.agent._meet()
+        self.agent._update_known_peers()
 
     async def crash_all(self, addresses: Sequence[Address]) -> None:
         assert self.agent.watch is not None

@@ -1,4 +1,4 @@
-"""`python -m priomon_node`, and how all commands are loaded."""
+"""The entry point of `python -m priomon_node` and of the `priomon-node` command."""
 
 import signal
 from collections.abc import Iterator
@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def quiet_interrupt() -> Iterator[None]:
-    """Meanwhile Ctrl-C ends the process without a traceback."""
+    """Let Ctrl-C end the process without a traceback, for example during slow imports."""
     handler = signal.getsignal(signal.SIGINT)
     if handler is not signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.SIG_DFL)
@@ -16,7 +16,7 @@ def quiet_interrupt() -> Iterator[None]:
 
 
 def main(name: str | None = None) -> None:
-    """The command `priomon-node` of the first release."""
+    """Run the command line. `name` is the program name shown in help texts."""
     with quiet_interrupt():
         from priomon_node.cli import main as command
     command(prog_name=name)

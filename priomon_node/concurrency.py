@@ -1,13 +1,13 @@
-"""How an agent waits without standing still: for the time, for calls that may block, and for
-commands.
+"""Clocks, worker threads and subprocesses that keep an agent's event loop from blocking.
 
-Its clock counts ns, never runs backwards, and on Linux also counts the time in which the machine
-was suspended. `time.monotonic` does not, so values would look younger than they are after a
-suspend. asyncio's timers use it and then fire late; this clock shows by how much.
+`now_ns` never runs backwards, and on Linux it includes time spent in suspend. `time.monotonic` does
+not, so values would look younger than they are after a suspend. asyncio's timers use
+`time.monotonic` and therefore fire late after a suspend; `now_ns` shows by how much.
 
-Calls that may block go to a thread beside the event loop. A thread stays once it has begun, so a
-machine that has no room for another one costs an agent nothing that it did before. A command that
-takes too long or prints too much is killed with all its children.
+Calls that may block run in worker threads. A worker keeps its thread once it has started, so a
+machine that later runs out of threads does not break work that was already running.
+
+A subprocess that takes too long or prints too much is killed together with its children.
 """
 
 from __future__ import annotations
@@ -16,10 +16,9 @@ import asyncio
 import os
 import signal
 import time
-from _thread import (
-    # `Thread.start` waits for the new thread, for ever if there is no memory for it.
-    start_new_thread,
-)
+
+# `Thread.start` waits for the new thread, and waits forever if there is no memory for it.
+from _thread import start_new_thread
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
@@ -28,105 +27,113 @@ from queue import SimpleQueue
 from threading import Lock
 from typing import Any, TypeVar
 
+Result = TypeVar("Result")
+
+_NO_THREAD = "cannot start another thread on this machine"
+_STILL_HANGING = "an earlier call still hangs"
+
+# Clocks
+
 if hasattr(time, "CLOCK_BOOTTIME"):
 
     def now_ns() -> int:
-        """The time since the machine booted."""
+        """Return the nanoseconds since the machine booted, including time spent in suspend."""
         return time.clock_gettime_ns(time.CLOCK_BOOTTIME)
 
 else:
     now_ns = time.monotonic_ns
 
 
-_offset = 0.0  # of the seconds that `next_tick` counts, from those of the event loop
+_tick_offset = 0.0  # the fraction of a second, in event loop time, at which ticks fall
 
 
-def align_ticks(at: float) -> None:
-    """Let beats fall together with a moment at which the process wakes up anyway (seconds of the
-    event loop).
-    """
-    global _offset
-    _offset = at % 1.0
+def align_ticks(when: float) -> None:
+    """Shift all ticks to coincide with `when`, an event loop time at which the process wakes up."""
+    global _tick_offset
+    _tick_offset = when % 1.0
 
 
 def next_tick(seconds: float) -> float:
-    """The beat that comes in about so many seconds, in those of the event loop.
+    """Return the event loop time of the tick that is closest to `seconds` from now.
 
-    What waits for beats wakes the process up together.
+    Ticks are multiples of `seconds`. Periodic tasks that wait for ticks share their wake-ups, which
+    saves CPU time on an idle machine.
     """
-    now = asyncio.get_running_loop().time() - _offset
-    return (now / seconds + 1.5) // 1 * seconds + _offset
+    now = asyncio.get_running_loop().time() - _tick_offset
+    return (now / seconds + 1.5) // 1 * seconds + _tick_offset
 
 
 async def sleep_until_tick(seconds: float) -> None:
-    """Wait for about so many seconds, see `next_tick`."""
+    """Sleep for about `seconds`, until the time given by `next_tick`."""
     await asyncio.sleep(next_tick(seconds) - asyncio.get_running_loop().time())
 
 
-Result = TypeVar("Result")
+# Worker threads
+
+_Job = tuple[Future[Any], Callable[[], Any]]
 
 
 class Worker:
-    """A thread that makes calls, one after the other. It ends when nobody refers to it any more.
+    """A thread that runs calls one at a time, and exits when the worker is garbage collected.
 
-    A call that hangs, as on a dead network mount, holds up this worker only, neither the event loop
-    nor the end of the process.
+    A call that hangs, for example on a dead network mount, blocks only this worker. It blocks
+    neither the event loop nor the exit of the process.
     """
 
     def __init__(self) -> None:
-        self._given: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None] = SimpleQueue()
-        self._is_started = self._busy = False
+        self._jobs: SimpleQueue[_Job | None] = SimpleQueue()
+        self._is_started = False
+        self._is_busy = False
 
     async def call(self, work: Callable[[], Result]) -> Result:
-        """What `work` returns or raises.
+        """Run `work` in the thread, and return its result or raise its exception.
 
-        Raises `OSError` while an earlier call still hangs, and if there is no room for a thread.
+        Raises `OSError` if an earlier call is still running or the thread cannot be started.
         """
-        if self._busy:
-            raise OSError(EBUSY, "an earlier call still hangs")
-        outcome, self._busy = self.submit(work), True
-        outcome.add_done_callback(lambda _: setattr(self, "_busy", False))
-        return await asyncio.wrap_future(outcome)
+        if self._is_busy:
+            raise OSError(EBUSY, _STILL_HANGING)
+        future = self.submit(work)
+        self._is_busy = True
+        future.add_done_callback(self._mark_idle)
+        return await asyncio.wrap_future(future)
+
+    def _mark_idle(self, _: Future[Any]) -> None:
+        self._is_busy = False
 
     def submit(self, work: Callable[[], Result]) -> Future[Result]:
-        """What `work` will return or raise.
-
-        Raises `OSError` (EAGAIN) if there is no room for the thread.
-        """
+        """Queue `work` and return its future. Raises `OSError` if the thread cannot be started."""
         if not self._is_started:
             try:
-                start_new_thread(_do_all, (self._given,))
+                start_new_thread(_run_jobs, (self._jobs,))
             except (RuntimeError, MemoryError):
-                raise OSError(EAGAIN, "this machine has no room for another thread") from None
+                raise OSError(EAGAIN, _NO_THREAD) from None
             self._is_started = True
-        outcome: Future[Result] = Future()
-        # So that a caller who stops waiting does not cancel it.
-        outcome.set_running_or_notify_cancel()
-        self._given.put((outcome, work))
-        return outcome
+        future: Future[Result] = Future()
+        future.set_running_or_notify_cancel()  # so that a cancelled caller does not cancel the job
+        self._jobs.put((future, work))
+        return future
 
     def __del__(self) -> None:
-        self._given.put(None)
+        self._jobs.put(None)
 
 
-def _do_all(given: SimpleQueue[tuple[Future[Any], Callable[[], Any]] | None]) -> None:
-    while (task := given.get()) is not None:
-        outcome, work = task
-        with suppress(Exception):  # there may be no memory to say how it ended
+def _run_jobs(jobs: SimpleQueue[_Job | None]) -> None:
+    while (job := jobs.get()) is not None:
+        future, work = job
+        with suppress(Exception):  # there may be no memory left to report the outcome
             try:
-                outcome.set_result(work())
+                future.set_result(work())
             except Exception as error:
-                outcome.set_exception(error)
-        del task, outcome, work  # or they would keep the thread's owner while it waits
+                future.set_exception(error)
+        del job, future, work  # these may refer to the worker and would keep it alive
 
 
 class DiskWorker:
-    """Runs file operations in a thread, in the order in which they were requested, and gives each
-    `timeout` seconds.
+    """A thread that runs file operations in the order requested, each with a timeout in seconds.
 
-    An operation whose caller was cancelled still runs to its end, and the next one waits for it. So
-    a shutdown that interrupts a periodic save can still make the final save. After a timeout, calls
-    fail at once until the slow operation has finished.
+    An operation whose caller was cancelled still runs to its end, and the next one waits for it. A
+    shutdown that interrupts a periodic save can therefore still make the final save. After a
+    timeout, calls fail at once until the slow operation has finished.
     """
 
     def __init__(self, timeout: float) -> None:
@@ -136,84 +143,78 @@ class DiskWorker:
         self._timed_out: Future[Any] | None = None
 
     async def call(self, work: Callable[[], Result]) -> Result:
-        """Return the result of `work`, or raise its exception.
+        """Run `work`, and return its result or raise its exception.
 
         Raises `TimeoutError` or another `OSError` if the disk hangs.
         """
-        outcome = None
+        future = None
         try:
             async with asyncio.timeout(self._timeout), self._lock:
                 if self._timed_out is not None and not self._timed_out.done():
-                    raise OSError(EBUSY, "an earlier call still hangs")
-                outcome = self._worker.submit(work)
-                return await asyncio.wrap_future(outcome)
+                    raise OSError(EBUSY, _STILL_HANGING)
+                future = self._worker.submit(work)
+                return await asyncio.wrap_future(future)
         except TimeoutError:
-            if outcome is not None:
-                self._timed_out = outcome
+            if future is not None:
+                self._timed_out = future
             raise
 
 
 class TimedWorker:
-    """Makes calls that may hang, one after the other. One that does is left behind with its thread,
-    and another thread takes the next.
+    """A thread-safe, blocking runner for calls that may hang, with a timeout in seconds.
 
-    Threads may share it.
+    A call that times out is abandoned with its thread, and a new thread takes the next call.
     """
 
-    def __init__(self, patience: float = 2.0) -> None:
-        self._patience = patience
+    def __init__(self, timeout: float = 2.0) -> None:
+        self._timeout = timeout
         self._worker = Worker()
         self._hanging: dict[str, Future[Any]] = {}
-        self._turn = Lock()
+        self._lock = Lock()
 
     def call(self, subject: str, work: Callable[[], Result]) -> Result:
-        """What `work` returns or raises.
+        """Run `work`, and return its result or raise its exception.
 
-        Raises `OSError` if it takes too long, and from then on until it has ended.
+        Raises `OSError` after a timeout, and for further calls with the same `subject` until the
+        hanging call has returned.
         """
-        with self._turn:
+        with self._lock:
             if subject in self._hanging and not self._hanging[subject].done():
                 raise OSError(EBUSY, "it does not answer")
-            outcome = self._worker.submit(work)
+            future = self._worker.submit(work)
             try:
-                outcome.exception(self._patience)
+                future.exception(self._timeout)
             except TimeoutError:
-                self._hanging[subject], self._worker = outcome, Worker()
-                raise OSError(EBUSY, f"it does not answer within {self._patience:g} s") from None
+                self._hanging[subject] = future
+                self._worker = Worker()
+                raise OSError(EBUSY, f"it does not answer within {self._timeout:g} s") from None
             self._hanging.pop(subject, None)
-        return outcome.result()
+        return future.result()
 
 
-MAX_OUTPUT_BYTES = 65_536  # bytes
-MAX_STDERR_CHARACTERS = 200  # characters of what a command says on stderr
-STDIN_POLL_SECONDS = 0.2  # seconds between two looks whether what a command was given holds
-KILL_TIMEOUT_SECONDS = 0.5  # seconds until a killed command is left to the system
-# How variables begin that commands must not see.
-SECRET_VARIABLE_PREFIXES = ("PRIOMON_KEY", "PRIOMON_NOTIFY")
+# Subprocesses
 
-_orphaned: set[int] = set()  # process groups of commands that have ended
+MAX_OUTPUT_BYTES = 65_536
+MAX_STDERR_CHARACTERS = 200  # quoted in an error message
+STDIN_POLL_SECONDS = 0.2
+KILL_TIMEOUT_SECONDS = 0.5  # for a killed command to close its pipes
+SECRET_VARIABLE_PREFIXES = ("PRIOMON_KEY", "PRIOMON_NOTIFY")  # hidden from commands
+
+_unreaped_groups: set[int] = set()  # process groups of finished commands
 
 
 async def run_command(
-    words: Sequence[str], given: bytes = b"", holds: Callable[[], bool] = lambda: False
+    arguments: Sequence[str],
+    stdin: bytes = b"",
+    keep_stdin_open: Callable[[], bool] = lambda: False,
 ) -> bytes:
-    """What a command prints when it reads `given`, and the end of its input as soon as that no
-    longer `holds`.
+    """Run a command and return its standard output. Cancelling the call kills the command.
 
-    Raises `ValueError` when it fails or prints too much; cancelling kills it.
+    The command reads `stdin`, and gets end-of-file once `keep_stdin_open()` is false. Raises
+    `ValueError` if the command fails or prints too much.
     """
-    _reap()
-    environment = {
-        name: value
-        for name, value in os.environ.items()
-        if not name.startswith(SECRET_VARIABLE_PREFIXES)
-    }
-    pipe = asyncio.subprocess.PIPE
-    source = pipe if given else asyncio.subprocess.DEVNULL
-    start = asyncio.create_subprocess_exec(
-        *words, stdin=source, stdout=pipe, stderr=pipe, env=environment, start_new_session=True
-    )
-    starting = asyncio.ensure_future(start)
+    _reap_orphans()
+    starting = asyncio.ensure_future(_start_process(arguments, has_stdin=bool(stdin)))
 
     def kill() -> None:
         with suppress(ProcessLookupError):
@@ -223,80 +224,92 @@ async def run_command(
         process = await asyncio.shield(starting)
         assert process.stdout
         assert process.stderr
-        giving = asyncio.ensure_future(_give(process.stdin, given, holds))
+        writing = asyncio.ensure_future(_write_stdin(process.stdin, stdin, keep_stdin_open))
         try:
-            answer, complaint = await asyncio.gather(
-                _start_of(process.stdout, kill), _start_of(process.stderr, kill)
+            stdout, stderr = await asyncio.gather(
+                _read_limited(process.stdout, kill), _read_limited(process.stderr, kill)
             )
-            code = await process.wait()
-            _reap(process.pid)
+            exit_code = await process.wait()
+            _reap_orphans(process.pid)
         finally:
-            giving.cancel()
+            writing.cancel()
     except BaseException as error:
         if starting.done() and isinstance(error, RuntimeError) and starting.exception() is error:
-            # Which waits for its end.
-            raise OSError(EAGAIN, "this machine has no room for another thread") from None
-        # Cancelling a start that is under way would leave the command's children.
+            # asyncio could not start the thread that waits for the process.
+            raise OSError(EAGAIN, _NO_THREAD) from None
+        # Let the start finish, because cancelling it would leave the command's children running.
         process = await starting
         kill()
-        with suppress(TimeoutError):
-            # Pipes close when they have been read to their end.
+        with suppress(TimeoutError):  # pipes close only after they have been read to the end
             await asyncio.wait_for(process.communicate(), KILL_TIMEOUT_SECONDS)
-        process._transport.close()  # type: ignore[attr-defined]  # or never, if a child has left the group and holds them
+        # A child that has left the process group may hold the pipes open forever.
+        process._transport.close()  # type: ignore[attr-defined]
         if process.returncode is not None:
-            _reap(process.pid)
+            _reap_orphans(process.pid)
         raise
-    check_output_size(max(answer, complaint, key=len))
-    if code:
-        raise ValueError(
-            (
-                f"exit code {code} "
-                f"{complaint.decode(errors='replace').strip()[-MAX_STDERR_CHARACTERS:]}"
-            ).strip()
-        )
-    return answer
+    check_output_size(stdout)
+    check_output_size(stderr)
+    if exit_code:
+        message = stderr.decode(errors="replace").strip()[-MAX_STDERR_CHARACTERS:]
+        raise ValueError(f"exit code {exit_code} {message}".strip())
+    return stdout
 
 
-def _reap(*groups: int) -> None:
-    """Wait for the children of commands that have ended.
+async def _start_process(arguments: Sequence[str], has_stdin: bool) -> asyncio.subprocess.Process:
+    environment = {
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith(SECRET_VARIABLE_PREFIXES)
+    }
+    return await asyncio.create_subprocess_exec(
+        *arguments,
+        stdin=asyncio.subprocess.PIPE if has_stdin else asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.PIPE,
+        env=environment,
+        start_new_session=True,
+    )
 
-    Process 1 of a container inherits them, and dead ones would pile up.
+
+def _reap_orphans(*groups: int) -> None:
+    """Reap the children of finished commands.
+
+    An agent that is process 1 of a container inherits them, and zombies would pile up.
     """
-    _orphaned.update(groups)
-    for group in [*_orphaned]:
+    _unreaped_groups.update(groups)
+    for group in list(_unreaped_groups):
         try:
             while os.waitpid(-group, os.WNOHANG)[0]:
                 pass
         except ChildProcessError:
-            _orphaned.discard(group)
+            _unreaped_groups.discard(group)
 
 
-async def _give(
-    stdin: asyncio.StreamWriter | None, given: bytes, holds: Callable[[], bool]
+async def _write_stdin(
+    stream: asyncio.StreamWriter | None, data: bytes, keep_open: Callable[[], bool]
 ) -> None:
-    """Write to a command that reads something."""
-    if stdin is not None:
-        stdin.write(given)
-        while holds():
+    if stream is not None:
+        stream.write(data)
+        while keep_open():
             await asyncio.sleep(STDIN_POLL_SECONDS)
-        stdin.close()
+        stream.close()
 
 
-async def _start_of(stream: asyncio.StreamReader, kill: Callable[[], None]) -> bytes:
-    """Read a stream to its end, up to one byte past the largest answer.
+async def _read_limited(stream: asyncio.StreamReader, kill: Callable[[], None]) -> bytes:
+    """Read a stream to its end, keeping at most one byte more than `MAX_OUTPUT_BYTES`.
 
-    A command that writes more is killed.
+    Call `kill` if the stream exceeds that limit.
     """
-    gathered = b""
-    while piece := await stream.read(MAX_OUTPUT_BYTES):
-        gathered = (gathered + piece)[: MAX_OUTPUT_BYTES + 1]
-        if len(gathered) > MAX_OUTPUT_BYTES:
+    data = b""
+    while chunk := await stream.read(MAX_OUTPUT_BYTES):
+        data = (data + chunk)[: MAX_OUTPUT_BYTES + 1]
+        if len(data) > MAX_OUTPUT_BYTES:
             kill()
-    return gathered
+    return data
 
 
-def check_output_size(answer: bytes) -> bytes:
-    """An answer that is not too long. Raises `ValueError`."""
-    if len(answer) > MAX_OUTPUT_BYTES:
+def check_output_size(output: bytes) -> bytes:
+    """Return `output`, or raise `ValueError` if it is longer than `MAX_OUTPUT_BYTES`."""
+    if len(output) > MAX_OUTPUT_BYTES:
         raise ValueError(f"found more than {MAX_OUTPUT_BYTES} bytes")
-    return answer
+    return output

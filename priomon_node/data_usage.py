@@ -1,12 +1,12 @@
-"""What an agent costs its machine, and what it spends of its data budget.
+"""Tracks an agent's use of its monthly data budget, and of CPU, memory and bandwidth.
 
-The budget counts all datagrams in a calendar month, both ways, as a network interface counts them,
-and across restarts. An agent that is ahead of its share tells its neighbours less (see
-priomon_core/data_budget.py), so that the month ends within the budget. HTTP is not counted: an
-agent sends nothing by itself there, apart from messages to people.
+The budget covers all datagrams of a calendar month, sent and received, with headers, and across
+restarts. An agent that has used more than its share so far sends less often, so that the month ends
+within the budget. HTTP is not counted.
 
-A clock that jumps to another month may be wrong before the jump or after it. So the month that it
-leaves is remembered, and goes on if the clock comes back. A jump backwards keeps the count.
+When the clock jumps to another month, it may have been wrong before the jump or after it. The count
+of the previous month is therefore kept, and continues if the clock returns. A jump backwards
+carries the count over.
 """
 
 from __future__ import annotations
@@ -16,48 +16,45 @@ from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
 from resource import getpagesize
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from priomon_core.config import SECOND, UDP_IPV4_HEADERS
 from priomon_core.data_budget import budget_for, throttle_factor
+from priomon_node.agent import Agent
 from priomon_node.measure import read_or_empty
 from priomon_node.settings.values import format_megabytes
 from priomon_node.state import SavedFile, Stored, unchanged
 
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-
-SAVE_INTERVAL_SECONDS = 60  # seconds between two times that it is remembered
-MAX_VALUE_AGE_NS = 15 * 60 * SECOND  # ns; a budget under which values get older is called too small
-CLOCK_JUMP_SECONDS = 3600  # seconds between two looks from which the clock may have been set
-MAX_SAVED_MONTHS = 4  # that are remembered
+SAVE_INTERVAL_SECONDS = 60
+MAX_VALUE_AGE_NS = 15 * 60 * SECOND  # a budget that lets values get older is reported as too small
+CLOCK_JUMP_SECONDS = 3600  # a longer gap between two updates may mean that the clock was set
+MAX_SAVED_MONTHS = 4
 
 
 class Month(NamedTuple):
-    """A month, such as 2026-06, in which bytes have been counted `since` a time (Unix seconds)."""
+    """The bytes used in a month, such as "2026-06", counted from the Unix time `since`."""
 
     month: str
     since: float
     spent_bytes: int
 
 
-def _months(content: Any) -> list[Month]:
-    months = [
-        Month(str(each["month"]), float(each["since"]), int(each["spent_bytes"]))
-        for each in (content, *content.get("left", ()))
-    ]
-    for each in months:
-        _bounds(each.month)  # raises ValueError if it is no month
+def _parse_months(content: Any) -> list[Month]:
+    months = []
+    for entry in (content, *content.get("left", ())):
+        month = Month(str(entry["month"]), float(entry["since"]), int(entry["spent_bytes"]))
+        _month_bounds(month.month)  # raises ValueError if the name is invalid
+        months.append(month)
     return months
 
 
-FILE = Stored("data.json", _months, (unchanged,))
+FILE = Stored("data.json", _parse_months, (unchanged,))
 
 
 class DataUsage:
-    """Counts for `agent`, which has so many bytes a month, 0 without a budget.
+    """Counts an agent's traffic, and throttles the agent to stay within its budget.
 
-    `report` is told of a budget that is too small.
+    `budget` is in bytes per month, and 0 means unlimited. `clock` returns Unix seconds.
     """
 
     def __init__(
@@ -71,31 +68,34 @@ class DataUsage:
         self._agent = agent
         self._report = report
         self._clock = clock
-        self._looked: float | None = None  # when, by the clock
-        self._months = [
-            Month(_month(clock()), clock(), 0)
-        ]  # this one, then those that the clock left; each without `agent.interface_bytes`
-        self._warned = False
+        self._last_update: float | None = None
+        # The current month, followed by those that the clock jumped away from. Add
+        # `agent.interface_bytes` to a month's `spent_bytes` to get its total.
+        self._months = [Month(_month_name(clock()), clock(), 0)]
+        self._has_warned = False
 
     def set_budget(self, budget: int) -> None:
-        """Keep to another budget from now on."""
-        self.budget, self._agent.node.strategy.thrift = budget, 1
+        """Change the budget, and lift the throttle until the next `update`."""
+        self.budget = budget
+        self._agent.node.strategy.thrift = 1
 
     @property
     def spent_bytes(self) -> int:
-        """Bytes spent this month."""
+        """The bytes used this month."""
         return self._months[0].spent_bytes + self._agent.interface_bytes
 
     @property
     def required_budget(self) -> int | None:
-        """The smallest budget that suits the cluster, if this one does not; else None."""
+        """The smallest budget that is enough for this cluster, or None if the current one is."""
         replica = self._agent.replica
-        fits = replica.pace(replica.key) <= MAX_VALUE_AGE_NS
-        return None if fits else budget_for(MAX_VALUE_AGE_NS, replica.roster_size, replica.metered)
+        if replica.pace(replica.key) <= MAX_VALUE_AGE_NS:
+            return None
+        return budget_for(MAX_VALUE_AGE_NS, replica.roster_size, replica.metered)
 
     def status(self) -> dict[str, Any]:
-        """{spent_bytes, budget_bytes, smallest_bytes}: of this month; the others are null without a
-        budget, or if it is large enough.
+        """Return {spent_bytes, budget_bytes, smallest_bytes} for the current month.
+
+        `budget_bytes` is None without a budget, and `smallest_bytes` is None if it is enough.
         """
         return {
             "spent_bytes": self.spent_bytes,
@@ -104,124 +104,116 @@ class DataUsage:
         }
 
     def restore(self, saved: list[Month] | None) -> None:
-        """Go on counting where the last start ended."""
+        """Continue from the counts that the previous run saved."""
         self._months = saved or self._months
-        self._follow_clock(self._clock())
+        self._select_month(self._clock())
 
     @property
     def saved_file(self) -> SavedFile:
-        """What the next start needs."""
-        return SavedFile(FILE, self._content, lambda: self._clock() // SAVE_INTERVAL_SECONDS)
+        """The state file that carries the counts across restarts."""
+        return SavedFile(FILE, self._file_content, lambda: self._clock() // SAVE_INTERVAL_SECONDS)
 
-    def _content(self) -> dict[str, Any]:
-        this, *left = (
-            each._replace(spent_bytes=each.spent_bytes + self._agent.interface_bytes)._asdict()
-            for each in self._months
+    def _file_content(self) -> dict[str, Any]:
+        current, *earlier = (
+            month._replace(spent_bytes=month.spent_bytes + self._agent.interface_bytes)._asdict()
+            for month in self._months
         )
-        return this | {"left": left}
+        return current | {"left": earlier}
 
-    def _follow_clock(self, now: float) -> None:
-        """Go to the month that the clock shows."""
-        this, looked, self._looked = self._months[0], self._looked, now
-        begin, end = _bounds(this.month)
-        if begin <= now < end:
-            if now < this.since:
-                self._months[0] = this._replace(since=now)
+    def _select_month(self, now: float) -> None:
+        """Make the month that contains `now` the current one."""
+        current = self._months[0]
+        last_update = self._last_update
+        self._last_update = now
+        start, end = _month_bounds(current.month)
+        if start <= now < end:
+            if now < current.since:
+                self._months[0] = current._replace(since=now)
             return
-        name = _month(now)
-        new = (
-            Month(name, now, -self._agent.interface_bytes)
-            if now >= end
-            else Month(name, _bounds(name)[0], this.spent_bytes)
-        )
-        if looked is not None and 0 < now - looked < CLOCK_JUMP_SECONDS:
-            self._months = [new]
+        name = _month_name(now)
+        if now >= end:
+            new = Month(name, now, -self._agent.interface_bytes)  # a total of zero
         else:
-            self._months = [each for each in self._months if each.month == name] or [
-                new,
-                *self._months,
-            ][:MAX_SAVED_MONTHS]
+            month_start, _ = _month_bounds(name)
+            new = Month(name, month_start, current.spent_bytes)
+        has_clock_jumped = last_update is None or not 0 < now - last_update < CLOCK_JUMP_SECONDS
+        if not has_clock_jumped:
+            self._months = [new]
+            return
+        resumed = [month for month in self._months if month.month == name]
+        self._months = resumed or [new, *self._months][:MAX_SAVED_MONTHS]
 
     def update(self) -> None:
-        """Begin a new month if it has come, and slow down or go on as usual; to be called once a
-        second.
-        """
-        self._follow_clock(now := self._clock())
+        """Start a new month if it is due, and adjust the throttle. Call this once a second."""
+        now = self._clock()
+        self._select_month(now)
         if not self.budget:
             return
-        month, since, _ = self._months[0]
-        begin, end = _bounds(month)
-        share = self.budget * (now - max(begin, since)) / (end - begin)
+        current = self._months[0]
+        start, end = _month_bounds(current.month)
+        share = self.budget * (now - max(start, current.since)) / (end - start)
         self._agent.node.strategy.thrift = throttle_factor(self.spent_bytes, share, self.budget)
-        if (smallest := self.required_budget) is None:
-            self._warned = False
-        elif not self._warned:
-            self._warned = True
-            nodes = self._agent.replica.roster_size
-            effect = f"values will be more than {MAX_VALUE_AGE_NS // SECOND // 60} minutes old"
-            advice = f"{effect}; give it at least --data {format_megabytes(smallest)}/month"
+        required = self.required_budget
+        if required is not None and not self._has_warned:
             self._report(
                 "data budget is too small",
                 budget=f"{format_megabytes(self.budget)}/month",
-                nodes=nodes,
-                advice=advice,
+                nodes=self._agent.replica.roster_size,
+                advice=(
+                    f"values will be more than {MAX_VALUE_AGE_NS // SECOND // 60} minutes old; "
+                    f"give it at least --data {format_megabytes(required)}/month"
+                ),
             )
+        self._has_warned = required is not None
 
 
-def _month(now: float) -> str:
+def _month_name(now: float) -> str:
     return time.strftime("%Y-%m", time.localtime(now))
 
 
 @lru_cache(maxsize=1)
-def _bounds(month: str) -> tuple[float, float]:
-    """When a month begins and ends (Unix seconds)."""
+def _month_bounds(month: str) -> tuple[float, float]:
+    """Return the Unix times at which a month starts and ends, in the local time zone."""
     year, number = map(int, month.split("-"))
-    # Month 13 is the next January.
-    begin, end = (time.mktime((year, each, 1, 0, 0, 0, 0, 0, -1)) for each in (number, number + 1))
-    return begin, end
+    start = time.mktime((year, number, 1, 0, 0, 0, 0, 0, -1))
+    end = time.mktime((year, number + 1, 1, 0, 0, 0, 0, 0, -1))  # month 13 is next January
+    return start, end
 
 
 def process_memory() -> tuple[int, int]:
-    """Bytes of memory that this process has reserved, and those that it uses. psutil would add 1
-    MB.
+    """Return the virtual and resident size of this process in bytes.
+
+    This reads /proc directly, because importing psutil would add 1 MB.
     """
-    reserved, used = (read_or_empty(Path("/proc/self/statm")) or "0 0").split()[:2]
-    return int(reserved) * getpagesize(), int(used) * getpagesize()
+    virtual, resident = (read_or_empty(Path("/proc/self/statm")) or "0 0").split()[:2]
+    return int(virtual) * getpagesize(), int(resident) * getpagesize()
 
 
 class ResourceUsage:
-    """Measures when it is asked, so it costs nothing itself.
-
-    It counts from when the agent serves, without what its start took.
-    """
+    """Reports an agent's resource usage on demand. CPU time counts from this object's creation."""
 
     def __init__(self) -> None:
-        self._began, self._used = time.monotonic(), time.process_time()
+        self._started = time.monotonic()
+        self._cpu_at_start = time.process_time()
 
     def __call__(self, agent: Agent) -> dict[str, Any]:
-        """{sent_bytes_per_second, received_bytes_per_second, cpu_percent, memory_bytes}: means
-        since the start, and the memory now.
+        """Return mean traffic and CPU usage since the start, and the current memory usage.
 
-        `cpu_percent` is a share of one core.
+        `cpu_percent` is a percentage of one core.
         """
-        counters, seconds = agent.counters, max((agent.now_ns() - agent.started_ns) / SECOND, 1.0)
+        uptime = max((agent.now_ns() - agent.started_ns) / SECOND, 1.0)
 
-        def rate(way: str) -> float:
-            return round(
-                (
-                    counters.get(f"bytes_{way}", 0)
-                    + UDP_IPV4_HEADERS * counters.get(f"datagrams_{way}", 0)
-                )
-                / seconds,
-                1,
-            )
+        def bytes_per_second(direction: str) -> float:
+            payload = agent.counters.get(f"bytes_{direction}", 0)
+            headers = UDP_IPV4_HEADERS * agent.counters.get(f"datagrams_{direction}", 0)
+            return round((payload + headers) / uptime, 1)
 
+        cpu_seconds = time.process_time() - self._cpu_at_start
+        elapsed = max(time.monotonic() - self._started, 1.0)
+        _, resident = process_memory()
         return {
-            "sent_bytes_per_second": rate("sent"),
-            "received_bytes_per_second": rate("received"),
-            "cpu_percent": round(
-                100 * (time.process_time() - self._used) / max(time.monotonic() - self._began, 1.0),
-                2,
-            ),
-            "memory_bytes": process_memory()[1],
+            "sent_bytes_per_second": bytes_per_second("sent"),
+            "received_bytes_per_second": bytes_per_second("received"),
+            "cpu_percent": round(100 * cpu_seconds / elapsed, 2),
+            "memory_bytes": resident,
         }

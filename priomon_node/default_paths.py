@@ -1,8 +1,10 @@
-"""Where an agent answers and has its files if nobody says otherwise: its settings, its cluster and
-keys, and what it remembers.
+"""The default URL of the local agent, and the default locations of its files.
 
-root, and the service  /etc/priomon            /var/lib/priomon
-other users            ~/.config/priomon       ~/.local/state/priomon
+    User                  Configuration       State
+    root and the service  /etc/priomon        /var/lib/priomon
+    other users           ~/.config/priomon   ~/.local/state/priomon
+
+Every client subcommand imports this module, so it delays imports that only some of them need.
 """
 
 from __future__ import annotations
@@ -13,63 +15,64 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from priomon_node.network.keys import VARIABLES
+from priomon_node.settings.secrets import KEY_VARIABLES
 
 DEFAULT_URL = "http://127.0.0.1:7947"
 
 
 def local_agent_url(environment: Mapping[str, str]) -> str:
-    """Where this machine's agent answers: as PRIOMON_URL says, or where PRIOMON_HTTP makes it
-    listen.
-    """
-    listens = environment.get("PRIOMON_HTTP", "off")
-    if environment.get("PRIOMON_URL") or listens == "off":
-        return environment.get("PRIOMON_URL") or DEFAULT_URL
+    """Return the URL of this machine's agent, from PRIOMON_URL or PRIOMON_HTTP if they are set."""
+    url = environment.get("PRIOMON_URL")
+    if url:
+        return url
+    listen_address = environment.get("PRIOMON_HTTP", "off")
+    if listen_address == "off":
+        return DEFAULT_URL
     from priomon_core.identity import Address
-    from priomon_node.settings.values import HTTP_PORT, parse_address  # few have to read one
+    from priomon_node.settings.values import HTTP_PORT, parse_address
 
-    host, port = parse_address(listens, HTTP_PORT)
-    return f"http://{Address('127.0.0.1' if host in ('0.0.0.0', '::') else host, port)}"
+    host, port = parse_address(listen_address, HTTP_PORT)
+    if host in ("0.0.0.0", "::"):
+        host = "127.0.0.1"
+    return f"http://{Address(host, port)}"
 
 
 class AgentPaths(NamedTuple):
-    """The folders of one user's agent."""
+    """The configuration and state directories of one user's agent."""
 
     config: Path
     state: Path
 
     @property
     def settings_file(self) -> Path:
-        """The settings, if there are any."""
+        """The path of the optional settings file."""
         return self.config / "agent.yaml"
 
     @property
     def key_file(self) -> Path:
-        """The cluster's keys."""
+        """The default path of the cluster's key file."""
         return self.config / "cluster.key"
 
     @property
     def cluster_file(self) -> Path:
-        """The cluster that this machine joined."""
+        """The path of the file in which `priomon join` saves the cluster name and seeds."""
         return self.config / "cluster.json"
 
     def resolve_key_file(self, environment: Mapping[str, str]) -> Path | None:
-        """The key file that the variables name, else this one; None if they hold the keys
-        themselves.
-        """
-        if named := environment.get("PRIOMON_KEY_FILE"):
-            return Path(named)
-        return None if any(name in environment for name in VARIABLES) else self.key_file
+        """Return the key file to use, or None if an environment variable holds the keys."""
+        path = environment.get("PRIOMON_KEY_FILE")
+        if path:
+            return Path(path)
+        if any(name in environment for name in KEY_VARIABLES):
+            return None
+        return self.key_file
 
     def read_joined_cluster(self) -> dict[str, str]:
-        """The settings `cluster` and `seeds` of the cluster that this machine joined; empty if it
-        joined none.
+        """Return the settings `cluster` and `seeds` that `priomon join` saved, if there are any.
 
-        A file that cannot be read gives a `SettingWarning`.
+        Issues a `SettingWarning` if the file cannot be read.
         """
-        from priomon_node.settings.values import (
-            SettingWarning,  # nobody who only asks an agent needs these
-        )
+        from priomon_node.settings.values import SettingWarning
         from priomon_node.state import CLUSTER, StoredError
 
         try:
@@ -78,18 +81,16 @@ class AgentPaths(NamedTuple):
             return {}
         except (OSError, StoredError) as error:
             problem = getattr(error, "strerror", None) or error
-            advice = "`priomon join` writes it again, with a line of `priomon invite` and --replace"
-            warnings.warn(
-                f"{self.cluster_file} cannot be read: {problem}; {advice}",
-                SettingWarning,
-                stacklevel=2,
-            )
+            advice = "to recreate it, run `priomon join --replace` with a new invitation"
+            message = f"{self.cluster_file} cannot be read: {problem}; {advice}"
+            warnings.warn(message, SettingWarning, stacklevel=2)
             return {}
 
 
 def find_agent_paths(environment: Mapping[str, str]) -> AgentPaths:
-    """The folders of whoever runs this; systemd tells a service which it has."""
-    config, state = environment.get("CONFIGURATION_DIRECTORY"), environment.get("STATE_DIRECTORY")
+    """Return the directories of the current user, or those that systemd gave to the service."""
+    config = environment.get("CONFIGURATION_DIRECTORY")
+    state = environment.get("STATE_DIRECTORY")
     if config and state:
         return AgentPaths(Path(config), Path(state))
     if os.geteuid() == 0:
@@ -97,10 +98,8 @@ def find_agent_paths(environment: Mapping[str, str]) -> AgentPaths:
     return paths_for_user(Path.home(), environment)
 
 
-def paths_for_user(folder: Path, environment: Mapping[str, str]) -> AgentPaths:
-    """The folders of a user, other than root, whose home is `folder`."""
-    config, state = environment.get("XDG_CONFIG_HOME"), environment.get("XDG_STATE_HOME")
-    return AgentPaths(
-        Path(config or folder / ".config") / "priomon",
-        Path(state or folder / ".local/state") / "priomon",
-    )
+def paths_for_user(home: Path, environment: Mapping[str, str]) -> AgentPaths:
+    """Return the directories of a non-root user with this home directory."""
+    config = Path(environment.get("XDG_CONFIG_HOME") or home / ".config")
+    state = Path(environment.get("XDG_STATE_HOME") or home / ".local/state")
+    return AgentPaths(config / "priomon", state / "priomon")

@@ -1,9 +1,8 @@
-"""What happened, in words: events of the core, and the log on stderr, for machines as text or JSON
-and for people in short sentences.
+"""The agent's log on stderr, in the formats text, JSON and brief, and the table of logged events.
 
-Messages that differ only in their fields share a token bucket, so a peer that sends garbage costs a
-few lines, not a disk. Libraries often write the details into the message, so all messages of a
-library at one level share a bucket. The next message that passes says how many were suppressed.
+Messages are rate-limited with one token bucket per event name, so a peer that sends garbage cannot
+fill the disk. Libraries often put details into the message text, so all messages of a library at
+one level share a bucket. The next message that passes says how many were suppressed.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ from priomon_core.liveness import (
     Stalled,
     Suspected,
 )
-from priomon_node.network import BoundedDict
+from priomon_node.bounded_dict import BoundedDict
 
 NAME_CONFLICT = "another node has this node's name"
 
@@ -46,60 +45,64 @@ EVENT_TYPES: dict[str, type[Event]] = {
 
 
 def event_type_name(event: Event) -> str:
-    """The event's kind in a word: joined, restarted, suspected, refuted, died, left, forgotten,
-    flapping or stalled.
-    """
+    """Return the name of an event's type in lower case, such as "joined" or "died"."""
     return type(event).__name__.lower()
 
 
-def logged_event_name(event: Event, new: Identity | None) -> str:
-    """The event's kind for the log.
+def logged_event_name(event: Event, identity: Identity | None) -> str:
+    """Return the name under which an event is logged. `identity` is the node's current identity.
 
-    A node that goes on running as its `new` generation, such as at another address, is renewed.
+    A node that changes its identity while running, for example after moving to another address, is
+    logged as "renewed" instead of "restarted".
     """
-    # a start takes a much higher generation than the next one
-    is_renewal = (
+    # A renewal increments the generation by one, whereas a restart adds at least two.
+    if (
         isinstance(event, Restarted)
-        and new is not None
-        and event.before == origin_key(new.name, new.generation - 1)
-    )
-    return "renewed" if is_renewal else event_type_name(event)
+        and identity is not None
+        and event.before == origin_key(identity.name, identity.generation - 1)
+    ):
+        return "renewed"
+    return event_type_name(event)
 
 
 def event_fields(event: Event) -> dict[str, Any]:
-    """The fields of an event that people want to see: no time, and names instead of keys."""
-    told = {
-        name: value
-        for name, value in asdict(event).items()
-        if name not in ("at", "key", "before", "late")
-    }
-    return told | {"late_seconds": event.late / SECOND} if isinstance(event, Stalled) else told
+    """Return the fields of an event for the log, without internal timestamps and node keys."""
+    internal = ("at", "key", "before", "late")
+    fields = {name: value for name, value in asdict(event).items() if name not in internal}
+    if isinstance(event, Stalled):
+        fields["late_seconds"] = event.late / SECOND
+    return fields
 
 
 def describe_identity_change(
-    before: Identity, own: Identity, namesake: Identity | None, reason: str
+    previous: Identity, current: Identity, conflicting: Identity | None, reason: str
 ) -> tuple[str, dict[str, Any]]:
-    """That a node goes on as `own`, as (kind, fields).
+    """Return the event name and fields that report a change of this node's identity.
 
-    `namesake` is the other node that has its name.
+    `conflicting` is another node with the same name, if there is one.
     """
-    if namesake is not None and namesake.name == before.name:
-        advice = "give each node a name of its own with --name"
+    if conflicting is not None and conflicting.name == previous.name:
         return NAME_CONFLICT, {
-            "name": namesake.name,
-            "address": str(namesake.address),
-            "called": own.name,
-            "advice": advice,
+            "name": conflicting.name,
+            "address": str(conflicting.address),
+            "called": current.name,
+            "advice": "give each node a unique name with --name",
         }
-    if own.address != before.address:
-        router = describe_router(own.address)
-        behind = {} if router is None else {"behind": router}
-        places = {
-            "address": str(local_address_of(own.address)),
-            "before": str(local_address_of(before.address)),
+    if current.address != previous.address:
+        fields: dict[str, Any] = {
+            "address": str(local_address_of(current.address)),
+            "before": str(local_address_of(previous.address)),
         }
-        return "address changed", {**places, **behind, "generation": own.generation}
-    return "new identity", {"name": own.name, "generation": own.generation, "reason": reason}
+        router = describe_router(current.address)
+        if router is not None:
+            fields["behind"] = router
+        fields["generation"] = current.generation
+        return "address changed", fields
+    return "new identity", {
+        "name": current.name,
+        "generation": current.generation,
+        "reason": reason,
+    }
 
 
 GREEN, YELLOW, RED, RESET = "\x1b[32m", "\x1b[33m", "\x1b[31m", "\x1b[0m"
@@ -107,11 +110,12 @@ NO_AGENT = "answers, but PrioMon does not run there"
 
 
 class EventStyle(NamedTuple):
-    """How people hear of a kind of event.
+    """`singular` and `plural` are phrases that follow the names of the affected machines, as in
+    "web-1 is up". `history_kind` is the event's name in the history, which stores only events that
+    have one.
 
-    `one` and `several` follow the names of the machines that it happened to. `past` is what the
-    history calls it; it has no other events. An alert says more about what is `alerted`, if other
-    machines were here.
+    The brief log omits an event that is `covered_by_alert` once it has shown any machine, because
+    an alert then gives more detail.
     """
 
     level: int = logging.INFO
@@ -123,18 +127,17 @@ class EventStyle(NamedTuple):
 
 
 WARNING = EventStyle(logging.WARNING)
-UP, DOWN = (
-    EventStyle(singular="is up", plural="are up", colour=GREEN),
-    EventStyle(logging.WARNING, "is down", "are down", RED, "died"),
-)
-EVENTS = {  # by the message in the log, and for alerts also by their rule
+UP = EventStyle(singular="is up", plural="are up", colour=GREEN)
+DOWN = EventStyle(logging.WARNING, "is down", "are down", RED, "died")
+# The key is the event name. For alerts it may be followed by the name of the rule.
+EVENTS = {
     "node joined": UP._replace(history_kind="joined"),
     "node restarted": UP._replace(history_kind="restarted"),
     "node renewed": EventStyle(),
     "node left": EventStyle(singular="is away", plural="are away", history_kind="left"),
     "node suspected": EventStyle(),
     "node refuted": EventStyle(),
-    # An agent that is cut off notices that of all others.
+    # An isolated agent sees all other nodes die, so this event alone is misleading.
     "node died": EventStyle(logging.WARNING, covered_by_alert=True),
     "node forgotten": EventStyle(),
     "node flapping": EventStyle(logging.WARNING, history_kind="flapping"),
@@ -173,120 +176,115 @@ EVENTS = {  # by the message in the log, and for alerts also by their rule
 
 
 def style_for(event: str, fields: Mapping[str, Any]) -> EventStyle:
-    """How people hear of an event."""
-    kind = EVENTS.get(f"{event} {fields.get('rule')}") or EVENTS.get(event) or EventStyle()
-    # Removed or exempted, so not "up".
+    """Return the style for an event with these fields."""
     if event == "alert is over" and fields.get("reason", "recovered") != "recovered":
-        return EVENTS[event]
-    if kind is DOWN and fields.get("reason") == "agent_dead":
-        return kind._replace(
-            singular=NO_AGENT, plural=NO_AGENT.replace("answers", "answer"), colour=YELLOW
-        )
-    return kind
+        return EVENTS[event]  # the machine was removed or exempted, so do not call it "up"
+    style = EVENTS.get(f"{event} {fields.get('rule')}") or EVENTS.get(event) or EventStyle()
+    if style is DOWN and fields.get("reason") == "agent_dead":
+        plural = NO_AGENT.replace("answers", "answer")
+        return style._replace(singular=NO_AGENT, plural=plural, colour=YELLOW)
+    return style
 
 
 def format_event(event: str, fields: Mapping[str, Any]) -> str:
-    """An event with its fields, for people."""
-    # Older agents send the text of the firing alert instead.
+    """Format an event and its fields as one line for people to read."""
+    # With a summary, the text describes the resolution. Older agents repeat the firing alert's
+    # text.
     if event == "alert is over" and "summary" in fields:
         return str(fields["text"])
     if event.endswith("is over"):
-        is_back = fields.get("rule") == CUT_OFF
-        return (
-            f"{fields['name']} is connected again"
-            if is_back
-            else f"over: {fields.get('problem') or fields['text']}"
-        )
+        if fields.get("rule") == CUT_OFF:
+            return f"{fields['name']} is connected again"
+        return f"resolved: {fields.get('problem') or fields['text']}"
     if event == "node flapping":
         return f"{fields['name']} went down and came back {fields['times']} times"
+    if fields.get("text"):
+        return str(fields["text"])
     details = ", ".join(str(value) for name, value in fields.items() if name != "cause")
-    return str(fields.get("text") or f"{event}: {details}".removesuffix(": "))
+    return f"{event}: {details}".removesuffix(": ")
 
 
-RATE_LIMIT_BURST = 5  # messages of one kind that pass at once
-RATE_LIMIT_REFILL_SECONDS = 10.0  # seconds until another one may pass
-MAX_BUCKETS = 256  # buckets that are remembered
+RATE_LIMIT_BURST = 5  # messages with the same name that may be logged at once
+RATE_LIMIT_REFILL_SECONDS = 10.0  # after a burst, one message passes per interval
+MAX_BUCKETS = 256
 
 
 class RateLimit(logging.Filter):
-    """Drops messages whose bucket is empty; `clock` gives seconds."""
+    """A log filter with one token bucket per message. `clock` returns seconds."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         super().__init__()
         self._clock = clock
-        # Tokens, when, suppressed since.
+        # Each bucket is (tokens, time of the last update, messages suppressed).
         self._buckets = BoundedDict[tuple[str, str], tuple[float, float, int]](MAX_BUCKETS)
 
     def filter(self, record: logging.LogRecord) -> bool:
-        ours = record.name.partition(".")[0] == "priomon_node"
-        kind, now = (record.name, str(record.msg) if ours else record.levelname), self._clock()
-        tokens, then, suppressed = self._buckets.get(kind, (float(RATE_LIMIT_BURST), now, 0))
-        tokens = min(tokens + (now - then) / RATE_LIMIT_REFILL_SECONDS, RATE_LIMIT_BURST)
-        passes = tokens >= 1
-        self._buckets[kind] = (tokens - 1, now, 0) if passes else (tokens, now, suppressed + 1)
+        is_ours = record.name.partition(".")[0] == "priomon_node"
+        key = (record.name, str(record.msg) if is_ours else record.levelname)
+        now = self._clock()
+        tokens, updated, suppressed = self._buckets.get(key, (float(RATE_LIMIT_BURST), now, 0))
+        tokens = min(tokens + (now - updated) / RATE_LIMIT_REFILL_SECONDS, RATE_LIMIT_BURST)
         record.suppressed = suppressed
-        return passes
+        if tokens < 1:
+            self._buckets[key] = tokens, now, suppressed + 1
+            return False
+        self._buckets[key] = tokens - 1, now, 0
+        return True
 
 
 class TextFormatter(logging.Formatter):
-    """`2026-01-31T12:00:00.000Z warning priomon_node.agent: message`, on one line unless there is a
-    traceback.
-    """
+    """Formats a record as `TIME LEVEL LOGGER: MESSAGE name=value ...`, plus any traceback."""
 
     def format(self, record: logging.LogRecord) -> str:
         head = (
-            f"{_time(record)} {record.levelname.lower()} {record.name}: "
-            f"{_one_line(record.getMessage())}"
+            f"{_format_time(record)} {record.levelname.lower()} {record.name}: "
+            f"{_escape(record.getMessage())}"
         )
         fields = "".join(
-            f" {name}={_one_line(str(value))}" for name, value in _fields(record).items()
+            f" {name}={_escape(str(value))}" for name, value in _record_fields(record).items()
         )
         lines = self.formatException(record.exc_info).splitlines() if record.exc_info else ()
-        return "\n  ".join([head + fields, *map(_one_line, lines)])
+        return "\n  ".join([head + fields, *map(_escape, lines)])
 
 
 class JsonFormatter(logging.Formatter):
-    """An object with time, level, logger and message; its fields stand beside them."""
+    """Formats a record as one JSON object with its fields, time, level, logger and message."""
 
     def format(self, record: logging.LogRecord) -> str:
         entry = {
-            "time": _time(record),
+            "time": _format_time(record),
             "level": record.levelname.lower(),
             "logger": record.name,
             "message": record.getMessage(),
         }
         if record.exc_info:
             entry["traceback"] = self.formatException(record.exc_info)
-        return json.dumps({**_fields(record), **entry}, default=str)
+        return json.dumps({**_record_fields(record), **entry}, default=str)
 
 
-def _time(record: logging.LogRecord) -> str:
-    return (
-        datetime.fromtimestamp(record.created, UTC)
-        .isoformat(timespec="milliseconds")
-        .replace("+00:00", "Z")
-    )
+def _format_time(record: logging.LogRecord) -> str:
+    created = datetime.fromtimestamp(record.created, UTC)
+    return created.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
-def _fields(record: logging.LogRecord) -> dict[str, object]:
+def _record_fields(record: logging.LogRecord) -> dict[str, object]:
     fields: dict[str, object] = getattr(record, "fields", {})
     suppressed = getattr(record, "suppressed", 0)
     return {**fields, "suppressed": suppressed} if suppressed else fields
 
 
-def _one_line(text: str) -> str:
-    """Text that comes from a peer must not look like a line of ours."""
+def _escape(text: str) -> str:
+    """Escape unprintable characters, so that text from a peer cannot forge a log line."""
     return "".join(
         char if char.isprintable() else char.encode("unicode_escape").decode() for char in text
     )
 
 
 class Log:
-    """The agent's log. A message is always the same text for the same thing; fields tell one case
-    from another.
+    """Records of `level` and above, including those of libraries, are written to `stream` (by
+    default stderr).
 
-    Everything from `level` up goes to `stream` (stderr) as `form` "text", "json" or "brief", also
-    what libraries log.
+    `form` is "text", "json" or "brief".
     """
 
     def __init__(
@@ -296,7 +294,8 @@ class Log:
         stream: TextIO | None = None,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        stream, limit = stream or sys.stderr, RateLimit(clock)
+        stream = stream or sys.stderr
+        limit = RateLimit(clock)
         handler: logging.Handler
         if form == "brief":
             handler = BriefHandler(stream, limit)
@@ -308,7 +307,7 @@ class Log:
         self._logger = logging.getLogger("priomon_node")
         self.listeners: list[Callable[..., None]] = []
         self.on_error: Callable[[str, Exception], None] = raise_error
-        """Told of a listener that failed."""
+        """Called with an error that a listener raised."""
 
     def set_level(self, level: str) -> None:
         logging.getLogger().setLevel(level.upper())
@@ -323,79 +322,77 @@ class Log:
         self._logger.warning(message, extra={"fields": fields})
 
     def error(self, message: str, /, *, error: Exception | None = None, **fields: object) -> None:
-        """Log what went wrong, with the traceback of an error that nobody expected."""
+        """Log an error. If `error` is given, include its traceback."""
         self._logger.error(message, exc_info=error, extra={"fields": fields})
 
-    def report(self, kind: str, /, **fields: object) -> None:
-        """Log an event and pass it to every listener, whatever the rate limit says."""
-        self._logger.log(style_for(kind, fields).level, kind, extra={"fields": fields})
+    def report(self, event: str, /, **fields: object) -> None:
+        """Log an event, and pass it to every listener regardless of the rate limit."""
+        self._logger.log(style_for(event, fields).level, event, extra={"fields": fields})
         for listener in self.listeners:
             try:
-                listener(kind, **fields)
+                listener(event, **fields)
             except Exception as error:
                 self.on_error("listeners", error)
 
 
 def raise_error(part: str, error: Exception) -> None:
-    """What an agent does without a supervisor."""
+    """Raise the error. This is the default error handler when there is no supervisor."""
     raise error
 
 
-GROUPING_DELAY_SECONDS = 0.5  # seconds that a line waits for others of its kind
+GROUPING_DELAY_SECONDS = 0.5  # how long a line waits for the same event on other machines
 
 
 class BriefHandler(logging.Handler):
-    """Writes to `stream`, in colours if it is a terminal: what happens to machines, and of the rest
-    what somebody should look at.
+    """Machines that change state at the same time share one line.
 
-    What happens to several machines at once is one line. Of the rest it writes as many as `limit`
-    lets pass.
+    Warnings are rate-limited by `limit`.
     """
 
     def __init__(self, stream: TextIO, limit: logging.Filter) -> None:
         super().__init__()
         self._stream = stream
         self._limit = limit
-        self._colours = stream.isatty()
-        self._last: dict[str, str] = {}  # what was said of each machine
-        self._waiting: dict[EventStyle, list[str]] = {}  # names
+        self._use_colour = stream.isatty()
+        self._last_states: dict[str, str] = {}  # the last phrase shown for each machine
+        self._queued_names: dict[EventStyle, list[str]] = {}
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Take a message; its line may follow later."""
-        event, fields = record.getMessage(), getattr(record, "fields", {})
-        kind = style_for(event, fields)
-        if kind.singular:
-            self._say(str(fields["name"]), kind)
-        elif self._last and style_for(fields.get("problem", event), {}).covered_by_alert:
+        """Write a warning at once, or queue a state change to group it with others."""
+        event = record.getMessage()
+        fields = getattr(record, "fields", {})
+        style = style_for(event, fields)
+        if style.singular:
+            self._queue_state(str(fields["name"]), style)
             return
-        elif (
-            record.levelno >= logging.WARNING or event.endswith("is over")
-        ) and self._limit.filter(record):
+        if self._last_states and style_for(fields.get("problem", event), {}).covered_by_alert:
+            return
+        is_important = record.levelno >= logging.WARNING or event.endswith("is over")
+        if is_important and self._limit.filter(record):
             self.flush()
-            self._write(kind.colour, format_event(event, fields))
+            self._write(style.colour, format_event(event, fields))
             if record.exc_info:
                 lines = logging.Formatter().formatException(record.exc_info).splitlines()
                 print(*map(escape_terminal, lines), sep="\n", file=self._stream)
 
-    def _say(self, name: str, kind: EventStyle) -> None:
-        if self._last.get(name) == kind.singular:
+    def _queue_state(self, name: str, style: EventStyle) -> None:
+        if self._last_states.get(name) == style.singular:
             return
-        self._last[name] = kind.singular
-        if not self._waiting:
+        self._last_states[name] = style.singular
+        if not self._queued_names:
             with suppress(RuntimeError):  # outside of an event loop, `flush` is called at the end
                 asyncio.get_running_loop().call_later(GROUPING_DELAY_SECONDS, self.flush)
-        self._waiting.setdefault(kind._replace(history_kind="", level=0), []).append(name)
+        self._queued_names.setdefault(style._replace(history_kind="", level=0), []).append(name)
 
     def flush(self) -> None:
-        waiting, self._waiting = self._waiting, {}
-        for kind, names in waiting.items():
-            self._write(
-                kind.colour,
-                f"{format_names(names)} {kind.singular if len(names) == 1 else kind.plural}",
-            )
+        """Write the queued state changes, one line for each new state."""
+        queued, self._queued_names = self._queued_names, {}
+        for style, names in queued.items():
+            phrase = style.singular if len(names) == 1 else style.plural
+            self._write(style.colour, f"{format_names(names)} {phrase}")
 
     def _write(self, colour: str, text: str) -> None:
-        mark = f"{colour}●{RESET}" if self._colours else "●"
+        mark = f"{colour}●{RESET}" if self._use_colour else "●"
         print(
             f"  {datetime.now():%H:%M}  {mark} {escape_terminal(text)}",
             file=self._stream,

@@ -21,21 +21,13 @@ MIN_SECRET_LENGTH = 4  # shorter parts of a path or query, such as "v1", also oc
 
 
 def redact(text: str, *targets: str) -> str:
-    """Return `text` with every URL cut after its host, and without the secret parts of the URLs in
-    `targets`.
-    """
+    """Cut each URL in `text` after its host, and hide the secret parts of URLs in `targets`."""
     text = URL.sub(_public_part, text)
-    secrets = {
-        secret
-        for target in targets
-        for url in URL.finditer(target)
-        for secret in _secret_parts(url)
-    }
-    spellings = {
-        spelling
-        for secret in secrets
-        for spelling in (secret, unquote(secret), quote(secret, safe=""))
-    }
+    spellings = set()
+    for target in targets:
+        for url in URL.finditer(target):
+            for secret in _secret_parts(url):
+                spellings |= {secret, unquote(secret), quote(secret, safe="")}
     for spelling in sorted(spellings, key=len, reverse=True):
         # A short word such as "status" also occurs in ordinary sentences, so it is hidden only
         # where it is quoted or part of a URL.
@@ -75,7 +67,7 @@ def _secret_parts(url: re.Match[str]) -> list[str]:
         name, has_value, value = part.partition("=")
         if name not in PUBLIC_PARAMETERS:
             parts += [part, value] if has_value else [part]
-    if scheme not in MAIL_SCHEMES:  # a mail's user is its sender, which answers name
+    if scheme not in MAIL_SCHEMES:  # an SMTP user is the sender, which replies mention
         parts.append(user)
     if scheme not in SERVER_SCHEMES:
         parts += host.split(":")

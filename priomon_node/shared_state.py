@@ -1,20 +1,16 @@
-"""Connects the stores of the cluster with the rest of an agent: publishes its status, saves changes
-promptly, and warns about limits.
-"""
+"""Publishes an agent's status to the shared stores, saves them, and warns when they fill up."""
 
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator
-from typing import TYPE_CHECKING
 
 from priomon_core.config import SECOND
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
+from priomon_node.agent import Agent
 from priomon_node.concurrency import sleep_until_tick
 from priomon_node.measure import storage
-from priomon_node.state import StateDirectory, store_file
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
+from priomon_node.persistence import store_file
+from priomon_node.state import StateDirectory
 
 PUBLISH_INTERVAL_NS = 5 * SECOND
 SAVE_INTERVAL_SECONDS = 1.0
@@ -39,7 +35,7 @@ _ADVICE = {
 
 
 class SharedState:
-    """Looks after the stores of `agent`, which are saved in `state`."""
+    """The link between an agent's shared stores, its measurements and its state directory."""
 
     def __init__(self, agent: Agent, state: StateDirectory) -> None:
         self._agent = agent
@@ -53,43 +49,35 @@ class SharedState:
         self._incidents = [store_file(agent, stores.incidents)]
 
     async def commit(self) -> str | None:
-        """Save the changes that users make.
-
-        Return why that failed, or None once they are on disk.
-        """
+        """Save changes made by users. Return None on success, or else the reason for failing."""
         return await self._state.commit(self._edited_by_users)
 
     async def save_incidents(self) -> None:
-        """Save incidents soon after every change, so that a notification is not repeated after a
-        power cut.
-        """
+        """Save incidents within a second, so that a power cut does not repeat notifications."""
         while True:
             await sleep_until_tick(SAVE_INTERVAL_SECONDS)
             if self._state.failure is None:  # otherwise the regular save retries
                 await self._state.save(self._incidents)
 
     def publish(self, measured: Iterable[storage.FileSystem], unreadable: Container[str]) -> None:
-        """Publish this machine's file systems if that is due.
+        """Publish this machine's file systems, at most once per `PUBLISH_INTERVAL_NS`.
 
-        Those whose mount points are `unreadable` now keep their last figures.
+        File systems whose mount points are `unreadable` keep their last published figures.
         """
-        agent, status = self._agent, self._stores.status
-        now = agent.now_ns()
+        now = self._agent.now_ns()
         if now < self._publish_at:
             return
-        metrics = {metric.name for metric in agent.metrics}
-        filesystems = [
-            each
-            for each in read_filesystems(status, agent.identity.name)
-            if each.mount in unreadable
-        ]
-        for each in measured:
-            metric = storage.storage_metric_name(each.path)
-            if metric not in metrics:
+        status = self._stores.status
+        metric_names = {metric.name for metric in self._agent.metrics}
+        published = read_filesystems(status, self._agent.identity.name)
+        filesystems = [entry for entry in published if entry.mount in unreadable]
+        for disk in measured:
+            metric = storage.storage_metric_name(disk.path)
+            if metric not in metric_names:
                 metric = ""
             filesystems.append(
                 FileSystem(
-                    each.path, each.size, each.used, each.percent, each.inodes_percent, metric
+                    disk.path, disk.size, disk.used, disk.percent, disk.inodes_percent, metric
                 )
             )
         # Before the first sample, keep what the previous run published.

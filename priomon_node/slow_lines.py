@@ -1,34 +1,30 @@
-"""Shows which machines' network connections limit their gossip.
+"""Reports which machines have a network connection that is too slow for their gossip.
 
-Congestion control (priomon_core/congestion.py) gossips the state of every slow line, so each agent
-can show it for the whole cluster.
+Congestion control gossips the state of every slow line, so each agent can show it for the whole
+cluster.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from priomon_core.config import SECOND
 from priomon_core.formatting import format_duration
-
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
+from priomon_node.agent import Agent
 
 Json = dict[str, Any]
 RULE = "slow_line"  # identifies the notices of this module
 
 
 def slow_lines(agent: Agent) -> list[Json]:
-    """Return {node, rate_bytes_per_second, bottleneck, overloaded, behind_seconds} for each live
-    machine that limits its rate.
-    """
+    """Return the state of each live machine that limits its sending rate, sorted by name."""
     departed = () if agent.watch is None else agent.watch.membership.departed
-    found = []
+    lines = []
     for key, line in agent.node.congestion.slow_lines(agent.now_ns()).items():
         slot = agent.replica.known(key)
         if slot is not None and key not in departed:
-            found.append(
+            lines.append(
                 {
                     "node": agent.replica.latest.identity(slot).name,
                     "rate_bytes_per_second": line.rate,
@@ -37,11 +33,11 @@ def slow_lines(agent: Agent) -> list[Json]:
                     "behind_seconds": line.behind / SECOND,
                 }
             )
-    return sorted(found, key=lambda line: line["node"])
+    return sorted(lines, key=lambda line: line["node"])
 
 
 def describe_slow_line(line: Json) -> str:
-    """Return a sentence about a line of `slow_lines` that is a bottleneck."""
+    """Describe a bottleneck from `slow_lines` in one sentence."""
     kilobits = round(line["rate_bytes_per_second"] * 8 / 1000, 1)
     subject = f"{line['node']} has a slow line ({kilobits:g} kbit/s)"
     behind = format_duration(line["behind_seconds"])
@@ -60,7 +56,7 @@ class SlowLineNotices:
 
     def __init__(self, agent: Callable[[], Agent]) -> None:
         self._agent = agent
-        # By name: when it began (ns), and the line.
+        # For each machine: the time at which its bottleneck began (ns), and its current state.
         self._bottlenecks: dict[str, tuple[int, Json]] = {}
 
     def update(self) -> None:
@@ -73,7 +69,7 @@ class SlowLineNotices:
                 self._bottlenecks[line["node"]] = since, line
 
     def notices(self) -> list[Json]:
-        """Return one warning for each bottleneck, in the format of `Alerts.notices`."""
+        """Return one warning for each bottleneck, in the same format as alert notices."""
         now = self._agent().now_ns()
         return [
             {

@@ -1,7 +1,7 @@
-"""Keeps the parts of an agent at work, and tells systemd that it works.
+"""Restarts an agent's background tasks when they fail, and reports the agent's state to systemd.
 
-A part that fails costs what it does, and begins again after a pause. A fault is logged once, with
-its traceback. After that it is only counted, however often it comes back.
+A failing task affects only its own feature and is restarted with exponential backoff. Each distinct
+failure is logged once with its traceback, and only counted after that.
 """
 
 from __future__ import annotations
@@ -17,143 +17,147 @@ from typing import Any
 from priomon_node.concurrency import next_tick
 from priomon_node.logs import Log
 
-# Seconds until a part begins again, doubled each time.
-MIN_RESTART_DELAY_SECONDS, MAX_RESTART_DELAY_SECONDS = 1.0, 300.0
-# Seconds without a failure, after which a part counts as well again.
+MIN_RESTART_DELAY_SECONDS = 1.0
+MAX_RESTART_DELAY_SECONDS = 300.0
+# A part that has not failed for this long counts as healthy again.
 RECOVERY_SECONDS = 2 * MAX_RESTART_DELAY_SECONDS
-MAX_LOGGED_FAILURES = 1000  # that are remembered
+MAX_LOGGED_FAILURES = 1000
 
 TaskFunction = Callable[[], Awaitable[object]]
 
 
 class Supervisor:
-    """The parts of one agent, by name. `log` hears of faults."""
+    """Runs the named parts of an agent, and logs and counts their failures."""
 
     def __init__(self, log: Log) -> None:
         self._log = log
         self._loop = asyncio.get_running_loop()
         self._tasks: list[asyncio.Task[None]] = []
-        self._timer: asyncio.Handle | None = None  # of the next looks
-        self._counts: dict[str, int] = {}
-        # Why each part failed last, and when (seconds of the event loop).
-        self._last: dict[str, tuple[str, float]] = {}
-        self._known: set[tuple[str, ...]] = set()  # faults that were logged
+        self._check_timer: asyncio.Handle | None = None
+        self._failure_counts: dict[str, int] = {}
+        self._last_failures: dict[str, tuple[str, float]] = {}  # reason and event loop time
+        self._logged_failures: set[tuple[str, ...]] = set()
 
     def start(
         self,
-        parts: Mapping[str, TaskFunction],
-        looks: Mapping[str, Callable[[], object]] | None = None,
+        tasks: Mapping[str, TaskFunction],
+        checks: Mapping[str, Callable[[], object]] | None = None,
     ) -> None:
-        """Begin with these parts.
+        """Start the `tasks`, and call each of the `checks` once a second.
 
-        One that returns has nothing more to do. `looks` are short, and are called once a second.
+        A task that returns is finished and is not restarted. Checks must not block.
         """
-        # Known from the start, or a rate would miss the first failure.
-        self._counts |= dict.fromkeys((*parts, *(looks or ())), 0)
-        self._tasks += [
-            self._loop.create_task(self._keep(part, work)) for part, work in parts.items()
-        ]
-        if looks:
-            self._timer = self._loop.call_soon(self._look, looks)
+        # Export zeros from the start, or a rate() in Prometheus would miss the first failure.
+        self._failure_counts |= dict.fromkeys([*tasks, *(checks or ())], 0)
+        for part, work in tasks.items():
+            self._tasks.append(self._loop.create_task(self._run_with_restarts(part, work)))
+        if checks:
+            self._check_timer = self._loop.call_soon(self._run_checks, checks)
 
-    def _look(self, looks: Mapping[str, Callable[[], object]]) -> None:
-        """No task, because to wake one up takes longer than most looks."""
-        for part, look in looks.items():
+    def _run_checks(self, checks: Mapping[str, Callable[[], object]]) -> None:
+        # This is a timer callback, because waking a task takes longer than most checks.
+        for part, check in checks.items():
             try:
-                look()
+                check()
             except Exception as error:
                 self.record_failure(part, error)
-        self._timer = self._loop.call_at(next_tick(1.0), self._look, looks)
+        self._check_timer = self._loop.call_at(next_tick(1.0), self._run_checks, checks)
 
     async def stop(self) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
+        """Cancel all tasks and checks, and wait for the tasks to end."""
+        if self._check_timer is not None:
+            self._check_timer.cancel()
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _keep(self, part: str, work: TaskFunction) -> None:
-        pause = 0.0
+    async def _run_with_restarts(self, part: str, work: TaskFunction) -> None:
+        delay = 0.0
         while True:
-            began = self._loop.time()
+            started = self._loop.time()
             try:
                 await work()
                 return
             except Exception as error:
-                pause = (
-                    MIN_RESTART_DELAY_SECONDS
-                    if not pause or self._loop.time() - began > RECOVERY_SECONDS
-                    else min(2 * pause, MAX_RESTART_DELAY_SECONDS)
-                )
+                if self._loop.time() - started > RECOVERY_SECONDS:
+                    delay = 0.0
+                delay = min(max(2 * delay, MIN_RESTART_DELAY_SECONDS), MAX_RESTART_DELAY_SECONDS)
                 self.record_failure(part, error)
-            await asyncio.sleep(pause)
+            await asyncio.sleep(delay)
 
     def record_failure(self, part: str, error: Exception) -> None:
-        """Take note of an error that nobody expected."""
+        """Count an unexpected error, and log it unless the same line has raised it before."""
         while isinstance(error, ExceptionGroup):
             error = error.exceptions[0]
         reason = f"{type(error).__name__}: {error}".removesuffix(": ")
-        self._counts[part] = self._counts.get(part, 0) + 1
-        self._last[part] = reason, self._loop.time()
-        places = [f"{each.filename}:{each.lineno}" for each in extract_tb(error.__traceback__)]
-        fault = (part, type(error).__name__, *places[-1:])
-        if fault not in self._known and len(self._known) < MAX_LOGGED_FAILURES:
-            self._known.add(fault)
-            advice = "it restarts by itself; please report this with the lines below"
-            self._log.error(
-                "a part of this agent failed", part=part, reason=reason, advice=advice, error=error
-            )
+        self._failure_counts[part] = self._failure_counts.get(part, 0) + 1
+        self._last_failures[part] = reason, self._loop.time()
+        frames = [f"{frame.filename}:{frame.lineno}" for frame in extract_tb(error.__traceback__)]
+        signature = (part, type(error).__name__, *frames[-1:])
+        if signature in self._logged_failures or len(self._logged_failures) >= MAX_LOGGED_FAILURES:
+            return
+        self._logged_failures.add(signature)
+        self._log.error(
+            "a part of this agent failed",
+            part=part,
+            reason=reason,
+            advice="it restarts automatically; please report this bug with the traceback below",
+            error=error,
+        )
 
     def status(self) -> list[dict[str, Any]]:
-        """The parts that failed lately: {part, reason, seconds, failures}; `seconds` ago, and how
-        often since the start.
+        """Return {part, reason, seconds, failures} for each part that failed recently.
+
+        `seconds` is the time since its last failure, and `failures` the total since the start.
         """
         now = self._loop.time()
         return [
             {
                 "part": part,
                 "reason": reason,
-                "seconds": round(now - at, 1),
-                "failures": self._counts[part],
+                "seconds": round(now - failed_at, 1),
+                "failures": self._failure_counts[part],
             }
-            for part, (reason, at) in self._last.items()
-            if now - at < RECOVERY_SECONDS
+            for part, (reason, failed_at) in self._last_failures.items()
+            if now - failed_at < RECOVERY_SECONDS
         ]
 
     def counters(self) -> dict[str, int]:
-        """For the agent's counters: how often each part has failed."""
-        return {f"failed_{part}": count for part, count in self._counts.items()}
+        """Return the number of failures of each part, under the key `failed_PART`."""
+        return {f"failed_{part}": count for part, count in self._failure_counts.items()}
 
     def warnings(self) -> Iterator[str]:
-        """A sentence about each part that failed lately."""
-        for each in self.status():
+        """Yield a message for each part that failed recently."""
+        for failure in self.status():
             yield (
-                f"A part of this agent fails: {each['part']}. Its log has the details "
-                f"({each['reason']})."
+                f"A part of this agent is failing: {failure['part']} ({failure['reason']}). "
+                "See the agent's log for details."
             )
 
 
 class ServiceManager:
-    """The service manager that started this process. Without one, all methods do nothing."""
+    """A client for systemd's sd_notify protocol. Outside systemd, its methods do nothing."""
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         self._address = environment.get("NOTIFY_SOCKET", "")
-        ours = environment.get("WATCHDOG_PID", str(os.getpid())) == str(os.getpid())
-        self._patience = int(environment.get("WATCHDOG_USEC", "0")) / 1e6 if ours else 0.0
+        if self._address.startswith("@"):  # an abstract socket
+            self._address = "\0" + self._address[1:]
+        self._watchdog_seconds = 0.0
+        own_pid = str(os.getpid())
+        if environment.get("WATCHDOG_PID", own_pid) == own_pid:
+            self._watchdog_seconds = int(environment.get("WATCHDOG_USEC", "0")) / 1e6
 
     def notify(self, *states: str) -> None:
-        """Send states such as READY=1."""
+        """Send states such as READY=1. Errors are ignored, so that they cannot stop the agent."""
         if not self._address:
             return
-        address = f"\0{self._address[1:]}" if self._address.startswith("@") else self._address
-        # A manager that does not listen is no reason to end.
-        with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as channel:
-            channel.settimeout(1)
-            channel.sendto("\n".join(states).encode(), address)
+        with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
+            connection.settimeout(1)
+            connection.sendto("\n".join(states).encode(), self._address)
 
-    async def feed_watchdog(self, working: Callable[[], bool]) -> None:
-        """Feed the watchdog, if there is one, for as long as `working()` is true."""
-        while self._patience:
-            if working():
+    async def feed_watchdog(self, is_healthy: Callable[[], bool]) -> None:
+        """Send watchdog keep-alives whenever `is_healthy()`. Return at once without a watchdog."""
+        while self._watchdog_seconds:
+            if is_healthy():
                 self.notify("WATCHDOG=1")
-            await asyncio.sleep(self._patience / 4)
+            await asyncio.sleep(self._watchdog_seconds / 4)

@@ -22,8 +22,8 @@ from priomon.command import main
 from priomon_core import __version__
 from priomon_lab.cli.main import main as lab_cli
 from priomon_node.cli import main as node_cli
-from priomon_node.measure import custom as metric_settings
 from priomon_node.network.tokens import Tokens
+from priomon_node.settings import metrics as metric_settings
 from priomon_node.settings.agent import FILE_ONLY, READERS, deprecated, load
 from priomon_node.settings.values import SettingsError, collect_warnings
 from priomon_node.web.api import create_app

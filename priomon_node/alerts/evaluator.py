@@ -31,8 +31,9 @@ from priomon_node.alerts.older_agents import has_older_agents, machine_key, use_
 from priomon_node.alerts.silences import Silence, active_silences
 from priomon_node.alerts.wording import Reason, Statement
 from priomon_node.concurrency import sleep_until_tick
-from priomon_node.health import NO_ANSWER, NO_ANSWER_CAUSES, UNREADABLE, find_problems
+from priomon_node.health import NO_ANSWER, NO_ANSWER_CAUSES, find_problems
 from priomon_node.machines import Json, Machine, Machines, cluster_metrics, collect_machines
+from priomon_node.network.errors import UNREADABLE
 from priomon_node.settings.rules import ALARM, AWAY, Rule, alarm_name, group_rules, severity_rank
 
 FORECAST_INTERVAL_SECONDS = 10.0

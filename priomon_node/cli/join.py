@@ -41,7 +41,7 @@ from priomon_node.cli.up import (
     start_agent,
 )
 from priomon_node.default_paths import find_agent_paths
-from priomon_node.health import LIKELY_CAUSES, error_name
+from priomon_node.network.errors import LIKELY_CAUSES, error_name
 from priomon_node.network.invitations import FILE as INVITATIONS
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission

@@ -1,13 +1,12 @@
-"""What an agent measures: one file for each kind of source, and a frame that survives their
-failures.
+"""Collectors that measure this machine, with one module for each kind of source.
 
-A collector is a class with a `read` method. samples.py reads all of them, checks what they say, and
-knows which this machine has. To add one, write its file here and its test: nothing else has to know
-of it.
+A collector is a subclass of `Collector` with a `read` method. samples.py discovers all collectors,
+runs those that apply to the machine, validates their values and catches their errors. To add a
+collector, add its module to this package; it does not have to be registered anywhere.
 
-One odd line, device or value costs exactly that value. So a collector leaves out what it cannot
-read, and may say why; the frame catches what it raises. A device that vanishes or sleeps is looked
-for again at the next reading.
+A malformed line, device or value must cost only that value. A collector therefore omits what it
+cannot read, or returns the reason instead. It looks for a missing or suspended device again at the
+next reading.
 """
 
 from __future__ import annotations
@@ -18,52 +17,61 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar, TypeVar
+from typing import ClassVar, Protocol, TypeVar
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import Metric
 from priomon_node.concurrency import now_ns
 
-if TYPE_CHECKING:
-    from priomon_node.measure.system import Container
-
-
 ROOT = Path("/")
-READ_CHUNK_BYTES = 1 << 16  # bytes at a time
-
+SLOW_INTERVAL_NS = 10 * SECOND  # between readings of collectors that may block
+READ_CHUNK_BYTES = 1 << 16
 KEY_VALUE_LINE = re.compile(r"^(\w+):?[ \t]+(\d+)", re.MULTILINE | re.ASCII)
 
 Entry = TypeVar("Entry")
-# NaN if it is not measured now, such as that of a GPU which sleeps; or why it cannot be measured.
+
 Value = float | str
+"""A reading: a number, NaN if there is none now (as for a suspended GPU), or an error message."""
 
 
 class AccessDenied(str):
-    """Why something is not measured though it works: this user may not see it."""
+    """An error message for a source that works, but that this user is not allowed to read."""
 
     __slots__ = ()
 
 
-class Collector:
-    """One source of values.
+class ContainerLimits(Protocol):
+    """The CPU and memory limits of the agent's container, as `system.Container` reads them."""
 
-    `root` is that of the machine's file systems, so that tests can bring a machine of their own.
-    `limits` are those of the container in which the agent runs, if it has any, and `interfaces` the
-    network interfaces that people chose.
+    limits_cpu: bool
+    limits_memory: bool
+
+    def cpu(self) -> tuple[float, float]:
+        """Return the CPU seconds used and the number of cores allowed."""
+
+    def memory(self) -> tuple[float, float]:
+        """Return the bytes used and the bytes allowed."""
+
+
+class Collector:
+    """The base class for a source of measurements.
+
+    `root` is the root of the file system, which tests replace. `limits` are those of the agent's
+    container, if it has any. `interfaces` are the network interfaces chosen in the settings.
     """
 
     measures: ClassVar[Sequence[Metric]] = ()
-    """What such sources measure, as every release knows it."""
+    """The metrics that this collector can provide."""
     is_quick: ClassVar[bool] = False
-    """Whether it is read with every sample, because it never waits.
-
-    Others are read every `SLOW_INTERVAL_NS`, in a thread.
-    """
+    """True if `read` never blocks and runs for every sample. Otherwise it runs in a thread."""
     in_containers: ClassVar[bool] = False
-    """Whether a container with limits has it of its own. The rest is its host's."""
+    """True if the collector applies inside a container with limits, not only to the host."""
 
     def __init__(
-        self, root: Path = ROOT, limits: Container | None = None, interfaces: Sequence[str] = ()
+        self,
+        root: Path = ROOT,
+        limits: ContainerLimits | None = None,
+        interfaces: Sequence[str] = (),
     ) -> None:
         self._root = root
         self._limits = limits
@@ -73,43 +81,42 @@ class Collector:
     @classmethod
     @cache
     def names(cls) -> Set[str]:
-        """The names of the metrics in `measures`."""
+        """Return the names of the metrics in `measures`."""
         return frozenset(metric.name for metric in cls.measures)
 
     def prepare(self) -> None:
-        """Set up the state that it keeps between two readings."""
+        """Set up any state that the collector keeps between readings."""
 
     @classmethod
     def exists(cls, root: Path) -> bool:
-        """Whether such a source may be there; others are not made."""
+        """Return whether the machine may have this source. If not, no collector is created."""
         return True
 
     def metrics(self) -> Sequence[Metric]:
-        """What this machine has of it, with the alarms that its devices declare.
+        """Return the metrics that this machine has, including those that currently fail.
 
-        What is there and fails is among them.
+        Subclasses may add alarm thresholds that their devices declare.
         """
-        found = self.read(now_ns())
-        return [
-            metric
-            for metric in self.measures
-            if isinstance(value := found.get(metric.name, math.nan), str) or math.isfinite(value)
-        ]
+        readings = self.read(now_ns())
+        present = []
+        for metric in self.measures:
+            value = readings.get(metric.name, math.nan)
+            if isinstance(value, str) or math.isfinite(value):
+                present.append(metric)
+        return present
 
     def read(self, now: int) -> Mapping[str, Value]:
-        """The values by name at `now` (ns of a monotonic clock), also of parts that people may want
-        to tell apart, such as a disk.
+        """Return the current readings by name. `now` is a monotonic time in nanoseconds.
+
+        Besides metrics, the result may name individual devices, such as one disk.
         """
         raise NotImplementedError
 
 
-SLOW_INTERVAL_NS = 10 * SECOND
-
-
 class KernelFile:
-    """A file of the kernel that is read again and again.
+    """A file in /proc or /sys that is read repeatedly.
 
-    It stays open: on a machine at rest, opening it takes as long as reading it.
+    The file stays open, because on an idle machine opening it takes as long as reading it.
     """
 
     def __init__(self, path: Path) -> None:
@@ -117,24 +124,25 @@ class KernelFile:
         self._descriptor: int | None = None
 
     def read(self, encoding: str = "ascii", errors: str = "replace") -> str:
-        """What it says now. Raises `OSError`."""
+        """Return the file's current content. Raises `OSError`."""
         if self._descriptor is not None:
             try:
-                return self._read(self._descriptor).decode(encoding, errors)
-            except OSError:  # what made the file may have begun again, as lxcfs does
+                return self._read_all(self._descriptor).decode(encoding, errors)
+            except OSError:  # a file system such as lxcfs may have restarted, so reopen the file
                 self.close()
         self._descriptor = os.open(self._path, os.O_RDONLY | os.O_CLOEXEC)
-        return self._read(self._descriptor).decode(encoding, errors)
+        return self._read_all(self._descriptor).decode(encoding, errors)
 
     @staticmethod
-    def _read(descriptor: int) -> bytes:
-        found = os.pread(descriptor, READ_CHUNK_BYTES, 0)
-        while more := os.pread(descriptor, READ_CHUNK_BYTES, len(found)):
-            found += more
-        return found
+    def _read_all(descriptor: int) -> bytes:
+        data = os.pread(descriptor, READ_CHUNK_BYTES, 0)
+        while chunk := os.pread(descriptor, READ_CHUNK_BYTES, len(data)):
+            data += chunk
+        return data
 
-    # When a program ends, `os` may be gone before the source.
+    # `os.close` is bound here, because the module may be gone when `__del__` runs at exit.
     def close(self, close: Callable[[int], None] = os.close) -> None:
+        """Close the file. The next `read` opens it again."""
         if self._descriptor is not None:
             close(self._descriptor)
             self._descriptor = None
@@ -143,20 +151,20 @@ class KernelFile:
 
 
 def read_text(path: Path, encoding: str = "ascii", errors: str = "replace") -> str:
-    """What a file of the kernel says. Raises `OSError`."""
+    """Return the content of a kernel file. Raises `OSError`."""
     return KernelFile(path).read(encoding, errors)
 
 
 def read_or_empty(path: Path, encoding: str = "ascii") -> str:
-    """The content of a file, empty if it cannot be read."""
+    """Return the stripped content of a file, or "" if it cannot be read."""
     try:
         return read_text(path, encoding).strip()
-    except OSError:  # ENODEV and the like come from devices that are gone or asleep
+    except OSError:  # such as ENODEV from a device that is gone or suspended
         return ""
 
 
 def read_number(path: Path) -> float:
-    """The number in a file, NaN if it cannot be read."""
+    """Return the number in a file, or NaN if it cannot be read."""
     try:
         return float(read_or_empty(path))
     except ValueError:
@@ -164,58 +172,61 @@ def read_number(path: Path) -> float:
 
 
 def parse_key_values(text: str) -> Mapping[str, int]:
-    """The numbers in lines such as "MemTotal: 1024 kB". Lines of another kind are left out."""
+    """Return the numbers in lines such as "MemTotal: 1024 kB" by name, skipping other lines."""
     return {name: int(number) for name, number in KEY_VALUE_LINE.findall(text)}
 
 
-def count_cores(root: Path) -> int:
-    """How many processors a machine has."""
-    lines = read_or_empty(root / "proc/stat").splitlines()
-    return sum(line[:3] == "cpu" and line[3:4].isdigit() for line in lines) or os.cpu_count() or 1
-
-
-class RateCounter:
-    """Counters that rise, such as the bytes of network interfaces, and how much they have risen
-    since the last reading.
-
-    No real one moves more than `fastest` a second: a driver has made that up.
-    """
-
-    def __init__(self, fastest: float) -> None:
-        self._fastest = fastest
-        self._last: tuple[int, Mapping[str, int]] | None = None
-
-    def rate(self, counts: Mapping[str, int], now: int) -> float:
-        """The sum of what all moved since then, a second; NaN at first, and if no time has passed.
-
-        What is seen for the first time counts from its next reading on: what it moved before is not
-        of this interval.
-        """
-        last, self._last = self._last, (now, counts)
-        if last is None or (seconds := (now - last[0]) / SECOND) <= 0:
-            return math.nan
-        before, total = last[1], 0
-        for name, count in counts.items():
-            if (
-                name in before
-                and (moved := self._moved(before[name], count)) <= self._fastest * seconds
-            ):
-                total += moved
-        return total / seconds
-
-    @staticmethod
-    def _moved(before: int, count: int) -> int:
-        if count >= before:
-            return count - before
-        if count > before // 2:  # some drivers count back a little
-            return 0
-        return count  # it began again, at 0 or after 2^32
-
-
 def parse_lines(lines: Iterable[str], parse: Callable[[str], Entry]) -> Iterator[Entry]:
-    """What `parse` makes of each line. One that it cannot read is left out."""
+    """Yield the result of `parse` for each line, skipping malformed lines."""
     for line in lines:
         try:
             yield parse(line)
         except (ValueError, LookupError):
             continue
+
+
+def count_cores(root: Path) -> int:
+    """Return the number of logical processors."""
+    lines = read_or_empty(root / "proc/stat").splitlines()
+    count = sum(line.startswith("cpu") and line[3:4].isdigit() for line in lines)
+    return count or os.cpu_count() or 1
+
+
+class RateCounter:
+    """Converts cumulative counters, such as the bytes of each interface, into one total rate.
+
+    A counter that rises by more than `max_rate` per second is treated as a driver bug and ignored.
+    """
+
+    def __init__(self, max_rate: float) -> None:
+        self._max_rate = max_rate
+        self._previous: tuple[int, Mapping[str, int]] | None = None
+
+    def rate(self, counts: Mapping[str, int], now: int) -> float:
+        """Return the total increase per second since the previous call.
+
+        The result is NaN on the first call, and if no time has passed. A new counter contributes
+        from its second reading on, because its first value covers an unknown interval.
+        """
+        previous, self._previous = self._previous, (now, counts)
+        if previous is None:
+            return math.nan
+        previous_time, previous_counts = previous
+        seconds = (now - previous_time) / SECOND
+        if seconds <= 0:
+            return math.nan
+        total = 0
+        for name, count in counts.items():
+            if name in previous_counts:
+                increase = self._increase(previous_counts[name], count)
+                if increase <= self._max_rate * seconds:
+                    total += increase
+        return total / seconds
+
+    @staticmethod
+    def _increase(previous: int, count: int) -> int:
+        if count >= previous:
+            return count - previous
+        if count > previous // 2:
+            return 0  # some drivers step back a little
+        return count  # the counter was reset, or wrapped at 2^32

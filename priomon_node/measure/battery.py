@@ -1,4 +1,4 @@
-"""The charge of a laptop's battery or a UPS; of several, the emptiest one's."""
+"""Measures the charge of a laptop battery or UPS."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from pathlib import Path
 from priomon_core.metrics import BATTERY
 from priomon_node.measure import Collector, Value, read_number, read_or_empty
 
-MAX_PLAUSIBLE_PERCENT = 110.0  # %: some count on while they are full
+MAX_PLAUSIBLE_PERCENT = 110.0  # some full batteries report slightly more than 100%
 
 
 class Battery(Collector):
-    """Reads what supplies the machine, not its mouse."""
+    """The lowest charge among the batteries that power the machine."""
 
     measures = (BATTERY,)
 
@@ -22,20 +22,18 @@ class Battery(Collector):
         return any(root.glob("sys/class/power_supply/*"))
 
     def read(self, now: int) -> Mapping[str, Value]:
-        return {BATTERY.name: min(self._charges(), default=math.nan)}
+        charges = []
+        for supply in self._root.glob("sys/class/power_supply/*"):
+            if _is_system_battery(supply):
+                charge = read_number(supply / "capacity")
+                if 0 <= charge <= MAX_PLAUSIBLE_PERCENT:
+                    charges.append(min(charge, 100.0))
+        return {BATTERY.name: min(charges, default=math.nan)}
 
-    def _charges(self) -> list[float]:
-        supplies = self._root.glob("sys/class/power_supply/*")
-        ours = (
-            each
-            for each in supplies
-            if read_or_empty(each / "type") in ("Battery", "UPS")
-            and read_or_empty(each / "scope") != "Device"
-        )
-        # Else its bay is empty.
-        charges = (
-            read_number(each / "capacity")
-            for each in ours
-            if read_or_empty(each / "present") != "0"
-        )
-        return [min(charge, 100.0) for charge in charges if 0 <= charge <= MAX_PLAUSIBLE_PERCENT]
+
+def _is_system_battery(supply: Path) -> bool:
+    return (
+        read_or_empty(supply / "type") in ("Battery", "UPS")
+        and read_or_empty(supply / "scope") != "Device"  # a peripheral, such as a mouse
+        and read_or_empty(supply / "present") != "0"  # an empty battery bay
+    )

@@ -1,7 +1,6 @@
-"""GPUs: those of AMD and Intel as the kernel shows them, those of NVIDIA through the library that
-comes with the driver (NVML).
+"""Measures GPUs: AMD and Intel through sysfs, and NVIDIA through the driver's library NVML.
 
-A GPU that sleeps has no load, and is not woken to measure the rest.
+A suspended AMD or Intel GPU counts as idle, and is not woken up to read its other values.
 """
 
 from __future__ import annotations
@@ -16,159 +15,147 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from priomon_core.errors import PriomonError
 from priomon_core.metrics import GPU, GPU_MEMORY, GPU_TEMPERATURE, Metric
 from priomon_node.measure import Collector, Value, read_number, read_or_empty
-from priomon_node.measure.temperature import ALARM_MARGIN_CELSIUS, Thermometers
+from priomon_node.measure.temperature import ALARM_MARGIN_CELSIUS, SensorFiles, Thermometers
 
 if TYPE_CHECKING:
     import ctypes
 
-# Where Intel's drivers i915 and xe count the ms in which the GPU slept.
+# The files in which Intel's drivers i915 and xe count the milliseconds that the GPU was idle.
 IDLE_TIME_FILES = (
     "gt/gt0/rc6_residency_ms",
     "power/rc6_residency_ms",
     "device/tile0/gt0/gtidle/idle_residency_ms",
 )
-NS_PER_MS = 1_000_000  # ns
-NVIDIA_DEVICE = "dev/nvidiactl"  # their device
+NS_PER_MS = 1_000_000
+NVIDIA_DEVICE = "dev/nvidiactl"
+NVML_LIBRARY = "libnvidia-ml.so.1"
+NVML_SLOWDOWN_THRESHOLD = 1  # in nvmlTemperatureThresholds_t: where the GPU starts to throttle
+
+Result = TypeVar("Result")
 
 
 class Card:
-    """One GPU."""
+    """One AMD or Intel GPU, given by its directory in /sys/class/drm."""
 
     def __init__(self, folder: Path) -> None:
         self._device = folder / "device"
-        self._busy = self._device / "gpu_busy_percent"
-        self._slept = next(
-            (folder / name for name in IDLE_TIME_FILES if (folder / name).exists()), None
-        )
-        self._then = 0, math.nan
+        self._busy_file = self._device / "gpu_busy_percent"
+        idle_files = (folder / name for name in IDLE_TIME_FILES)
+        self._idle_file = next((file for file in idle_files if file.exists()), None)
+        self._previous_idle = 0, math.nan  # the time of the last reading, and its idle milliseconds
         self.memory_bytes = read_number(self._device / "mem_info_vram_total")
-        self.is_measured = self._busy.exists() or self._slept is not None
-        self.thermometers = Thermometers(
-            lambda: [
-                (file, file.with_name("temp1_crit"))
-                for file in self._device.glob("hwmon/hwmon*/temp1_input")
-            ]
-        )
+        self.is_measured = self._busy_file.exists() or self._idle_file is not None
+        self.thermometers = Thermometers(self._find_sensors)
+
+    def _find_sensors(self) -> list[SensorFiles]:
+        inputs = self._device.glob("hwmon/hwmon*/temp1_input")
+        return [(file, file.with_name("temp1_crit")) for file in inputs]
 
     @property
     def is_suspended(self) -> bool:
-        """Whether it is switched off while nobody uses it."""
+        """Whether the GPU is powered down because it is unused."""
         return read_or_empty(self._device / "power/runtime_status") == "suspended"
 
     def load_percent(self, now: int) -> float:
-        """% of the time in which it worked, or on Intel was awake."""
-        if self._slept is None:
-            return read_number(self._busy)
-        (then, before), slept = self._then, read_number(self._slept)
-        self._then = now, slept
-        share = 100 * (1 - (slept - before) * NS_PER_MS / (now - then)) if now > then else math.nan
-        return min(max(share, 0.0), 100.0) if share == share else math.nan
+        """Return the percentage of time that the GPU was busy, or for Intel, awake."""
+        if self._idle_file is None:
+            return read_number(self._busy_file)
+        previous_time, previous_idle_ms = self._previous_idle
+        idle_ms = read_number(self._idle_file)
+        self._previous_idle = now, idle_ms
+        if now <= previous_time:
+            return math.nan
+        percent = 100 * (1 - (idle_ms - previous_idle_ms) * NS_PER_MS / (now - previous_time))
+        if math.isnan(percent):
+            return math.nan
+        return min(max(percent, 0.0), 100.0)
 
     def memory_percent(self) -> float:
-        """% of its memory."""
-        return (
-            100 * read_number(self._device / "mem_info_vram_used") / self.memory_bytes
-            if self.memory_bytes
-            else math.nan
-        )
+        """Return the percentage of the GPU's memory that is in use."""
+        if not self.memory_bytes:
+            return math.nan
+        return 100 * read_number(self._device / "mem_info_vram_used") / self.memory_bytes
 
 
 class Graphics(Collector):
-    """All GPUs together; without those in the processor if there are others."""
+    """All AMD and Intel GPUs combined. Integrated GPUs are omitted if there are discrete ones."""
 
     measures = GPU, GPU_MEMORY, GPU_TEMPERATURE
     in_containers = True
 
     def prepare(self) -> None:
-        cards = _measured_cards(self._root)
-        most = max(
-            (card.memory_bytes for card in cards if card.memory_bytes == card.memory_bytes),
-            default=0.0,
-        )
-        self._cards = [card for card in cards if card.memory_bytes >= most / 2 or not most]
+        cards = _find_cards(self._root)
+        largest = max(finite_values(card.memory_bytes for card in cards), default=0.0)
+        # An integrated GPU is recognised by having far less memory than the largest one.
+        self._cards = [card for card in cards if not largest or card.memory_bytes >= largest / 2]
 
     @classmethod
     def exists(cls, root: Path) -> bool:
-        """On a machine with NVIDIA GPUs, only those are measured."""
-        return not (root / NVIDIA_DEVICE).exists() and bool(_measured_cards(root))
+        """Return whether there are such GPUs. If there are NVIDIA GPUs, only those are measured."""
+        return not (root / NVIDIA_DEVICE).exists() and bool(_find_cards(root))
 
     def metrics(self) -> Sequence[Metric]:
-        heat = [
-            metric for card in self._cards for metric in card.thermometers.metrics(GPU_TEMPERATURE)
-        ]
-        return [
-            GPU,
-            *([GPU_MEMORY] if any(card.memory_bytes > 0 for card in self._cards) else []),
-            *heat[:1],
-        ]
+        metrics = [GPU]
+        if any(card.memory_bytes > 0 for card in self._cards):
+            metrics.append(GPU_MEMORY)
+        temperatures: list[Metric] = []
+        for card in self._cards:
+            temperatures += card.thermometers.metrics(GPU_TEMPERATURE)
+        return metrics + temperatures[:1]
 
     def read(self, now: int) -> Mapping[str, Value]:
         awake = [card for card in self._cards if not card.is_suspended]
-        loads = [
-            *finite_values(card.load_percent(now) for card in awake),
-            *(0.0 for _ in range(len(self._cards) - len(awake))),
-        ]
+        loads = list(finite_values(card.load_percent(now) for card in awake))
+        loads += [0.0] * (len(self._cards) - len(awake))
+        memory = list(finite_values(card.memory_percent() for card in awake))
+        temperatures = finite_values(card.thermometers.hottest() for card in awake)
         return {
             GPU.name: mean(loads),
-            GPU_MEMORY.name: mean([*finite_values(card.memory_percent() for card in awake)]),
-            GPU_TEMPERATURE.name: max(
-                finite_values(card.thermometers.hottest() for card in awake), default=math.nan
-            ),
+            GPU_MEMORY.name: mean(memory),
+            GPU_TEMPERATURE.name: max(temperatures, default=math.nan),
         }
 
 
-def _measured_cards(root: Path) -> list[Card]:
-    folders = (
-        each
-        for each in sorted(root.glob("sys/class/drm/card*"))
-        if each.name.removeprefix("card").isdecimal()
-    )
-    return [card for folder in folders if (card := Card(folder)).is_measured]
+def _find_cards(root: Path) -> list[Card]:
+    """Return the GPUs whose load can be read. Connectors such as card0-HDMI-A-1 are skipped."""
+    folders = sorted(root.glob("sys/class/drm/card*"))
+    cards = [Card(folder) for folder in folders if folder.name.removeprefix("card").isdecimal()]
+    return [card for card in cards if card.is_measured]
 
 
 def finite_values(values: Iterable[float]) -> Iterator[float]:
-    """The values that could be read."""
+    """Yield the values that are neither NaN nor infinite."""
     return (value for value in values if math.isfinite(value))
 
 
 def mean(values: Sequence[float]) -> float:
-    """NaN if there are none."""
+    """Return the arithmetic mean, or NaN if there are no values."""
     return sum(values) / len(values) if values else math.nan
 
 
-NVML_LIBRARY = "libnvidia-ml.so.1"
-# The threshold at which a GPU protects itself, in nvmlTemperatureThresholds_t.
-NVML_SLOWDOWN_THRESHOLD = 1
-
-Answer = TypeVar("Answer")
-
-
 class NvmlError(PriomonError):
-    """The library refused."""
+    """An NVML function returned an error."""
 
 
 def load_nvml() -> Any:
-    """The library. Raises `OSError` if there is none."""
+    """Load the NVML library. Raises `OSError` if it is not installed."""
     import ctypes
 
     return ctypes.CDLL(NVML_LIBRARY)
 
 
 class Nvidia(Collector):
-    """All GPUs together: load and memory of all, and the temperature of the hottest.
-
-    One that fails is left out.
-    """
+    """All NVIDIA GPUs combined: mean load, total memory usage, and the highest temperature."""
 
     measures = GPU, GPU_MEMORY, GPU_TEMPERATURE
     in_containers = True
 
     def prepare(self) -> None:
-        import ctypes  # costs memory, which only machines with such a GPU need
+        import ctypes  # imported late, so that machines without such a GPU save its memory
 
-        self._c = ctypes
+        self._ctypes = ctypes
         self._library: Any = None
-        self._count = 0  # of GPUs; 0 while the library is closed
+        self._gpu_count = 0  # 0 while the library is closed
 
     @classmethod
     def exists(cls, root: Path) -> bool:
@@ -186,88 +173,88 @@ class Nvidia(Collector):
         except (OSError, NvmlError) as error:
             self._close()
             return {GPU.name: f"the NVIDIA driver does not work: {error}"}
-        loads, memory, heat = (
-            self._each(self._busy),
-            self._each(self._memory),
-            self._each(self._degrees),
-        )
-        answering = loads.keys() | memory.keys() | heat.keys()
-        if not answering:
-            self._close()  # the driver may have been loaded again
+        loads = self._query_all(self._read_load)
+        memory = self._query_all(self._read_memory)
+        temperatures = self._query_all(self._read_temperature)
+        responding = loads.keys() | memory.keys() | temperatures.keys()
+        if not responding:
+            self._close()  # the driver may have been reloaded
             return {GPU.name: "no NVIDIA GPU answers"}
-        lost: dict[str, Value] = {
-            f"GPU {number}": "it does not answer"
-            for number in range(self._count)
-            if number not in answering
+        readings: dict[str, Value] = {
+            f"GPU {index}": "it does not answer"
+            for index in range(self._gpu_count)
+            if index not in responding
         }
-        return lost | {
-            GPU.name: mean([*loads.values()]),
-            GPU_MEMORY.name: 100
-            * sum(used for used, _ in memory.values())
-            / (sum(size for _, size in memory.values()) or math.nan),
-            GPU_TEMPERATURE.name: max(heat.values(), default=math.nan),
-        }
+        used_bytes = sum(used for used, _ in memory.values())
+        total_bytes = sum(total for _, total in memory.values())
+        readings[GPU.name] = mean(list(loads.values()))
+        readings[GPU_MEMORY.name] = 100 * used_bytes / total_bytes if total_bytes else math.nan
+        readings[GPU_TEMPERATURE.name] = max(temperatures.values(), default=math.nan)
+        return readings
 
-    def _each(self, ask: Callable[[ctypes.c_void_p], Answer]) -> dict[int, Answer]:
-        """The answers of the GPUs by number.
-
-        GPUs that fail or do not support the query are left out.
-        """
-        found = {}
-        for index in range(self._count):
+    def _query_all(self, read: Callable[[ctypes.c_void_p], Result]) -> dict[int, Result]:
+        """Return the result of `read` by GPU index, omitting GPUs that fail or lack support."""
+        results = {}
+        for index in range(self._gpu_count):
             with suppress(NvmlError):
-                found[index] = ask(
-                    self._ask(
-                        "nvmlDeviceGetHandleByIndex_v2", self._c.c_void_p(), self._c.c_uint(index)
-                    )
+                device = self._query(
+                    "nvmlDeviceGetHandleByIndex_v2",
+                    self._ctypes.c_void_p(),
+                    self._ctypes.c_uint(index),
                 )
-        return found
+                results[index] = read(device)
+        return results
 
     def _open(self) -> None:
-        if self._count:
+        if self._gpu_count:
             return
         self._library = load_nvml()
         self._call("nvmlInit_v2")
-        self._count = self._ask("nvmlDeviceGetCount_v2", self._c.c_uint()).value
-        if not self._count:
+        self._gpu_count = self._query("nvmlDeviceGetCount_v2", self._ctypes.c_uint()).value
+        if not self._gpu_count:
             raise NvmlError("there is no GPU")
 
     def _close(self) -> None:
         if self._library is not None:
             self._library.nvmlShutdown()
-        self._library, self._count = None, 0
+        self._library = None
+        self._gpu_count = 0
 
-    def _call(self, name: str, *arguments: Any) -> None:
-        """Call a function. Raises `NvmlError`."""
-        if code := getattr(self._library, name)(*arguments):
-            raise NvmlError(f"{name} failed with code {code}")
+    def _call(self, function: str, *arguments: Any) -> None:
+        """Call an NVML function. Raises `NvmlError`."""
+        status = getattr(self._library, function)(*arguments)
+        if status:
+            raise NvmlError(f"{function} failed with code {status}")
 
-    def _ask(self, name: str, answer: Any, *arguments: Any) -> Any:
-        """The answer that a function writes to its last argument."""
-        self._call(name, *arguments, self._c.byref(answer))
-        return answer
+    def _query(self, function: str, output: Any, *arguments: Any) -> Any:
+        """Call an NVML function whose last argument points to `output`, and return `output`."""
+        self._call(function, *arguments, self._ctypes.byref(output))
+        return output
 
-    def _busy(self, device: ctypes.c_void_p) -> float:
-        """% of the time in which it worked."""
-        return float(self._ask("nvmlDeviceGetUtilizationRates", (self._c.c_uint * 2)(), device)[0])
+    def _read_load(self, device: ctypes.c_void_p) -> float:
+        """Return the percentage of time that a GPU was busy."""
+        output = (self._ctypes.c_uint * 2)()
+        busy_percent, _ = self._query("nvmlDeviceGetUtilizationRates", output, device)
+        return float(busy_percent)
 
-    def _memory(self, device: ctypes.c_void_p) -> tuple[int, int]:
-        """Bytes in use and in all."""
-        size, _, used = self._ask("nvmlDeviceGetMemoryInfo", (self._c.c_ulonglong * 3)(), device)
-        return used, size
+    def _read_memory(self, device: ctypes.c_void_p) -> tuple[int, int]:
+        """Return a GPU's used and total memory in bytes."""
+        output = (self._ctypes.c_ulonglong * 3)()
+        total, _, used = self._query("nvmlDeviceGetMemoryInfo", output, device)
+        return used, total
 
-    def _degrees(self, device: ctypes.c_void_p) -> float:
-        return float(
-            self._ask("nvmlDeviceGetTemperature", self._c.c_uint(), device, self._c.c_uint(0)).value
-        )
+    def _read_temperature(self, device: ctypes.c_void_p) -> float:
+        uint = self._ctypes.c_uint
+        return float(self._query("nvmlDeviceGetTemperature", uint(), device, uint(0)).value)
+
+    def _read_slowdown_temperature(self, device: ctypes.c_void_p) -> float:
+        uint = self._ctypes.c_uint
+        threshold = uint(NVML_SLOWDOWN_THRESHOLD)
+        output = self._query("nvmlDeviceGetTemperatureThreshold", uint(), device, threshold)
+        return float(output.value)
 
     def _with_alarm(self, metric: Metric) -> Metric:
-        ask, number = "nvmlDeviceGetTemperatureThreshold", self._c.c_uint  # newer GPUs do not tell
-        limits = self._each(
-            lambda device: float(
-                self._ask(ask, number(), device, number(NVML_SLOWDOWN_THRESHOLD)).value
-            )
-        )
-        return (
-            replace(metric, alarm=min(limits.values()) - ALARM_MARGIN_CELSIUS) if limits else metric
-        )
+        limits = self._query_all(self._read_slowdown_temperature)
+        if not limits:  # newer GPUs do not report one
+            return metric
+        return replace(metric, alarm=min(limits.values()) - ALARM_MARGIN_CELSIUS)

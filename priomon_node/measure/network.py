@@ -1,8 +1,8 @@
-"""What the network interfaces send and receive, so that traffic counts once.
+"""Measures network throughput without counting any traffic twice.
 
-Traffic through a bridge, bond, VLAN or container's veth also passes a network card. So only cards
-count: interfaces with a device in sysfs. A container has none; there, the interfaces of the default
-routes count.
+Traffic through a bridge, bond, VLAN or veth pair also passes a network card, so only cards count:
+interfaces that have a device in sysfs. A container has no cards, so the interfaces of its default
+routes count instead.
 """
 
 from __future__ import annotations
@@ -21,15 +21,15 @@ from priomon_node.measure import (
     read_or_empty,
 )
 
-# Flag of a route that leads nowhere, such as the default route of a machine without IPv6.
-RTF_REJECT = 0x200
-LOOPBACK_TYPE = "772"  # types of interfaces in sysfs
-MONITOR_TYPES = ("801", "802", "803")  # which hear the traffic of a wireless card again
-MAX_BYTES_PER_SECOND = 200e9  # bytes a second: 1.6 Tbit/s, the fastest Ethernet
+RTF_REJECT = 0x200  # flags an unreachable route, such as the IPv6 default route without IPv6
+# Interface types in sysfs.
+LOOPBACK_TYPE = "772"
+MONITOR_TYPES = ("801", "802", "803")  # these see the traffic of a wireless card a second time
+MAX_BYTES_PER_SECOND = 200e9  # 1.6 Tbit/s, the fastest Ethernet
 
 
 class Network(Collector):
-    """Bytes per second, both ways."""
+    """The bytes per second received and sent."""
 
     measures = (NETWORK,)
     is_quick = True
@@ -37,72 +37,73 @@ class Network(Collector):
 
     def prepare(self) -> None:
         self._file = KernelFile(self._root / "proc/self/net/dev")
-        self._counters = RateCounter(MAX_BYTES_PER_SECOND)
-        self._names: Set[str] = set()
-        self._counting: Set[str] = set()
-        self._due = 0
+        self._rate_counter = RateCounter(MAX_BYTES_PER_SECOND)
+        self._all_names: Set[str] = set()
+        self._selected: Set[str] = set()
+        self._next_selection = 0
 
     def read(self, now: int) -> Mapping[str, Value]:
         lines = self._file.read("utf-8", "surrogateescape").splitlines()[2:]
-        counts = dict(parse_lines(lines, _octets))
-        if now >= self._due or counts.keys() != self._names:
-            self._due, self._names = now + SLOW_INTERVAL_NS, counts.keys()
-            # There even where the rest of /proc is hidden.
+        totals = dict(parse_lines(lines, _parse_interface))
+        if now >= self._next_selection or totals.keys() != self._all_names:
+            self._next_selection = now + SLOW_INTERVAL_NS
+            self._all_names = totals.keys()
+            # /proc/self is visible even where the rest of /proc is hidden.
             sys, proc = self._root / "sys/class/net", self._root / "proc/self/net"
-            self._counting = {*self._interfaces} or select_interfaces(counts, sys, proc)
-        counting = {name: count for name, count in counts.items() if name in self._counting}
-        if self._interfaces and not counting:
+            self._selected = set(self._interfaces) or select_interfaces(totals, sys, proc)
+        selected = {name: total for name, total in totals.items() if name in self._selected}
+        if self._interfaces and not selected:
             return {NETWORK.name: f"there is no interface {' or '.join(self._interfaces)}"}
-        return {NETWORK.name: self._counters.rate(counting, now)}
+        return {NETWORK.name: self._rate_counter.rate(selected, now)}
 
 
-def _octets(line: str) -> tuple[str, int]:
-    """An interface, and the bytes that it received and sent since it exists."""
+def _parse_interface(line: str) -> tuple[str, int]:
+    """Return the name and the total bytes received and sent from a line of /proc/net/dev."""
     name, _, numbers = line.rpartition(":")
-    words = numbers.split()
-    return name.strip(), int(words[0]) + int(words[8])
+    columns = numbers.split()
+    return name.strip(), int(columns[0]) + int(columns[8])
 
 
 def select_interfaces(interfaces: Iterable[str], sys: Path, proc: Path) -> Set[str]:
-    """The interfaces whose traffic counts, as sysfs and procfs tell of them."""
+    """Return the interfaces whose traffic counts. `sys` and `proc` are the `net` directories."""
     names = frozenset(interfaces)
-    if cards := {name for name in names if _is_card(sys / name)}:
+    cards = {name for name in names if _is_card(sys / name)}
+    if cards:
         return cards
-    default, routed = _routes(proc)
-    return (
-        names & default
-        or names & routed
-        or {
-            name
-            for name in names
-            if name != "lo" and read_or_empty(sys / name / "type") != LOOPBACK_TYPE
-        }
-    )
+    with_default_route, with_ipv4_route = _read_routes(proc)
+    routed = names & with_default_route or names & with_ipv4_route
+    if routed:
+        return routed
+    return {name for name in names - {"lo"} if read_or_empty(sys / name / "type") != LOOPBACK_TYPE}
 
 
 def _is_card(interface: Path) -> bool:
-    """Whether it is a network card, and no other one counts its traffic as well."""
+    """Return whether an interface is a network card whose traffic no other card counts."""
     return (
         (interface / "device").exists()
-        # Some clouds have a card behind another card; a bond is no card.
+        # Some clouds put one card behind another. A bond as master is not a card.
         and not (interface / "master/device").exists()
-        and not (interface / "dsa").exists()  # the uplink of a switch, whose ports are cards too
+        # The uplink of a switch chip, whose ports are cards too.
+        and not (interface / "dsa").exists()
         and read_or_empty(interface / "type") not in MONITOR_TYPES
     )
 
 
-def _routes(proc: Path) -> tuple[set[str], set[str]]:
-    """The interfaces of default routes, and those of any route of IPv4."""
-    ipv4 = list(parse_lines(read_or_empty(proc / "route").splitlines()[1:], _ipv4_route))
-    ipv6 = parse_lines(read_or_empty(proc / "ipv6_route").splitlines(), _ipv6_route)
-    return {name for name, leads_out in (*ipv4, *ipv6) if leads_out}, {name for name, _ in ipv4}
+def _read_routes(proc: Path) -> tuple[set[str], set[str]]:
+    """Return the interfaces that have a default route, and those that have any IPv4 route."""
+    ipv4 = list(parse_lines(read_or_empty(proc / "route").splitlines()[1:], _parse_ipv4_route))
+    ipv6 = list(parse_lines(read_or_empty(proc / "ipv6_route").splitlines(), _parse_ipv6_route))
+    return {name for name, is_default in ipv4 + ipv6 if is_default}, {name for name, _ in ipv4}
 
 
-def _ipv4_route(line: str) -> tuple[str, int]:
-    name, target, *_, mask, _, _, _ = line.split()
-    return name, int(target, 16) == int(mask, 16) == 0
+def _parse_ipv4_route(line: str) -> tuple[str, bool]:
+    """Return a route's interface, and whether it is a default route."""
+    name, destination, *_, mask, _, _, _ = line.split()
+    return name, int(destination, 16) == int(mask, 16) == 0
 
 
-def _ipv6_route(line: str) -> tuple[str, int]:
-    target, length, *_, flags, name = line.split()
-    return name, int(target, 16) == int(length, 16) == 0 and not int(flags, 16) & RTF_REJECT
+def _parse_ipv6_route(line: str) -> tuple[str, bool]:
+    """Return a route's interface, and whether it is a usable default route."""
+    destination, prefix_length, *_, flags, name = line.split()
+    is_default = int(destination, 16) == int(prefix_length, 16) == 0
+    return name, is_default and not int(flags, 16) & RTF_REJECT

@@ -1,13 +1,12 @@
-"""Reads the collectors of a machine, survives their failures, and takes samples: the newest values
-of all metrics that a node declares.
+"""Discovers the collectors of a machine, isolates their failures, and takes samples.
 
-A collector that raises, hangs or returns an impossible value loses only its own metrics. `missing`
-names them and gives the reason.
+A sample is the newest value of every metric that the node declares. A collector that raises, hangs
+or returns an impossible value loses only its own metrics; `missing` names them with the reason.
 
-What a machine has is measured, because it costs little: load, swap, temperature and disk of a busy
-machine add a tenth to its publications, 0.44 a second instead of 0.40 (docs/measure_history.py 100
-25.1). The settings turn a metric off by `disable`, and on by naming it under `metrics`. Inodes are
-no metric, because `storage` counts them already.
+Detected metrics are on by default because they are cheap: on a busy machine, load, swap,
+temperature and disk raise the rate of publications from 0.40 to 0.44 per second. The setting
+`disable` turns a metric off, and listing it under `metrics` turns it on. There is no metric for
+inodes, because `storage` already includes them.
 """
 
 from __future__ import annotations
@@ -19,147 +18,144 @@ from dataclasses import replace
 from functools import cache, lru_cache, partial
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from priomon_core.errors import SampleError, SettingError
 from priomon_core.filter import MetricRule
 from priomon_core.formatting import format_names
 from priomon_core.identity import STORAGE_PREFIX, standard_metric
 from priomon_core.metrics import BATTERY, BUILT_IN, GPU, STANDARD_METRICS, STORAGE, Metric
-from priomon_node import measure
 from priomon_node.concurrency import TimedWorker, Worker, now_ns
-from priomon_node.measure import ROOT, SLOW_INTERVAL_NS, AccessDenied, Collector, Value
+from priomon_node.logs import Log
+from priomon_node.measure import ROOT, SLOW_INTERVAL_NS, AccessDenied, Collector, Value, system
+from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
 from priomon_node.measure.storage import FileSystem, Storage, extra_storage_metrics
-from priomon_node.measure.system import Container as Limits
-from priomon_node.measure.system import Memory, MemoryUsage
+from priomon_node.settings.agent import AgentSettings
 
-if TYPE_CHECKING:
-    from priomon_node.logs import Log
-    from priomon_node.measure.custom import MetricSource
-    from priomon_node.settings.agent import AgentSettings
-
-MAX_PERCENT = 100.0  # %
+MAX_PERCENT = 100.0
 KEEPS_GPU_AWAKE = "reading it would keep the GPU of this laptop awake"
+
+_SLOW_COLLECTORS = ""  # the key of their background task; no custom metric has this name
 
 
 @cache
 def collector_classes() -> Sequence[type[Collector]]:
-    """All collectors: the classes in this folder."""
-    modules = {
-        import_module(f"{measure.__name__}.{file.stem}").__name__
-        for file in Path(__file__).parent.glob("[!_]*.py")
-    }
-    return [kind for kind in Collector.__subclasses__() if kind.__module__ in modules]
+    """Import every module in this package, and return the collectors that they define."""
+    files = Path(__file__).parent.glob("[!_]*.py")
+    modules = {import_module(f"{__package__}.{file.stem}").__name__ for file in files}
+    return [cls for cls in Collector.__subclasses__() if cls.__module__ in modules]
 
 
 def find_known_metric(name: str) -> Metric | None:
-    """The metric of this name that agents measure where it exists; None if there is none."""
-    return standard_metric(name) or next(
-        (metric for kind in collector_classes() for metric in kind.measures if metric.name == name),
-        None,
-    )
+    """Return the metric with this name if any collector can provide it, or else None."""
+    standard = standard_metric(name)
+    if standard is not None:
+        return standard
+    for cls in collector_classes():
+        for metric in cls.measures:
+            if metric.name == name:
+                return metric
+    return None
 
 
 class Machine:
-    """What can be measured of a machine, and what was measured last.
+    """The collectors that apply to a machine, and their latest readings.
 
-    For the `scope` auto, cpu and memory are those of the container where it has limits.
-    `interfaces` are those to measure, by default as in network.py.
+    With the `scope` "auto", CPU and memory are those of the container if it has limits.
+    `interfaces` overrides the automatic choice of network interfaces.
     """
 
     def __init__(
         self, scope: str = "auto", interfaces: Sequence[str] = (), root: Path = ROOT
     ) -> None:
-        limits = Limits(root)
-        self._place = root, limits if limits and scope == "auto" else None, interfaces
+        container = system.Container(root)
+        self._root = root
+        self._limits = container if container and scope == "auto" else None
+        self._interfaces = interfaces
         self._worker = TimedWorker()
-        self._said: dict[type[Collector], Mapping[str, Value]] = {}
+        self._readings: dict[type[Collector], Mapping[str, Value]] = {}
         self._collectors: dict[type[Collector], Collector] = {}
         self.scan()
 
     def scan(self) -> Sequence[Collector]:
-        """The collectors for what there is now. Drivers may come later than the agent."""
-        _, limits, _ = place = self._place
-        there = [
-            kind
-            for kind in collector_classes()
-            if kind.exists(place[0]) and (limits is None or kind.in_containers)
-        ]
-        self._collectors = {kind: self._collectors.get(kind) or kind(*place) for kind in there}
-        return [*self._collectors.values()]
+        """Update and return the collectors that apply now, since drivers may be loaded later."""
+        collectors = {}
+        for cls in collector_classes():
+            if cls.exists(self._root) and (self._limits is None or cls.in_containers):
+                existing = self._collectors.get(cls)
+                collectors[cls] = existing or cls(self._root, self._limits, self._interfaces)
+        self._collectors = collectors
+        return list(collectors.values())
 
     @property
-    def memory(self) -> MemoryUsage | None:
-        """Its memory in bytes, None if that is not known."""
-        memory = self._collectors[Memory]
-        assert isinstance(memory, Memory)
+    def memory(self) -> system.MemoryUsage | None:
+        """The used and total memory in bytes, or None if they are unknown."""
+        memory = self._collectors[system.Memory]
+        assert isinstance(memory, system.Memory)
         return memory.usage
 
     @property
     def storage(self) -> Storage:
-        """What measures its file systems."""
+        """The collector for file systems."""
         storage = self._collectors[Storage]
         assert isinstance(storage, Storage)
         return storage
 
     @property
     def disks(self) -> Sequence[FileSystem]:
-        """Its file systems that can fill up."""
+        """The local, writable file systems."""
         return self.storage.filesystems
 
     def metrics(self, collector: Collector) -> Sequence[Metric]:
-        """What the machine has of what a collector measures; nothing if that fails."""
+        """Return the metrics that a collector provides here, or none if it fails."""
         try:
-            return (
-                collector.metrics()
-                if collector.is_quick
-                else self._worker.call(type(collector).__name__, collector.metrics)
-            )
-        except Exception:  # `read` says why
+            if collector.is_quick:
+                return collector.metrics()
+            return self._worker.call(type(collector).__name__, collector.metrics)
+        except Exception:  # `read` reports the reason
             return ()
 
     def read(self, now: int, wanted: Iterable[str], quick: bool | None = None) -> None:
-        """Read those collectors that measure a `wanted` metric; only `quick` ones, only others, or
-        all.
+        """Update the readings of the collectors that provide a `wanted` metric.
 
-        Others may take seconds.
+        `quick` selects only the quick collectors (True), only the slow ones (False), or all (None).
+        Slow collectors may block for seconds.
         """
-        for kind, collector in [*self._collectors.items()]:
-            if quick in (None, kind.is_quick) and not kind.names().isdisjoint(wanted):
-                try:
-                    read = partial(collector.read, now)
-                    found = {
-                        **(read() if kind.is_quick else self._worker.call(kind.__name__, read))
-                    }
-                except Exception as error:
-                    found = dict.fromkeys((metric.name for metric in kind.measures), _reason(error))
-                for metric in kind.measures:
-                    value = found.get(metric.name, math.nan)
-                    if not isinstance(value, str) and (
-                        (value < 0 and not metric.signed)
-                        or (metric.unit == "%" and value > MAX_PERCENT)
-                    ):
-                        found[metric.name] = (
-                            f"the kernel says {value:g} {metric.unit}, which is impossible"
-                        )
-                self._said[kind] = found
+        for cls, collector in list(self._collectors.items()):
+            if quick in (None, cls.is_quick) and not cls.names().isdisjoint(wanted):
+                self._readings[cls] = self._read_collector(collector, now)
+
+    def _read_collector(self, collector: Collector, now: int) -> dict[str, Value]:
+        readings: dict[str, Value]
+        try:
+            if collector.is_quick:
+                readings = dict(collector.read(now))
+            else:
+                name = type(collector).__name__
+                readings = dict(self._worker.call(name, partial(collector.read, now)))
+        except Exception as error:
+            return {metric.name: _describe_error(error) for metric in collector.measures}
+        for metric in collector.measures:
+            value = readings.get(metric.name, math.nan)
+            if isinstance(value, str):
+                continue
+            if (value < 0 and not metric.signed) or (metric.unit == "%" and value > MAX_PERCENT):
+                quantity = f"{value:g}%" if metric.unit == "%" else f"{value:g} {metric.unit}"
+                readings[metric.name] = f"the kernel reports {quantity}, which is impossible"
+        return readings
 
     @property
     def readings(self) -> dict[str, Value]:
-        """What was measured last, by name, or why not.
-
-        Some names are of no metric, such as that of a mount point.
-        """
-        return {
-            name: value
-            for kind in self._collectors
-            for name, value in self._said.get(kind, {}).items()
-        }
+        """The latest values and error messages, by metric name or by device or mount point."""
+        merged: dict[str, Value] = {}
+        for cls in self._collectors:
+            merged.update(self._readings.get(cls, ()))
+        return merged
 
     @property
     def values(self) -> dict[str, float]:
-        """What was measured last, by name."""
+        """The latest readings that are valid numbers."""
         return {
             name: value
             for name, value in self.readings.items()
@@ -168,12 +164,12 @@ class Machine:
 
     @property
     def missing(self) -> dict[str, str]:
-        """Why something was not measured, by its name."""
+        """The latest readings that are error messages."""
         return {name: value for name, value in self.readings.items() if isinstance(value, str)}
 
 
-def _reason(error: Exception) -> str:
-    if not isinstance(error, OSError):  # the kernel tells something new
+def _describe_error(error: Exception) -> str:
+    if not isinstance(error, OSError):  # probably a new format in a kernel file
         return f"its source cannot be parsed ({type(error).__name__}: {error})"
     reason = error.strerror or str(error)
     return f"{error.filename}: {reason}" if error.filename else reason
@@ -181,217 +177,227 @@ def _reason(error: Exception) -> str:
 
 @lru_cache(maxsize=1)
 def this_machine(scope: str = "auto", interfaces: Sequence[str] = ()) -> Machine:
-    """The machine on which this runs, see `Machine`."""
+    """Return the shared `Machine` for the host on which this process runs."""
     return Machine(scope, interfaces)
 
 
 class DetectedMetric(NamedTuple):
-    """A metric that this machine has; `off` says why it is not measured unless the settings name
-    it.
-    """
+    """A metric that a machine has. If it has a `disabled_reason`, it is off by default."""
 
     metric: Metric
     disabled_reason: str = ""
 
 
 def detect_metrics(
-    named: Container[str] = (), machine: Machine | None = None
+    requested: Container[str] = (), machine: Machine | None = None
 ) -> list[DetectedMetric]:
-    """What a machine has, in the order in which it is declared; by default this one.
+    """Return the optional metrics of a machine (by default this one), in declaration order.
 
-    What is `named` is wanted whatever it costs.
+    Metrics whose names are `requested` are enabled even if they are costly to read.
     """
-    machine, found = machine or this_machine(), dict[str, DetectedMetric]()
+    machine = machine or this_machine()
+    detected: dict[str, DetectedMetric] = {}
+    # NVIDIA comes last, because its default depends on whether the machine has a battery.
     for collector in sorted(machine.scan(), key=lambda collector: isinstance(collector, Nvidia)):
-        if collector.is_quick and {*collector.measures} <= {*BUILT_IN}:
+        if collector.is_quick and set(collector.measures) <= set(BUILT_IN):
             continue
-        if (
-            isinstance(collector, Nvidia)
-            and BATTERY.name in found
-            and not any(metric.name in named for metric in collector.measures)
-        ):
-            found[GPU.name] = DetectedMetric(GPU, KEEPS_GPU_AWAKE)
-        else:
-            found |= {metric.name: DetectedMetric(metric) for metric in machine.metrics(collector)}
-    names = [metric.name for metric in STANDARD_METRICS]
-    names += sorted(found.keys() - {*names} - {metric.name for metric in BUILT_IN})
-    disks = sorted(
-        {*extra_storage_metrics(machine.disks), *machine.storage.expected, *machine.storage.broken}
-    )
-    return [DetectedMetric(replace(STORAGE, name=name)) for name in disks] + [
-        found[name] for name in names if name in found
-    ]
+        is_requested = any(metric.name in requested for metric in collector.measures)
+        if isinstance(collector, Nvidia) and BATTERY.name in detected and not is_requested:
+            detected[GPU.name] = DetectedMetric(GPU, KEEPS_GPU_AWAKE)
+            continue
+        for metric in machine.metrics(collector):
+            detected[metric.name] = DetectedMetric(metric)
+    storage = machine.storage
+    disk_names = sorted({*extra_storage_metrics(machine.disks), *storage.expected, *storage.broken})
+    order = [metric.name for metric in STANDARD_METRICS]
+    order += sorted(detected.keys() - set(order) - {metric.name for metric in BUILT_IN})
+    disks = [DetectedMetric(replace(STORAGE, name=name)) for name in disk_names]
+    return disks + [detected[name] for name in order if name in detected]
 
 
 def add_detected_metrics(
-    settings: AgentSettings, found: Sequence[DetectedMetric] | None = None
+    settings: AgentSettings, detected: Sequence[DetectedMetric] | None = None
 ) -> AgentSettings:
-    """The settings with the metrics that this machine has, as far as there is room to describe
-    them.
+    """Return the settings with this machine's detected metrics, as many as its description fits.
 
-    Those that it lacks are left out, though the settings name them.
+    An optional metric that the settings list but the machine lacks is removed.
     """
-    built_in = {metric.name for metric in BUILT_IN}
-    named = {
-        entry.name: entry
-        for entry in settings.metrics
-        if isinstance(entry, Metric) and entry.name not in built_in
-    }
-    own = [
-        entry
-        for entry in settings.metrics
-        if not isinstance(entry, Metric) or entry.name in built_in
-    ]
-    taken = {
-        *settings.disable,
-        *(entry.name if isinstance(entry, Metric) else entry.metric.name for entry in own),
-    }
-    more = []
-    for metric, off in (
-        detect_metrics(named, this_machine(settings.scope, settings.interfaces or ()))
-        if found is None
-        else found
-    ):
-        if metric.name not in taken and (metric.name in named or not off):
-            wanted = named.get(metric.name, metric)
-            more.append(wanted if wanted.alarm is not None else replace(wanted, alarm=metric.alarm))
-    while True:
-        equipped = replace(settings, metrics=(*own, *more))
-        try:
-            equipped.about  # noqa: B018
-            return equipped
-        except SettingError:
-            if not more:
-                return equipped
-            more.pop()
+    built_in_names = {metric.name for metric in BUILT_IN}
+    requested: dict[str, Metric] = {}
+    mandatory = []  # built-in and custom metrics
+    unavailable_names = set(settings.disable)
+    for entry, metric in zip(settings.metrics, settings.declared, strict=True):
+        if isinstance(entry, Metric) and entry.name not in built_in_names:
+            requested[entry.name] = entry
+        else:
+            mandatory.append(entry)
+            unavailable_names.add(metric.name)
+    if detected is None:
+        machine = this_machine(settings.scope, settings.interfaces or ())
+        detected = detect_metrics(requested, machine)
+    optional = []
+    for metric, disabled_reason in detected:
+        if metric.name in unavailable_names or (disabled_reason and metric.name not in requested):
+            continue
+        chosen = requested.get(metric.name, metric)
+        if chosen.alarm is None:
+            chosen = replace(chosen, alarm=metric.alarm)
+        optional.append(chosen)
+    result = replace(settings, metrics=(*mandatory, *optional))
+    while optional and not _description_fits(result):
+        optional.pop()
+        result = replace(settings, metrics=(*mandatory, *optional))
+    return result
+
+
+def _description_fits(settings: AgentSettings) -> bool:
+    try:
+        settings.about  # noqa: B018
+    except SettingError:
+        return False
+    return True
 
 
 class Sampler:
-    """Takes samples: the newest value of each metric.
+    """A callable that returns the newest value of each declared metric.
 
-    It is infinite for one that fails, and NaN for one that rests, or is disabled.
+    A value is infinite if its source fails, and NaN if the source is suspended or disabled.
     """
 
     def __init__(self, settings: AgentSettings, log: Log) -> None:
         self._log = log
         self.machine = this_machine(settings.scope, settings.interfaces or ())
-        self._there = {*self.machine.scan()}
-        self._broken = self.machine.storage.broken
+        self._known_collectors = set(self.machine.scan())
+        self._broken_disks = self.machine.storage.broken
         self._worker = Worker()
-        self._due = 0
-        self._custom: dict[str, Value] = {}
+        self._next_slow_read = 0
+        self._sources: dict[str, MetricSource] = {}
+        self._custom_readings: dict[str, Value] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self.missing: Mapping[str, str] = {}
-        """Why something was not measured lately, by what it is: a metric, or a file system."""
+        """The reason why each metric or file system was missing from the last sample."""
         self.configure(settings)
-        self.machine.read(now_ns(), self._names)  # so that there are rates from the first sample on
+        # Rates need two readings, so take one before the first sample.
+        self.machine.read(now_ns(), self._enabled)
 
     def configure(self, settings: AgentSettings) -> None:
-        """Measure the metrics of these settings from now on."""
+        """Measure the metrics in these settings from now on."""
         self._settings = settings
         self._rules = [(metric.name, MetricRule(metric)) for metric in settings.declared]
-        self._names = {metric.name for metric in settings.declared} - {*settings.disable}
+        self._enabled = {metric.name for metric in settings.declared} - set(settings.disable)
         self.machine.storage.excluded = settings.disable
-        self.machine.storage.expect(self._names)
-        if any(name.startswith(STORAGE_PREFIX) for name in self._names):
-            self._names.add(STORAGE.name)  # which one collector measures
-        self._sources = {source.metric.name: source for source in settings.custom}
-        self._custom = {
-            name: value for name, value in self._custom.items() if name in self._sources
+        self.machine.storage.expect(self._enabled)
+        if any(name.startswith(STORAGE_PREFIX) for name in self._enabled):
+            self._enabled.add(STORAGE.name)  # one collector provides all of these
+        sources = {}
+        for custom in settings.custom:
+            source = self._sources.get(custom.metric.name)
+            if source is None or source.definition is not custom:
+                source = MetricSource(custom)
+            sources[custom.metric.name] = source
+        self._sources = sources
+        self._custom_readings = {
+            name: value for name, value in self._custom_readings.items() if name in sources
         }
-        self._measured = set[str]()
+        self._measured: set[str] = set()
 
     def expect_disks(self, disks: Mapping[str, str]) -> AgentSettings:
-        """The settings with the metrics of `disks` that were mounted when the agent ran last, see
-        `Storage.expected`.
+        """Expect the mounts of the previous run, and return the settings with their metrics.
+
+        `disks` maps metric names to mount points.
         """
         storage = self.machine.storage
         storage.expected = {**disks, **storage.expected}
         settings = self._settings
-        lacks = disks.keys() - {metric.name for metric in settings.declared} - {*settings.disable}
-        self.configure(add_detected_metrics(settings) if lacks else settings)
-        return self._settings
+        declared = {metric.name for metric in settings.declared}
+        if disks.keys() - declared - set(settings.disable):
+            settings = add_detected_metrics(settings)
+        self.configure(settings)
+        return settings
 
     async def rescan(self) -> AgentSettings | None:
-        """The settings with the metrics of devices that came late and of disks that broke or were
-        repaired; None if there are none.
-        """
-        there, broken = {*self.machine.scan()}, self.machine.storage.broken
-        disks_changed = broken != self._broken
-        if there <= self._there and not disks_changed:
+        """Return updated settings if a device appeared or a disk broke or recovered, else None."""
+        collectors = set(self.machine.scan())
+        broken_disks = self.machine.storage.broken
+        disks_changed = broken_disks != self._broken_disks
+        if collectors <= self._known_collectors and not disks_changed:
             return None
-        now = await Worker().call(partial(add_detected_metrics, self._settings))
-        self._there, self._broken = there, broken
-        return now if disks_changed or {*now.declared} - {*self._settings.declared} else None
+        updated = await Worker().call(partial(add_detected_metrics, self._settings))
+        self._known_collectors = collectors
+        self._broken_disks = broken_disks
+        has_new_metrics = set(updated.declared) - set(self._settings.declared)
+        return updated if disks_changed or has_new_metrics else None
 
     def __call__(self, now: int) -> list[float]:
-        """Take a sample. Slow sources are read in the background, and the sample has their last
-        values.
-        """
-        self.machine.read(now, self._names, quick=True)
-        if now >= self._due:
-            self._due = now + SLOW_INTERVAL_NS
-            self._start(
-                "",
-                partial(
-                    self._worker.call, partial(self.machine.read, now, self._names, quick=False)
-                ),
-            )
-        for name, source in self._sources.items():
-            self._start(name, partial(self._read, name, source))
-        found = self.machine.readings | self._custom  # a custom metric overrides a found one
+        """Take a sample, using the last value of sources that are read in the background."""
+        self.machine.read(now, self._enabled, quick=True)
+        self._start_background_reads(now)
+        # A custom metric overrides a detected one with the same name.
+        readings = self.machine.readings | self._custom_readings
         missing = {
-            name: why
-            for name, why in found.items()
-            if isinstance(why, str) and name not in self._settings.disable
+            name: reason
+            for name, reason in readings.items()
+            if isinstance(reason, str) and name not in self._settings.disable
         }
-        sample, measured = list[float](), set[str]()
+        sample = []
+        measured = set()
         for name, rule in self._rules:
-            value = found.get(name, math.nan) if name in self._names else math.nan
+            value = readings.get(name, math.nan) if name in self._enabled else math.nan
             if isinstance(value, str):
+                sample.append(math.inf)
+                continue
+            try:
+                if not math.isfinite(rule.locate(value)):
+                    value = math.nan
+            except SampleError as error:
+                missing[name] = str(error).removeprefix(f"metric {name!r}: ")
                 value = math.inf
-            else:
-                try:
-                    value = value if math.isfinite(rule.locate(value)) else math.nan
-                except SampleError as error:
-                    missing[name], value = str(error).removeprefix(f"metric {name!r}: "), math.inf
             sample.append(value)
             if math.isfinite(value):
                 measured.add(name)
         if missing != self.missing or measured != self._measured:
-            self._tell(missing, measured)
+            self._log_changes(missing, measured)
+            self.missing = missing
+            self._measured = measured
         return sample
 
-    def _start(self, name: str, work: Callable[[], Coroutine[Any, Any, object]]) -> None:
-        """Begin some work, unless it is still under way."""
-        if name not in self._tasks:
-            self._tasks[name] = asyncio.get_running_loop().create_task(self._finish(name, work))
+    def _start_background_reads(self, now: int) -> None:
+        if now >= self._next_slow_read:
+            self._next_slow_read = now + SLOW_INTERVAL_NS
+            read_slow = partial(self.machine.read, now, self._enabled, quick=False)
+            self._start_task(_SLOW_COLLECTORS, partial(self._worker.call, read_slow))
+        for name, source in self._sources.items():
+            self._start_task(name, partial(self._read_custom, name, source))
 
-    async def _finish(self, name: str, work: Callable[[], Coroutine[Any, Any, object]]) -> None:
+    def _start_task(self, name: str, work: Callable[[], Coroutine[Any, Any, object]]) -> None:
+        """Run `work` in the background, unless a task with this name is still running."""
+        if name not in self._tasks:
+            self._tasks[name] = asyncio.get_running_loop().create_task(self._run_task(name, work))
+
+    async def _run_task(self, name: str, work: Callable[[], Coroutine[Any, Any, object]]) -> None:
         try:
             await work()
-        except OSError as error:  # there is no room for a thread
+        except OSError as error:  # no thread could be started
             self._log.warning("cannot be measured", what="slow metrics", reason=error.strerror)
         finally:
             del self._tasks[name]
 
-    async def _read(self, name: str, source: MetricSource) -> None:
-        self._custom[name] = await source.read()
+    async def _read_custom(self, name: str, source: MetricSource) -> None:
+        self._custom_readings[name] = await source.read()
 
-    def _tell(self, missing: Mapping[str, str], measured: set[str]) -> None:
+    def _log_changes(self, missing: Mapping[str, str], measured: set[str]) -> None:
         for name in missing.keys() - self.missing.keys():
             self._log.warning("cannot be measured", what=name, reason=missing[name])
         for name in self.missing.keys() & measured:
             self._log.info("measured again", what=name)
         for name in self._measured - measured - missing.keys():
-            self._log.info("metric vanished", metric=name, likely="its device is gone, or sleeps")
-        self.missing, self._measured = missing, measured
+            self._log.info("metric vanished", metric=name, likely="its device is gone or suspended")
 
     def warnings(self) -> Iterator[str]:
-        """A sentence for each reason why something is not measured, except a lack of permission."""
-        reasons: dict[str, list[str]] = {}
+        """Yield a message for each reason why something is not measured, except denied access."""
+        names_by_reason: dict[str, list[str]] = {}
         for name, reason in self.missing.items():
             if not isinstance(reason, AccessDenied):
-                reasons.setdefault(reason, []).append(name)
-        for reason, names in reasons.items():
+                names_by_reason.setdefault(reason, []).append(name)
+        for reason, names in names_by_reason.items():
             yield f"This agent cannot measure {format_names(names)}: {reason}."

@@ -1,12 +1,12 @@
-"""How full the file systems are that can fill up, each once, and that of the fullest one; and what
-the disks read and write.
+"""Measures how full the file systems are, and the throughput of the disks.
 
-These are the writable ones on devices, and the root whatever it is. Left out are file systems in
-memory, images such as squashfs, and network mounts, because a question about a server that is gone
-would hang. A failing disk may hang too, so a thread asks, and the others are measured all the same.
+The measured file systems are the writable ones on block devices, and the root. Each counts once,
+however often it is mounted. In-memory file systems and images such as squashfs are skipped. So are
+network mounts, because a call to an unreachable server would hang. A failing disk can hang too, so
+each call runs in a thread with a timeout, and the other file systems are still measured.
 
-One that the kernel made read-only after an error gets a metric of its own, which is not measured.
-So people are told of it, and `storage` goes on with the others.
+A file system that the kernel made read-only after an error gets its own metric, which is reported
+as not measured. That raises an alert, while `storage` continues with the other file systems.
 """
 
 from __future__ import annotations
@@ -34,22 +34,26 @@ from priomon_node.measure import (
     read_or_empty,
 )
 
-# Prefixes of network file systems.
+# Prefixes of file system types. The second group is remounted read-only after an error.
 NETWORK_FILESYSTEMS = ("nfs", "cifs", "smb", "ceph", "lustre", "fuse.sshfs", "fuse.glusterfs")
-# Prefixes of those that become read-only after an error.
 REMOUNTED_FILESYSTEMS = ("ext", "btrfs", "f2fs", "vfat", "exfat")
-# Folders in the path of one that has a metric: what is mounted deeper belongs to containers.
-MAX_MOUNT_DEPTH = 3
-# Never full, or not there tomorrow.
-IGNORED_MOUNT_PREFIXES = ("/boot", "/efi", "/media", "/run", "/snap")
-MIN_METRIC_DISK_BYTES = 10e9  # bytes
+
+# The conditions for a file system to get its own metric.
+MAX_MOUNT_DEPTH = 3  # deeper mount points usually belong to containers
+IGNORED_MOUNT_PREFIXES = ("/boot", "/efi", "/media", "/run", "/snap")  # static or temporary
+MIN_METRIC_DISK_BYTES = 10e9
 MAX_DISK_METRICS = 4
+
+SECTOR_BYTES = 512  # the unit of /proc/diskstats, whatever the disk's real sector size
+MAX_BYTES_PER_SECOND = 100e9  # more than any disk achieves
 
 
 @dataclass(frozen=True, slots=True)
 class FileSystem:
-    """Bytes used and in total, without those reserved for root, and % in use of them, or of the
-    inodes if those are scarcer.
+    """The usage of one file system.
+
+    `used` and `size` are in bytes and exclude blocks reserved for root. `percent` is the usage of
+    bytes or of inodes, whichever is higher.
     """
 
     path: str
@@ -60,158 +64,151 @@ class FileSystem:
 
 
 def storage_metric_name(path: str) -> str:
-    """The name of the metric of a file system, such as storage_home."""
-    return STORAGE_PREFIX + "".join(
-        each if f"_{each}".isidentifier() else "_" for each in path.strip("/")[:40] or "rootfs"
-    )
+    """Return the metric name for a mount point, such as storage_home for /home."""
+    name = path.strip("/")[:40] or "rootfs"
+    return STORAGE_PREFIX + "".join(char if f"_{char}".isidentifier() else "_" for char in name)
 
 
-def extra_storage_metrics(systems: Iterable[FileSystem]) -> list[str]:
-    """The metrics of those beside the root that somebody may want to tell apart: the largest ones
-    that stay.
-    """
-    staying = [
-        each
-        for each in systems
-        if each.path != "/"
-        and each.path.count("/") <= MAX_MOUNT_DEPTH
-        and not each.path.startswith(IGNORED_MOUNT_PREFIXES)
+def extra_storage_metrics(filesystems: Iterable[FileSystem]) -> list[str]:
+    """Return the metric names for the largest permanent file systems other than the root."""
+    candidates = [
+        filesystem
+        for filesystem in filesystems
+        if filesystem.path != "/"
+        and filesystem.path.count("/") <= MAX_MOUNT_DEPTH
+        and not filesystem.path.startswith(IGNORED_MOUNT_PREFIXES)
+        and filesystem.size >= MIN_METRIC_DISK_BYTES
     ]
-    large = sorted(
-        (each for each in staying if each.size >= MIN_METRIC_DISK_BYTES),
-        key=lambda each: -each.size,
-    )
-    return sorted({storage_metric_name(each.path) for each in large[:MAX_DISK_METRICS]})
+    candidates.sort(key=lambda filesystem: filesystem.size, reverse=True)
+    largest = candidates[:MAX_DISK_METRICS]
+    return sorted({storage_metric_name(filesystem.path) for filesystem in largest})
 
 
 def stat_filesystem(path: str) -> FileSystem:
-    """Ask the system about the file system at `path`. Raises `OSError`."""
-    if not stat.S_ISDIR(Path(path).stat().st_mode):  # containers mount single files as well
+    """Return the usage of the file system that is mounted at `path`. Raises `OSError`."""
+    if not stat.S_ISDIR(Path(path).stat().st_mode):  # containers also mount single files
         raise NotADirectoryError(ENOTDIR, os.strerror(ENOTDIR), path)
-    told = os.statvfs(path)
-    # As df: blocks reserved for root are nobody's.
-    used, free = told.f_blocks - told.f_bfree, told.f_bavail
-    inodes, free_inodes = told.f_files - told.f_ffree, told.f_favail
-    percent = max(_percent(used, free), _percent(inodes, free_inodes))
-    inodes_percent = _percent(inodes, free_inodes) if told.f_files else None
+    stats = os.statvfs(path)
+    # As in df, blocks that are reserved for root count as neither used nor free.
+    used_blocks = stats.f_blocks - stats.f_bfree
+    inodes_percent = _percent_used(stats.f_files - stats.f_ffree, stats.f_favail)
     return FileSystem(
-        _shown(path), used * told.f_frsize, (used + free) * told.f_frsize, percent, inodes_percent
+        _display_path(path),
+        used_blocks * stats.f_frsize,
+        (used_blocks + stats.f_bavail) * stats.f_frsize,
+        max(_percent_used(used_blocks, stats.f_bavail), inodes_percent),
+        inodes_percent if stats.f_files else None,
     )
 
 
 class Storage(Collector):
-    """The file systems, also after mounts changed."""
+    """The usage of each file system and of the fullest one. Follows changes of the mount table."""
 
     measures = (STORAGE,)
     in_containers = True
 
     def prepare(self) -> None:
         self._worker = TimedWorker()
-        self._mountinfo, self._found = "", [["/"]]
+        self._mountinfo = ""
+        self._mount_groups = [["/"]]
+        self._mounted_names: set[str] = set()  # the metric names of all mount points, of any type
+        self._broken_without_metric: set[str] = set()
         self.broken: Mapping[str, str] = {}
-        """Where those are mounted that have been read-only since an error, by the names of their
-        metrics.
-        """
-        self._undeclared = set[str]()  # those of them that got no metric
-        # The metrics of all folders at which something is mounted, whatever it is.
-        self._there = set[str]()
+        """Mount points that became read-only after an error, by metric name."""
         self.filesystems: Sequence[FileSystem] = ()
-        """What was read last, in the order of the mounts."""
+        """The last readings, in the order of the mount table."""
         self.excluded: Container[str] = ()
-        """The metric names of the file systems to leave out, such as one that is full by design."""
+        """The metric names of file systems to skip, such as one that is full by design."""
         self.expected: Mapping[str, str] = {}
-        """Where something should be mounted, by the names of the metrics: what is not there is
-        missed.
-        """
+        """Mount points by metric name. It is an error if nothing is mounted at one of them."""
 
-    def expect(self, names: Container[str]) -> None:
-        """Expect what is mounted now, or was expected before, as far as it has one of these
-        metrics.
-        """
-        known = {
-            **self.expected,
-            **{
-                storage_metric_name(each.path): each.path
-                for each in self.filesystems
-                if each.path not in self.broken.values()
-            },
-        }
-        self.expected = {name: path for name, path in known.items() if name in names}
-        self._undeclared = {name for name in self.broken if name not in names}
+    def expect(self, metric_names: Container[str]) -> None:
+        """Expect the current and previously expected mounts that have one of these metrics."""
+        known = dict(self.expected)
+        for filesystem in self.filesystems:
+            if filesystem.path not in self.broken.values():
+                known[storage_metric_name(filesystem.path)] = filesystem.path
+        self.expected = {name: path for name, path in known.items() if name in metric_names}
+        self._broken_without_metric = {name for name in self.broken if name not in metric_names}
 
     def read(self, now: int) -> Mapping[str, Value]:
-        """See `Collector.read`.
-
-        Beside the fullest file system it has each one, by the name of its metric.
-        """
-        systems: list[FileSystem] = []
-        refused: dict[str, Value] = {}
-        for place in self._places():
-            if any(storage_metric_name(path) in self.excluded for path in place):
+        """Return the usage of each file system by metric name, and the highest as `storage`."""
+        self._refresh_mounts()
+        filesystems: list[FileSystem] = []
+        errors: dict[str, Value] = {}
+        for mount_points in self._mount_groups:
+            if any(storage_metric_name(path) in self.excluded for path in mount_points):
                 continue
-            reasons: dict[str, Value] = {}
-            for path in place:  # one file system may be mounted at several folders
-                try:
-                    found = self._worker.call(path, partial(stat_filesystem, path))
-                    systems += [found] if found.size else []
-                    reasons = {}
-                    break
-                except (FileNotFoundError, NotADirectoryError):
-                    # Unmounted just now, or a single file.
-                    continue
-                except PermissionError:
-                    if path.count("/") <= MAX_MOUNT_DEPTH:
-                        reasons[path] = AccessDenied("this user may not enter the folder above it")
-                except OSError as error:  # its other mount points would answer the same
-                    reasons[path] = error.strerror or str(error)
-                    break
-            refused |= reasons
-        self.filesystems = systems
-        fullest: Value = max((each.percent for each in systems), default=0.0)
+            filesystem = self._stat_any(mount_points, errors)
+            if filesystem is not None and filesystem.size:
+                filesystems.append(filesystem)
+        self.filesystems = filesystems
+
+        fullest: Value = max((filesystem.percent for filesystem in filesystems), default=0.0)
         for name, path in self.broken.items():
             if name in self.excluded:
                 continue
-            refused[name] = (
-                f"{_shown(path)} has been read-only since an error; see the kernel's log, "
-                "and back up its data"
+            errors[name] = (
+                f"{_display_path(path)} has been read-only since an error; "
+                "check the kernel log, and back up its data"
             )
-            if name in self._undeclared or not systems:
-                fullest = refused[name]
-        # Some share a name.
-        by_name = {
-            storage_metric_name(each.path): each.percent
-            for each in sorted(systems, key=lambda each: each.percent)
-        }
-        for name in self.expected.keys() - self._there:
-            refused[name] = (
-                f"nothing is mounted at {self.expected[name]}; if that is intended, add `disable: "
-                f"{name}` to the settings"
+            # If no other metric would show the error, report it through `storage`.
+            if name in self._broken_without_metric or not filesystems:
+                fullest = errors[name]
+        for name in self.expected.keys() - self._mounted_names:
+            errors[name] = (
+                f"nothing is mounted at {self.expected[name]}; "
+                f"if that is intended, add `disable: {name}` to the settings"
             )
-        return (
-            by_name | {_shown(path): why for path, why in refused.items()} | {STORAGE.name: fullest}
-        )
 
-    def _places(self) -> Sequence[Sequence[str]]:
-        # Bytes, because names of folders may be in any encoding.
+        readings: dict[str, Value] = {}
+        # If two mount points map to the same metric name, the fuller one wins.
+        for filesystem in sorted(filesystems, key=lambda filesystem: filesystem.percent):
+            readings[storage_metric_name(filesystem.path)] = filesystem.percent
+        for subject, message in errors.items():
+            readings[_display_path(subject)] = message
+        readings[STORAGE.name] = fullest
+        return readings
+
+    def _stat_any(self, mount_points: Sequence[str], errors: dict[str, Value]) -> FileSystem | None:
+        """Read one file system through the first of its mount points that works.
+
+        If none works, add the reasons to `errors` by path, and return None.
+        """
+        reasons: dict[str, Value] = {}
+        for path in mount_points:
+            try:
+                return self._worker.call(path, partial(stat_filesystem, path))
+            except (FileNotFoundError, NotADirectoryError):  # just unmounted, or a single file
+                continue
+            except PermissionError:
+                if path.count("/") <= MAX_MOUNT_DEPTH:
+                    reasons[path] = AccessDenied("this user may not enter its parent directory")
+            except OSError as error:  # the other mount points would fail in the same way
+                reasons[path] = error.strerror or str(error)
+                break
+        errors.update(reasons)
+        return None
+
+    def _refresh_mounts(self) -> None:
+        # Latin-1 preserves the bytes, because directory names may be in any encoding.
         mountinfo = read_or_empty(self._root / "proc/self/mountinfo", "latin-1")
-        if mountinfo != self._mountinfo:
-            mounts = parse_mounts(mountinfo)
-            self._mountinfo, self._found = (
-                mountinfo,
-                group_mount_points(mounts, read_or_empty(self._root / "proc/filesystems")),
-            )
-            first_places = {
-                mount.device: mount.path for mount in reversed(mounts) if mount.is_broken
-            }
-            self.broken = {storage_metric_name(path): path for path in first_places.values()}
-            self._there = {storage_metric_name(mount.path) for mount in mounts}
-        return self._found
+        if mountinfo == self._mountinfo:
+            return
+        self._mountinfo = mountinfo
+        mounts = parse_mounts(mountinfo)
+        types = read_or_empty(self._root / "proc/filesystems")
+        self._mount_groups = group_mount_points(mounts, types)
+        # Reversed, so that the first mount point of each device wins.
+        broken = {mount.device: mount.path for mount in reversed(mounts) if mount.is_broken}
+        self.broken = {storage_metric_name(path): path for path in broken.values()}
+        self._mounted_names = {storage_metric_name(mount.path) for mount in mounts}
 
 
 class Mount(NamedTuple):
-    """A line of mountinfo, see proc(5).
+    """One line of /proc/self/mountinfo; see proc(5).
 
-    `options` are those of the file system; `is_writable` is about this mount of it.
+    `options` belong to the file system, whereas `is_writable` describes this mount of it.
     """
 
     path: str
@@ -222,116 +219,100 @@ class Mount(NamedTuple):
 
     @classmethod
     def parse(cls, line: str) -> Mount:
-        """Parse a line whose characters are bytes.
-
-        The kernel escapes blanks everywhere but in the last field.
-        """
-        mount, _, system = line.partition(" - ")
-        device, _, escaped, own_options = mount.split(" ")[2:6]
-        kind, _, options = system.split(" ", 2)
-        path = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), escaped)
-        return cls(
-            os.fsdecode(path.encode("latin-1")),
-            device,
-            kind,
-            options.split(","),
-            own_options.startswith("rw"),
-        )
+        """Parse a line that was decoded as Latin-1."""
+        mount_fields, _, filesystem_fields = line.partition(" - ")
+        device, _, escaped_path, mount_options = mount_fields.split(" ")[2:6]
+        # The kernel escapes spaces as octal in every field but the last.
+        kind, _, options = filesystem_fields.split(" ", 2)
+        path = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), escaped_path)
+        path = os.fsdecode(path.encode("latin-1"))
+        return cls(path, device, kind, options.split(","), mount_options.startswith("rw"))
 
     @property
     def is_broken(self) -> bool:
-        """Whether the kernel made the file system read-only after an error. Since Linux 6.15 it
-        says so with `emergency_ro`.
-
-        A file system that is read-only on purpose has a read-only mount too.
-        """
-        return "emergency_ro" in self.options or (
-            self.is_writable
-            and "ro" in self.options
-            and self.kind.startswith(REMOUNTED_FILESYSTEMS)
-        )
+        """Whether the kernel made the file system read-only after an error."""
+        if "emergency_ro" in self.options:  # since Linux 6.15
+            return True
+        # A file system that is read-only on purpose also has a read-only mount.
+        is_mismatched = self.is_writable and "ro" in self.options
+        return is_mismatched and self.kind.startswith(REMOUNTED_FILESYSTEMS)
 
 
 def parse_mounts(mountinfo: str) -> list[Mount]:
-    # `splitlines` would also split at bytes within some letters.
-    return [*parse_lines(mountinfo.split("\n"), Mount.parse)]
+    """Parse the content of /proc/self/mountinfo, skipping malformed lines."""
+    # `splitlines` would also split at bytes such as 0x85 inside multi-byte characters.
+    return list(parse_lines(mountinfo.split("\n"), Mount.parse))
 
 
-def group_mount_points(mounts: Iterable[Mount], kinds: str) -> list[list[str]]:
-    """The mount points of each file system that can fill up.
+def group_mount_points(mounts: Iterable[Mount], proc_filesystems: str) -> list[list[str]]:
+    """Return the mount points of each local, writable file system.
 
-    `kinds` is the content of /proc/filesystems.
+    `proc_filesystems` is the content of /proc/filesystems.
     """
-    on_devices = {
-        line.split()[-1]
-        for line in kinds.splitlines()
-        if line.strip() and not line.startswith("nodev")
-    } | {"zfs"}
-    # A later mount at the same place hides the earlier one.
+    device_types = {"zfs"}
+    for line in proc_filesystems.splitlines():
+        if line.strip() and not line.startswith("nodev"):
+            device_types.add(line.split()[-1])
+    # A later mount at the same path hides the earlier one.
     visible = {mount.path: mount for mount in mounts}.values()
-    behind_servers = tuple(
+    network_paths = tuple(
         f"{mount.path}/" for mount in visible if mount.kind.startswith(NETWORK_FILESYSTEMS)
     )
-    found: dict[str, list[str]] = {}
-    # A service may see all mounts as read-only, so only the file system's options count.
-    for path, device, kind, options, _ in visible:
-        local = kind in on_devices or (path == "/" and not kind.startswith(NETWORK_FILESYSTEMS))
-        if local and "ro" not in options and not path.startswith(behind_servers):
-            found.setdefault(device, []).append(path)
-    return [*found.values()]
+    paths_by_device: dict[str, list[str]] = {}
+    for mount in visible:
+        is_local_root = mount.path == "/" and not mount.kind.startswith(NETWORK_FILESYSTEMS)
+        is_local = mount.kind in device_types or is_local_root
+        # A sandboxed service sees all mounts as read-only, so check the file system's own options.
+        if is_local and "ro" not in mount.options and not mount.path.startswith(network_paths):
+            paths_by_device.setdefault(mount.device, []).append(mount.path)
+    return list(paths_by_device.values())
 
 
-def _shown(path: str) -> str:
-    """A path as text for others: the system also finds a folder whose name is no UTF-8."""
+def _display_path(path: str) -> str:
+    """Return a path as valid Unicode, replacing bytes that are not UTF-8."""
     return os.fsencode(path).decode(errors="replace")
 
 
-def _percent(used: int, free: int) -> float:
+def _percent_used(used: int, free: int) -> float:
     return 100 * used / (used + free) if used + free > 0 else 0.0
 
 
-SECTOR_BYTES = 512  # bytes, whatever the sectors of the disk are
-MAX_BYTES_PER_SECOND = 100e9  # bytes a second, more than any disk has
-
-
 class Disks(Collector):
-    """Bytes per second of all disks, between two readings."""
+    """The bytes per second read and written by all disks."""
 
     measures = (DISK,)
 
     def prepare(self) -> None:
-        self._counters = RateCounter(MAX_BYTES_PER_SECOND)
-        self._names: Set[str] = set()
-        self._counting: Set[str] = set()
+        self._rate_counter = RateCounter(MAX_BYTES_PER_SECOND)
+        self._all_names: Set[str] = set()
+        self._selected: Set[str] = set()
 
     def metrics(self) -> Sequence[Metric]:
-        return self.measures if self._moved() else ()
+        return self.measures if self._read_totals() else ()
 
     def read(self, now: int) -> Mapping[str, Value]:
-        moved = self._moved()
-        return {DISK.name: self._counters.rate(moved, now) if moved else math.nan}
+        totals = self._read_totals()
+        return {DISK.name: self._rate_counter.rate(totals, now) if totals else math.nan}
 
-    def _moved(self) -> dict[str, int]:
-        """Bytes since boot, by disk. Partitions and what is made of disks would count twice.
+    def _read_totals(self) -> dict[str, int]:
+        """Return the bytes that each physical disk has read and written since boot."""
+        lines = read_or_empty(self._root / "proc/diskstats").splitlines()
+        totals = dict(parse_lines(lines, _parse_diskstats))
+        if totals.keys() != self._all_names:
+            self._all_names = totals.keys()
+            self._selected = self._select_disks(totals)
+        return {name: total for name, total in totals.items() if name in self._selected}
 
-        An NVMe disk such as nvme0n1 may have paths such as nvme0c1n1. These count then, because
-        some kernels leave the disk at 0.
-        """
-        disks = dict(
-            parse_lines(read_or_empty(self._root / "proc/diskstats").splitlines(), _octets)
-        )
-        if disks.keys() != self._names:
-            block, self._names = self._root / "sys/block", disks.keys()
-            real = {name for name in disks if (block / name / "device").exists()}
-            self._counting = real - {
-                path[1] + path[2]
-                for name in real
-                if (path := re.fullmatch(r"(nvme\d+)c\d+(n\d+)", name))
-            }
-        return {name: moved for name, moved in disks.items() if name in self._counting}
+    def _select_disks(self, names: Iterable[str]) -> set[str]:
+        # Partitions, RAID and LVM volumes have no device, and would count traffic twice.
+        physical = {name for name in names if (self._root / "sys/block" / name / "device").exists()}
+        # With NVMe multipath, count paths such as nvme0c1n1 instead of their disk nvme0n1, whose
+        # counters stay at zero on some kernels.
+        paths = [re.fullmatch(r"(nvme\d+)c\d+(n\d+)", name) for name in physical]
+        return physical - {path[1] + path[2] for path in paths if path}
 
 
-def _octets(line: str) -> tuple[str, int]:
-    """A disk, as sysfs calls it, and the bytes that it read and wrote since boot."""
-    words = line.split()
-    return words[2].replace("/", "!"), SECTOR_BYTES * (int(words[5]) + int(words[9]))
+def _parse_diskstats(line: str) -> tuple[str, int]:
+    """Return a disk's name as sysfs spells it, and its total bytes read and written."""
+    columns = line.split()
+    return columns[2].replace("/", "!"), SECTOR_BYTES * (int(columns[5]) + int(columns[9]))

@@ -1,15 +1,15 @@
-"""Processors and memory: of the machine, or of a container that has limits.
+"""Measures CPU, load, memory and swap, of the machine or of a container that has limits.
 
-In a container, 100 % is what the container may use, not what its host has. Control groups limit CPU
-by a quota of time, a set of cores, or both. Limits can be set at any level between the process and
-the root; the smallest counts; usage is that of its group. Version 2 is one tree, version 1 has a
-tree for each controller and other file names.
+In a container, 100% is what the container may use, not what its host has. Control groups (cgroups)
+limit CPU by a time quota, a set of cores, or both. A limit can be set at any level between the
+process and the root. The smallest limit applies, and usage is read from the group that sets it.
+cgroup v2 has one tree; v1 has one tree per controller and different file names.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -29,167 +29,149 @@ from priomon_node.measure import (
     read_or_empty,
 )
 
-IDLE_COLUMNS = slice(3, 5)  # columns of /proc/stat in which nothing was done: idle and iowait
-TIME_COLUMNS = 8  # the first columns; the time of guests, which follows, is also within them
+# Columns of /proc/stat. The guest times after the first eight are already included in those.
+TIME_COLUMNS = 8
+IDLE_COLUMNS = slice(3, 5)  # idle and iowait
 KB = 1024
 
 
 class CgroupUsage(NamedTuple):
-    """Usage and limit of a group: seconds and cores of CPU, or bytes of memory."""
+    """The usage and limit of a cgroup: CPU seconds and cores, or bytes of memory."""
 
     used: float
     limit: float
 
 
 class MemoryUsage(NamedTuple):
-    """Bytes in use and in all."""
+    """The used and total memory in bytes."""
 
     used: int
     size: int
 
 
 class Container:
-    """What this process may use of the machine below `root`; false if that is all.
+    """The cgroup limits of this process. The object is false if nothing is limited.
 
-    Limits are read each time, because they can change.
+    Limits can change at run time, so each call reads them again.
     """
 
     def __init__(self, root: Path = ROOT) -> None:
-        self._cores = count_cores(root)
-        self._bytes = (
-            KB * parse_key_values(read_or_empty(root / "proc/meminfo")).get("MemTotal", 0)
-            or math.inf
-        )
-        lines = [
-            line.split(":", 2)
-            for line in read_or_empty(root / "proc/self/cgroup").splitlines()
-            if line.count(":") > 1
-        ]
-        groups = {
-            controller: group
-            for _, controllers, group in lines
-            for controller in controllers.split(",")
-        }
+        self._host_cores = count_cores(root)
+        meminfo = parse_key_values(read_or_empty(root / "proc/meminfo"))
+        self._host_bytes = KB * meminfo.get("MemTotal", 0) or math.inf
+        groups = _read_own_cgroups(root)
         tree = root / "sys/fs/cgroup"
         self._read_cpu: Callable[[Path], CgroupUsage]
         if (tree / "cgroup.controllers").exists():
-            self._cpu = self._memory = _folders(tree, groups.get("", "/"))
-            self._read_cpu, self._read_memory = _cpu_v2, _memory_v2
+            self._cpu_folders = self._memory_folders = _cgroup_folders(tree, groups.get("", "/"))
+            self._read_cpu = _read_cpu_v2
+            self._read_memory = _read_memory_v2
         else:
-            self._cpu, self._memory = (
-                _folders(tree / name, groups.get(name, "/")) for name in ("cpu", "memory")
-            )
-            self._read_cpu, self._read_memory = partial(_cpu_v1, tree), _memory_v1
-        self.limits_cpu = self.limits_memory = False
+            self._cpu_folders = _cgroup_folders(tree / "cpu", groups.get("cpu", "/"))
+            self._memory_folders = _cgroup_folders(tree / "memory", groups.get("memory", "/"))
+            self._read_cpu = partial(_read_cpu_v1, tree)
+            self._read_memory = _read_memory_v1
+        self.limits_cpu = False
+        self.limits_memory = False
         with suppress(OSError):
-            self.limits_cpu = self.cpu().limit < self._cores
+            self.limits_cpu = self.cpu().limit < self._host_cores
         with suppress(OSError):
-            self.limits_memory = self.memory().limit < self._bytes
+            self.limits_memory = self.memory().limit < self._host_bytes
 
     def __bool__(self) -> bool:
         return self.limits_cpu or self.limits_memory
 
     def cpu(self) -> CgroupUsage:
-        """Seconds of CPU used, and cores allowed now.
-
-        Raises `OSError` if the group does not tell.
-        """
-        return _smallest(self._read_cpu, self._cpu, self._cores)
+        """Return the CPU seconds used and the cores allowed. Raises `OSError` if unavailable."""
+        return _tightest_limit(self._read_cpu, self._cpu_folders, self._host_cores)
 
     def memory(self) -> CgroupUsage:
-        """Bytes used, without cache that can be dropped, and allowed now.
-
-        Raises `OSError` if the group does not tell.
-        """
-        return _smallest(self._read_memory, self._memory, self._bytes)
+        """Return the bytes used (without page cache) and the bytes allowed. Raises `OSError`."""
+        return _tightest_limit(self._read_memory, self._memory_folders, self._host_bytes)
 
 
-def _folders(tree: Path, group: str) -> Sequence[Path]:
-    """The folders of a group and its parents, if they exist: inside a container the path may be the
-    host's.
+def _read_own_cgroups(root: Path) -> dict[str, str]:
+    """Return this process's cgroup path for each controller. In v2 the controller is ""."""
+    groups = {}
+    for line in read_or_empty(root / "proc/self/cgroup").splitlines():
+        if line.count(":") > 1:
+            _, controllers, group = line.split(":", 2)
+            groups.update(dict.fromkeys(controllers.split(","), group))
+    return groups
+
+
+def _cgroup_folders(tree: Path, group: str) -> Sequence[Path]:
+    """Return the directories of a cgroup and its parents.
+
+    Some may not exist, because inside a container the path may be that of the host.
     """
     own = tree / group.lstrip("/")
-    return [
-        folder for folder in (own, *own.parents) if folder.is_relative_to(tree) and folder.is_dir()
-    ]
+    folders = (own, *own.parents)
+    return [folder for folder in folders if folder.is_relative_to(tree) and folder.is_dir()]
 
 
-def _smallest(
-    read: Callable[[Path], CgroupUsage], folders: Sequence[Path], most: float
+def _tightest_limit(
+    read: Callable[[Path], CgroupUsage], folders: Sequence[Path], host_limit: float
 ) -> CgroupUsage:
-    def told() -> Iterator[CgroupUsage]:
-        for folder in folders:
-            # The root has no such files, and a group may vanish.
-            with suppress(OSError, ValueError, LookupError, ArithmeticError):
-                yield read(folder)
-
-    use = min(told(), key=lambda use: use.limit, default=None)
-    if use is None:
+    """Return the usage of the cgroup that has the smallest limit. Raises `OSError`."""
+    usages = []
+    for folder in folders:
+        # The root cgroup has no such files, and a cgroup may disappear.
+        with suppress(OSError, ValueError, LookupError, ArithmeticError):
+            usages.append(read(folder))
+    if not usages:
         raise OSError("the control group of this container no longer reports it")
-    return CgroupUsage(use.used, min(use.limit, most))
+    tightest = min(usages, key=lambda usage: usage.limit)
+    return CgroupUsage(tightest.used, min(tightest.limit, host_limit))
 
 
-def _cpu_v2(folder: Path) -> CgroupUsage:
+def _read_cpu_v2(folder: Path) -> CgroupUsage:
     quota, period = (folder / "cpu.max").read_text().split()
-    share = math.inf if quota == "max" else int(quota) / int(period)
-    return CgroupUsage(
-        parse_key_values((folder / "cpu.stat").read_text())["usage_usec"] / 1e6,
-        min(share, _pinned(folder)),
-    )
+    cores = math.inf if quota == "max" else int(quota) / int(period)
+    used_seconds = parse_key_values((folder / "cpu.stat").read_text())["usage_usec"] / 1e6
+    return CgroupUsage(used_seconds, min(cores, _count_pinned_cores(folder)))
 
 
-def _cpu_v1(tree: Path, folder: Path) -> CgroupUsage:
+def _read_cpu_v1(tree: Path, folder: Path) -> CgroupUsage:
     quota = int((folder / "cpu.cfs_quota_us").read_text())
-    share = quota / int((folder / "cpu.cfs_period_us").read_text()) if quota > 0 else math.inf
-    group = folder.relative_to(tree / "cpu")  # called alike in the trees of the other controllers
-    return CgroupUsage(
-        int((tree / "cpuacct" / group / "cpuacct.usage").read_text()) / SECOND,
-        min(share, _pinned(tree / "cpuset" / group)),
-    )
+    cores = quota / int((folder / "cpu.cfs_period_us").read_text()) if quota > 0 else math.inf
+    group = folder.relative_to(tree / "cpu")  # the other controllers use the same path
+    used_seconds = int((tree / "cpuacct" / group / "cpuacct.usage").read_text()) / SECOND
+    return CgroupUsage(used_seconds, min(cores, _count_pinned_cores(tree / "cpuset" / group)))
 
 
-def _pinned(folder: Path) -> float:
-    """How many cores a group is pinned to, as in "0-3,8"; infinity where it is not."""
-    ranges = (
-        read_or_empty(folder / "cpuset.cpus.effective") or read_or_empty(folder / "cpuset.cpus")
-    ).split(",")
-    ends = [
-        (int(first), int(last or first))
-        for first, _, last in (each.partition("-") for each in ranges if each)
-    ]
-    return sum(last - first + 1 for first, last in ends) or math.inf
+def _count_pinned_cores(folder: Path) -> float:
+    """Return the number of cores in a cgroup's cpuset, such as "0-3,8", or infinity without one."""
+    cpus = read_or_empty(folder / "cpuset.cpus.effective") or read_or_empty(folder / "cpuset.cpus")
+    count = 0
+    for core_range in filter(None, cpus.split(",")):
+        first, _, last = core_range.partition("-")
+        count += int(last or first) - int(first) + 1
+    return count or math.inf
 
 
-def _memory_v2(folder: Path) -> CgroupUsage:
-    limit = (folder / "memory.max").read_text().strip()
-    return _memory(folder, "memory.current", "", math.inf if limit == "max" else int(limit))
+def _read_memory_v2(folder: Path) -> CgroupUsage:
+    text = (folder / "memory.max").read_text().strip()
+    limit = math.inf if text == "max" else int(text)
+    return _read_memory(folder, "memory.current", "", limit)
 
 
-def _memory_v1(folder: Path) -> CgroupUsage:
-    # version 1 writes the largest multiple of a page for "no limit", which is more than any machine
-    # has
-    return _memory(
-        folder,
-        "memory.usage_in_bytes",
-        "total_",
-        int((folder / "memory.limit_in_bytes").read_text()),
-    )
+def _read_memory_v1(folder: Path) -> CgroupUsage:
+    # v1 writes "no limit" as a number that is larger than any machine's memory.
+    limit = int((folder / "memory.limit_in_bytes").read_text())
+    return _read_memory(folder, "memory.usage_in_bytes", "total_", limit)
 
 
-def _memory(folder: Path, current: str, prefix: str, limit: float) -> CgroupUsage:
-    """Without the contents of files, which can be read again.
-
-    Those in shared memory cannot, and are not among them.
-    """
+def _read_memory(folder: Path, usage_file: str, stat_prefix: str, limit: float) -> CgroupUsage:
+    """Return memory usage without the page cache. Shared memory cannot be dropped, so it counts."""
     stat = parse_key_values((folder / "memory.stat").read_text())
-    cache = sum(stat.get(f"{prefix}{name}_file", 0) for name in ("active", "inactive"))
-    return CgroupUsage(min(max(int((folder / current).read_text()) - cache, 0), limit), limit)
+    cache = sum(stat.get(f"{stat_prefix}{name}_file", 0) for name in ("active", "inactive"))
+    used = int((folder / usage_file).read_text()) - cache
+    return CgroupUsage(min(max(used, 0), limit), limit)
 
 
 class Cpu(Collector):
-    """How busy all processors were since the last reading, or in a container with a limit how much
-    of that was used.
-    """
+    """CPU usage since the last reading, in percent of all cores or of the container's limit."""
 
     measures = (CPU,)
     is_quick = True
@@ -197,34 +179,36 @@ class Cpu(Collector):
 
     def prepare(self) -> None:
         self._file = KernelFile(self._root / "proc/stat")
-        self._own = self._limits if self._limits and self._limits.limits_cpu else None
-        self._then: int | None = None
-        self._counted = 0.0, 0.0  # seconds that were busy, and all
-        self._share = math.nan
+        self._container = self._limits if self._limits and self._limits.limits_cpu else None
+        self._previous_time: int | None = None
+        self._previous_counters = 0.0, 0.0  # busy and total CPU time
+        self._percent = math.nan
 
     def read(self, now: int) -> Mapping[str, Value]:
-        then, (busy_before, total_before) = self._then, self._counted
-        if self._own is not None:
-            busy, allowed = self._own.cpu()
-            total = total_before + (0.0 if then is None else (now - then) / SECOND * allowed)
+        previous_time = self._previous_time
+        previous_busy, previous_total = self._previous_counters
+        if self._container is not None:
+            busy, cores = self._container.cpu()
+            elapsed = 0.0 if previous_time is None else (now - previous_time) / SECOND
+            total = previous_total + elapsed * cores
         else:
-            times = [
-                int(word)
-                for word in self._file.read().partition("\n")[0].split()[1 : TIME_COLUMNS + 1]
-            ]
+            first_line = self._file.read().partition("\n")[0]
+            times = [int(column) for column in first_line.split()[1 : TIME_COLUMNS + 1]]
             total = sum(times)
             busy = total - sum(times[IDLE_COLUMNS])
-        self._then, self._counted = now, (busy, total)
-        if then is not None and total > total_before:
-            # the kernel's idle counter may step back a little
-            self._share = min(max(100 * (busy - busy_before) / (total - total_before), 0.0), 100.0)
-        elif then is not None and not total:
-            return {CPU.name: "the kernel does not count CPU time"}
-        return {CPU.name: self._share}  # the last one if the kernel has not counted since
+        self._previous_time = now
+        self._previous_counters = busy, total
+        if previous_time is not None:
+            if total > previous_total:
+                percent = 100 * (busy - previous_busy) / (total - previous_total)
+                self._percent = min(max(percent, 0.0), 100.0)  # the idle counter may step back
+            elif not total:
+                return {CPU.name: "the kernel does not count CPU time"}
+        return {CPU.name: self._percent}  # unchanged if the counters have not advanced
 
 
 class Load(Collector):
-    """How many processes want to run, as an average of a minute and for each core."""
+    """The one-minute load average per core."""
 
     measures = (LOAD,)
     is_quick = True
@@ -238,7 +222,7 @@ class Load(Collector):
 
 
 class Memory(Collector):
-    """How much memory and swap is in use, without caches that can be dropped."""
+    """Memory and swap usage in percent, not counting caches that can be dropped."""
 
     measures = (MEMORY, SWAP)
     is_quick = True
@@ -246,42 +230,58 @@ class Memory(Collector):
 
     def prepare(self) -> None:
         self._file = KernelFile(self._root / "proc/meminfo")
-        self._own = self._limits if self._limits and self._limits.limits_memory else None
-        # What a container without a visible limit sees is made by lxcfs. The cache of ZFS is not:
-        # that is its host's.
-        is_made = " /proc/meminfo " in read_or_empty(self._root / "proc/self/mountinfo")
-        self._arcstats, self._has_zfs = self._root / "proc/spl/kstat/zfs/arcstats", False
-        self._due = math.inf if is_made else 0  # when to look for ZFS, which may come later (ns)
+        self._container = self._limits if self._limits and self._limits.limits_memory else None
+        self._arcstats = self._root / "proc/spl/kstat/zfs/arcstats"
+        self._has_zfs = False
+        # With lxcfs, /proc/meminfo describes the container, but the ZFS cache is still the host's.
+        uses_lxcfs = " /proc/meminfo " in read_or_empty(self._root / "proc/self/mountinfo")
+        self._next_zfs_check = math.inf if uses_lxcfs else 0  # the module may be loaded later
         self.usage: MemoryUsage | None = None
-        """Of memory, None if that is not known."""
+        """The last reading in bytes, or None if it failed."""
 
     def read(self, now: int) -> Mapping[str, Value]:
         self.usage = None
-        if self._own is not None:
-            use = self._own.memory()
-            self.usage = MemoryUsage(round(use.used), round(use.limit))
-            return {MEMORY.name: 100 * use.used / use.limit}
-        # The rest says nothing of this, and takes long.
-        told = parse_key_values(self._file.read().partition("\nDirty:")[0])
-        size, swap = told.get("MemTotal", 0), told.get("SwapTotal", 0)
-        found: dict[str, Value] = {
-            SWAP.name: 100 * max(swap - told.get("SwapFree", 0), 0) / swap if swap else math.nan
-        }
-        if not size:
-            return found | {MEMORY.name: "the kernel reports a size of 0"}
-        if (available := told.get("MemAvailable")) is None:  # a kernel before 3.14
-            available = sum(told.get(name, 0) for name in ("MemFree", "Buffers", "Cached"))
-        available *= KB
-        if now >= self._due:
-            self._due, self._has_zfs = now + SLOW_INTERVAL_NS, self._arcstats.exists()
-        # The kernel counts its cache as used, though ZFS gives that back on demand.
-        if self._has_zfs:
-            cached = dict(parse_lines(read_or_empty(self._arcstats).splitlines(), _arcstat))
-            available += max(cached.get("size", 0) - cached.get("c_min", 0), 0)
-        self.usage = MemoryUsage(KB * size - min(available, KB * size), KB * size)
-        return found | {MEMORY.name: 100 * self.usage.used / self.usage.size}
+        if self._container is not None:
+            used, limit = self._container.memory()
+            self.usage = MemoryUsage(round(used), round(limit))
+            return {MEMORY.name: 100 * used / limit}
+        # The lines from "Dirty:" on are not needed, and parsing them is slow.
+        meminfo = parse_key_values(self._file.read().partition("\nDirty:")[0])
+        readings: dict[str, Value] = {SWAP.name: _swap_percent(meminfo)}
+        total = KB * meminfo.get("MemTotal", 0)
+        if not total:
+            readings[MEMORY.name] = "the kernel reports a size of 0"
+            return readings
+        available = _available_bytes(meminfo) + self._reclaimable_zfs_bytes(now)
+        self.usage = MemoryUsage(total - min(available, total), total)
+        readings[MEMORY.name] = 100 * self.usage.used / total
+        return readings
+
+    def _reclaimable_zfs_bytes(self, now: int) -> int:
+        """Return the part of the ZFS cache that the kernel counts as used but ZFS can release."""
+        if now >= self._next_zfs_check:
+            self._next_zfs_check = now + SLOW_INTERVAL_NS
+            self._has_zfs = self._arcstats.exists()
+        if not self._has_zfs:
+            return 0
+        stats = dict(parse_lines(read_or_empty(self._arcstats).splitlines(), _parse_arcstat))
+        return max(stats.get("size", 0) - stats.get("c_min", 0), 0)
 
 
-def _arcstat(line: str) -> tuple[str, int]:
+def _swap_percent(meminfo: Mapping[str, int]) -> float:
+    total = meminfo.get("SwapTotal", 0)
+    if not total:
+        return math.nan
+    return 100 * max(total - meminfo.get("SwapFree", 0), 0) / total
+
+
+def _available_bytes(meminfo: Mapping[str, int]) -> int:
+    if "MemAvailable" in meminfo:
+        return KB * meminfo["MemAvailable"]
+    # Kernels before 3.14 have no MemAvailable.
+    return KB * sum(meminfo.get(name, 0) for name in ("MemFree", "Buffers", "Cached"))
+
+
+def _parse_arcstat(line: str) -> tuple[str, int]:
     name, _, number = line.split()
     return name, int(number)

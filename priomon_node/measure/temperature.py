@@ -1,6 +1,4 @@
-"""Temperatures: the hottest of some thermometers, and the one at which they say that it gets
-critical.
-"""
+"""Measures the hottest of several sensors, and derives an alarm from their critical temperature."""
 
 from __future__ import annotations
 
@@ -13,7 +11,6 @@ from pathlib import Path
 from priomon_core.metrics import TEMPERATURE, Metric
 from priomon_node.measure import Collector, Value, read_number, read_or_empty
 
-# drivers.
 CPU_DRIVERS = (
     "coretemp",
     "k8temp",
@@ -23,68 +20,64 @@ CPU_DRIVERS = (
     "cpu_thermal",
     "soc_thermal",
 )
-# Of processors, by what the kernel calls their types.
+PACKAGE_LABELS = ("Package", "Tdie")  # sensors for a whole processor, as opposed to one core
+# Patterns for the types of thermal zones.
 CPU_ZONES = re.compile("cpu|soc|pkg|core|cluster", re.IGNORECASE)
 OTHER_ZONES = re.compile("bat|charg|gpu|wifi|wlan|modem|skin|pmic", re.IGNORECASE)
-PACKAGE_LABELS = ("Package", "Tdie")  # labels of what stands for a whole processor
-# °C: what is beyond is no measurement, because a processor turns itself off before.
-MIN_PLAUSIBLE_CELSIUS, MAX_PLAUSIBLE_CELSIUS = -60.0, 120.0
-MAX_CRITICAL_CELSIUS = 150.0
+
+# Readings outside this range are sensor errors, because a processor would have shut down.
+MIN_PLAUSIBLE_CELSIUS = -60.0
+MAX_PLAUSIBLE_CELSIUS = 120.0
+# Critical temperatures outside this range are ignored.
 MIN_CRITICAL_CELSIUS = 60.0
-# °C below the critical point, where processors slow down to stay below it.
+MAX_CRITICAL_CELSIUS = 150.0
+# The alarm is this far below the critical temperature, which processors avoid by throttling.
 ALARM_MARGIN_CELSIUS = 2.0
+
+SensorFiles = tuple[Path, Path]  # the current and the critical temperature, in millidegrees
 
 
 class Thermometers:
-    """The thermometers that `find` finds: a file for each, with the one of its critical point."""
+    """A group of temperature sensors, whose files `find_sensors` returns."""
 
-    def __init__(self, find: Callable[[], Sequence[tuple[Path, Path]]]) -> None:
-        self._find = find
-        self._files = find()
+    def __init__(self, find_sensors: Callable[[], Sequence[SensorFiles]]) -> None:
+        self._find_sensors = find_sensors
+        self._sensors = find_sensors()
 
     def metrics(self, metric: Metric) -> Sequence[Metric]:
-        """The metric with its alarm, if there are any."""
-        critical = [
-            degrees
-            for _, limit in self._files
-            if MIN_CRITICAL_CELSIUS
-            <= (degrees := read_number(limit) / 1000)
-            <= MAX_CRITICAL_CELSIUS
-        ]
-        return (
-            [replace(metric, alarm=min(critical) - ALARM_MARGIN_CELSIUS if critical else None)]
-            if self._files
-            else []
-        )
+        """Return `metric` with the sensors' alarm threshold, or nothing if there is no sensor."""
+        if not self._sensors:
+            return []
+        limits = [read_number(critical) / 1000 for _, critical in self._sensors]
+        valid = [limit for limit in limits if MIN_CRITICAL_CELSIUS <= limit <= MAX_CRITICAL_CELSIUS]
+        alarm = min(valid) - ALARM_MARGIN_CELSIUS if valid else None
+        return [replace(metric, alarm=alarm)]
 
     def hottest(self) -> float:
-        """In °C, NaN if none can be read."""
-        read = [read_number(file) / 1000 for file, _ in self._files]
-        if not read or any(map(math.isnan, read)):
-            self._files = self._find()  # a driver that was loaded again has other files
-        return max(
-            (
-                degrees
-                for degrees in read
-                if MIN_PLAUSIBLE_CELSIUS < degrees < MAX_PLAUSIBLE_CELSIUS
-            ),
-            default=math.nan,
-        )
+        """Return the highest temperature in °C, or NaN if no sensor can be read."""
+        readings = [read_number(current) / 1000 for current, _ in self._sensors]
+        if not readings or any(map(math.isnan, readings)):
+            self._sensors = self._find_sensors()  # a reloaded driver has different files
+        plausible = [
+            degrees
+            for degrees in readings
+            if MIN_PLAUSIBLE_CELSIUS < degrees < MAX_PLAUSIBLE_CELSIUS
+        ]
+        return max(plausible, default=math.nan)
 
 
 class Temperature(Collector):
-    """The temperature of the processor, or of the board where that is unknown."""
+    """The temperature of the processor, or of the board if the processor has no sensor."""
 
     measures = (TEMPERATURE,)
 
     @classmethod
     def exists(cls, root: Path) -> bool:
-        return any(root.glob("sys/class/hwmon/hwmon*/temp*_input")) or any(
-            root.glob("sys/class/thermal/thermal_zone*")
-        )
+        has_hwmon = any(root.glob("sys/class/hwmon/hwmon*/temp*_input"))
+        return has_hwmon or any(root.glob("sys/class/thermal/thermal_zone*"))
 
     def prepare(self) -> None:
-        self._thermometers = Thermometers(lambda: self._processors() or self._zones())
+        self._thermometers = Thermometers(lambda: self._hwmon_sensors() or self._thermal_zones())
 
     def metrics(self) -> Sequence[Metric]:
         return self._thermometers.metrics(TEMPERATURE)
@@ -92,46 +85,36 @@ class Temperature(Collector):
     def read(self, now: int) -> Mapping[str, Value]:
         return {TEMPERATURE.name: self._thermometers.hottest()}
 
-    def _processors(self) -> list[tuple[Path, Path]]:
-        chips = [
-            chip
-            for chip in self._root.glob("sys/class/hwmon/hwmon*")
-            if read_or_empty(chip / "name") in CPU_DRIVERS
-        ]
-        found = [file for chip in chips for file in chip.glob("temp*_input")]
-        whole = [
+    def _hwmon_sensors(self) -> list[SensorFiles]:
+        """Return the package sensors of the CPU drivers, or else all of their sensors."""
+        inputs: list[Path] = []
+        for chip in self._root.glob("sys/class/hwmon/hwmon*"):
+            if read_or_empty(chip / "name") in CPU_DRIVERS:
+                inputs += chip.glob("temp*_input")
+        packages = [
             file
-            for file in found
-            if read_or_empty(_beside(file, "label")).startswith(PACKAGE_LABELS)
+            for file in inputs
+            if read_or_empty(_sibling(file, "label")).startswith(PACKAGE_LABELS)
         ]
-        return [(file, _beside(file, "crit")) for file in whole or found]
+        return [(file, _sibling(file, "crit")) for file in packages or inputs]
 
-    def _zones(self) -> list[tuple[Path, Path]]:
-        """Those of the processor; else all but those of other parts."""
-        kinds = {
-            zone: read_or_empty(zone / "type")
-            for zone in self._root.glob("sys/class/thermal/thermal_zone*")
-        }
-        meant = [
-            zone
-            for zone, kind in kinds.items()
-            if CPU_ZONES.search(kind) and not OTHER_ZONES.search(kind)
-        ]
-        found = []
-        for zone in meant or [zone for zone, kind in kinds.items() if not OTHER_ZONES.search(kind)]:
-            points = [
-                point
-                for point in zone.glob("trip_point_*_type")
-                if read_or_empty(point) == "critical"
-            ]
-            limit = (
-                points[0].with_name(points[0].name.replace("_type", "_temp"))
-                if points
-                else zone / "none"
-            )
-            found.append((zone / "temp", limit))
-        return found
+    def _thermal_zones(self) -> list[SensorFiles]:
+        """Return the processor's thermal zones, or else all that belong to no other device."""
+        zones = self._root.glob("sys/class/thermal/thermal_zone*")
+        types = {zone: read_or_empty(zone / "type") for zone in zones}
+        candidates = [zone for zone, kind in types.items() if not OTHER_ZONES.search(kind)]
+        cpu_zones = [zone for zone in candidates if CPU_ZONES.search(types[zone])]
+        return [(zone / "temp", _critical_trip_point(zone)) for zone in cpu_zones or candidates]
 
 
-def _beside(file: Path, part: str) -> Path:
-    return file.with_name(file.name.replace("_input", f"_{part}"))
+def _critical_trip_point(zone: Path) -> Path:
+    """Return the file with a zone's critical temperature, or a nonexistent path if it has none."""
+    for file in zone.glob("trip_point_*_type"):
+        if read_or_empty(file) == "critical":
+            return file.with_name(file.name.replace("_type", "_temp"))
+    return zone / "none"
+
+
+def _sibling(input_file: Path, suffix: str) -> Path:
+    """Return another file of the same sensor, such as temp1_crit for temp1_input."""
+    return input_file.with_name(input_file.name.replace("_input", f"_{suffix}"))

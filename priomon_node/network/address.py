@@ -1,8 +1,8 @@
-"""The address of this machine at which an agent gossips. It may come late, change, or go.
+"""Finds the local address at which an agent gossips, which may appear late, change or disappear.
 
-An agent that is bound to all interfaces is reached at the address from which it sends to the
-others. It keeps its present one as long as it reaches anybody from there. An agent that is bound to
-one address follows the interface that had this address.
+An agent that is bound to all interfaces is reached at the source address from which it sends to its
+peers. It keeps its current address as long as it can reach any peer from there. An agent that is
+bound to one address follows the interface that had this address.
 """
 
 from __future__ import annotations
@@ -27,12 +27,10 @@ from priomon_node.network.udp import (
 )
 from priomon_node.settings.values import is_loopback
 
-# Errors that say nothing of the network, but that this machine is short of something.
+# These errors mean that the machine is short of resources, and say nothing about the network.
 RESOURCE_ERRORS = (EMFILE, ENFILE, ENOBUFS, ENOMEM)
-# The address of a machine without a network.
 LOOPBACK_HOSTS = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
-# Addresses that belong to nobody (RFC 5737, RFC 3849), to which packets would take the default
-# route.
+# Documentation addresses (RFC 5737, RFC 3849), which are routed by the default route.
 DEFAULT_ROUTE_TARGETS = {
     socket.AF_INET: Address("192.0.2.1", 9),
     socket.AF_INET6: Address("2001:db8::1", 9),
@@ -40,9 +38,9 @@ DEFAULT_ROUTE_TARGETS = {
 
 
 class OwnAddress:
-    """Where an agent is `bound`.
+    """Tracks the local address of an agent whose socket is `bound` to the given address.
 
-    `check` raises a `PriomonError` for an address at which it must not gossip.
+    `check` raises `PriomonError` for an address that the agent must not use.
     """
 
     def __init__(
@@ -51,128 +49,137 @@ class OwnAddress:
         self.bound = bound
         self._check = check
         self._report = report
+        # The interface to follow: "" for none, or None while the address has not appeared yet.
+        # Look it up now, because that is impossible once the address is gone.
+        self._interface: str | None = ""
         host = ip_address(bound.host)
-        stays = host.is_unspecified or host.is_loopback
-        # Noted at once: the address may soon be gone.
-        self._interface = "" if stays else interface_of(bound.host)
-        self._lost = False
+        if not (host.is_unspecified or host.is_loopback):
+            self._interface = interface_of(bound.host)
+        self._is_missing = False
 
     def find(
-        self, peers: Iterable[Address], present: str = "", transport: UdpTransport | None = None
+        self, peers: Iterable[Address], current: str = "", transport: UdpTransport | None = None
     ) -> Address | None:
-        """Where others reach this machine now, None if it has no network. Raises `PriomonError`.
+        """Return the address at which peers can reach this machine, or None without a network.
 
-        `present` is the host where they did, and `transport` moves along if the machine has another
-        address.
+        `current` is the host that has been used so far. If the bound address is gone, `transport`
+        is rebound to its replacement. Raises `PriomonError`.
         """
         if ip_address(self.bound.host).is_unspecified:
-            of = families(self.bound.host)
-            host = source_host_for(peers, of, present)
-            if host is None and (
-                not present or _is_self_assigned(present) or not is_local(present)
-            ):
-                host = default_source_host(of)
-            if host is None or (is_loopback(host) and present not in ("", host)):
+            host = self._choose_host(peers, current)
+            if host is None:
                 return None
-            found = Address(host, self.bound.port)
+            address = Address(host, self.bound.port)
         else:
             if transport is not None:
-                self._follow(transport)
-            found = self.bound
-        self._check(found)
-        return found
+                self._follow_interface(transport)
+            address = self.bound
+        self._check(address)
+        return address
 
-    def _follow(self, transport: UdpTransport) -> None:
+    def _choose_host(self, peers: Iterable[Address], current: str) -> str | None:
+        supported = families(self.bound.host)
+        host = source_host_for(peers, supported, current)
+        if host is None and (not current or _is_self_assigned(current) or not is_local(current)):
+            host = default_source_host(supported)
+        if host is not None and is_loopback(host) and current not in ("", host):
+            return None  # never give up a real address for loopback
+        return host
+
+    def _follow_interface(self, transport: UdpTransport) -> None:
         """Bind to another address of the same interface if the machine has lost the bound one."""
-        host = self.bound.host
-        if is_local(host):
+        if is_local(self.bound.host):
             if self._interface is None:
-                self._interface = interface_of(host) or ""
-            self._lost = False
+                self._interface = interface_of(self.bound.host) or ""
+            self._is_missing = False
             return
-        of = family(self.bound)
-        others = [
-            each.host
-            for each in _interfaces()
-            if (each.name, each.family) == (self._interface, of) and "%" not in each.host
+        candidates = [
+            interface.host
+            for interface in _list_interfaces()
+            if interface.name == self._interface
+            and interface.family == family(self.bound)
+            and "%" not in interface.host  # link-local
         ]
-        if others:
-            other = Address(others[0], self.bound.port)
-            self._check(other)
-            transport.replace_socket(bind(other))
-            self._report("bound to another address", address=str(other), before=str(self.bound))
-            self.bound = other
-        elif not self._lost:
-            self._report(
-                "own address is missing",
-                address=str(self.bound),
-                advice="waiting for it; correct --bind if it is wrong",
-            )
-        self._lost = not others
+        if candidates:
+            address = Address(candidates[0], self.bound.port)
+            self._check(address)
+            transport.replace_socket(bind(address))
+            self._report("bound to another address", address=str(address), before=str(self.bound))
+            self.bound = address
+        elif not self._is_missing:
+            advice = "waiting for it; correct --bind if it is wrong"
+            self._report("own address is missing", address=str(self.bound), advice=advice)
+        self._is_missing = not candidates
 
 
 async def lookup(address: Address) -> Sequence[Address]:
-    """All addresses that a host name stands for. Raises `OSError`."""
+    """Resolve a host name to all of its addresses, in a thread. Raises `OSError`."""
     with suppress(ValueError):
         return [Address(str(ip_address(address.host)), address.port)]
 
-    def ask() -> list[Address]:
+    def get_addresses() -> list[Address]:
         try:
             entries = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_DGRAM)
         except UnicodeError:
             raise OSError(f"{address.host!r} cannot be a host name") from None
-        return list(
-            dict.fromkeys(Address(str(sockaddr[0]), int(sockaddr[1])) for *_, sockaddr in entries)
-        )
+        addresses = [Address(str(sockaddr[0]), int(sockaddr[1])) for *_, sockaddr in entries]
+        return list(dict.fromkeys(addresses))
 
-    return await Worker().call(ask)
+    return await Worker().call(get_addresses)
 
 
-async def resolve(address: Address, flag: str, present: Address | None = None) -> Address:
-    """The first address of a name that was given with `flag`, or `present` if that is one of them.
+async def resolve(address: Address, flag: str, preferred: Address | None = None) -> Address:
+    """Resolve the value of the option `flag` to one address. Raises `PriomonError`.
 
-    Raises `PriomonError`.
+    Return `preferred` if it is among the results, and otherwise the first result.
     """
     try:
-        found = await lookup(address)
-        return present if present is not None and present in found else found[0]
+        addresses = await lookup(address)
     except OSError as error:
         reason = error.strerror or error
-        raise PriomonError(
-            f"{flag} {address.host}: {reason}; expected a name or address of this machine"
-        ) from error
+        advice = "expected a name or address of this machine"
+        raise PriomonError(f"{flag} {address.host}: {reason}; {advice}") from error
+    if preferred is not None and preferred in addresses:
+        return preferred
+    return addresses[0]
 
 
 def source_host_for(
-    targets: Iterable[Address], of: Sequence[socket.AddressFamily], present: str = ""
+    targets: Iterable[Address], supported: Sequence[socket.AddressFamily], current: str = ""
 ) -> str | None:
-    """The address from which this machine reaches the first of these targets that it can reach;
-    `present` if it reaches any from there.
+    """Return the source address for the first routable target in one of the `supported` families.
 
-    `of` are the families that the node speaks, the better one first.
+    Prefer `current` if it is the source address for any of the targets.
     """
     first = None
     for target in targets:
-        host = _towards(target) if family(target) in of else None
-        if host == present:
+        if family(target) not in supported:
+            continue
+        host = _route_source(target)
+        if host == current:
             return host
         first = first or host
     return first
 
 
-def default_source_host(of: Sequence[socket.AddressFamily]) -> str | None:
-    """The address from which this machine sends by default, else any; None without a network."""
-    if host := source_host_for([DEFAULT_ROUTE_TARGETS[each] for each in of], of):
+def default_source_host(supported: Sequence[socket.AddressFamily]) -> str | None:
+    """Return the source address of the default route, or else any non-loopback address, or None."""
+    host = source_host_for([DEFAULT_ROUTE_TARGETS[kind] for kind in supported], supported)
+    if host:
         return host
     hosts = [
-        each.host for each in _interfaces() if each.family in of and not is_loopback(each.host)
+        interface.host
+        for interface in _list_interfaces()
+        if interface.family in supported and not is_loopback(interface.host)
     ]
-    found = min(hosts, key=_is_self_assigned, default=None)
-    return found and from_sockaddr(*to_sockaddr(found, 0)).host
+    if not hosts:
+        return None
+    best = min(hosts, key=_is_self_assigned)
+    return from_sockaddr(*to_sockaddr(best, 0)).host  # strips and remembers a scope such as %eth0
 
 
 def _is_self_assigned(host: str) -> bool:
-    """Whether a machine has given itself this address, for lack of a better one."""
+    """Return whether an address is loopback or link-local, and so only a last resort."""
     return is_loopback(host) or ip_address(host).is_link_local
 
 
@@ -184,46 +191,41 @@ class Interface(NamedTuple):
     host: str
 
 
-def _interfaces() -> list[Interface]:
-    import psutil  # 1 MB that few agents need
+def _list_interfaces() -> list[Interface]:
+    import psutil  # imported late: it costs 1 MB, and few agents need it
 
     return [
-        Interface(name, each.family, each.address)
-        for name, found in psutil.net_if_addrs().items()
-        for each in found
+        Interface(name, entry.family, entry.address)
+        for name, entries in psutil.net_if_addrs().items()
+        for entry in entries
     ]
 
 
 def interface_of(host: str) -> str | None:
-    """The network interface that has this address, None if there is none."""
-    return next((each.name for each in _interfaces() if each.host == host), None)
+    """Return the name of the network interface that has this address, or None."""
+    for interface in _list_interfaces():
+        if interface.host == host:
+            return interface.name
+    return None
 
 
-def is_successor(host: str, former: str) -> bool:
-    """Return whether two addresses have the same family and interface, as a new temporary IPv6
-    address and the deprecated one do.
-    """
-    if (":" in host) != (":" in former):
+def is_successor(host: str, previous: str) -> bool:
+    """Return whether two addresses share a family and an interface, as temporary IPv6 ones do."""
+    if (":" in host) != (":" in previous):
         return False
     interface = interface_of(host)
-    return interface is not None and interface == interface_of(former)
+    return interface is not None and interface == interface_of(previous)
 
 
 def is_local(host: str) -> bool:
-    """Whether `host` is an address of this machine. Raises `OSError` if the machine is too short of
-    something to tell.
-
-    Datagrams to itself leave from the address that they go to. Binding would not tell: with
-    `ip_nonlocal_bind` that works for any address.
-    """
-    return is_loopback(host) or _towards(Address(host, 9)) == host
+    """Return whether `host` is an address of this machine. Raises `OSError` if out of resources."""
+    # The kernel sends to a local address from that same address. Trying to bind would not do,
+    # because with ip_nonlocal_bind it succeeds for any address.
+    return is_loopback(host) or _route_source(Address(host, 9)) == host
 
 
-def _towards(target: Address) -> str | None:
-    """The address from which this machine sends to `target`, None without a route.
-
-    It asks the routing table and sends nothing.
-    """
+def _route_source(target: Address) -> str | None:
+    """Return the source address of the route to `target`, or None. This sends no packet."""
     try:
         with socket.socket(family(target), socket.SOCK_DGRAM) as probe:
             probe.connect(to_sockaddr(*target))

@@ -1,18 +1,16 @@
-"""The exchange by which a machine gets the cluster's keys: a request with the code of an
-invitation, and an answer, one datagram each.
+"""The handshake by which a joining machine obtains the cluster keys: one request and one response.
 
-    request   1 B format, 4 B id of the invitation, 32 B public key, then sealed zeros
-    answer    1 B format, 32 B public key, then a sealed JSON document
+    request   1 B format, 4 B invitation ID, 32 B public key, then encrypted padding
+    response  1 B format, 32 B public key, then an encrypted JSON document
 
-The code is a secret of 80 bits. Each side makes a key pair of X25519 for this exchange alone, and
-the keys that seal are derived by HKDF from the code, the public keys and what the pairs have in
-common, as in the pattern NNpsk0 of the Noise Protocol Framework. So:
+The invitation code is a secret of 80 bits. Each side generates an ephemeral X25519 key pair. The
+encryption keys are derived with HKDF from the code, the public keys and the Diffie-Hellman secret,
+as in the pattern NNpsk0 of the Noise Protocol Framework. As a result:
 
-- Nobody without the code gets an answer, or can give one.
-- A code that leaks after its invitation has ended is worthless, even to somebody who recorded the
-  exchange.
-- An answer is never longer than its request. A repeated request gets another answer, which only its
-  first sender can read.
+- Without the code, an attacker can neither obtain a response nor forge one.
+- A code that leaks after its invitation has expired is useless, even with a recorded handshake.
+- A response is never longer than its request, so it cannot amplify traffic.
+- A replayed request gets a new response, which only the original sender can read.
 """
 
 from __future__ import annotations
@@ -32,28 +30,28 @@ from priomon_core.errors import PriomonError
 
 Document = dict[str, Any]
 
-FORMAT = 0xE2  # the first byte, which no gossip has
-REQUEST_LENGTH = 1200  # bytes, as many as an answer may have
+FORMAT = 0xE2  # the first byte, which no gossip message uses
+# Lengths in bytes. A request is padded to the largest length that its response may have.
+REQUEST_LENGTH = 1200
 SHORT_REQUEST_LENGTH = 900  # for paths that drop larger datagrams; releases before 0.3.0 ignore it
 SECRET_LENGTH = 10
 ID_LENGTH = 4
 PUBLIC_LENGTH = 32
 TAG_LENGTH = 16
-CHECK_LENGTH = 2  # bytes of the code that tell a mistyped one
-CODE_GROUP_LENGTH = 4  # characters of a code between two hyphens
-NONCE = bytes(12)  # each derived key seals one message
-# Digits that no code has, and what they were misread from.
-LOOKALIKE_DIGITS = str.maketrans("018", "olb")
+CHECK_LENGTH = 2  # a checksum that detects mistyped codes
+CODE_GROUP_LENGTH = 4  # characters between two hyphens
+NONCE = bytes(12)  # can be constant, because each derived key encrypts only one message
+LOOKALIKE_DIGITS = str.maketrans("018", "olb")  # digits that base32 lacks, and similar letters
 
 
 def encode_code(secret: bytes) -> str:
-    """The secret as people type it: five groups of four letters and digits."""
-    text = b32encode(secret + _check(secret)).decode().lower().rstrip("=")
+    """Format a secret as an invitation code: five groups of four letters and digits."""
+    text = b32encode(secret + _checksum(secret)).decode().lower().rstrip("=")
     return "-".join(text[i : i + CODE_GROUP_LENGTH] for i in range(0, len(text), CODE_GROUP_LENGTH))
 
 
 def decode_code(code: str) -> bytes:
-    """The secret in a code. Raises `PriomonError`."""
+    """Return the secret in an invitation code. Raises `PriomonError` if it is mistyped."""
     text = "".join(code.lower().split()).replace("-", "").translate(LOOKALIKE_DIGITS)
     try:
         secret = b32decode(text + "=" * (-len(text) % 8), casefold=True)[:SECRET_LENGTH]
@@ -68,16 +66,14 @@ def decode_code(code: str) -> bytes:
 
 
 def invitation_id(secret: bytes) -> bytes:
-    """What names an invitation in requests without giving it away."""
+    """Return the ID that identifies an invitation in requests without revealing its secret."""
     return blake2b(secret, digest_size=ID_LENGTH, person=b"priomon invite").digest()
 
 
 class Request:
-    """A machine's request to join, made once and sent until an answer comes. `datagram` is what to
-    send.
+    """`short_datagram` is the same request with less padding.
 
-    `short_datagram` is the same request with less padding. Both together count as one use of the
-    invitation.
+    Both count as one use of the invitation.
     """
 
     def __init__(self, secret: bytes) -> None:
@@ -94,31 +90,28 @@ class Request:
             NONCE, zeros, header
         )
 
-    def decrypt_response(self, answer: bytes) -> Document | None:
-        """The document in an answer, None if it does not come from somebody who knows the code."""
-        header, sealed = answer[: 1 + PUBLIC_LENGTH], answer[1 + PUBLIC_LENGTH :]
+    def decrypt_response(self, response: bytes) -> Document | None:
+        """Return the document in a response, or None if its sender does not know the code."""
+        header = response[: 1 + PUBLIC_LENGTH]
+        public = header[1:]
         try:
-            public = header[1:]
             shared = self._private.exchange(X25519PublicKey.from_public_bytes(public))
-            found: Document = json.loads(
-                _cipher(self._secret + shared, self._public + public, b"answer").decrypt(
-                    NONCE, sealed, header
-                )
-            )
+            cipher = _derive_cipher(self._secret + shared, self._public + public, b"answer")
+            document: Document = json.loads(cipher.decrypt(NONCE, response[len(header) :], header))
         except (ValueError, InvalidTag):
             return None
-        return found
+        return document
 
 
 def requested_invitation_id(datagram: bytes) -> bytes | None:
-    """The id of the invitation that a datagram names, None if it is no request."""
+    """Return the invitation ID in a datagram, or None if it is not a join request."""
     if len(datagram) not in (REQUEST_LENGTH, SHORT_REQUEST_LENGTH) or datagram[0] != FORMAT:
         return None
     return datagram[1 : 1 + ID_LENGTH]
 
 
 def verify_request(datagram: bytes, secret: bytes) -> bytes | None:
-    """The public key in a request, None if its sender does not know the secret."""
+    """Return the public key in a request, or None if its sender does not know the secret."""
     header = datagram[: 1 + ID_LENGTH + PUBLIC_LENGTH]
     public = header[1 + ID_LENGTH :]
     try:
@@ -131,33 +124,32 @@ def verify_request(datagram: bytes, secret: bytes) -> bytes | None:
 
 
 def encrypt_response(public: bytes, secret: bytes, document: Document) -> bytes | None:
-    """The answer to the request with this public key, None if it is not one."""
+    """Return the response for the requester's public key, or None if that key is invalid."""
     private = X25519PrivateKey.generate()
-    own = private.public_key().public_bytes_raw()
+    own_public = private.public_key().public_bytes_raw()
     try:
         shared = private.exchange(X25519PublicKey.from_public_bytes(public))
     except ValueError:
         return None
-    header = bytes([FORMAT]) + own
+    header = bytes([FORMAT]) + own_public
     text = json.dumps(document, ensure_ascii=False, separators=(",", ":")).encode()
-    return header + _cipher(secret + shared, public + own, b"answer").encrypt(NONCE, text, header)
+    return header + _derive_cipher(secret + shared, public + own_public, b"answer").encrypt(
+        NONCE, text, header
+    )
 
 
-def _check(secret: bytes) -> bytes:
+def _checksum(secret: bytes) -> bytes:
     return blake2b(secret, digest_size=CHECK_LENGTH, person=b"priomon code").digest()
 
 
 def _request_cipher(secret: bytes, public: bytes, length: int) -> AESGCM:
-    """Return the cipher for a request.
-
-    Each length has its own key, because the nonce is always the same.
-    """
-    return _cipher(
+    """Return the cipher for a request. Each length has its own key, as the nonce is constant."""
+    return _derive_cipher(
         secret, public, b"short request" if length == SHORT_REQUEST_LENGTH else b"request"
     )
 
 
-def _cipher(secret: bytes, salt: bytes, purpose: bytes) -> AESGCM:
+def _derive_cipher(secret: bytes, salt: bytes, purpose: bytes) -> AESGCM:
     return AESGCM(
         HKDF(SHA256(), length=32, salt=salt, info=b"priomon join " + purpose).derive(secret)
     )

@@ -1,8 +1,8 @@
-"""Lets machines join a running agent's cluster: invitations, answered with the keys and peers that
-the agent has at that time.
+"""Issues invitations, and answers join requests with the agent's current keys and peers.
 
-An invitation says which code is accepted, until when, and from how many machines. A machine whose
-answer was lost repeats its request and counts once. Whoever comes too late is told so.
+An invitation has a secret code, an expiry time and a maximum number of machines. A machine that
+repeats its request because the response was lost counts once. A machine that uses an expired or
+exhausted invitation gets a response with the reason.
 """
 
 from __future__ import annotations
@@ -12,38 +12,35 @@ from collections.abc import Callable, Iterable
 from dataclasses import asdict, dataclass, field
 from os import urandom
 from shlex import quote
-from typing import TYPE_CHECKING
+from typing import Any
 
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address, local_address_of, nat_group_of
-from priomon_node.network.peers import live_peers
+from priomon_node.network.keys import Keyring
+from priomon_node.network.peers import AgentView, live_peers
 from priomon_node.settings.values import GOSSIP_PORT, is_loopback
 from priomon_node.state import SavedFile, Stored
 
-if TYPE_CHECKING:
-    from priomon_node.agent import Agent
-    from priomon_node.machines import Json
-    from priomon_node.network.keys import Keyring
-
-MAX_INVITATIONS = 32  # invitations that are remembered, the latest
+MAX_INVITATIONS = 32  # older ones are forgotten
 MAX_USES = 1000
-MAX_LIFETIME_SECONDS = 30 * 86_400  # seconds
-# Seconds in which a machine may repeat its request; later it could learn keys that were made to
-# shut it out.
+MAX_LIFETIME_SECONDS = 30 * 86_400
+# A machine may repeat its request for this long. Without a limit, it could fetch keys that were
+# rotated to lock it out.
 RETRY_WINDOW_SECONDS = 60
-MAX_KEYS = 12  # in an answer, which is one datagram
+# A response must fit into one datagram.
+MAX_KEYS = 12
 MAX_SEEDS = 8
 
 
 class InvitationError(PriomonError):
-    """No invitation was made; the message says what to do."""
+    """An invitation could not be created. The message says what to do."""
 
 
 @dataclass(slots=True)
 class Invitation:
-    """A secret, in hexadecimal, with which `uses` machines can join until `ends` (Unix seconds).
+    """A secret, in hexadecimal, with which `uses` machines can join until the Unix time `ends`.
 
-    `joined` says of each machine, by its public key, when and from which address it came.
+    `joined` maps the public key of each machine that has joined to its time and address.
     """
 
     secret: str
@@ -51,162 +48,147 @@ class Invitation:
     ends: float
     joined: dict[str, tuple[float, str]] = field(default_factory=dict)
 
-    def refusal_reason(self, public: str, now: float) -> str | None:
-        """Why the machine with this public key may not join, None if it may."""
+    def refusal_reason(self, public_key: str, now: float) -> str | None:
+        """Return why the machine with this public key may not join, or None if it may."""
         if now >= self.ends:
-            return "it has ended"
-        came, _ = self.joined.get(public, (now, ""))
-        if now - came > RETRY_WINDOW_SECONDS or (
-            public not in self.joined and len(self.joined) >= self.uses
-        ):
-            return "it has reached its limit of machines"
-        return None
+            return "it has expired or was revoked"
+        if public_key in self.joined:
+            joined_at, _ = self.joined[public_key]
+            is_exhausted = now - joined_at > RETRY_WINDOW_SECONDS
+        else:
+            is_exhausted = len(self.joined) >= self.uses
+        return "it has reached its limit of machines" if is_exhausted else None
+
+
+def _parse_invitations(content: Any) -> list[Invitation]:
+    return [Invitation(**fields) for fields in content["invitations"]]
 
 
 FILE = Stored(
-    "invitations.json",
-    lambda content: [Invitation(**each) for each in content["invitations"]],
-    (lambda invitations: {"invitations": invitations},),
+    "invitations.json", _parse_invitations, (lambda invitations: {"invitations": invitations},)
 )
 
 
 class Invitations:
-    """The invitations of `agent`, which is `bound` to an address.
+    """The invitations that one agent has issued, starting with the `saved` ones.
 
-    They begin as those that were `kept`; `clock` gives Unix seconds.
+    `keyring` returns the agent's current keys, `bound` the address of its gossip socket, and
+    `clock` the Unix time.
     """
 
     def __init__(
         self,
-        agent: Agent,
+        agent: AgentView,
         keyring: Callable[[], Keyring | None],
         bound: Callable[[], Address],
-        kept: Iterable[Invitation] | None = None,
+        saved: Iterable[Invitation] | None = None,
         clock: Callable[[], float] = time.time,
     ) -> None:
         self._agent = agent
         self._keyring = keyring
         self._bound = bound
-        self._all = [*(kept or ())]
+        self._invitations = list(saved or ())
         self._clock = clock
 
     @property
     def saved_file(self) -> SavedFile:
-        """What a restart has to remember. It is secret."""
-        return SavedFile(FILE, lambda: {"invitations": [asdict(each) for each in self._all]})
+        """The state file that keeps invitations across restarts. It contains their secrets."""
+        return SavedFile(FILE, lambda: {"invitations": list(map(asdict, self._invitations))})
 
-    def invite(self, seconds: float, uses: int) -> Json:
-        """Make an invitation: {line, uses, seconds}, where `line` is what to type on another
-        machine.
+    def invite(self, seconds: float, uses: int) -> dict[str, Any]:
+        """Create an invitation and return {line, uses, seconds}. Raises `InvitationError`.
 
-        Raises `InvitationError`.
+        `line` is the command to run on the joining machine.
         """
-        address, bound = local_address_of(self._agent.identity.address), self._bound()
+        address = local_address_of(self._agent.identity.address)
+        bound = self._bound()
         if not (0 < seconds <= MAX_LIFETIME_SECONDS and 0 < uses <= MAX_USES):
-            raise InvitationError(
-                f"expected 1 to {MAX_USES} machines and at most {MAX_LIFETIME_SECONDS // 86_400} "
-                "days"
-            )
+            max_days = MAX_LIFETIME_SECONDS // 86_400
+            raise InvitationError(f"expected 1 to {MAX_USES} machines and at most {max_days} days")
         if self._keyring() is None:
             raise InvitationError(
-                "this agent has no key that others could get; start it with `priomon up`, "
-                "which makes one"
+                "this agent has no key to share; start it with `priomon up`, which creates one"
             )
         if is_loopback(bound.host):
             raise InvitationError(
-                f"this agent gossips at {bound}, where only this machine reaches it; "
+                f"this agent gossips at {bound}, which other machines cannot reach; "
                 "start it with `priomon up`"
             )
         if is_loopback(address.host):
             raise InvitationError("this machine has no network yet")
-        # Costs 2 MB that an agent which invites nobody need not pay.
-        from priomon_node.network.handshake import (
-            SECRET_LENGTH,
-            encode_code,
-        )
+        # Imported late: it costs 2 MB, which an agent without invitations does not need.
+        from priomon_node.network.handshake import SECRET_LENGTH, encode_code
 
         secret = urandom(SECRET_LENGTH)
-        self._all = [*self._all, Invitation(secret.hex(), uses, self._clock() + seconds)][
-            -MAX_INVITATIONS:
-        ]
-        place = address.host if address.port == GOSSIP_PORT else str(address)
-        return {
-            "line": f"priomon join {quote(place)} {encode_code(secret)}",
-            "uses": uses,
-            "seconds": seconds,
-        }
+        self._invitations.append(Invitation(secret.hex(), uses, self._clock() + seconds))
+        del self._invitations[:-MAX_INVITATIONS]
+        target = address.host if address.port == GOSSIP_PORT else str(address)
+        line = f"priomon join {quote(target)} {encode_code(secret)}"
+        return {"line": line, "uses": uses, "seconds": seconds}
 
     def revoke_all(self) -> int:
-        """End all invitations; returns how many were open."""
-        now, opened = self._clock(), self._open()
-        for each in opened:
-            each.ends = now
-        return len(opened)
+        """Revoke all open invitations, and return how many there were."""
+        now = self._clock()
+        revoked = self._unexpired()
+        for invitation in revoked:
+            invitation.ends = now
+        return len(revoked)
 
-    def list_open(self) -> list[Json]:
-        """The open invitations, without their codes: {uses, ends_in_seconds, joined}, where
-        `joined` are addresses.
-        """
+    def list_open(self) -> list[dict[str, Any]]:
+        """Return the open invitations without their codes, with the addresses that have joined."""
         now = self._clock()
         return [
             {
-                "uses": each.uses,
-                "ends_in_seconds": each.ends - now,
-                "joined": [address for _, address in each.joined.values()],
+                "uses": invitation.uses,
+                "ends_in_seconds": invitation.ends - now,
+                "joined": [address for _, address in invitation.joined.values()],
             }
-            for each in self._open()
+            for invitation in self._unexpired()
         ]
 
-    def _open(self) -> list[Invitation]:
+    def _unexpired(self) -> list[Invitation]:
         now = self._clock()
-        return [each for each in self._all if now < each.ends]
+        return [invitation for invitation in self._invitations if now < invitation.ends]
 
     def answer_request(self, datagram: bytes, source: Address) -> bytes | None:
-        """The answer to a datagram that is no gossip, None unless it proves that its sender knows a
-        code.
-        """
-        if not self._all:
+        """Return the response to a join request, or None unless its sender knows a code."""
+        if not self._invitations:
             return None
         from priomon_node.network import handshake
 
-        if (named := handshake.requested_invitation_id(datagram)) is None:
+        requested_id = handshake.requested_invitation_id(datagram)
+        if requested_id is None:
             return None
         now = self._clock()
-        for invitation in self._all:
+        for invitation in self._invitations:
             secret = bytes.fromhex(invitation.secret)
-            if (
-                handshake.invitation_id(secret) != named
-                or (public := handshake.verify_request(datagram, secret)) is None
-            ):
+            if handshake.invitation_id(secret) != requested_id:
                 continue
-            refusal = invitation.refusal_reason(public.hex(), now)
-            if refusal is None and public.hex() not in invitation.joined:
-                invitation.joined[public.hex()] = now, source.host
-            if refusal:
-                return handshake.encrypt_response(public, secret, {"refused": refusal})
-            welcome = self._welcome()
-            while (
-                (answer := handshake.encrypt_response(public, secret, welcome))
-                and len(answer) > len(datagram)
-                and welcome["seeds"]
-            ):
-                welcome["seeds"].pop()  # an answer is never longer than its request
-            return answer
+            public_key = handshake.verify_request(datagram, secret)
+            if public_key is None:
+                continue
+            refusal = invitation.refusal_reason(public_key.hex(), now)
+            if refusal is not None:
+                return handshake.encrypt_response(public_key, secret, {"refused": refusal})
+            invitation.joined.setdefault(public_key.hex(), (now, source.host))
+            document = self._describe_cluster()
+            response = handshake.encrypt_response(public_key, secret, document)
+            # Drop seeds until the response is no longer than the request, to prevent amplification.
+            while response and len(response) > len(datagram) and document["seeds"]:
+                document["seeds"].pop()
+                response = handshake.encrypt_response(public_key, secret, document)
+            return response
         return None
 
-    def _welcome(self) -> Json:
-        """What a machine gets that joins: the cluster's name, all keys, the one that encrypts
-        first, and where other nodes are.
-        """
-        agent, ring = self._agent, self._keyring()
-        places = [
-            local_address_of(agent.identity.address),
-            *(identity.address for identity in live_peers(agent)),
-        ]
+    def _describe_cluster(self) -> dict[str, Any]:
+        """Return the cluster name, keys and seeds for a joining machine."""
+        keyring = self._keyring()
+        keys = keyring.keys if keyring else ()
+        addresses = [local_address_of(self._agent.identity.address)]
+        addresses += [peer.address for peer in live_peers(self._agent)]
+        seeds = [str(address) for address in addresses if nat_group_of(address.host) is None]
         return {
-            "cluster": agent.cluster,
-            "keys": [key.text for key in (ring.keys if ring else ())][:MAX_KEYS],
-            "seeds": [str(address) for address in places if nat_group_of(address.host) is None][
-                :MAX_SEEDS
-            ],
+            "cluster": self._agent.cluster,
+            "keys": [key.text for key in keys[:MAX_KEYS]],
+            "seeds": seeds[:MAX_SEEDS],
         }

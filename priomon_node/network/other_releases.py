@@ -1,15 +1,14 @@
-"""Nodes whose release shares no wire format with this one: each learns who the other is, so that
-both logs can name it.
+"""Identifies peers whose release shares no wire format with this one, so that logs can name them.
 
-Whoever gets a message of its cluster that it cannot read answers with a notice that says who it is
-and asks the same of the sender. All releases read notices, whatever else they speak:
+A node that receives a message of its cluster in an unknown format replies with a notice. The notice
+contains the node's identity and asks for the sender's. All releases understand notices:
 
-    notice    1 B format, 1 B: 1 to be answered, else 0; then an identity, described by its release alone, and perhaps more
+    notice    1 B format, 1 B (1 requests a notice in reply, otherwise 0), then an identity whose
+              description contains only the release. Later releases may append more.
 
-A notice that answers one is never answered itself.
+A reply never requests another reply.
 
-The first release knows no notices, and belongs to a time before releases talked to each other. Its
-agents are known by their datagrams.
+The oldest agents predate notices. They are recognised by the first byte of their datagrams.
 """
 
 from __future__ import annotations
@@ -22,22 +21,22 @@ from priomon_core.encoding import Reader, put_identity
 from priomon_core.errors import WireError
 from priomon_core.identity import Address, Identity, Release, format_description
 from priomon_core.metrics import BUILT_IN
-from priomon_node.network import BoundedDict
+from priomon_node.bounded_dict import BoundedDict
 
-FORMAT = b"\xe4"  # the first byte, which no gossip has
-ANSWER, QUESTION = 0, 1
-NOTICE_INTERVAL_NS = 60 * SECOND  # between two notices to one address
-MAX_ADDRESSES = 256  # addresses that are remembered
-LEGACY_FORMATS = (2, 3)  # what the first release had in the upper half of a datagram's first byte
-# In which a machine of the first release was heard; such agents try a silent one every minute.
-LEGACY_PEER_TTL_NS = 600 * SECOND
+FORMAT = b"\xe4"  # the first byte, which no gossip message uses
+ANSWER = 0
+QUESTION = 1
+NOTICE_INTERVAL_NS = 60 * SECOND  # between two notices to the same address
+MAX_ADDRESSES = 256
+LEGACY_FORMATS = (2, 3)  # the upper four bits of the first byte, as the oldest agents sent them
+LEGACY_PEER_TTL_NS = 600 * SECOND  # such agents retry a silent peer every minute
 TOO_OLD = "runs a PrioMon that is too old to talk to this one; install this release there"
 
 
 class OtherReleases:
-    """Writes and reads notices.
+    """Exchanges notices with incompatible peers, and reports each such peer once.
 
-    `own` tells who this node is, `clock` the time (ns). `report` is told of each such node once.
+    `own` returns this node's identity, and `clock` the time in nanoseconds.
     """
 
     def __init__(
@@ -46,74 +45,79 @@ class OtherReleases:
         self._own = own
         self._clock = clock
         self._report = report
-        self._told: dict[Address, int] = {}  # when each address got a notice, in that order
-        self._known = BoundedDict[Address, Identity](MAX_ADDRESSES)
-        # When each agent of the first release was heard last.
-        self._first = BoundedDict[Address, int](MAX_ADDRESSES)
+        self._notice_times: dict[Address, int] = {}  # oldest first
+        self._identities = BoundedDict[Address, Identity](MAX_ADDRESSES)
+        self._legacy_last_seen = BoundedDict[Address, int](MAX_ADDRESSES)
 
     def classify_error(self, error: WireError, payload: bytes, source: Address) -> WireError:
-        """The error with a datagram, or another one if it comes from an agent of the first release.
-
-        That one is remembered.
-        """
+        """Return `error`, or a clearer error if the payload is from an agent without notices."""
         if not payload or payload[0] >> 4 not in LEGACY_FORMATS:
             return error
-        if source not in self._first:
+        if source not in self._legacy_last_seen:
             self._report(
                 "node speaks no common format",
                 address=str(source),
                 release="PrioMon 0.1.0 or older",
                 advice=f"it {TOO_OLD}",
             )
-        self._first[source] = self._clock()
+        self._legacy_last_seen[source] = self._clock()
         return WireError(f"its sender {TOO_OLD}", "too old")
 
     def legacy_addresses(self) -> list[str]:
-        """The addresses of agents of the first release that were heard lately."""
+        """Return the addresses from which agents without notices have recently sent datagrams."""
         now = self._clock()
         return sorted(
-            str(source) for source, heard in self._first.items() if now - heard < LEGACY_PEER_TTL_NS
+            str(source)
+            for source, last_seen in self._legacy_last_seen.items()
+            if now - last_seen < LEGACY_PEER_TTL_NS
         )
 
     def receive(self, datagram: bytes, source: Address) -> list[tuple[Address, bytes]]:
-        """Take a notice; returns what to send, and where. Raises `WireError`."""
+        """Handle a notice, and return (recipient, payload) pairs to send. Raises `WireError`."""
         reader = Reader(datagram)
         reader.skip(len(FORMAT), "format")
-        asks, other = reader.byte("question"), reader.identity()
-        if self._known.get(source) != other:
-            self._known[source] = other
+        kind = reader.byte("question")
+        peer = reader.identity()
+        if self._identities.get(source) != peer:
+            self._identities[source] = peer
             self._report(
                 "node speaks no common format",
-                name=other.name,
+                name=peer.name,
                 address=str(source),
-                release=f"PrioMon {other.release.version}",
-                advice=upgrade_advice(other, self._own().release),
+                release=f"PrioMon {peer.release.version}",
+                advice=upgrade_advice(peer, self._own().release),
             )
-        answer = self.build_notice(source, ANSWER) if asks == QUESTION else None
+        if kind != QUESTION:
+            return []
+        answer = self.build_notice(source, ANSWER)
         return [] if answer is None else [(source, answer)]
 
     def identity_at(self, address: str) -> Identity | None:
-        """Who was found at an address."""
-        return next(
-            (other for source, other in self._known.items() if str(source) == address), None
-        )
+        """Return the incompatible peer that sent a notice from `address`, if there is one."""
+        for source, peer in self._identities.items():
+            if str(source) == address:
+                return peer
+        return None
 
-    def build_notice(self, source: Address, asks: int = QUESTION) -> bytes | None:
-        """A notice for whoever sent what this node cannot read; None if it got one lately."""
+    def build_notice(self, recipient: Address, kind: int = QUESTION) -> bytes | None:
+        """Return a notice for `recipient`, or None if the rate limit does not allow one."""
         now = self._clock()
-        while self._told and now - next(iter(self._told.values())) >= NOTICE_INTERVAL_NS:
-            del self._told[next(iter(self._told))]
-        if source in self._told or len(self._told) >= MAX_ADDRESSES:
+        while self._notice_times:
+            oldest, sent_at = next(iter(self._notice_times.items()))
+            if now - sent_at < NOTICE_INTERVAL_NS:
+                break
+            del self._notice_times[oldest]
+        if recipient in self._notice_times or len(self._notice_times) >= MAX_ADDRESSES:
             return None
-        self._told[source] = now
-        out, own = bytearray((*FORMAT, asks)), self._own()
-        put_identity(out, replace(own, about=format_description(BUILT_IN, release=own.release)))
-        return bytes(out)
+        self._notice_times[recipient] = now
+        own = self._own()
+        notice = bytearray((*FORMAT, kind))
+        put_identity(notice, replace(own, about=format_description(BUILT_IN, release=own.release)))
+        return bytes(notice)
 
 
-def upgrade_advice(other: Identity, own: Release) -> str:
-    """What to do about a node that shares no format with this one."""
-    return (
-        "install a newer PrioMon "
-        f"{'here' if other.release.highest > own.highest else f'on {other.name}'}"
-    )
+def upgrade_advice(peer: Identity, own: Release) -> str:
+    """Return advice on which side to upgrade when a peer shares no format with this node."""
+    if peer.release.highest > own.highest:
+        return "install a newer PrioMon here"
+    return f"install a newer PrioMon on {peer.name}"

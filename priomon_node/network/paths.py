@@ -1,5 +1,4 @@
-"""Chooses the address at which each peer is contacted, using path validation as in QUIC (RFC 9000,
-section 8.2).
+"""Chooses the address for each peer, using path validation as in QUIC (RFC 9000, section 8.2).
 
 A peer announces one address, but a machine can have several, and not every peer can reach every one
 of them. The source addresses of a peer's datagrams are therefore candidates for reaching it. They
@@ -38,7 +37,7 @@ from priomon_core.identity import (
     nat_group_of,
 )
 from priomon_core.relays import NAT_TIMEOUT_NS
-from priomon_node.network import BoundedDict
+from priomon_node.bounded_dict import BoundedDict
 
 FORMAT = b"\xe3"
 NONCE_BYTES = 8
@@ -78,9 +77,7 @@ class Path:
 
 
 class PeerPaths:
-    """The known addresses of one peer, and the `current` one, which is None until a peer behind NAT
-    has one.
-    """
+    """The known addresses of one peer. `current` is None while a peer behind NAT has no path."""
 
     def __init__(self, announced: Address, key: int | None) -> None:
         self.key = key
@@ -107,9 +104,7 @@ class PeerPaths:
             del self.paths[candidates[0]]
 
     def best(self, now: int) -> Address | None:
-        """Return the announced address if it works, else the current one, else any other that
-        works.
-        """
+        """Return the first working address out of the announced one, the current one and others."""
         for address in (self.direct, self.current, *self.paths):
             if address is not None and self.paths[address].works(now):
                 return address
@@ -123,9 +118,7 @@ class PeerPaths:
         return self.current
 
     def is_direct_confirmed(self, now: int) -> bool:
-        """Return whether the announced address has answered a challenge and has not gone silent
-        since.
-        """
+        """Return whether the announced address has answered a challenge and still works."""
         return (
             self.direct is not None
             and self.direct_has_answered
@@ -165,9 +158,7 @@ class PathSelector:
         self._challenges = BoundedDict[bytes, Challenge](MAX_OPEN_CHALLENGES)
 
     def record_source(self, announced: Address, source: Address) -> None:
-        """Record that an authenticated datagram of a peer came from `source`, and validate that
-        address if necessary.
-        """
+        """Record the source of a peer's authenticated datagram, and validate it if necessary."""
         peer = self._find(announced)
         if peer is None:
             if source == announced:
@@ -180,7 +171,8 @@ class PathSelector:
             return
         if peer.direct is None and self._is_new_nat_mapping(announced, peer, source, now):
             peer.paths = {source: Path(validated=True)}
-            peer.current, peer.last_heard = source, now
+            peer.current = source
+            peer.last_heard = now
             return
         if peer.is_direct_confirmed(now):
             interval = MAX_INTERVAL_NS
@@ -192,11 +184,10 @@ class PathSelector:
         self._validate(announced, peer, interval, now)
 
     def record_ping(self, announced: Address, has_claims: bool) -> None:
-        """Record a ping to or from a peer, and validate its addresses again if that indicates lost
-        datagrams.
+        """A single ping is routine.
 
-        A single ping is routine. A repeated one means that an answer is overdue, and one with
-        claims that a node is accused.
+        A repeated ping means that an answer is overdue, and a ping with claims means that a node is
+        suspected.
         """
         peer = self._find(announced)
         if peer is None or peer.direct is None:
@@ -208,9 +199,7 @@ class PathSelector:
             self._validate(announced, peer, MIN_INTERVAL_NS, now)
 
     def destinations(self, announced: Address) -> list[Address]:
-        """Return the addresses for a datagram to a peer: the current one, then others to try if the
-        kernel has no route there.
-        """
+        """Return a peer's current address, then fallbacks in case there is no route to it."""
         peer = self._find(announced)
         if peer is None:
             return [announced] if nat_group_of(announced.host) is None else []
@@ -237,7 +226,7 @@ class PathSelector:
 
     def alternatives(self) -> dict[Address, Address]:
         """Return the address in use for each known peer whose announced address is silent."""
-        found = {}
+        alternatives = {}
         for announced in list(self._peers):
             current = self.current(announced)
             if (
@@ -245,8 +234,8 @@ class PathSelector:
                 and current != announced
                 and nat_group_of(announced.host) is None
             ):
-                found[announced] = current
-        return found
+                alternatives[announced] = current
+        return alternatives
 
     def is_confirmed(self, announced: Address) -> bool:
         """Return whether a peer is known to answer at its announced address."""
@@ -254,9 +243,7 @@ class PathSelector:
         return peer is not None and peer.is_direct_confirmed(self._clock())
 
     def peer_at(self, address: Address) -> Address | None:
-        """Return the peer that an ICMP error from `address` is about, or None if that peer may be
-        reachable elsewhere.
-        """
+        """Return None if that peer may be reachable at another address."""
         now = self._clock()
         peer = self._find(address)
         if peer is not None:
@@ -280,9 +267,8 @@ class PathSelector:
         challenge = self._challenges.get(nonce)
         if challenge is None:
             return None
-        is_from_peer = len(rest) == KEY_BYTES and int.from_bytes(rest) == self._key_at(
-            challenge.announced
-        )
+        expected_key = self._key_at(challenge.announced)
+        is_from_peer = len(rest) == KEY_BYTES and int.from_bytes(rest) == expected_key
         if is_from_peer or len(rest) in LEGACY_RESPONSE_BYTES:
             del self._challenges[nonce]
             self._accept(challenge)
@@ -317,7 +303,9 @@ class PathSelector:
         """Switch to the best address of a peer, and return it."""
         best = peer.best(now)
         if best != peer.current:
-            peer.current, peer.last_heard, peer.backoff = best, now, MIN_INTERVAL_NS
+            peer.current = best
+            peer.last_heard = now
+            peer.backoff = MIN_INTERVAL_NS
             if peer.direct is not None:
                 self._report("path to peer changed", announced=str(announced), address=str(best))
         return best
@@ -337,9 +325,7 @@ class PathSelector:
 
     @staticmethod
     def _is_new_nat_mapping(announced: Address, peer: PeerPaths, source: Address, now: int) -> bool:
-        """Return whether `source` is on a host where the peer is expected, and no earlier mapping
-        is still in use.
-        """
+        """Return whether `source` is on one of the peer's hosts, and the old mapping is unused."""
         expected_hosts = [describe_router(announced), local_address_of(announced).host]
         if peer.current is not None:
             if now - peer.last_heard < NAT_TIMEOUT_NS:
@@ -350,6 +336,5 @@ class PathSelector:
 
 def is_path_validation(datagram: bytes) -> bool:
     """Return whether a payload is a challenge or the response to one."""
-    return (
-        datagram[:1] == FORMAT and datagram[CHALLENGE_BYTES - KEY_BYTES : CHALLENGE_BYTES] == NO_KEY
-    )
+    key = datagram[CHALLENGE_BYTES - KEY_BYTES : CHALLENGE_BYTES]
+    return datagram[:1] == FORMAT and key == NO_KEY

@@ -1,9 +1,9 @@
-"""Reads the local address at which a datagram arrived, and sets the address from which one is sent.
+"""Reads the local address at which a datagram arrived, and sets the source address of the reply.
 
 A socket that is bound to all interfaces sends from whichever address the routing table prefers. A
-router or stateful firewall drops a reply that does not come from the address that was asked. The
-socket options IP_PKTINFO and IPV6_PKTINFO (ip(7), RFC 3542) solve that. Where they are missing, the
-kernel chooses the source address.
+router or stateful firewall drops a reply that does not come from the address that was contacted.
+The socket options IP_PKTINFO and IPV6_PKTINFO (ip(7), RFC 3542) solve that. Where they are missing,
+the kernel chooses the source address.
 """
 
 from __future__ import annotations
@@ -26,10 +26,7 @@ IN6_PKTINFO = struct.Struct("16sI")  # address, interface
 
 
 def enable(bound: socket.socket) -> bool:
-    """Ask the kernel for the local address of each received datagram.
-
-    Return whether this platform supports that.
-    """
+    """Ask the kernel for the local address of each datagram. Return False if unsupported."""
     if not hasattr(bound, "recvmsg"):
         return False
     enabled = _set_option(bound, socket.IPPROTO_IP, IP_PKTINFO)
@@ -49,12 +46,12 @@ def _set_option(bound: socket.socket, level: int, option: int | None) -> bool:
 
 
 def reply_control(received: Iterable[ControlMessage]) -> ControlMessage | None:
-    """Return the control message that sends from the address at which a datagram with these control
-    messages arrived.
+    """`received` are the request's control messages.
 
-    The interface is left to the routing table, because the way back can differ from the way in.
+    The routing table still chooses the interface, because the return path can differ from the
+    incoming one.
     """
-    found = None
+    ipv6_control = None
     for level, kind, data in received:
         if (level, kind) == (socket.IPPROTO_IP, IP_PKTINFO):
             _, local, destination = IN_PKTINFO.unpack_from(data)
@@ -63,5 +60,5 @@ def reply_control(received: Iterable[ControlMessage]) -> ControlMessage | None:
             return level, kind, IN_PKTINFO.pack(0, local if any(local) else destination, bytes(4))
         if (level, kind) == (socket.IPPROTO_IPV6, IPV6_PKTINFO):
             address, _ = IN6_PKTINFO.unpack_from(data)
-            found = level, kind, IN6_PKTINFO.pack(address, 0)
-    return found
+            ipv6_control = level, kind, IN6_PKTINFO.pack(address, 0)
+    return ipv6_control

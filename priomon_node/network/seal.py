@@ -1,23 +1,24 @@
-"""Encrypts and authenticates datagrams with AES-256-GCM, and accepts each one only once.
+"""Encrypts and authenticates datagrams with AES-256-GCM, and rejects replays.
 
-    header    1 B format, 4 B key id, 8 B sender, 4 B counter
-    payload   encrypted, as long as it was
-    tag       16 B, over payload, header and the cluster's name
+    header    1 B format, 4 B key ID, 8 B sender ID, 4 B counter
+    payload   encrypted, with its length unchanged
+    tag       16 B, over the payload, the header and the cluster name
 
-Sender and counter are the nonce, laid out as in RFC 5116, section 3.2. AES-GCM is lost when a nonce
-is used twice with one key, so that must not depend on what a node remembers: the sender is drawn at
-random. It is drawn again every hour, after each time that the agent stood still, and when the wall
-clock jumps, because memory may have been restored from a snapshot, or cloned. So 500 nodes draw
-four million senders a year, and two of them are equal with a chance of 1 in two million.
+The sender ID and the counter form the nonce, as in RFC 5116, section 3.2. AES-GCM is broken if a
+nonce is used twice with one key, so uniqueness must not depend on stored state: the sender ID is
+random. It is replaced every hour, after the process has been paused, and when the wall clock jumps,
+because memory may have been cloned or restored from a snapshot. 500 nodes therefore use four
+million sender IDs a year, and the chance that two are equal is 1 in two million.
 
-A receiver keeps, for every sender, the highest counter and which of those shortly before it have
-come, after the manner of RFC 4303, section 3.4.3: datagrams may overtake each other, and none is
-accepted twice. What this does not stop: a recorded datagram replayed to another node, to one that
-has restarted since, or to one that has forgotten the sender. The protocol ignores it as old news:
-versions and generations only grow.
+For each sender, a receiver keeps the highest counter and a sliding window of the counters before
+it, as in RFC 4303, section 3.4.3. Datagrams may be reordered, but none is accepted twice. This does
+not stop a replay to a different node, to a node that has restarted, or to one that has forgotten
+the sender. The protocol ignores such a datagram as outdated, because versions and generations only
+grow.
 
-The alternatives were 12 random bytes per datagram, which come too near to the limit for one key in
-a busy cluster, and tell no order; and AES-GCM-SIV, which not every OpenSSL has.
+Two alternatives were rejected. A random 12-byte nonce per datagram comes too close to the usage
+limit for one key in a busy cluster, and gives no ordering. AES-GCM-SIV is not available in every
+OpenSSL.
 """
 
 from __future__ import annotations
@@ -37,42 +38,36 @@ from priomon_core.wire import SEALED_MARKER
 from priomon_node.concurrency import now_ns
 from priomon_node.network.keys import Keyring
 
-SENDER_LENGTH = 8
-MAX_DATAGRAMS_PER_SENDER = 1 << 32  # of one sender: what the counter can number
-MAX_SENDERS = 20_000  # as many as a replica remembers origins; about 330 B each
-SENDER_LIFETIME_NS = 3600 * SECOND  # of one sender
-CLOCK_JUMP_NS = 5 * SECOND  # of the wall clock against the other; NTP slews it by less in an hour
-# Datagrams of one sender that may be overtaken: a second's worth of the busiest, a minute's of
-# most.
+SENDER_LENGTH = 8  # bytes
+MAX_DATAGRAMS_PER_SENDER = 1 << 32  # the range of the counter
+MAX_SENDERS = 20_000  # as many as a replica has nodes; each takes about 330 bytes
+SENDER_LIFETIME_NS = 3600 * SECOND
+CLOCK_JUMP_NS = 5 * SECOND  # NTP slews the wall clock by less than this in an hour
+# The tolerated reordering, in datagrams: a second of the busiest sender, or a minute of most.
 REPLAY_WINDOW = 1024
 
-SealError = WireError  # what `Seal.open` raised in the first releases, for programs that catch it
+SealError = WireError  # for programs that catch what `Seal.open` raised in the first releases
 
 _HEADER = struct.Struct(">B4s8sI")
 _NONCE = slice(5, _HEADER.size)
 
 
 class ReplayGuard:
-    """Which counters of which senders have come.
-
-    Senders not heard from for longest are forgotten.
-    """
+    """A sliding window of received counters for each sender, with least-recently-used eviction."""
 
     def __init__(self) -> None:
-        # sender -> highest counter, and a number whose bit i says that the counter i below has come
+        # For each sender: the highest counter, and a mask whose bit i is set if the counter
+        # `highest - i` has been received.
         self._senders: OrderedDict[bytes, tuple[int, int]] = OrderedDict()
 
     def admit(self, sender: bytes, counter: int) -> bool:
-        """Note that the counter has come; False, and nothing changes, if it came before or is too
-        old to say.
-        """
+        """Record a counter. Return False, and change nothing, if it is a duplicate or too old."""
         highest, seen = self._senders.get(sender, (counter, 0))
         behind = highest - counter
         if behind >= REPLAY_WINDOW or (behind >= 0 and seen >> behind & 1):
             return False
         if behind < 0:
-            # Not shifted further than the window: a jump of the counter must not make a number of
-            # millions of bits.
+            # Limit the shift, so that a large jump cannot create an integer of millions of bits.
             seen = (seen << min(-behind, REPLAY_WINDOW)) & ((1 << REPLAY_WINDOW) - 1)
             highest, behind = counter, 0
         self._senders[sender] = highest, seen | 1 << behind
@@ -83,11 +78,11 @@ class ReplayGuard:
 
 
 class Seal:
-    """Encrypts and decrypts the datagrams of one process in one cluster.
+    """`draw(n)` returns n unpredictable bytes.
 
-    `draw(n)` gives n random bytes that nobody can foresee; `clock` and `wall` the time since boot
-    and the time of day, in ns. Only tests choose the first `sender`, 8 bytes, and its `counter`.
-    `opened` is when each key last opened a datagram, by its id and `clock`; None if it never did.
+    `clock` returns the time since boot and `wall` the Unix time, both in nanoseconds. Only tests
+    set the initial `sender` (8 bytes) and `counter`. The attribute `opened` maps each key ID to the
+    `clock` time at which that key last decrypted a datagram, or to None.
     """
 
     def __init__(
@@ -111,78 +106,59 @@ class Seal:
             self._sender, self._counter = sender, counter
 
     def use(self, keyring: Keyring, cluster: str) -> None:
-        """From now on, encrypt with the first of these keys and decrypt with any, for this cluster."""
+        """Switch to these keys and this cluster name. The first key encrypts, and all decrypt."""
         self._cluster = cluster.encode()
         self._ciphers = {key.id: AESGCM(key.secret) for key in keyring.keys}
-        self._first = keyring.keys[0].id
+        self._primary_key_id = keyring.keys[0].id
         self.opened = {key: self.opened.get(key) for key in self._ciphers}
 
     def renew(self) -> None:
-        """Draw a new sender, as after a time in which this process may have been copied."""
+        """Choose a new sender ID. Call this if the process may have been cloned."""
         self._sender, self._counter = self._draw(SENDER_LENGTH), 0
-        self._since = self._clock()
-        self._ahead = self._wall() - self._since
+        self._sender_created = self._clock()
+        self._wall_offset = self._wall() - self._sender_created
 
     def close(self, payload: bytes) -> bytes:
-        """Encrypt with the first key; the result is `SEAL_OVERHEAD` bytes longer."""
+        """Encrypt a payload with the first key. The result is `SEAL_OVERHEAD` bytes longer."""
         now = self._clock()
+        is_exhausted = self._counter == MAX_DATAGRAMS_PER_SENDER
+        is_expired = now - self._sender_created > SENDER_LIFETIME_NS
         if (
-            self._counter == MAX_DATAGRAMS_PER_SENDER
-            or now - self._since > SENDER_LIFETIME_NS
-            or abs(self._wall() - now - self._ahead) > CLOCK_JUMP_NS
+            is_exhausted
+            or is_expired
+            or abs(self._wall() - now - self._wall_offset) > CLOCK_JUMP_NS
         ):
             self.renew()
-        header = _HEADER.pack(SEALED_MARKER, self._first, self._sender, self._counter)
+        header = _HEADER.pack(SEALED_MARKER, self._primary_key_id, self._sender, self._counter)
         self._counter += 1
-        return header + self._ciphers[self._first].encrypt(
-            header[_NONCE], payload, header + self._cluster
-        )
+        cipher = self._ciphers[self._primary_key_id]
+        return header + cipher.encrypt(header[_NONCE], payload, header + self._cluster)
 
     def open(self, datagram: bytes) -> bytes:
-        """Decrypt a datagram with any key of the ring. Raises `WireError`.
-
-        Nothing is remembered of a datagram before it has proved to come from a holder of the key.
-        """
+        """No state changes until the datagram has been authenticated."""
         if datagram and datagram[0] != SEALED_MARKER:
-            raise WireError(
-                (
-                    "datagram is not encrypted, or is of another version; "
-                    "give its sender the cluster's key"
-                ),
-                "plain",
-            )
+            problem = "datagram is not encrypted, or has a different format version"
+            raise WireError(f"{problem}; give its sender the cluster's key", "plain")
         if len(datagram) < SEAL_OVERHEAD:
-            raise WireError(
-                (
-                    f"expected an encrypted datagram of at least {SEAL_OVERHEAD} bytes, "
-                    f"found {len(datagram)}"
-                ),
-                "short",
-            )
+            expected = f"expected an encrypted datagram of at least {SEAL_OVERHEAD} bytes"
+            raise WireError(f"{expected}, found {len(datagram)}", "short")
         header = datagram[: _HEADER.size]
-        _, key, sender, counter = _HEADER.unpack(header)
-        cipher = self._ciphers.get(key)
+        _, key_id, sender, counter = _HEADER.unpack(header)
+        cipher = self._ciphers.get(key_id)
         if cipher is None:
-            raise WireError(
-                (
-                    f"datagram is encrypted with key {key.hex()}, which this node lacks; "
-                    "see `priomon keys`"
-                ),
-                "unknown key",
-            )
+            problem = f"datagram is encrypted with key {key_id.hex()}, which this node lacks"
+            raise WireError(f"{problem}; see `priomon keys`", "unknown key")
         try:
             payload = cipher.decrypt(
                 header[_NONCE], datagram[_HEADER.size :], header + self._cluster
             )
         except InvalidTag:
-            raise WireError(
-                "datagram was changed on its way, or is for another cluster that has the same key",
-                "forged",
-            ) from None
-        if not self._guard.admit(sender, counter):
-            raise WireError(
-                f"datagram {counter} of its sender came before, or {REPLAY_WINDOW} newer ones did",
-                "replayed",
+            problem = (
+                "datagram was modified in transit, or is for another cluster with the same key"
             )
-        self.opened[key] = self._clock()
+            raise WireError(problem, "forged") from None
+        if not self._guard.admit(sender, counter):
+            problem = f"datagram {counter} is a duplicate, or is {REPLAY_WINDOW} or more behind"
+            raise WireError(problem, "replayed")
+        self.opened[key_id] = self._clock()
         return payload

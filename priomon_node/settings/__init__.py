@@ -1,3 +1,1 @@
-"""The settings of an agent: what there is, how people write it, and the names that it had in
-earlier releases.
-"""
+"""The settings of an agent: their definitions, parsers and deprecated names."""

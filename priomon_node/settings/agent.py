@@ -1,8 +1,8 @@
-"""The settings of an agent: each with its unit, default and reason, and with the place where its
-value was written.
+"""Defines the settings of an agent, and loads them from flags, variables and a YAML file.
 
-Flags win over environment variables, and these over a YAML file. A value is text in all three and
-has one reader, so `off` or `7946` mean the same everywhere. All mistakes are reported at once.
+Flags override environment variables, which override the file. All three provide text that goes
+through the same parser, so a value such as `off` means the same everywhere. All problems are
+reported at once, each with its location. The descriptions here become `--help` and the reference.
 """
 
 from __future__ import annotations
@@ -10,22 +10,28 @@ from __future__ import annotations
 import re
 import socket
 import warnings
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, fields
-from importlib import import_module
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import urlsplit
 
 from priomon_core.config import DETECTORS, SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, format_description, is_plain_name, shorten_name
+from priomon_core.identity import (
+    Address,
+    format_description,
+    is_plain_name,
+    shorten_name,
+    standard_metric,
+)
 from priomon_core.metrics import BUILT_IN, Metric
-from priomon_node.network.keys import VARIABLES as KEY_VARIABLES
-from priomon_node.settings import deprecated
-from priomon_node.settings import values as read
-from priomon_node.settings.rules import BUILT_IN_RULES as RULES
-from priomon_node.settings.rules import Rule
+from priomon_node.settings import deprecated, values
+from priomon_node.settings.channels import Channel, read_channels
+from priomon_node.settings.metrics import CustomMetric, MetricLookup, metric_of, read_metrics
+from priomon_node.settings.rules import BUILT_IN_RULES, Rule, read_rules
+from priomon_node.settings.secrets import KEY_VARIABLES
 from priomon_node.settings.values import (
     GOSSIP_PORT,
     HTTP_PORT,
@@ -37,12 +43,8 @@ from priomon_node.settings.values import (
     warn_unknown_name,
 )
 
-if TYPE_CHECKING:
-    from priomon_node.alerts.channel import Channel
-    from priomon_node.measure.custom import MetricSource
-
 PREFIX = "PRIOMON_"
-# Secrets; what verbs read; see priomon_core/__init__.py and setup.py.
+# Variables that are not settings: keys, options of client subcommands, and build switches.
 OTHER_VARIABLES = (
     *KEY_VARIABLES,
     "PRIOMON_CONFIG",
@@ -51,322 +53,294 @@ OTHER_VARIABLES = (
     "PRIOMON_PURE",
     "PRIOMON_COMPILE",
 )
-# Kubernetes sets such variables in every container for each service, also for one called priomon or
-# priomon-agents.
+# Kubernetes sets these variables in every container if a service's name starts with "priomon".
 KUBERNETES = re.compile(r"PRIOMON_(\w+_)?(SERVICE_(HOST|PORT\w*)|PORT(_\d+_(TCP|UDP|SCTP)\w*)?)")
 
+Parser = Callable[[RawValue], Any]
 
-def _setting(
-    default: str, unit: str, read: Callable[[RawValue], Any], reason: str, /, **other: Any
-) -> Any:
-    """A field with its documentation and its reader, which also reads the default, unless there is
-    an `other` one.
+
+def _setting(default: str, unit: str, parse: Parser, description: str, /, **options: Any) -> Any:
+    """Return a dataclass field that carries its parser and documentation.
+
+    `default` is shown to users, and is parsed to get the default value unless `options` (which are
+    passed to `field`) provide one.
     """
-    documented = {"default": default, "unit": unit, "reason": reason, "read": read}
-    return field(**(other or {"default": read(RawValue(default, "default"))}), metadata=documented)
+    metadata = {"default": default, "unit": unit, "reason": description, "read": parse}
+    if not options:
+        options = {"default": parse(RawValue(default, "default"))}
+    return field(**options, metadata=metadata)
 
 
-def _by(module: str, function: str) -> Callable[[RawValue], Any]:
-    """Reads by a function of a module that only agents with such a setting need."""
-    return lambda written: getattr(import_module(f"priomon_node.{module}"), function)(written)
-
-
-def _from_core(core_settings: Any, name: str, unit: str, read: Callable[[RawValue], Any]) -> Any:
-    """A field with the default and the reason that the core gives it; its times are in ns, those of
-    an agent in seconds.
-    """
-    (core,) = (each for each in fields(core_settings) if each.name == name)
-    default: Any = core.default
+def _from_core(core_class: Any, name: str, unit: str, parse: Parser) -> Any:
+    """Return a field with the default and description of a core setting, with times in seconds."""
+    (core_field,) = (candidate for candidate in fields(core_class) if candidate.name == name)
+    default: Any = core_field.default
     if unit == "s":
         default /= SECOND
-    return _setting(str(default), unit, read, core.metadata["reason"], default=default)
+    return _setting(str(default), unit, parse, core_field.metadata["reason"], default=default)
 
 
 @dataclass(frozen=True, slots=True)
 class AgentSettings:
-    """All settings. Times are seconds, as people write them; `gossip`, `detection` and
-    `sample_interval` give nanoseconds.
+    """All settings of an agent.
+
+    Times are in seconds, except in `gossip`, `detection` and `sample_interval`, which use
+    nanoseconds.
     """
 
     name: str = _setting(
-        "the host's name",
+        "the host name",
         "",
-        read.parse_node_name,
-        "Name of this node, unique in the cluster; a restart keeps it.",
+        values.parse_node_name,
+        "Name of this node. It must be unique in the cluster and stay the same across restarts.",
         default_factory=lambda: shorten_name(socket.gethostname()),
     )
     tags: tuple[str, ...] = _setting(
         "none",
         "names",
-        read.parse_tags,
-        (
-            "What this machine is, such as role=db,rack=3. Tags choose machines for alerts and "
-            "work, and label series."
-        ),
+        values.parse_tags,
+        "Labels for this machine, such as role=db,rack=3. Alert rules, searches and `priomon pick` "
+        "can select machines by tag, and Prometheus gets them as labels.",
     )
     cluster: str = _setting(
         "priomon",
         "",
-        read.parse_cluster_name,
-        "Name of the cluster; nodes of other clusters are ignored.",
+        values.parse_cluster_name,
+        "Name of the cluster. Nodes of other clusters are ignored.",
     )
     bind: Address = _setting(
         f"127.0.0.1:{GOSSIP_PORT}",
         "host:port",
-        read.listen_address(GOSSIP_PORT),
-        "Where to gossip. Loopback until a key is set, because anyone who reaches this port can "
-        "take part; [::1]:7946 for IPv6, "
-        "0.0.0.0:7946 for all interfaces, [::]:7946 for all with IPv4 and IPv6, "
-        "port 0 for any free one.",
+        values.listen_address(GOSSIP_PORT),
+        "UDP address for gossip. Addresses other than loopback need a key, because otherwise "
+        "anyone who reaches the port can join. Use 0.0.0.0:7946 for all IPv4 interfaces, "
+        "[::]:7946 for IPv4 and IPv6, [::1]:7946 for IPv6 loopback, and port 0 for any free port.",
     )
     advertise: Address | None = _setting(
         "bound",
         "host:port",
-        read.optional("bound", lambda written: parse_address(read.parse_text(written))),
-        (
-            "Where others reach this node, if it does not find out by itself: "
-            "behind a NAT or a published port."
-        ),
+        values.optional("bound", lambda raw: parse_address(values.parse_text(raw))),
+        "Address at which other nodes reach this one. Set it if the agent cannot detect the "
+        "address, for example behind a published container port or a port forward.",
     )
     seeds: tuple[Address, ...] = _setting(
         "none",
         "host:port",
-        read.list_of(lambda seed: parse_address(seed, GOSSIP_PORT)),
-        (
-            "Nodes through which this one joins; one that answers is enough. "
-            "A name stands for all its addresses, so a service's will do."
-        ),
+        values.list_of(lambda seed: parse_address(seed, GOSSIP_PORT)),
+        "Nodes through which this one joins the cluster. One that answers is enough. A host name "
+        "may resolve to several addresses, as the name of a service does.",
     )
     key_file: Path | None = _setting(
         "none",
         "file",
-        read.OPTIONAL_PATH,
-        "File of the cluster's keys, one per line; PRIOMON_KEY or PRIOMON_KEYS do as well.",
+        values.OPTIONAL_PATH,
+        "File with the cluster's keys, one per line. Alternatively, set PRIOMON_KEY or "
+        "PRIOMON_KEYS.",
     )
     insecure: bool = _setting(
         "false",
         "",
-        read.parse_bool,
-        (
-            "Gossip beyond loopback without a key, though not at a public address: "
-            "anyone who can reach the port can read and forge data."
-        ),
+        values.parse_bool,
+        "Allow gossip without a key on a private network. Anyone who can reach the port can then "
+        "read and forge data. Public addresses always need a key.",
     )
     http: Address | None = _setting(
         f"127.0.0.1:{HTTP_PORT}",
         "host:port",
-        read.optional("off", read.listen_address(HTTP_PORT)),
-        "Where the HTTP API and Prometheus' /metrics are served; off serves none.",
+        values.optional("off", values.listen_address(HTTP_PORT)),
+        "TCP address for the web page, the HTTP API and /metrics, or off to disable HTTP.",
     )
     http_token_file: Path | None = _setting(
         "none",
         "file",
-        read.OPTIONAL_PATH,
-        (
-            "File of tokens, one per line. HTTP clients must send one as a bearer token, "
-            "and may then read."
-        ),
+        values.OPTIONAL_PATH,
+        "File with read-only bearer tokens, one per line. If it is set, HTTP clients must send a "
+        "token.",
     )
     http_command_token_file: Path | None = _setting(
         "none",
         "file",
-        read.OPTIONAL_PATH,
-        (
-            "File of tokens that also allow commands, such as `leave`. Without it, "
-            "HTTP clients can only read."
-        ),
+        values.OPTIONAL_PATH,
+        "File with bearer tokens that also allow changes, such as silencing alerts or `leave`.",
     )
     http_tls_certificate: Path | None = _setting(
-        "none", "file", read.OPTIONAL_PATH, "Certificate for HTTPS in PEM, followed by its chain."
+        "none", "file", values.OPTIONAL_PATH, "PEM file with the HTTPS certificate and its chain."
     )
     http_tls_key: Path | None = _setting(
         "none",
         "file",
-        read.OPTIONAL_PATH,
-        "Private key of that certificate, in PEM and without a password.",
+        values.OPTIONAL_PATH,
+        "PEM file with the certificate's private key, without a passphrase.",
     )
     state_dir: Path | None = _setting(
         "none",
         "folder",
-        read.OPTIONAL_PATH,
-        "Folder where peers and the last generation are remembered across restarts.",
+        values.OPTIONAL_PATH,
+        "Directory in which the agent keeps its peers, shared state and history across restarts.",
     )
     history: float | None = _setting(
         "100 MB",
         "size",
-        read.optional("off", read.parse_megabytes),
-        (
-            "Room in `state_dir` for what all nodes published; the oldest data goes first. "
-            "off keeps none."
-        ),
+        values.optional("off", values.parse_megabytes),
+        "Disk space in `state_dir` for the history of all nodes, or off to keep no history. The "
+        "oldest data is deleted first.",
     )
     period: float = _setting(
         "1.0",
         "s",
-        read.number_between(0.02, 3600, "s"),
-        "Time between two rounds: halving it halves the lag and doubles the bytes.",
+        values.number_between(0.02, 3600, "s"),
+        "Time between gossip rounds. Halving it halves the delay and doubles the traffic.",
     )
     fanout: int = _setting(
         "1",
         "peers",
-        read.small_count("peers"),
-        (
-            "Peers contacted per round: two cost twice the bytes of one and save a third of the "
-            "rounds."
-        ),
+        values.small_count("peers"),
+        "Number of peers contacted per round. Two peers cost twice the traffic of one, and need a "
+        "third fewer rounds.",
     )
-    strategy: str = _from_core(GossipSettings, "strategy", "", read.parse_strategy)
+    strategy: str = _from_core(GossipSettings, "strategy", "", values.parse_strategy)
     flushes: int = _from_core(
-        GossipSettings, "flushes", "per round", read.small_count("flushes a round")
+        GossipSettings, "flushes", "per round", values.small_count("flushes per round")
     )
-    repair: int = _from_core(GossipSettings, "repair", "rounds", read.small_count("rounds"))
-    hot: int = _from_core(GossipSettings, "hot", "pushes", read.small_count("pushes"))
-    degree: int = _from_core(GossipSettings, "degree", "links", read.small_count("links", 2))
+    repair: int = _from_core(GossipSettings, "repair", "rounds", values.small_count("rounds"))
+    hot: int = _from_core(GossipSettings, "hot", "pushes", values.small_count("pushes"))
+    degree: int = _from_core(GossipSettings, "degree", "links", values.small_count("links", 2))
     data: int | None = _setting(
         "off",
         "amount",
-        read.optional("off", read.parse_data_budget),
-        (
-            "What this node may send and receive on a metered line, such as 10MB/month. "
-            "Values get older the less it is; alarms do not wait."
-        ),
+        values.optional("off", values.parse_data_budget),
+        "Monthly gossip budget for a metered connection, such as 10MB/month, sent and received. "
+        "A smaller budget means older values, but alarms are not delayed.",
     )
     sample_every: float | None = _setting(
         "period",
         "s",
-        read.optional("period", read.number_between(0.02, 3600, "s")),
-        "Time between two samples of this machine.",
+        values.optional("period", values.number_between(0.02, 3600, "s")),
+        "Time between samples of this machine's metrics.",
     )
-    detector: str = _from_core(DetectionSettings, "detector", "", read.plugin_name(DETECTORS))
+    detector: str = _from_core(DetectionSettings, "detector", "", values.plugin_name(DETECTORS))
     probe_timeout: float = _from_core(
-        DetectionSettings, "probe_timeout", "s", read.number_between(0.001, 3600, "s")
+        DetectionSettings, "probe_timeout", "s", values.number_between(0.001, 3600, "s")
     )
     suspicion: int = _from_core(
-        DetectionSettings, "suspicion", "periods", read.small_count("periods")
+        DetectionSettings, "suspicion", "periods", values.small_count("periods")
     )
     tombstone: float = _from_core(
-        DetectionSettings, "tombstone", "s", read.number_between(1, 10_000_000, "s")
+        DetectionSettings, "tombstone", "s", values.number_between(1, 10_000_000, "s")
     )
-    metrics: tuple[Metric | MetricSource, ...] = _setting(
+    metrics: tuple[Metric | CustomMetric, ...] = _setting(
         ", ".join(metric.name for metric in BUILT_IN),
         "",
-        _by("measure.custom", "read_metrics"),
-        (
-            "Changes of built-in metrics, those that agents find by themselves, and custom ones, "
-            "by name. Every node may have its own."
-        ),
+        read_metrics,
+        "Custom metrics, health checks, and changes to built-in or detected metrics, by name. "
+        "Each node may have different metrics.",
         default=BUILT_IN,
     )
     disable: tuple[str, ...] = _setting(
         "none",
         "names",
-        read.list_of(str),
-        "Metrics that this node does not measure; it still shows those of others.",
+        values.list_of(str),
+        "Metrics that this node does not measure. It still shows them for other nodes.",
     )
     alerts: tuple[Rule, ...] = _setting(
-        ", ".join(rule.name for rule in RULES),
+        ", ".join(rule.name for rule in BUILT_IN_RULES),
         "",
-        _by("settings.rules", "read_rules"),
-        (
-            "Changes of built-in rules and rules of your own, by name. "
-            "`priomon alerts notify` sets channels for all machines."
-        ),
-        default=RULES,
+        read_rules,
+        "Custom alert rules and changes to the built-in rules, by name. To set a rule for all "
+        "machines at once, use `priomon alerts rule`.",
+        default=BUILT_IN_RULES,
     )
     notify: tuple[Channel, ...] = _setting(
         "none",
         "channels",
-        _by("alerts.channel", "read_channels"),
-        "Who is told of alerts, such as ntfy:TOPIC, https://URL, "
-        "smtps://USER:PASSWORD@SERVER or command:PROGRAM; or file:PATH with one of "
-        "them per line, where passwords are safe. All nodes should have the same.",
+        read_channels,
+        "Notification channels, such as ntfy:TOPIC, https://URL, smtps://USER:PASSWORD@SERVER or "
+        "command:PROGRAM. To keep passwords private, use file:PATH with one channel per line. All "
+        "nodes should have the same channels; `priomon alerts notify` sets them for all machines.",
         default=(),
     )
     scope: str = _setting(
         "auto",
         "",
-        read.one_of("auto", "machine"),
-        "auto measures cpu and memory of the container where cgroups limit it, "
-        "else of the machine; machine always of the machine, "
-        "for an agent that watches its host from inside a limited container.",
+        values.one_of("auto", "machine"),
+        "Scope of the cpu and memory metrics. auto measures the container if it has cgroup limits, "
+        "and otherwise the machine. machine always measures the machine, even from a container.",
     )
     interfaces: tuple[str, ...] | None = _setting(
         "auto",
         "names",
-        read.optional("auto", read.list_of(str)),
-        "Network interfaces whose traffic is measured. auto takes the network cards, "
-        "or in a container the interface of the default "
-        "route, so that traffic over bridges, bonds and VLANs counts once.",
+        values.optional("auto", values.list_of(str)),
+        "Network interfaces whose traffic is measured. auto selects the network cards, or in a "
+        "container the interface of the default route, so that traffic over bridges, bonds and "
+        "VLANs counts once.",
     )
     log_format: str = _setting(
         "text",
         "",
-        read.one_of("text", "json", "brief"),
-        (
-            "text has a line for everything, json an object per line for machines, "
-            "brief only what happens to machines, for people."
-        ),
+        values.one_of("text", "json", "brief"),
+        "Format of the log. text writes one line per event, json one object per line, and brief "
+        "only warnings and machines going up or down.",
     )
     log_level: str = _setting(
         "info",
         "",
-        read.one_of("debug", "info", "warning", "error"),
-        "The least severe messages that are logged.",
+        values.one_of("debug", "info", "warning", "error"),
+        "Lowest severity that is logged: debug, info, warning or error.",
     )
 
     @property
     def declared(self) -> tuple[Metric, ...]:
-        """Every metric of this node, in the order in which its values are sampled and sent."""
-        return tuple(entry if isinstance(entry, Metric) else entry.metric for entry in self.metrics)
+        """All metrics of this node, in the order in which their values are sampled and sent."""
+        return tuple(map(metric_of, self.metrics))
 
     @property
     def about(self) -> str:
-        """What the node says of itself. Raises `SettingError` if that is too long."""
-        return format_description(
-            self.declared, dict(tag.split("=", 1) for tag in self.tags), budget=self.data or 0
+        """The description that the node announces. Raises `SettingError` if it is too long."""
+        tags = dict(tag.split("=", 1) for tag in self.tags)
+        return format_description(self.declared, tags, budget=self.data or 0)
+
+    @property
+    def custom(self) -> tuple[CustomMetric, ...]:
+        """The custom metrics that are not disabled."""
+        return tuple(
+            entry
+            for entry in self.metrics
+            if isinstance(entry, CustomMetric) and entry.metric.name not in self.disable
         )
 
     @property
-    def custom(self) -> tuple[MetricSource, ...]:
-        """The custom metrics that this node measures."""
-        sources = (entry for entry in self.metrics if not isinstance(entry, Metric))
-        return tuple(source for source in sources if source.metric.name not in self.disable)
-
-    @property
     def gossip(self) -> GossipSettings:
-        """The settings of the protocol."""
-        return GossipSettings(**self._shared_with(GossipSettings))
+        """The core's settings for gossip."""
+        return GossipSettings(**self._core_arguments(GossipSettings))
 
     @property
     def detection(self) -> DetectionSettings:
-        """How the node finds out who is alive."""
-        return DetectionSettings(**self._shared_with(DetectionSettings))
+        """The core's settings for failure detection."""
+        return DetectionSettings(**self._core_arguments(DetectionSettings))
 
-    def _shared_with(self, core_settings: Any) -> dict[str, Any]:
-        """The settings that the core knows by the same names, with its unit of time."""
-        names = {each.name for each in fields(core_settings)}
-        values = {
-            each.name: (getattr(self, each.name), each.metadata["unit"])
-            for each in fields(self)
-            if each.name in names
-        }
-        return {
-            name: round(value * SECOND) if unit == "s" else value
-            for name, (value, unit) in values.items()
-        }
+    def _core_arguments(self, core_class: Any) -> dict[str, Any]:
+        """Return the settings that `core_class` has under the same name, with times in ns."""
+        core_names = {core_field.name for core_field in fields(core_class)}
+        arguments = {}
+        for setting in fields(self):
+            if setting.name in core_names:
+                value = getattr(self, setting.name)
+                is_time = setting.metadata["unit"] == "s"
+                arguments[setting.name] = round(value * SECOND) if is_time else value
+        return arguments
 
     @property
     def sample_interval(self) -> int:
-        """Nanoseconds between two samples."""
-        return round((self.period if self.sample_every is None else self.sample_every) * SECOND)
+        """The time between samples in nanoseconds."""
+        seconds = self.period if self.sample_every is None else self.sample_every
+        return round(seconds * SECOND)
 
 
-READERS: dict[str, Callable[[RawValue], Any]] = {
-    each.name: each.metadata["read"] for each in fields(AgentSettings)
+READERS: dict[str, Parser] = {
+    setting.name: setting.metadata["read"] for setting in fields(AgentSettings)
 }
-FILE_ONLY = ("metrics", "alerts")  # mappings, which neither a flag nor a variable can hold
-# A flag may be repeated, besides holding commas.
-REPEATABLE = ("seeds", "disable", "notify", "tags")
+FILE_ONLY = ("metrics", "alerts")  # mappings, which cannot be given as a flag or variable
+REPEATABLE = ("seeds", "disable", "notify", "tags")  # flags that may be given several times
 
 
 def load(
@@ -374,166 +348,153 @@ def load(
     environment: Mapping[str, str],
     file: Path | None = None,
     preset: Mapping[str, str] | None = None,
+    find_metric: MetricLookup = standard_metric,
 ) -> tuple[AgentSettings, dict[str, str]]:
-    """The settings, and where the value of each was written: "flag --bind", "environment
-    PRIOMON_BIND", "agent.yaml:3" or "default".
+    """Return the settings, and the location from which each value came.
 
-    `flags` are by name of their field; None and () mean that a flag was not given. An empty
-    variable counts as none. `preset` has other defaults. Raises `SettingsError` with every mistake.
-    What another release has is ignored, with a `SettingWarning`.
+    A location is "flag --bind", "environment PRIOMON_BIND", "agent.yaml:3" or "default". `flags`
+    are keyed by setting name, and None or () means that a flag was not given. Empty variables are
+    ignored. `preset` overrides defaults. `find_metric` looks up the metrics that agents can detect.
+
+    Raises `SettingsError` with every problem that was found. An unknown name that is not a typo may
+    belong to another release, so it only causes a `SettingWarning`.
     """
     problems: list[str] = []
-    written = {name: RawValue(value, "default") for name, value in (preset or {}).items()}
-    try:
-        written |= _by_present_name(read.read_file(file)) if file else {}
-    except SettingsError as error:
-        problems += error.problems
-    written |= _by_present_name(_from_environment(environment))
-    written |= {
-        name: _from_flag(name, value)
-        for name, value in flags.items()
-        if value is not None and value != ()
-    }
-    values: dict[str, Any] = {}
-    for name, entry in written.items():
+    raw = {name: RawValue(value, "default") for name, value in (preset or {}).items()}
+    if file:
         try:
-            if name in READERS:
-                values[name] = READERS[name](entry)
-            elif gone := deprecated.SETTINGS.get(name):
-                warnings.warn(
-                    f"{entry.location}: {name} is no setting any more; {gone}",
-                    SettingWarning,
-                    stacklevel=2,
-                )
+            raw |= _replace_deprecated_names(values.read_file(file))
+        except SettingsError as error:
+            problems += error.problems
+    raw |= _replace_deprecated_names(_from_environment(environment))
+    for name, value in flags.items():
+        if value is not None and value != ():
+            raw[name] = _from_flag(name, value)
+    readers = READERS | {"metrics": partial(read_metrics, find_metric=find_metric)}
+    settings = AgentSettings(**_parse_all(raw, readers, problems))
+    locations = {name: raw[name].location if name in raw else "default" for name in READERS}
+
+    for message in _find_warnings(settings, locations["notify"], file):
+        warnings.warn(message, SettingWarning, stacklevel=2)
+    if "name" not in raw and settings.name.partition(".")[0] == "localhost":
+        problems.append(
+            f"name: this machine is called {settings.name}, which is not unique; "
+            "give the node a name of its own with --name"
+        )
+    conflicts = [*_find_conflicts(settings, environment), *_check_metrics(settings, find_metric)]
+    problems += [f"{locations[name]}: {name}: {message}" for name, message in conflicts]
+    if problems:
+        raise SettingsError(problems)
+    return settings, locations
+
+
+def _parse_all(
+    raw: Mapping[str, RawValue], readers: Mapping[str, Parser], problems: list[str]
+) -> dict[str, Any]:
+    """Return the values that can be parsed, and add a line to `problems` for each other one."""
+    parsed = {}
+    for name, entry in raw.items():
+        try:
+            if name in readers:
+                parsed[name] = readers[name](entry)
+            elif name in deprecated.SETTINGS:
+                message = f"{name} is no longer a setting; {deprecated.SETTINGS[name]}"
+                warnings.warn(f"{entry.location}: {message}", SettingWarning, stacklevel=3)
             else:
-                warn_unknown_name(name, READERS, entry.location, f"setting {name}")
+                warn_unknown_name(name, readers, entry.location, f"setting {name}")
         except SettingsError as error:
             problems += error.problems
         except SettingError as error:
-            problems.append(f"{entry.location}: {name + ': ' if name in READERS else ''}{error}")
-    settings = AgentSettings(**values)
-    if not is_plain_name(settings.name):
-        text = (
-            f"a shell may misread the name {settings.name!r}, "
-            "so `pick` and the Tab key leave this machine out"
-        )
-        advice = (
-            "choose one of letters, digits and . _ - @ : [ ], which begins with a letter or digit"
-        )
-        warnings.warn(f"{text}; {advice}", SettingWarning, stacklevel=2)
-    if (
-        file
-        and "notify" in written
-        and written["notify"].location.startswith(f"{file}:")
-        and _is_exposed(file, settings.notify)
-    ):
-        advice = "move it into a file of its own, and write `notify: file:PATH` here"
-        warnings.warn(
-            f"{written['notify'].location}: notify has a password that others can read; {advice}",
-            SettingWarning,
-            stacklevel=2,
-        )
-    for channel in settings.notify:
-        if fault := channel.config_error():
-            warnings.warn(
-                f"{written['notify'].location}: notify: nobody is told through {channel}: {fault}",
-                SettingWarning,
-                stacklevel=2,
-            )
-    if "name" not in written and settings.name.partition(".")[0] == "localhost":
-        problems.append(
-            f"name: this machine is called {settings.name}, as many are; "
-            "give the node a name of its own with --name"
-        )
-    origins = {name: written[name].location if name in written else "default" for name in READERS}
-    problems += (
-        f"{origins[name]}: {name}: {message}"
-        for name, message in _contradictions(settings, environment)
-    )
-    if problems:
-        raise SettingsError(problems)
-    return settings, origins
-
-
-def _is_exposed(file: Path, channels: Iterable[Channel]) -> bool:
-    """Whether others can read a file with these channels, and one of them has a password."""
-    return bool(file.stat().st_mode & 0o044) and any(
-        urlsplit(channel.target).password for channel in channels
-    )
+            subject = f"{name}: " if name in readers else ""
+            problems.append(f"{entry.location}: {subject}{error}")
+    return parsed
 
 
 def _from_environment(environment: Mapping[str, str]) -> dict[str, RawValue]:
-    found: dict[str, RawValue] = {}
+    raw = {}
     for name, value in environment.items():
-        if (
-            value
-            and name.startswith(PREFIX)
-            and name not in OTHER_VARIABLES
-            and not KUBERNETES.fullmatch(name)
-        ):
-            found[name.removeprefix(PREFIX).lower()] = RawValue(value, f"environment {name}")
-    return found
-
-
-def _by_present_name(written: Mapping[str, RawValue]) -> dict[str, RawValue]:
-    """Settings that had other names, by those of today."""
-    renamed = {
-        name: now
-        for name, now in deprecated.SETTINGS.items()
-        if not isinstance(now, deprecated.Removed)
-    }
-    return {renamed.get(name, name): value for name, value in written.items()}
+        is_setting = name.startswith(PREFIX) and name not in OTHER_VARIABLES
+        if value and is_setting and not KUBERNETES.fullmatch(name):
+            raw[name.removeprefix(PREFIX).lower()] = RawValue(value, f"environment {name}")
+    return raw
 
 
 def _from_flag(name: str, value: object) -> RawValue:
-    place = f"flag --{name.replace('_', '-')}"
+    location = f"flag --{name.replace('_', '-')}"
     if isinstance(value, tuple):
-        return RawValue([RawValue(str(each), place) for each in value], place)
-    return RawValue(str(value), place)
+        return RawValue([RawValue(str(item), location) for item in value], location)
+    return RawValue(str(value), location)
 
 
-def _contradictions(
+def _replace_deprecated_names(raw: Mapping[str, RawValue]) -> dict[str, RawValue]:
+    new_names = {
+        old: new
+        for old, new in deprecated.SETTINGS.items()
+        if not isinstance(new, deprecated.Removed)
+    }
+    return {new_names.get(name, name): value for name, value in raw.items()}
+
+
+def _find_warnings(
+    settings: AgentSettings, notify_location: str, file: Path | None
+) -> Iterator[str]:
+    """Yield a message for each setting that is valid but likely to cause trouble."""
+    if not is_plain_name(settings.name):
+        yield (
+            f"a shell may misread the name {settings.name!r}, so `pick` and tab completion skip "
+            "this machine; use only letters, digits and . _ - @ : [ ], and start with a letter or "
+            "digit"
+        )
+    if file and notify_location.startswith(f"{file}:") and _leaks_password(file, settings.notify):
+        yield (
+            f"{notify_location}: notify has a password that others can read; "
+            "move it into a separate file, and write `notify: file:PATH` here"
+        )
+    for channel in settings.notify:
+        error = channel.config_error()
+        if error:
+            yield f"{notify_location}: notify: {channel} cannot send notifications: {error}"
+
+
+def _leaks_password(file: Path, channels: Iterable[Channel]) -> bool:
+    """Return whether other users can read `file` and one of its channels contains a password."""
+    is_readable = bool(file.stat().st_mode & 0o044)
+    return is_readable and any(urlsplit(channel.target).password for channel in channels)
+
+
+def _find_conflicts(
     settings: AgentSettings, environment: Mapping[str, str]
-) -> Iterable[tuple[str, str]]:
-    """Values that are valid but do not fit each other, as (setting, what to do)."""
-    has_key = settings.key_file is not None or any(environment.get(name) for name in KEY_VARIABLES)
+) -> Iterator[tuple[str, str]]:
+    """Yield (setting, message) for values that are valid alone but not in combination."""
+    has_key = settings.key_file is not None or any(map(environment.get, KEY_VARIABLES))
     if not (has_key or settings.insecure or is_loopback(settings.bind.host)):
-        problem = (
-            f"{settings.bind.host} can be reached from other machines, but there is no key, "
-            "so anyone could join and forge data"
+        message = (
+            f"{settings.bind.host} can be reached from other machines, but there is no key, so "
+            "anyone could join and forge data; create a key with `priomon keygen` and set "
+            "key_file, or accept the risk by setting insecure"
         )
-        yield (
-            "bind",
-            (
-                f"{problem}; make one with `priomon keygen` and name it with key_file, "
-                "or accept that with insecure"
-            ),
-        )
+        yield "bind", message
     if settings.data and settings.strategy != "tree":
-        yield (
-            "data",
-            f"only the strategy tree keeps to a budget, and this agent has {settings.strategy}",
+        yield "data", f"a budget needs the strategy tree, but this agent has {settings.strategy}"
+    has_credentials = settings.http_token_file or settings.http_command_token_file or has_key
+    if settings.http and not (has_credentials or is_loopback(settings.http.host)):
+        message = (
+            f"{settings.http.host} can be reached from other machines, but there is neither a key "
+            "nor a token; set key_file or http_token_file"
         )
-    has_token = settings.http_token_file or settings.http_command_token_file or has_key
-    if settings.http and not (has_token or is_loopback(settings.http.host)):
-        yield (
-            "http",
-            (
-                f"{settings.http.host} can be reached from other machines, "
-                "but there is neither a key nor a token; see key_file"
-            ),
-        )
-    match settings.http_tls_certificate, settings.http_tls_key:
-        case Path(), None:
-            yield "http_tls_certificate", "a certificate needs its key; name that with http_tls_key"
-        case None, Path():
-            yield "http_tls_key", "a key needs its certificate; name that with http_tls_certificate"
+        yield "http", message
+    if settings.http_tls_certificate and not settings.http_tls_key:
+        yield "http_tls_certificate", "a certificate needs its key; set http_tls_key too"
+    if settings.http_tls_key and not settings.http_tls_certificate:
+        yield "http_tls_key", "a key needs its certificate; set http_tls_certificate too"
+
+
+def _check_metrics(settings: AgentSettings, find_metric: MetricLookup) -> Iterator[tuple[str, str]]:
+    """Yield (setting, message) for misspelt metric names and for an oversized description."""
     names = [metric.name for metric in settings.declared]
 
     def is_known(name: str) -> bool:
-        from priomon_node.measure.samples import find_known_metric  # few agents name one
-
-        return name in names or find_known_metric(name) is not None
+        return name in names or find_metric(name) is not None
 
     for name in settings.disable:
         if not is_known(name):
@@ -542,13 +503,12 @@ def _contradictions(
             except SettingError as error:
                 yield "disable", str(error)
     for rule in settings.alerts:
-        # Else another node may have it.
-        if (
-            rule.metric
-            and not is_known(rule.metric)
-            and (meant := read.suggest_name(rule.metric, names))
-        ):
-            yield "alerts", f"{rule.name}: there is no metric {rule.metric}; did you mean {meant}?"
+        # A rule may refer to a metric that only other nodes have, so reject only likely typos.
+        if rule.metric and not is_known(rule.metric):
+            suggestion = values.suggest_name(rule.metric, names)
+            if suggestion:
+                problem = f"there is no metric {rule.metric}; did you mean {suggestion}?"
+                yield "alerts", f"{rule.name}: {problem}"
     try:
         settings.about  # noqa: B018
     except SettingError as error:
@@ -556,11 +516,13 @@ def _contradictions(
 
 
 def to_json_value(value: object) -> str | int | float | bool | list[Any] | None:
-    """A setting's value as JSON holds it, in the form in which it is written."""
-    if isinstance(value, Address):
+    """Convert the value of a setting to a JSON value that resembles the way users write it."""
+    if isinstance(value, Address):  # a tuple too, so check it first
         return str(value)
     if isinstance(value, tuple):
-        return [to_json_value(each) for each in value]
+        return [to_json_value(item) for item in value]
     if isinstance(value, Metric):
         return f"{value.name} ({value.unit}, bound {value.bound:g})"
-    return value if value is None or isinstance(value, bool | int | float) else str(value)
+    if value is None or isinstance(value, bool | int | float):
+        return value
+    return str(value)

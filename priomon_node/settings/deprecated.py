@@ -1,16 +1,16 @@
-"""Names that people wrote for an earlier release, and what has taken their place.
+"""Names from earlier releases, and their replacements.
 
-A former name works like the present one beside it. Where nothing does the same any more, a sentence
-says what to do instead: that is `Removed`. So scripts, settings files and dashboards outlive the
-release that they were written for. Whoever renames or removes a setting, a verb, an option, a path
-of the HTTP API or a series at /metrics adds a line here.
+A deprecated name keeps working like its replacement. If nothing replaces it, a `Removed` message
+says what to do instead. This keeps scripts, settings files and dashboards working across upgrades.
+Add an entry here whenever you rename or remove a setting, subcommand, option, HTTP path or
+Prometheus series.
 """
 
 from __future__ import annotations
 
 
 class Removed(str):
-    """What to do instead of using a former name, as a sentence without its end."""
+    """Advice for users of a name that has no replacement, without a final full stop."""
 
     __slots__ = ()
 
@@ -18,11 +18,10 @@ class Removed(str):
 LAB_AGENT = Removed("experiments need an agent that was started with `priomon lab agent`")
 
 SETTINGS: dict[str, str] = {"experiment": LAB_AGENT}
-"""Settings, and with them options of `run` and variables: `--experiment` and `PRIOMON_EXPERIMENT`.
-"""
+"""Each entry also covers the setting's option and variable, such as `PRIOMON_EXPERIMENT`."""
 
 SUBCOMMANDS: dict[str, str] = {
-    "members": "nodes",  # with --json it prints the list of /v1/nodes, as it did
+    "members": "nodes",  # with --json, it still prints the list from /v1/nodes
     "state": "show",
     "cluster": "lab cluster",
     "orchestrate": "lab orchestrate",
@@ -55,6 +54,4 @@ SERIES: dict[str, str] = {
     "priomon_agent_news_total": "priomon_agent_received_updates_total",
     "priomon_agent_queued": "priomon_agent_waiting_events",
 }
-"""Percentages of people's own metrics have a former name too: priomon_node_NAME_percent, and
-_milliseconds for times.
-"""
+"""Custom metrics have deprecated names too: priomon_node_NAME_percent and _milliseconds."""

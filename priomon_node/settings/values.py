@@ -1,8 +1,8 @@
-"""What people write as the settings of an agent, and what that means.
+"""Parsers for the values of settings, and the reader for YAML settings files.
 
-Each reader takes a value as written and returns it, or raises a `SettingError` that says what was
-expected. YAML is read as text with its place in the file: no scalar is guessed to be a number or a
-boolean.
+Each parser takes a `RawValue` and returns the parsed value, or raises a `SettingError` that says
+what was expected. YAML scalars are read as text with their line numbers; YAML's implicit conversion
+to numbers and booleans is not used.
 """
 
 from __future__ import annotations
@@ -10,32 +10,37 @@ from __future__ import annotations
 import math
 import re
 import warnings
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import IPv6Address, ip_address
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from priomon_core.config import STRATEGIES, PluginKind
 from priomon_core.errors import PriomonError, SettingError
 from priomon_core.identity import Address, Identity, shorten_name, validate_tag
 
-MAX_FILE_BYTES = 1_000_000  # bytes; settings are text that a person wrote
-MAX_REPORTED_PROBLEMS = 20  # mistakes or warnings that are told at a time
-# How like a known name a mistyped one is, by `difflib`; known names are less alike, which a test
-# sees to.
+if TYPE_CHECKING:
+    import yaml
+
+GOSSIP_PORT = 7946
+HTTP_PORT = 7947
+MAX_CLUSTER_NAME_BYTES = 63
+MAX_FILE_BYTES = 1_000_000
+MAX_REPORTED_PROBLEMS = 20
+# The `difflib` similarity from which a name counts as a typo. A test checks that no two valid names
+# are this similar.
 TYPO_SIMILARITY = 0.82
 
 Result = TypeVar("Result")
 
 
 class SettingsError(PriomonError, ValueError):
-    """Settings are wrong; `problems` has a line for every mistake, with its place and what was
-    expected.
+    """The settings are invalid.
 
-    The message has the first few.
+    `problems` has one line per problem, with its location. The message shows only the first few.
     """
 
     def __init__(self, problems: Iterable[str]) -> None:
@@ -44,27 +49,22 @@ class SettingsError(PriomonError, ValueError):
 
 
 class SettingWarning(UserWarning):
-    """Something in the settings is ignored, or should be changed; the message says what, and where
-    it stands.
-    """
+    """A setting is ignored or should be changed. The message includes its location."""
 
 
 def truncate_problems(lines: Sequence[str]) -> list[str]:
-    """The first lines, and how many more there are: a wrong file may have thousands of mistakes."""
-    return [
-        *lines[:MAX_REPORTED_PROBLEMS],
-        *(
-            [f"and {len(lines) - MAX_REPORTED_PROBLEMS:,} more"]
-            if len(lines) > MAX_REPORTED_PROBLEMS
-            else []
-        ),
-    ]
+    """Return the first few lines and a count of the rest, since a wrong file can have thousands."""
+    shown = list(lines[:MAX_REPORTED_PROBLEMS])
+    if len(lines) > MAX_REPORTED_PROBLEMS:
+        shown.append(f"and {len(lines) - MAX_REPORTED_PROBLEMS:,} more")
+    return shown
 
 
 @dataclass(frozen=True, slots=True)
 class RawValue:
-    """A value as written, its place ("agent.yaml:3", "flag --bind"), and the folder that paths in
-    it are relative to.
+    """An unparsed value, with its location, such as "agent.yaml:3" or "flag --bind".
+
+    Relative paths in the value are resolved against `folder`.
     """
 
     value: str | list[RawValue] | dict[str, RawValue]
@@ -72,359 +72,376 @@ class RawValue:
     folder: Path = Path()
 
 
-def parse_text(written: RawValue) -> str:
-    """One value. Raises `SettingError` for a list, a mapping or nothing."""
-    if not isinstance(written.value, str) or not (found := written.value.strip()):
-        raise SettingError(
-            "expected one value, found "
-            f"{'nothing' if isinstance(written.value, str) else 'a list or a mapping'}"
-        )
-    return found
+# Parsers for general values
 
 
-def parse_number(written: RawValue) -> float:
-    """A finite number. Raises `SettingError`."""
-    found = parse_text(written)
+def parse_text(raw: RawValue) -> str:
+    """Parse a non-empty string."""
+    if not isinstance(raw.value, str):
+        raise SettingError("expected one value, found a list or a mapping")
+    text = raw.value.strip()
+    if not text:
+        raise SettingError("expected one value, found nothing")
+    return text
+
+
+def parse_number(raw: RawValue) -> float:
+    """Parse a finite number."""
+    text = parse_text(raw)
     try:
-        value = float(found)
+        value = float(text)
     except ValueError:
         value = math.nan
     if not math.isfinite(value):
-        raise SettingError(f"expected a number, found {found!r}")
+        raise SettingError(f"expected a number, found {text!r}")
     return value
 
 
-def number_between(lowest: float, highest: float, unit: str) -> Callable[[RawValue], float]:
-    """Reads a number from `lowest` to `highest`, in `unit`."""
+def parse_bool(raw: RawValue) -> bool:
+    """Parse true, false, yes, no, 1 or 0."""
+    return one_of("true", "false", "yes", "no", "1", "0")(raw) in ("true", "yes", "1")
 
-    def read(written: RawValue) -> float:
-        value = parse_number(written)
+
+def parse_path(raw: RawValue) -> Path:
+    """Parse a path, which may be relative to the settings file."""
+    return raw.folder / Path(parse_text(raw)).expanduser()
+
+
+def parse_duration(raw: RawValue) -> float:
+    """Parse a duration such as 90, 90s, 10m, 2h or 1d into seconds."""
+    text = parse_text(raw)
+    match = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([smhd]?)", text.lower())
+    if match is None:
+        raise SettingError(f"expected a time such as 90s, 10m, 2h or 1d, found {text!r}")
+    return float(match[1]) * {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}[match[2]]
+
+
+def parse_megabytes(raw: RawValue) -> float:
+    """Parse a size such as "100 MB" or "1 GB" into megabytes."""
+    text = parse_text(raw)
+    match = re.fullmatch(r"(\d+(?:\.\d+)?) ?([MG])B", text, re.IGNORECASE)
+    if match is None or not float(match[1]):
+        raise SettingError(f"expected a size such as 100 MB or 1 GB, found {text!r}")
+    return float(match[1]) * {"m": 1, "g": 1000}[match[2].lower()]
+
+
+def format_megabytes(size_bytes: float) -> str:
+    """Format a size as 10MB or 2.5MB, rounded up to a tenth of a megabyte."""
+    return f"{math.ceil(size_bytes / 100_000) / 10:g}MB"
+
+
+# Functions that build parsers
+
+
+def number_between(lowest: float, highest: float, unit: str) -> Callable[[RawValue], float]:
+    """Return a parser for a number in an inclusive range. `unit` appears in the error message."""
+
+    def parse(raw: RawValue) -> float:
+        value = parse_number(raw)
         if not lowest <= value <= highest:
             raise SettingError(f"expected {lowest:g} to {highest:g} {unit}, found {value:g}")
         return value
 
-    return read
+    return parse
 
 
-def parse_duration(written: RawValue) -> float:
-    """Seconds, from a time such as 90, 90s, 10m, 2h or 1d. Raises `SettingError`."""
-    found = re.fullmatch(r"(\d+(?:\.\d+)?)\s*([smhd]?)", parse_text(written).lower())
-    if found is None:
-        raise SettingError(
-            f"expected a time such as 90s, 10m, 2h or 1d, found {parse_text(written)!r}"
-        )
-    return float(found[1]) * {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86400}[found[2]]
+def small_count(unit: str, lowest: int = 1) -> Callable[[RawValue], int]:
+    """Return a parser for a whole number from `lowest` to 99."""
+
+    def parse(raw: RawValue) -> int:
+        text = parse_text(raw)
+        if not re.fullmatch(r"[1-9]\d?", text) or int(text) < lowest:
+            raise SettingError(f"expected {lowest} to 99 {unit}, found {text!r}")
+        return int(text)
+
+    return parse
 
 
-def format_megabytes(size: float) -> str:
-    """A size such as 10MB or 2.5MB, rounded up."""
-    return f"{-(-size // 100_000) / 10:g}MB"
+def one_of(*choices: str) -> Callable[[RawValue], str]:
+    """Return a case-insensitive parser for one of these lower-case words."""
 
+    def parse(raw: RawValue) -> str:
+        text = parse_text(raw).lower()
+        if text not in choices:
+            expected = f"{', '.join(choices[:-1])} or {choices[-1]}"
+            raise SettingError(f"expected {expected}, found {text!r}")
+        return text
 
-def one_of(*words: str) -> Callable[[RawValue], str]:
-    """Reads one of some words, in any case."""
-
-    def read(written: RawValue) -> str:
-        if (found := parse_text(written).lower()) not in words:
-            raise SettingError(f"expected {', '.join(words[:-1])} or {words[-1]}, found {found!r}")
-        return found
-
-    return read
+    return parse
 
 
 def plugin_name(kind: PluginKind) -> Callable[[RawValue], str]:
-    """Reads the name of a class of this kind; a built-in one in any case."""
+    """Return a parser for the name of a plug-in. Built-in names are case-insensitive."""
 
-    def read(written: RawValue) -> str:
-        found = parse_text(written)
-        name = found.lower() if found.lower() in kind.built_in else found
-        kind.resolve(name)
+    def parse(raw: RawValue) -> str:
+        name = parse_text(raw)
+        if name.lower() in kind.built_in:
+            name = name.lower()
+        kind.resolve(name)  # raises if there is no such plug-in
         return name
 
-    return read
+    return parse
 
 
-def parse_bool(written: RawValue) -> bool:
-    """A boolean, also as people write it in environment variables."""
-    return one_of("true", "false", "yes", "no", "1", "0")(written) in ("true", "yes", "1")
+def optional(keyword: str, parse: Callable[[RawValue], Any]) -> Callable[[RawValue], Any]:
+    """Return a parser that gives None for `keyword` or an empty value, or else calls `parse`."""
+    return lambda raw: None if raw.value in ("", keyword) else parse(raw)
 
 
-def parse_path(written: RawValue) -> Path:
-    """A path, relative to the settings file."""
-    return written.folder / Path(parse_text(written)).expanduser()
+def list_of(parse_item: Callable[[str], Result]) -> Callable[[RawValue], tuple[Result, ...]]:
+    """Return a parser for a list or comma-separated text. It drops duplicates and the word none."""
+    return lambda raw: tuple(dict.fromkeys(map(parse_item, _split_items(raw))))
 
 
-def suggest_name(name: str, known: Iterable[str]) -> str:
-    """Which of the `known` names somebody meant to type; empty if `parse_node_name` is another one."""
-    from difflib import get_close_matches  # costs an agent without mistakes no memory
-
-    close = get_close_matches(name, known := [*known], n=1, cutoff=TYPO_SIMILARITY)
-    return next(iter(close or (each for each in known if _is_one_slip(name, each))), "")
-
-
-def _is_one_slip(name: str, known: str) -> bool:
-    """Whether they differ by one letter, or by two neighbours that changed places.
-
-    In short names `difflib` misses that.
-    """
-    same = next(
-        (i for i, (a, b) in enumerate(zip(name, known, strict=False)) if a != b),
-        min(len(name), len(known)),
-    )
-    rest, meant = name[same:], known[same:]
-    return rest[1:] in (meant, meant[1:]) or rest in (meant[1:], meant[1::-1] + meant[2:])
+def _split_items(raw: RawValue) -> Iterator[str]:
+    if isinstance(raw.value, list):
+        for item in raw.value:
+            yield from _split_items(item)
+    elif isinstance(raw.value, str):
+        for word in map(str.strip, raw.value.split(",")):
+            if word not in ("", "none"):
+                yield word
 
 
-def warn_unknown_name(name: str, known: Iterable[str], place: str, what: str) -> None:
-    """Warn that a `parse_node_name` in the settings is ignored, since only another release knows
-    it. Raises `SettingError` if it is mistyped.
-
-    `what` says what there is none of, such as "setting bindd".
-    """
-    if meant := suggest_name(name, known):
-        raise SettingError(f"there is no {what}; did you mean {meant}?")
-    warnings.warn(f"{place}: this release has no {what}", SettingWarning, stacklevel=2)
+OPTIONAL_PATH = optional("none", parse_path)
 
 
-def read_keys(
-    keys: Mapping[str, RawValue], readers: Mapping[str, Callable[[RawValue], Any]], name: str
-) -> dict[str, Any]:
-    """The values of the keys of an entry called `parse_node_name`.
-
-    Raises `SettingsError` with every mistake.
-    """
-    found, problems = {}, []
-    for key, written in keys.items():
-        place = f"{written.location}: {name}.{key}"
-        try:
-            if key in readers:
-                found[key] = readers[key](written)
-            else:
-                warn_unknown_name(key, readers, place, "such key")
-        except SettingError as error:
-            problems.append(f"{place}: {error}")
-    if problems:
-        raise SettingsError(problems)
-    return found
+# Parsers for particular settings
 
 
-def collect_warnings(read: Callable[[], Result], tell: Callable[[str], object]) -> Result:
-    """What `read` returns. `tell` gets the warnings."""
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always", SettingWarning)
-        found = read()
-    for line in truncate_problems([str(each.message) for each in caught]):
-        tell(line)
-    return found
+def parse_node_name(raw: RawValue) -> str:
+    """Parse a node name, shortening it if it is too long."""
+    # `Identity` validates the name.
+    return Identity(shorten_name(parse_text(raw)), 1, Address("127.0.0.1", 1)).name
 
 
-def read_file(file: Path) -> dict[str, RawValue]:
-    """The top-level keys of a YAML file with their values. Raises `SettingsError`."""
-    import yaml  # no agent without a file needs it
-
-    class Loader(yaml.BaseLoader):
-        def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
-            # A few aliases inside each other stand for billions of values, or for themselves.
-            if self.check_event(yaml.AliasEvent):
-                mark = self.get_mark()
-                raise yaml.MarkedYAMLError(problem="expected no aliases", problem_mark=mark)
-            return super().compose_node(parent, index)
-
-    problems: list[str] = []
-
-    def place(node: yaml.Node) -> str:
-        return f"{file}:{node.start_mark.line + 1}"
-
-    def build(node: yaml.Node) -> RawValue:
-        value: str | list[RawValue] | dict[str, RawValue]
-        if isinstance(node, yaml.MappingNode):
-            value = {}
-            for key, item in node.value:
-                if not isinstance(key, yaml.ScalarNode):
-                    problems.append(
-                        f"{place(key)}: expected text as a key, found a list or a mapping"
-                    )
-                elif key.value in value:
-                    problems.append(
-                        f"{place(key)}: found the key {key.value} twice, "
-                        f"first at {value[key.value].location}"
-                    )
-                else:
-                    built = build(item)
-                    value[key.value] = RawValue(built.value, place(key), file.parent)
-        elif isinstance(node, yaml.SequenceNode):
-            value = [build(item) for item in node.value]
-        else:
-            value = node.value
-        return RawValue(value, place(node), file.parent)
-
-    try:
-        with file.open("rb") as opened:
-            raw = opened.read(MAX_FILE_BYTES + 1)
-        if len(raw) > MAX_FILE_BYTES:
-            raise SettingsError(
-                [f"{file}: found more than {MAX_FILE_BYTES} bytes, expected settings in YAML"]
-            )
-        node = yaml.compose(raw.decode(), Loader=Loader)
-    except OSError as error:
-        raise SettingsError([f"{file}: cannot be read: {error.strerror or error}"]) from None
-    except UnicodeDecodeError as error:
-        line = raw.count(b"\n", 0, error.start) + 1
-        raise SettingsError([f"{file}:{line}: expected UTF-8 text"]) from None
-    except yaml.MarkedYAMLError as error:
-        at = f":{error.problem_mark.line + 1}" if error.problem_mark else ""
-        raise SettingsError([f"{file}{at}: not YAML that is read here: {error.problem}"]) from None
-    except (yaml.YAMLError, RecursionError, ValueError, OverflowError) as error:
-        raise SettingsError([f"{file}: not YAML: {error}"]) from None
-    if node is None:
-        return {}
-    if not isinstance(node, yaml.MappingNode):
-        raise SettingsError(
-            [f"{place(node)}: expected keys such as 'bind: 127.0.0.1:7946' at the top"]
-        )
-    built = build(node).value
-    if problems:
-        raise SettingsError(problems)
-    assert isinstance(built, dict)
-    return built
-
-
-GOSSIP_PORT = 7946
-HTTP_PORT = 7947
-MAX_CLUSTER_NAME_BYTES = 63  # bytes
-
-
-def parse_node_name(written: RawValue) -> str:
-    return Identity(shorten_name(parse_text(written)), 1, Address("127.0.0.1", 1)).name
-
-
-def parse_cluster_name(written: RawValue) -> str:
-    name = parse_text(written)
+def parse_cluster_name(raw: RawValue) -> str:
+    """Parse a cluster name."""
+    name = parse_text(raw)
     if not name.isprintable() or len(name.encode()) > MAX_CLUSTER_NAME_BYTES:
-        raise SettingError(
-            f"expected at most {MAX_CLUSTER_NAME_BYTES} bytes of printable characters, "
-            f"found {name!r}"
-        )
+        expected = f"at most {MAX_CLUSTER_NAME_BYTES} bytes of printable characters"
+        raise SettingError(f"expected {expected}, found {name!r}")
     return name
 
 
-def parse_address(written: str, default_port: int | None = None, lowest_port: int = 1) -> Address:
-    """The address in `host:port` or `[IPv6]:port`; without a port the default one, if there is one.
-
-    Raises `SettingError`.
-    """
-    # Else somebody forgot the brackets.
-    if default_port is not None and not written.endswith(f":{default_port}"):
+def parse_address(text: str, default_port: int | None = None, lowest_port: int = 1) -> Address:
+    """Parse `host:port` or `[IPv6]:port`. The port may be omitted if there is a `default_port`."""
+    # Accept a bare IPv6 address, unless it ends like an address and port without the brackets.
+    if default_port is not None and not text.endswith(f":{default_port}"):
         with suppress(ValueError):
-            return Address(str(IPv6Address(written)), default_port)
-    found = re.fullmatch(r"(?:\[([^\[\]]+)\]|([^\[\]:\s/]+))(?::(\d{1,5}))?", written)
-    # A port alone would be taken for an address such as 0.0.31.14.
-    if found is None or (found[2] or "").isdecimal():
-        raise SettingError(
-            f"expected host:port, such as 10.0.0.1:{GOSSIP_PORT} or [fd00::1]:{GOSSIP_PORT}, "
-            f"found {written!r}"
-        )
-    port = int(found[3]) if found[3] else default_port
+            return Address(str(IPv6Address(text)), default_port)
+    match = re.fullmatch(r"(?:\[([^\[\]]+)\]|([^\[\]:\s/]+))(?::(\d{1,5}))?", text)
+    # Reject a port on its own, which the resolver would take for an address such as 0.0.31.14.
+    if match is None or (match[2] or "").isdecimal():
+        examples = f"10.0.0.1:{GOSSIP_PORT} or [fd00::1]:{GOSSIP_PORT}"
+        raise SettingError(f"expected host:port, such as {examples}, found {text!r}")
+    bracketed_host, plain_host, port_text = match.groups()
+    port = int(port_text) if port_text else default_port
     if port is None:
-        raise SettingError(f"expected host:port, found {written!r} without a port")
+        raise SettingError(f"expected host:port, found {text!r} without a port")
     if not lowest_port <= port < 65536:
-        raise SettingError(
-            f"expected a port from {lowest_port} to 65535, found {port} in {written!r}"
-        )
-    if found[1]:
+        raise SettingError(f"expected a port from {lowest_port} to 65535, found {port} in {text!r}")
+    if bracketed_host:
         try:
-            ip_address(found[1])
+            ip_address(bracketed_host)
         except ValueError:
-            raise SettingError(f"expected an IPv6 address in the brackets of {written!r}") from None
-    return Address(found[1] or found[2], port)
+            raise SettingError(f"expected an IPv6 address in the brackets of {text!r}") from None
+    return Address(bracketed_host or plain_host, port)
 
 
 def listen_address(default_port: int) -> Callable[[RawValue], Address]:
-    return lambda written: parse_address(parse_text(written), default_port, lowest_port=0)
+    """Return a parser for an address to listen on, where port 0 means any free port."""
+    return lambda raw: parse_address(parse_text(raw), default_port, lowest_port=0)
 
 
-def optional(word: str, read: Callable[[RawValue], Any]) -> Callable[[RawValue], Any]:
-    """As `read`, and None for `word` or nothing."""
-    return lambda written: None if written.value in ("", word) else read(written)
-
-
-def list_of(read: Callable[[str], Any]) -> Callable[[RawValue], tuple[Any, ...]]:
-    """A tuple from a list, or from text with commas; `none` is an empty one."""
-
-    def split(written: RawValue) -> Iterable[str]:
-        if isinstance(written.value, list):
-            return (piece for item in written.value for piece in split(item))
-        words = written.value.split(",") if isinstance(written.value, str) else ()
-        return (word.strip() for word in words if word.strip() not in ("", "none"))
-
-    return lambda written: tuple(dict.fromkeys(read(piece) for piece in split(written)))
-
-
-def parse_tag(written: str) -> str:
-    name, is_pair, value = written.partition("=")
-    if not is_pair:
-        raise SettingError(f"tag {written!r}: expected a name and a value, such as role=db")
-    return f"{name.strip()}={validate_tag(name.strip(), value.strip())}"
-
-
-def parse_tags(written: RawValue) -> tuple[str, ...]:
-    """From words such as role=db, or in a file also from a mapping."""
-    if isinstance(written.value, dict):
-        return tuple(
-            parse_tag(f"{name}={parse_text(value)}") for name, value in written.value.items()
-        )
-    return cast(tuple[str, ...], list_of(parse_tag)(written))
-
-
-def small_count(what: str, least: int = 1) -> Callable[[RawValue], int]:
-    def read(written: RawValue) -> int:
-        if not re.fullmatch(r"[1-9]\d?", found := parse_text(written)) or int(found) < least:
-            raise SettingError(f"expected {least} to 99 {what}, found {found!r}")
-        return int(found)
-
-    return read
-
-
-def parse_megabytes(written: RawValue) -> float:
-    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?([MG])B", parse_text(written), re.IGNORECASE)
-    if found is None or not (megabytes := float(found[1]) * (1000 if found[2] in "gG" else 1)):
-        raise SettingError(f"expected a size such as 100 MB or 1 GB, found {parse_text(written)!r}")
-    return megabytes
-
-
-def parse_data_budget(written: RawValue) -> int:
-    """Bytes a month."""
-    found = re.fullmatch(r"(\d+(?:\.\d+)?) ?([kMG])B/month", parse_text(written), re.IGNORECASE)
-    budget = (
-        round(float(found[1]) * {"k": 1e3, "m": 1e6, "g": 1e9}[found[2].lower()]) if found else 0
-    )
-    if not budget:
-        raise SettingError(
-            f"expected an amount such as 10MB/month or 1GB/month, found {parse_text(written)!r}"
-        )
-    return budget
-
-
-def parse_strategy(written: RawValue) -> str:
-    from priomon_core.strategy import (
-        needs_streams,  # only a strategy that is named has to be looked at
-    )
-
-    name = plugin_name(STRATEGIES)(written)
-    if needs_streams(name):
-        raise SettingError(
-            f"found {name}, which agents do not speak; expected another, such as tree"
-        )
-    return name
-
-
-@lru_cache(maxsize=64)  # every second for the same address
+@lru_cache(maxsize=64)  # called every second with the same address
 def is_loopback(host: str) -> bool:
-    """Whether `host` can be reached from this machine only."""
+    """Return whether `host` can be reached only from this machine."""
     try:
         return ip_address(host).is_loopback
     except ValueError:
         return host == "localhost"
 
 
-OPTIONAL_PATH = optional("none", parse_path)
+def parse_tag(text: str) -> str:
+    """Validate a tag such as role=db, and return it without surrounding spaces."""
+    name, separator, value = text.partition("=")
+    if not separator:
+        raise SettingError(f"tag {text!r}: expected a name and a value, such as role=db")
+    return f"{name.strip()}={validate_tag(name.strip(), value.strip())}"
+
+
+def parse_tags(raw: RawValue) -> tuple[str, ...]:
+    """Parse a list of tags such as role=db, or a mapping from tag names to values."""
+    if isinstance(raw.value, dict):
+        return tuple(parse_tag(f"{name}={parse_text(value)}") for name, value in raw.value.items())
+    return list_of(parse_tag)(raw)
+
+
+def parse_data_budget(raw: RawValue) -> int:
+    """Parse an amount such as 10MB/month into bytes per month."""
+    text = parse_text(raw)
+    match = re.fullmatch(r"(\d+(?:\.\d+)?) ?([kMG])B/month", text, re.IGNORECASE)
+    if match is not None:
+        budget = round(float(match[1]) * {"k": 1e3, "m": 1e6, "g": 1e9}[match[2].lower()])
+        if budget:
+            return budget
+    raise SettingError(f"expected an amount such as 10MB/month or 1GB/month, found {text!r}")
+
+
+def parse_strategy(raw: RawValue) -> str:
+    """Parse the name of a gossip strategy that works over UDP."""
+    from priomon_core.strategy import needs_streams  # loads the protocol, which clients do not need
+
+    name = plugin_name(STRATEGIES)(raw)
+    if needs_streams(name):
+        raise SettingError(
+            f"found {name}, which agents do not support; expected another, such as tree"
+        )
+    return name
+
+
+# Unknown names and warnings
+
+
+def suggest_name(name: str, known: Iterable[str]) -> str:
+    """Return the `known` name of which `name` is probably a typo, or "" if there is none."""
+    from difflib import get_close_matches  # imported late, to save memory without typos
+
+    candidates = list(known)
+    matches = get_close_matches(name, candidates, n=1, cutoff=TYPO_SIMILARITY)
+    # `difflib` misses a single typo in a short name.
+    matches += [candidate for candidate in candidates if _is_one_edit_apart(name, candidate)]
+    return matches[0] if matches else ""
+
+
+def _is_one_edit_apart(name: str, known: str) -> bool:
+    """Return whether one insertion, deletion, substitution or swap turns `known` into `name`."""
+    prefix = 0
+    while prefix < min(len(name), len(known)) and name[prefix] == known[prefix]:
+        prefix += 1
+    typed, expected = name[prefix:], known[prefix:]
+    return (
+        typed[1:] == expected  # an extra letter
+        or typed == expected[1:]  # a missing letter
+        or typed[1:] == expected[1:]  # a wrong letter
+        or typed == expected[1::-1] + expected[2:]  # two swapped letters
+    )
+
+
+def warn_unknown_name(name: str, known: Iterable[str], location: str, description: str) -> None:
+    """Raise `SettingError` if an unknown name looks like a typo, and otherwise only warn.
+
+    Other unknown names are tolerated so that one file can serve several releases. `description`
+    completes the phrase "there is no ...", as in "setting bindd".
+    """
+    suggestion = suggest_name(name, known)
+    if suggestion:
+        raise SettingError(f"there is no {description}; did you mean {suggestion}?")
+    warnings.warn(f"{location}: this release has no {description}", SettingWarning, stacklevel=2)
+
+
+def read_keys(
+    keys: Mapping[str, RawValue], readers: Mapping[str, Callable[[RawValue], Any]], name: str
+) -> dict[str, Any]:
+    """Parse the keys of the entry `name`. Raises `SettingsError` with all problems."""
+    values = {}
+    problems = []
+    for key, raw in keys.items():
+        location = f"{raw.location}: {name}.{key}"
+        try:
+            if key in readers:
+                values[key] = readers[key](raw)
+            else:
+                warn_unknown_name(key, readers, location, "such key")
+        except SettingError as error:
+            problems.append(f"{location}: {error}")
+    if problems:
+        raise SettingsError(problems)
+    return values
+
+
+def collect_warnings(read: Callable[[], Result], on_warning: Callable[[str], object]) -> Result:
+    """Return the result of `read`, and pass the warnings that it issues to `on_warning`."""
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", SettingWarning)
+        result = read()
+    for line in truncate_problems([str(warning.message) for warning in caught]):
+        on_warning(line)
+    return result
+
+
+# YAML files
+
+
+def read_file(file: Path) -> dict[str, RawValue]:
+    """Return the top-level keys of a YAML file with their raw values. Raises `SettingsError`."""
+    root = _compose_yaml(file)
+    if root is None:
+        return {}
+    problems: list[str] = []
+    document = _convert_node(root, file, problems)
+    if not isinstance(document.value, dict):
+        problem = "expected keys such as 'bind: 127.0.0.1:7946' at the top"
+        raise SettingsError([f"{document.location}: {problem}"])
+    if problems:
+        raise SettingsError(problems)
+    return document.value
+
+
+def _compose_yaml(file: Path) -> yaml.Node | None:
+    """Parse a YAML file into a tree of nodes, or None if it is empty. Raises `SettingsError`."""
+    import yaml  # imported late, because an agent without a settings file does not need it
+
+    class Loader(yaml.BaseLoader):
+        def compose_node(self, parent: yaml.Node | None, index: int) -> yaml.Node | None:
+            # A few nested aliases can expand to billions of values, or refer to themselves.
+            if self.check_event(yaml.AliasEvent):
+                mark = self.get_mark()
+                raise yaml.MarkedYAMLError(problem="aliases are not supported", problem_mark=mark)
+            return super().compose_node(parent, index)
+
+    try:
+        with file.open("rb") as opened:
+            data = opened.read(MAX_FILE_BYTES + 1)
+    except OSError as error:
+        raise SettingsError([f"{file}: cannot be read: {error.strerror or error}"]) from None
+    if len(data) > MAX_FILE_BYTES:
+        problem = f"found more than {MAX_FILE_BYTES} bytes, expected settings in YAML"
+        raise SettingsError([f"{file}: {problem}"])
+    try:
+        root: yaml.Node | None = yaml.compose(data.decode(), Loader=Loader)
+    except UnicodeDecodeError as error:
+        line = data.count(b"\n", 0, error.start) + 1
+        raise SettingsError([f"{file}:{line}: expected UTF-8 text"]) from None
+    except yaml.MarkedYAMLError as error:
+        location = f"{file}:{error.problem_mark.line + 1}" if error.problem_mark else str(file)
+        raise SettingsError([f"{location}: invalid YAML: {error.problem}"]) from None
+    except (yaml.YAMLError, RecursionError, ValueError, OverflowError) as error:
+        raise SettingsError([f"{file}: invalid YAML: {error}"]) from None
+    return root
+
+
+def _convert_node(node: yaml.Node, file: Path, problems: list[str]) -> RawValue:
+    """Convert a YAML node to a `RawValue`, adding invalid and duplicate keys to `problems`."""
+    import yaml
+
+    def locate(node: yaml.Node) -> str:
+        return f"{file}:{node.start_mark.line + 1}"
+
+    if isinstance(node, yaml.ScalarNode):
+        return RawValue(node.value, locate(node), file.parent)
+    if isinstance(node, yaml.SequenceNode):
+        items = [_convert_node(item, file, problems) for item in node.value]
+        return RawValue(items, locate(node), file.parent)
+    mapping: dict[str, RawValue] = {}
+    for key, item in node.value:
+        if not isinstance(key, yaml.ScalarNode):
+            problems.append(f"{locate(key)}: expected text as a key, found a list or a mapping")
+        elif key.value in mapping:
+            first = mapping[key.value].location
+            problems.append(f"{locate(key)}: found the key {key.value} twice, first at {first}")
+        else:
+            value = _convert_node(item, file, problems).value
+            mapping[key.value] = RawValue(value, locate(key), file.parent)
+    return RawValue(mapping, locate(node), file.parent)

@@ -12,8 +12,8 @@ import pytest
 
 from priomon_core.identity import Address
 from priomon_node import health
-from priomon_node.health import Problem
 from priomon_node.network import peers
+from priomon_node.network.errors import Problem
 from priomon_node.network.peers import (
     LOOKUP_INTERVAL_ALONE_SECONDS,
     LOOKUP_INTERVAL_SECONDS,

@@ -8,17 +8,8 @@ import pytest
 
 from priomon_core.config import SECOND
 from priomon_core.identity import Address
-from priomon_node.health import (
-    BOUNCED,
-    NO_ANSWER,
-    NO_ANSWER_CAUSES,
-    SEND_FAILED,
-    UNREADABLE,
-    DatagramErrors,
-    Problem,
-    find_problems,
-    stuck_reason,
-)
+from priomon_node.health import NO_ANSWER, NO_ANSWER_CAUSES, find_problems, stuck_reason
+from priomon_node.network.errors import BOUNCED, SEND_FAILED, UNREADABLE, DatagramErrors, Problem
 
 
 @pytest.mark.parametrize(

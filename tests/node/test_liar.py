@@ -37,7 +37,7 @@ from priomon_node.history.recorder import Recorder
 from priomon_node.machines import build_overview
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.web.prometheus import render_metrics
-from tests.node.conftest import MACHINE
+from tests.support.fake_agent import MACHINE
 from tests.support.liar import Liar
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 

@@ -12,16 +12,14 @@ from priomon_core.compat.notes import Note
 from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
 from priomon_node import state
-from priomon_node.state import (
-    MEMBERS,
+from priomon_node.persistence import (
     MEMBERS_REFRESH_SECONDS,
-    SAVE_INTERVAL_SECONDS,
-    StateDirectory,
     agent_files,
     restore_members,
     restore_notes,
 )
-from tests.node.conftest import FakeAgent
+from priomon_node.state import MEMBERS, SAVE_INTERVAL_SECONDS, StateDirectory
+from tests.support.fake_agent import FakeAgent
 
 NOON = 1_800_000_000
 

@@ -12,10 +12,10 @@ import pytest
 
 from priomon_core.identity import Address
 from priomon_core.metrics import Metric
-from priomon_node.measure.custom import MetricSource
 from priomon_node.network.keys import KeyringError
 from priomon_node.run import Program, ReloadStep
 from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.metrics import CustomMetric
 from priomon_node.settings.values import SettingsError
 
 
@@ -28,7 +28,7 @@ class Reloading(Program):
 
     def __init__(self) -> None:
         self.given: Any = AgentSettings(
-            name="a", metrics=(MetricSource(Metric("queue", "jobs", 1.0), "file", ("queue",)),)
+            name="a", metrics=(CustomMetric(Metric("queue", "jobs", 1.0), "file", ("queue",)),)
         )
         self.settings = self.latest_settings = self.given
         self.taken: list[Any] = []
@@ -59,7 +59,7 @@ def reloading() -> Reloading:
 def test_what_can_change_changes_and_the_rest_is_named(reloading: Reloading) -> None:
     seeds, queue = (
         (Address("10.0.0.1", 7946),),
-        MetricSource(Metric("queue", "jobs", 1.0), "file", ("queue",)),
+        CustomMetric(Metric("queue", "jobs", 1.0), "file", ("queue",)),
     )
     reloading.given = replace(
         reloading.given, log_level="debug", seeds=seeds, period=2.0, fanout=2, metrics=(queue,)

@@ -24,10 +24,10 @@ from priomon_node.alerts.channel import Channel
 from priomon_node.alerts.dispatcher import Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
-from priomon_node.health import DatagramErrors
 from priomon_node.logs import Log
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage
+from priomon_node.network.errors import DatagramErrors
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.nat import Routes
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES

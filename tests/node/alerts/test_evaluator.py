@@ -27,8 +27,8 @@ from priomon_core.repair import Scuttlebutt
 from priomon_node.alerts.conditions import Conditions
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.forecasts import SeriesReader, Trend
-from priomon_node.health import UNREADABLE
 from priomon_node.machines import Machine, Reading, build_overview
+from priomon_node.network.errors import UNREADABLE
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.settings.rules import Rule, group_rules
 from tests.support.virtual_cluster import VirtualLoop

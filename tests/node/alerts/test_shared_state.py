@@ -28,8 +28,9 @@ from priomon_node.agent import Tracer
 from priomon_node.logs import Log
 from priomon_node.measure.storage import FileSystem
 from priomon_node.network.tokens import Permission, Tokens
+from priomon_node.persistence import agent_files, restore_stores
 from priomon_node.shared_state import SharedState
-from priomon_node.state import StateDirectory, agent_files, restore_stores
+from priomon_node.state import StateDirectory
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
 from tests.core.cluster.test_members import NOON, Members

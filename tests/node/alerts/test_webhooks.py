@@ -8,8 +8,8 @@ import pytest
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.channel import Channel
 from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
-from priomon_node.measure.custom import read_metrics
 from priomon_node.redaction import redact
+from priomon_node.settings.metrics import read_metrics
 from priomon_node.settings.values import RawValue, SettingsError
 from tests.node.alerts.conftest import Hook
 

@@ -28,7 +28,7 @@ from priomon_node.network.invitations import (
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.settings.values import MAX_CLUSTER_NAME_BYTES
 from priomon_node.state import StateDirectory
-from tests.node.conftest import FakeAgent
+from tests.support.fake_agent import FakeAgent
 
 HOUR = 3600.0
 RING = Keyring((Key(bytes(range(32))), Key(bytes(range(1, 33)))))

@@ -15,6 +15,7 @@ from priomon_core.errors import PriomonError
 from priomon_core.identity import UNKNOWN_RELEASE, Address, describe_router, local_address_of
 from priomon_node import machines as view
 from priomon_node.agent import Agent
+from priomon_node.network.address_tracker import AddressTracker
 from priomon_node.network.nat import (
     FORMAT,
     MAX_HINTED_NODES,
@@ -22,7 +23,6 @@ from priomon_node.network.nat import (
     TRIAL_TO_ANNOUNCED,
     TRIAL_TO_SOURCE,
     WANTS_TRIALS,
-    AddressTracker,
     NatProbe,
     NatProbes,
 )

@@ -13,7 +13,8 @@ from typing import Any
 import pytest
 
 from priomon_core.identity import Address
-from priomon_node.network import BoundedDict, udp
+from priomon_node.bounded_dict import BoundedDict
+from priomon_node.network import udp
 from priomon_node.network.udp import SocketError, UdpTransport, bind
 from tests.support.ports import free_port
 from tests.until import PATIENCE

@@ -16,8 +16,7 @@ from priomon_core.errors import SettingError
 from priomon_core.identity import Address
 from priomon_core.metrics import BUILT_IN, STANDARD_METRICS, Metric, Priority
 from priomon_node.cli.run import config, setting_options
-from priomon_node.measure.custom import METRIC_READERS, MetricSource
-from priomon_node.measure.custom import READERS as METRIC_KEYS
+from priomon_node.measure.custom import MetricSource
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import (
     FILE_ONLY,
@@ -27,6 +26,8 @@ from priomon_node.settings.agent import (
     load,
     to_json_value,
 )
+from priomon_node.settings.metrics import METRIC_READERS
+from priomon_node.settings.metrics import READERS as METRIC_KEYS
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.settings.rules import KEY_READERS as RULE_KEYS
 from priomon_node.settings.values import (

@@ -1,0 +1,111 @@
+"""Saves an agent's peers, members and shared stores in its state directory, and restores them."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+from priomon_core.errors import MemberError
+from priomon_core.shared.store import Store
+from priomon_node.agent import Agent
+from priomon_node.state import (
+    GENERATION,
+    MEMBERS,
+    NOTES,
+    PEERS,
+    STORES,
+    SavedFile,
+    SavedMembers,
+    SavedNotes,
+    StateDirectory,
+    encode_peers,
+)
+
+# While no member joins or leaves, their "last seen" times are saved this often.
+MEMBERS_REFRESH_SECONDS = 300
+# The status store of a large cluster changes constantly, and peers can supply it after a restart.
+STATUS_SAVE_SECONDS = 300
+# An unchanged store is saved this often, so that its file shows how long the agent was down.
+STORE_REFRESH_SECONDS = 24 * 3600
+
+
+def agent_files(agent: Agent) -> list[SavedFile]:
+    """Return the state files for an agent's generation, peers, stores and members."""
+    registry = agent.registry
+
+    def members_content() -> dict[str, object]:
+        return {"name": agent.identity.name, "members": registry.snapshot(int(time.time()))}
+
+    def members_marker() -> object:
+        return dict(registry.members), time.time() // MEMBERS_REFRESH_SECONDS
+
+    return [
+        SavedFile(GENERATION, lambda: agent.identity.generation),
+        SavedFile(PEERS, lambda: encode_peers(agent.peers.known)),
+        *[store_file(agent, store) for store in agent.node.stores.persistent],
+        SavedFile(MEMBERS, members_content, members_marker),
+    ]
+
+
+def store_file(agent: Agent, store: Store) -> SavedFile:
+    """Return the state file for one of the agent's shared stores."""
+    saved_changes = -1
+    saved_interval = -1.0
+
+    def content() -> dict[str, object]:
+        return {"unix_seconds": time.time(), "entries": store.dump(agent.now_ns())}
+
+    def marker() -> object:
+        return store.changes, time.time() // STORE_REFRESH_SECONDS
+
+    def throttled_marker() -> object:
+        nonlocal saved_changes, saved_interval
+        interval = time.time() // STATUS_SAVE_SECONDS
+        if interval != saved_interval:
+            saved_changes = store.changes
+            saved_interval = interval
+        return saved_changes
+
+    is_status = store is agent.node.stores.status.table
+    return SavedFile(STORES[store.name], content, throttled_marker if is_status else marker)
+
+
+async def restore_stores(agent: Agent, state: StateDirectory) -> None:
+    """Load the shared stores, and import notes.json unless every store was saved after it."""
+    saved = {name: await state.read(stored) for name, stored in STORES.items()}
+    for name, file in saved.items():
+        if file is not None:
+            downtime = max(0, int(time.time() - file.unix_seconds))
+            agent.node.stores.restore({name: file.entries}, agent.now_ns(), downtime)
+    notes = await state.read(NOTES)
+    if notes is None:
+        return
+    notes_time, _ = notes
+    files = [file for name, file in saved.items() if name != "status"]
+    if any(file is None or file.unix_seconds < notes_time for file in files):
+        restore_notes(agent, notes)
+
+
+def restore_notes(agent: Agent, saved: SavedNotes | None) -> None:
+    """Import the unexpired shared state that a release before 0.3.0 saved."""
+    if saved is None:
+        return
+    saved_at, notes = saved
+    downtime = max(0, int(time.time() - saved_at))
+    for note in notes:
+        agent.node.notes.restore(note._replace(life=note.life - downtime), agent.now_ns())
+
+
+def restore_members(agent: Agent, saved: SavedMembers | None) -> None:
+    """Load the saved members. If this machine has been renamed since, remove its old name."""
+    if saved is not None:
+        agent.registry.members |= {member.name: member for member in saved.members}
+        agent.registry.update(agent.now_ns(), int(time.time()))
+        remove_previous_name(agent, saved.name)
+
+
+def remove_previous_name(agent: Agent, name: str) -> None:
+    """Remove `name` from the cluster's members, unless it is still this machine's name."""
+    if name != agent.identity.name:
+        with suppress(MemberError):  # another machine has that name now, or it was removed already
+            agent.registry.remove(name, agent.now_ns())

@@ -1,0 +1,234 @@
+"""Parses the key `metrics` of a settings file, which changes metrics and declares custom ones.
+
+    metrics:
+      cpu: {bound: 10}      # changes a built-in metric
+      gpu: {}               # turns a detected metric on
+      inlet:                # declares a custom metric
+        unit: °C
+        bound: 1.5
+        file: /sys/class/hwmon/hwmon3/temp1_input
+        factor: 0.001
+
+A custom metric is a number from a command, a file or a JSON response. A health check is a metric
+too: 0 while a URL responds or a command succeeds, and otherwise 1.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Any, Literal, get_args
+from urllib.parse import urlsplit
+
+from priomon_core.config import FILTERS
+from priomon_core.errors import SettingError
+from priomon_core.identity import standard_metric
+from priomon_core.metrics import (
+    BUILT_IN,
+    CHECK_UNIT,
+    MAX_METRICS,
+    STANDARD_METRICS,
+    Metric,
+    Priority,
+    Scale,
+)
+from priomon_node.redaction import redact
+from priomon_node.settings.series import family_names
+from priomon_node.settings.values import (
+    RawValue,
+    SettingsError,
+    number_between,
+    one_of,
+    parse_bool,
+    parse_number,
+    parse_path,
+    parse_text,
+    plugin_name,
+    read_keys,
+    warn_unknown_name,
+)
+
+SourceKind = Literal["command", "file", "http", "check"]
+MetricLookup = Callable[[str], Metric | None]  # finds a metric that agents can detect, by name
+
+
+@dataclass(frozen=True, slots=True)
+class CustomMetric:
+    """The declaration of a custom metric.
+
+    `target` is a command with its arguments, or a single path or URL. `field` is the dotted path of
+    the value in a JSON response. Readings are multiplied by `factor`. `timeout` is in seconds.
+    """
+
+    metric: Metric
+    kind: SourceKind
+    target: tuple[str, ...]
+    field: str = ""
+    factor: float = 1.0
+    timeout: float = 2.0
+
+    def __str__(self) -> str:
+        source = f"{self.kind} {redact(' '.join(self.target))}"
+        return f"{self.metric.name} ({self.metric.unit}, bound {self.metric.bound:g}, {source})"
+
+
+def metric_of(entry: Metric | CustomMetric) -> Metric:
+    """Return the `Metric` of an entry in the setting `metrics`."""
+    return entry if isinstance(entry, Metric) else entry.metric
+
+
+def _parse_priority(raw: RawValue) -> Priority:
+    parse_name = one_of(*(priority.name.lower() for priority in Priority))
+    return Priority[parse_name(raw).upper()]
+
+
+def _parse_command(raw: RawValue) -> tuple[str, ...]:
+    """Parse a list of arguments, or a string that is split as a shell would split it."""
+    if isinstance(raw.value, list):
+        arguments = [parse_text(item) for item in raw.value]
+    else:
+        try:
+            arguments = shlex.split(parse_text(raw))
+        except ValueError as error:
+            raise SettingError(f"cannot be split into words: {error}") from None
+    if not arguments:
+        raise SettingError("expected a program and its arguments")
+    return tuple(arguments)
+
+
+def _parse_url(raw: RawValue) -> tuple[str, ...]:
+    url = parse_text(raw)
+    try:
+        parts = urlsplit(url)
+        is_valid = parts.scheme in ("http", "https") and bool(parts.hostname)
+    except ValueError:  # such as an unclosed bracket
+        is_valid = False
+    if not is_valid:
+        raise SettingError(
+            f"expected an address such as http://127.0.0.1:9000/status, found {redact(url)!r}"
+        )
+    return (url,)
+
+
+def _parse_check(raw: RawValue) -> tuple[str, ...]:
+    first_word = parse_text(raw).split()[0]
+    return _parse_url(raw) if "://" in first_word else _parse_command(raw)
+
+
+# The keys that are fields of `Metric`.
+METRIC_READERS: dict[str, Callable[[RawValue], Any]] = {
+    "unit": parse_text,
+    "bound": parse_number,
+    "priority": _parse_priority,
+    "scale": one_of(*get_args(Scale)),
+    "floor": parse_number,
+    "signed": parse_bool,
+    "silence": parse_number,
+    "alarm": parse_number,
+    "filter": plugin_name(FILTERS),
+}
+# The keys that name a source. Their readers return a `CustomMetric.target`.
+SOURCE_KINDS: dict[str, SourceKind] = {
+    "command": "command",
+    "shell": "command",
+    "file": "file",
+    "http": "http",
+    "check": "check",
+}
+READERS = METRIC_READERS | {
+    "command": _parse_command,
+    "shell": lambda raw: ("/bin/sh", "-c", parse_text(raw)),
+    "file": lambda raw: (str(parse_path(raw)),),
+    "http": _parse_url,
+    "check": _parse_check,
+    "field": parse_text,
+    "factor": parse_number,
+    "timeout": number_between(0.01, 60, "s"),
+}
+CHECK_DEFAULTS = {"unit": CHECK_UNIT, "bound": 1.0, "alarm": 1.0, "timeout": 10.0}
+
+
+def read_metrics(
+    raw: RawValue, find_metric: MetricLookup = standard_metric
+) -> tuple[Metric | CustomMetric, ...]:
+    """Return all metrics: the built-in ones in their usual order, then the others sorted by name.
+
+    Raises `SettingsError` with every problem that was found.
+    """
+    if not isinstance(raw.value, dict):
+        problem = "expected a mapping from metric names to their keys, in a settings file"
+        raise SettingsError([f"{raw.location}: metrics: {problem}"])
+    problems: list[str] = []
+    metrics: dict[str, Metric | CustomMetric] = {metric.name: metric for metric in BUILT_IN}
+    built_in = {metric.name: metric for metric in BUILT_IN}
+    for name, entry in sorted(raw.value.items()):
+        try:
+            keys = _read_entry(name, entry)
+            if name in built_in:
+                metrics[name] = _change_built_in(built_in[name], keys)
+            elif (known := find_metric(name)) is not None and keys.keys() <= METRIC_READERS.keys():
+                metrics[name] = replace(known, **keys)
+            elif keys.keys().isdisjoint({"unit", *SOURCE_KINDS}):
+                # Without a unit or source, this changes a metric that only another release has.
+                known_names = [metric.name for metric in (*BUILT_IN, *STANDARD_METRICS)]
+                location = f"{entry.location}: metrics.{name}"
+                warn_unknown_name(name, known_names, location, "such metric")
+            else:
+                custom = _build_custom(name, keys)
+                family_names(
+                    (*map(metric_of, metrics.values()), custom.metric)
+                )  # checks collisions
+                metrics[name] = custom
+        except SettingsError as error:
+            problems += error.problems
+        except SettingError as error:
+            problem = str(error).removeprefix(f"metric {name!r}: ")
+            problems.append(f"{entry.location}: metrics.{name}: {problem}")
+    if len(metrics) > MAX_METRICS:
+        problem = f"expected at most {MAX_METRICS} in all, found {len(metrics)}"
+        problems.append(f"{raw.location}: metrics: {problem}")
+    if problems:
+        raise SettingsError(problems)
+    return tuple(metrics.values())
+
+
+def _read_entry(name: str, entry: RawValue) -> dict[str, Any]:
+    if isinstance(entry.value, dict):
+        return read_keys(entry.value, READERS, f"metrics.{name}")
+    if entry.value:
+        raise SettingError("expected keys such as 'bound: 5'")
+    return {}
+
+
+def _change_built_in(metric: Metric, keys: dict[str, Any]) -> Metric:
+    """Return a built-in metric with the given keys applied. Raises `SettingError`."""
+    source_keys = [key for key in keys if key not in METRIC_READERS]
+    if source_keys:
+        raise SettingError(
+            f"{', '.join(source_keys)}: this metric is built in and measured by the agent itself; "
+            "give yours another name"
+        )
+    return replace(metric, **keys)
+
+
+def _build_custom(name: str, keys: dict[str, Any]) -> CustomMetric:
+    """Create a custom metric from its parsed keys. Raises `SettingError`."""
+    sources = [key for key in keys if key in SOURCE_KINDS]
+    if len(sources) != 1:
+        found = " and ".join(sources) or "none"
+        raise SettingError(f"expected one of {', '.join(SOURCE_KINDS)}, found {found}")
+    (source,) = sources
+    if source == "check":
+        keys = CHECK_DEFAULTS | keys
+    missing = [key for key in ("unit", "bound") if key not in keys]
+    if missing:
+        raise SettingError(f"expected {' and '.join(missing)}, found none")
+    if ("field" in keys) != (source == "http"):
+        raise SettingError(
+            "http and field must be used together; "
+            "field is the path of the value in the JSON response, such as queue.length"
+        )
+    metric = Metric(name, **{key: value for key, value in keys.items() if key in METRIC_READERS})
+    options = {key: keys[key] for key in ("field", "factor", "timeout") if key in keys}
+    return CustomMetric(metric, SOURCE_KINDS[source], keys[source], **options)
