@@ -5,8 +5,8 @@ db-1. Its `key` names it on all nodes.
 
 An *audience* is a group of channels: those configured on single machines, or those of the whole
 cluster. Each audience has its own record of each incident. The record says whether the audience was
-told that the incident fires, how often it has fired lately, and the severity and start time of the
-first notification. Later notifications repeat these, whichever node sends them.
+notified that the incident fires, how often it has fired lately, and the severity and start time of
+the first notification. Later notifications repeat these, whichever node sends them.
 
 Before a node sends a resolution, it announces that in a second entry and leaves the record
 unchanged. So a node that turns out to be cut off has written nothing that contradicts the others

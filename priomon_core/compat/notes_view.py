@@ -1,4 +1,4 @@
-"""`node.notes`: the interface of the single table of releases before 0.3.0, on top of the stores."""
+"""`node.notes`: the stores, with the interface that releases before 0.3.0 had."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What an agent holds: slots in the order of keys, generations, room, and the limits of a row."""
+"""`AgentReplica`: slots in key order, generations, and limits."""
 
 from ipaddress import IPv4Address
 
@@ -15,34 +15,24 @@ from priomon_core.messages import Push, Update, decode_age, introduction_overhea
 from priomon_core.metrics import BUILT_IN, CPU, Metric
 from priomon_core.replica import AgentReplica
 from priomon_core.table import MAX_VERSION, level_size
-from tests.support.datagrams import told
+from tests.support.datagrams import entries_of, introduce
 
 HOME = Address("10.0.0.1", 7946)
 ME = Identity("me", 5, HOME)
 
 
-def hear(replica: AgentReplica, identity: Identity, version: int) -> int | None:
-    """Take an introduction, as wire.py does, without a message around it; returns the slot."""
-    slot = replica.introduce(identity)
-    if slot is not None:
-        replica.values.store(slot, Update(version, 0, ((0, version),)), 0)
-        replica.versions[slot] = version
-        replica.survey()
-    return slot
-
-
 @given(st.lists(st.tuples(st.integers(0, 5), st.integers(1, 4)), max_size=30))
-def test_the_highest_generation_of_a_name_stays(heard: list[tuple[int, int]]) -> None:
+def test_highest_generation_of_a_name_wins(introductions: list[tuple[int, int]]) -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
-    for name, generation in heard:
-        hear(
+    for name, generation in introductions:
+        introduce(
             replica,
             Identity(f"n{name}", generation, Address(f"10.0.0.{generation}", 1)),
             generation,
         )
     best: dict[str, int] = {"me": 1}
-    for name, generation in heard:
+    for name, generation in introductions:
         best[f"n{name}"] = max(generation, best.get(f"n{name}", 0))
     values = replica.values
     found = {values.identity(slot).name: version for slot, version in enumerate(replica.versions)}
@@ -57,23 +47,25 @@ def test_the_highest_generation_of_a_name_stays(heard: list[tuple[int, int]]) ->
         assert values.introduction[slot] == introduction_overhead(values.identity(slot))
 
 
-def test_a_dropped_generation_leaves_no_trace_when_it_is_named_again() -> None:
+def test_refused_old_generation_leaves_no_slot() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     old, new = Identity("other", 1, HOME), Identity("other", 2, Address("10.9.9.9", 1))
-    hear(replica, new, 1)
-    assert replica.slot(old.key) is not None  # a digest of somebody who has not heard yet
-    assert hear(replica, old, 9) is None
+    introduce(replica, new, 1)
+    assert (
+        replica.slot(old.key) is not None
+    )  # as if from the digest of a node that missed the restart
+    assert introduce(replica, old, 9) is None
     assert replica.latest.find(old.key) is None
     assert replica.latest.current("other") == new
 
 
-def test_a_generation_stays_who_it_is() -> None:
-    """What differs is false, or what was held is: the origin itself has to say."""
+def test_conflicting_introduction_is_contested_and_not_applied() -> None:
+    """Either identity could be false, and only the origin knows which."""
     replica = AgentReplica(ME, BUILT_IN)
     other = Identity(
         "other", 1, HOME, format_description((*BUILT_IN, Metric("queue", "jobs", 5.0)))
     )
-    slot = hear(replica, other, 1)
+    slot = introduce(replica, other, 1)
     assert slot is not None
     replica.values.store(slot, Update(2, 0, ((0, 7), (4, 9))), 0)
     for false in (
@@ -87,37 +79,37 @@ def test_a_generation_stays_who_it_is() -> None:
     assert replica.values.changes(slot, 0, 2) == ((0, 7), (4, 9))
 
 
-def test_who_has_gone_leaves_the_names_to_those_who_are_there() -> None:
+def test_own_identity_is_indexed_again_after_a_namesake_is_removed() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     younger = Identity("me", ME.generation + 4, Address("10.9.9.9", 1))
-    hear(replica, younger, 1)
+    introduce(replica, younger, 1)
     replica.introduce(Identity(ME.full_name, 9, ME.address))
-    replica.tidy()  # nothing was heard of that one
+    replica.tidy()  # never gets a version
     assert replica.latest.generations_of(replica.identity) == [younger, replica.identity]
     assert replica.latest.at(ME.address) == ME.key
 
 
 @pytest.mark.parametrize("generation", [4, 5, 6])
-def test_nobody_tells_a_node_who_it_is(generation: int) -> None:
+def test_introduction_never_changes_the_own_identity(generation: int) -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
-    hear(replica, Identity("me", generation, Address("6.6.6.6", 6)), 9)
+    introduce(replica, Identity("me", generation, Address("6.6.6.6", 6)), 9)
     assert replica.values.keys[replica.own] == ME.key == replica.key
     assert replica.values.identity(replica.own) == ME and replica.versions[replica.own] == 1
 
 
-def test_room_is_limited(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_full_replica_refuses_new_origins(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(replica_module, "MAX_ORIGINS", 3)
     replica = AgentReplica(ME, BUILT_IN)
     a, b, c = (Identity(name, 1, HOME) for name in "abc")
-    assert hear(replica, a, 1) is not None and hear(replica, b, 1) is not None
-    assert replica.slot(c.key) is None and hear(replica, c, 1) is None
+    assert introduce(replica, a, 1) is not None and introduce(replica, b, 1) is not None
+    assert replica.slot(c.key) is None and introduce(replica, c, 1) is None
     assert replica.slot(a.key) == replica.latest.find(a.key)
-    # Takes the room of the generation before.
-    assert hear(replica, Identity("a", 2, HOME), 1) is not None
+    # The new generation takes the slot of the old one.
+    assert introduce(replica, Identity("a", 2, HOME), 1) is not None
 
 
-def test_what_is_only_named_is_not_known() -> None:
+def test_origin_with_only_a_slot_is_not_in_the_roster() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     assert replica.roster == (0, 0)
     replica.publish(((0, 1),), 0)
@@ -129,7 +121,7 @@ def test_what_is_only_named_is_not_known() -> None:
         replica.values.identity(slot)
 
 
-def test_publications_are_numbered_and_remembered() -> None:
+def test_publish_numbers_and_stores_changes() -> None:
     metrics = (CPU, Metric("t", "K", 1.0, signed=True))
     replica = AgentReplica(ME, metrics)
     assert [
@@ -142,7 +134,7 @@ def test_publications_are_numbered_and_remembered() -> None:
     assert values.age(0, 2, now=5) == 4
 
 
-def test_metrics_that_this_release_does_not_know_are_left_out() -> None:
+def test_levels_of_unknown_metrics_are_dropped() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     slot = replica.introduce(
         Identity("later", 1, Address("10.0.0.2", 1), "b\nu\tload\tof_the_future\tswap")
@@ -153,11 +145,11 @@ def test_metrics_that_this_release_does_not_know_are_left_out() -> None:
     assert replica.values.changes(slot, 0, 2) == ((0, 51), (4, 7))
 
 
-def test_each_value_has_the_age_of_its_own_sample() -> None:
+def test_each_metric_keeps_its_own_sample_time() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     others = [Identity(f"n{i}", 1, Address(f"10.0.0.{i}", 1)) for i in range(2, 5)]
     for second, other in enumerate(others):
-        slot = hear(replica, other, 1)
+        slot = introduce(replica, other, 1)
         assert slot is not None
         replica.values.store(slot, Update(2, 0, ((1, 7),)), 10 * second)
         replica.values.store(slot, Update(3, 0, ((2, 7),)), 20 * second)
@@ -173,7 +165,7 @@ def test_each_value_has_the_age_of_its_own_sample() -> None:
 
 
 @pytest.mark.parametrize(
-    ("version", "level", "after", "passed_on"),
+    ("version", "level", "after", "forwarded"),
     [
         (2, 50, 1, (3,)),  # the next version, in which only storage changed
         (2, 51, 1, (0, 3)),  # cpu changed as well
@@ -182,8 +174,8 @@ def test_each_value_has_the_age_of_its_own_sample() -> None:
         (2, 50, 40, (0, 1, 2, 3)),
     ],
 )
-def test_a_repetition_of_all_values_is_passed_on_as_what_changed(
-    version: int, level: int, after: int, passed_on: tuple[int, ...]
+def test_repeated_levels_are_not_forwarded_as_changes(
+    version: int, level: int, after: int, forwarded: tuple[int, ...]
 ) -> None:
     replica = AgentReplica(ME, BUILT_IN)
     other = Identity("other", 1, Address("10.0.0.2", 1))
@@ -191,16 +183,16 @@ def test_a_repetition_of_all_values_is_passed_on_as_what_changed(
     assert slot is not None
     replica.values.store(slot, Update(1, 0, ((0, 50), (1, 50), (2, 50), (3, 50))), 0)
     replica.versions[slot] = 1
-    news = Update(version, 0, ((0, level), (1, 50), (2, 50), (3, 51)))
+    update = Update(version, 0, ((0, level), (1, 50), (2, 50), (3, 51)))
     push = Push(
-        other.key, 2, 1, 0, 0, False, told([(slot, 0, version, 0)]), 0, updates={slot: news}
+        other.key, 2, 1, 0, 0, False, entries_of([(slot, 0, version, 0)]), 0, updates={slot: update}
     )
     assert replica.take(push, 1, after * SECOND) is None
-    assert tuple(metric for metric, _ in replica.values.changes(slot, 1, version)) == passed_on
-    assert dict(replica.values.changes(slot, 0, version)) == dict(news.levels)
+    assert tuple(metric for metric, _ in replica.values.changes(slot, 1, version)) == forwarded
+    assert dict(replica.values.changes(slot, 0, version)) == dict(update.levels)
 
 
-def test_versions_end() -> None:
+def test_publish_raises_after_the_last_version() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.versions[0] = MAX_VERSION - 1
     assert replica.publish(((0, 1),), 0) == MAX_VERSION
@@ -214,11 +206,11 @@ def test_versions_end() -> None:
     )
 
 
-def test_what_was_forgotten_is_refused_until_it_is_admitted() -> None:
+def test_forgotten_origin_is_refused_until_admitted() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
     other = Identity("other", 1, Address("10.0.0.2", 1))
-    hear(replica, other, 3)
+    introduce(replica, other, 3)
     assert (
         replica.key_at(other.address) == other.key and replica.peer_of(other.key) == other.address
     )
@@ -227,27 +219,27 @@ def test_what_was_forgotten_is_refused_until_it_is_admitted() -> None:
         replica.roster_size == 1
         and replica.key_at(other.address) is replica.peer_of(other.key) is None
     )
-    assert hear(replica, other, 4) is None and replica.slot(other.key) is None
+    assert introduce(replica, other, 4) is None and replica.slot(other.key) is None
     replica.admit(other.key)
-    assert hear(replica, other, 4) is not None and replica.known(other.key) is not None
+    assert introduce(replica, other, 4) is not None and replica.known(other.key) is not None
     assert list(replica.arrived) == [other, other]
 
 
-def test_an_address_belongs_to_who_was_introduced_last() -> None:
+def test_address_belongs_to_the_origin_introduced_last() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     address = Address("10.0.0.2", 1)
     first, second = Identity("first", 1, address), Identity("second", 1, address)
-    hear(replica, first, 1)
-    hear(replica, second, 1)
+    introduce(replica, first, 1)
+    introduce(replica, second, 1)
     assert replica.key_at(address) == second.key
     replica.forget(first.key)
     assert replica.key_at(address) == second.key
 
 
-def test_slots_that_nobody_introduced_are_given_back() -> None:
+def test_tidy_frees_slots_that_were_never_introduced() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     replica.publish(((0, 1),), 0)
-    hear(replica, Identity("other", 1, HOME), 1)
+    introduce(replica, Identity("other", 1, HOME), 1)
     for key in (7, 4_000_000_000):
         assert replica.slot(key) is not None
     replica.tidy()
@@ -258,48 +250,48 @@ def test_slots_that_nobody_introduced_are_given_back() -> None:
     assert replica.values.keys[replica.own] == ME.key
 
 
-def test_a_restart_is_noted_once() -> None:
+def test_restart_is_reported_once() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     old, new = Identity("other", 1, HOME), Identity("other", 2, Address("10.9.9.9", 1))
     for identity in (old, new, old, new):
-        hear(replica, identity, 1)
+        introduce(replica, identity, 1)
     assert list(replica.superseded) == [(old.key, new.key)] and list(replica.arrived) == [old]
 
 
-def test_who_returns_after_being_forgotten_joins_again() -> None:
+def test_new_generation_of_a_forgotten_node_joins_again() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     first, second = (Identity("other", generation, HOME) for generation in (1, 2))
-    hear(replica, first, 1)
+    introduce(replica, first, 1)
     replica.forget(first.key)
     replica.arrived.clear()
-    assert hear(replica, second, 1) is not None
+    assert introduce(replica, second, 1) is not None
     assert list(replica.arrived) == [second] and not replica.superseded
 
 
-def test_with_a_generation_older_ones_are_forgotten() -> None:
+def test_forgetting_a_generation_also_refuses_older_ones() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     first, second = (Identity("other", generation, HOME) for generation in (1, 2))
-    hear(replica, second, 1)
+    introduce(replica, second, 1)
     replica.forget(second.key)
-    assert hear(replica, first, 1) is None and list(replica.outdated) == [(first, second)]
+    assert introduce(replica, first, 1) is None and list(replica.outdated) == [(first, second)]
     replica.admit(second.key)
-    assert hear(replica, first, 1) is not None
+    assert introduce(replica, first, 1) is not None
 
 
-def test_a_younger_node_of_the_same_name_leaves_no_gap_when_it_goes() -> None:
+def test_forgetting_a_namesake_restores_the_own_generation() -> None:
     replica = AgentReplica(ME, BUILT_IN)
     rival, former = (
         Identity("me", 9, Address("10.0.0.2", 1)),
         Identity("me", 4, Address("10.0.0.3", 1)),
     )
-    hear(replica, rival, 1)
+    introduce(replica, rival, 1)
     assert replica.latest.current("me") == rival
     replica.forget(rival.key)
-    assert replica.latest.current("me") == ME and hear(replica, former, 1) is None
+    assert replica.latest.current("me") == ME and introduce(replica, former, 1) is None
 
 
 def sizes(replica: AgentReplica) -> list[int]:
-    """How much an agent holds, by everything that a peer can make grow."""
+    """Return the sizes of all collections that a peer can make grow."""
     held = replica.latest
     names = len(held._by_name) // 2  # each origin has a name and a full name
     return [
@@ -320,7 +312,7 @@ def sizes(replica: AgentReplica) -> list[int]:
 def test_hostile_introductions_take_bounded_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(replica_module, "MAX_ORIGINS", 50)
     replica = AgentReplica(ME, BUILT_IN)
-    # Moving nodes, new names, new generations, and some that are learnt.
+    # Mix moved nodes, new names and new generations, some of them with a version.
     for number in range(20_000):
         address = Address(str(IPv4Address(0x0A000000 + number)), 7946)
         identity = Identity(
@@ -329,7 +321,7 @@ def test_hostile_introductions_take_bounded_memory(monkeypatch: pytest.MonkeyPat
         if number % 3:
             replica.introduce(identity)
         else:
-            hear(replica, identity, 1)
+            introduce(replica, identity, 1)
         if number % 500 == 0:
             replica.tidy()
         assert max(sizes(replica)) <= 50

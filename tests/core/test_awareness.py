@@ -1,4 +1,4 @@
-"""Local health: a score that bad luck raises and answers lower."""
+"""Lifeguard's local health score: problems raise it, and answered probes lower it."""
 
 import pytest
 
@@ -17,7 +17,7 @@ from priomon_core.swim import MAX_AWARENESS_SCORE, Awareness
         ([5, 5, -1], MAX_AWARENESS_SCORE - 1),
     ],
 )
-def test_the_score_follows_what_happens(happened: list[int], score: int) -> None:
+def test_score_stays_within_its_limits_and_scales_timeouts(happened: list[int], score: int) -> None:
     awareness = Awareness()
     for what in happened:
         if what < 0:

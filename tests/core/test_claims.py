@@ -1,6 +1,4 @@
-"""What a node passes on: often enough, the fresh first, within the room there is, and never more
-than it may keep.
-"""
+"""`ClaimQueue`: how often and in which order claims are sent, and its size limits."""
 
 import pytest
 from hypothesis import given
@@ -19,15 +17,15 @@ def alive(key: int, incarnation: int = 1) -> Claim:
 @pytest.mark.parametrize(
     ("nodes", "times"), [(1, 2), (2, 2), (9, 2), (10, 4), (99, 4), (100, 6), (1000, 8)]
 )
-def test_a_claim_is_told_a_logarithmic_number_of_times(nodes: int, times: int) -> None:
+def test_claim_is_sent_a_logarithmic_number_of_times(nodes: int, times: int) -> None:
     claims = ClaimQueue(2)
     claims.add(alive(1))
-    told = [claims.take(ROOM, nodes) for _ in range(times + 3)]
-    assert told == [[alive(1)]] * times + [[]] * 3
+    sent = [claims.take(ROOM, nodes) for _ in range(times + 3)]
+    assert sent == [[alive(1)]] * times + [[]] * 3
     assert claims.count == 0
 
 
-def test_those_told_least_often_go_first() -> None:
+def test_least_sent_claims_go_first() -> None:
     claims = ClaimQueue(4)
     room = 2 + 2 * claim_size(alive(1))
     for key in (1, 2):
@@ -38,7 +36,7 @@ def test_those_told_least_often_go_first() -> None:
     assert claims.take(room, 100) == [alive(2), alive(3)]
 
 
-def test_a_stronger_claim_replaces_weaker_ones() -> None:
+def test_stronger_claim_replaces_weaker_ones() -> None:
     claims = ClaimQueue(4)
     accusations = [Claim(1, State.SUSPECT, 0, accuser) for accuser in (7, 8)]
     for claim in accusations:
@@ -48,7 +46,7 @@ def test_a_stronger_claim_replaces_weaker_ones() -> None:
     assert claims.take(ROOM, 10) == [alive(1)] and claims.count == 1
 
 
-def test_adding_what_is_being_told_does_not_begin_again() -> None:
+def test_adding_a_queued_claim_does_not_reset_its_count() -> None:
     claims = ClaimQueue(1)
     for _ in range(3):
         claims.add(alive(1))
@@ -56,7 +54,7 @@ def test_adding_what_is_being_told_does_not_begin_again() -> None:
     assert claims.take(ROOM, 9) == []
 
 
-def test_a_node_can_be_dropped() -> None:
+def test_drop_removes_all_claims_about_a_node() -> None:
     claims = ClaimQueue(4)
     for claim in (Claim(1, State.SUSPECT, 0, 7), Claim(1, State.SUSPECT, 0, 8), alive(2)):
         claims.add(claim)
@@ -65,7 +63,7 @@ def test_a_node_can_be_dropped() -> None:
     assert claims.take(ROOM, 9) == [alive(2)]
 
 
-def test_no_more_are_kept_than_allowed_and_the_stale_go_first() -> None:
+def test_full_queue_drops_the_most_sent_claim() -> None:
     claims = ClaimQueue(4)
     claims.add(alive(0))
     claims.take(ROOM, 100)
@@ -88,7 +86,7 @@ def test_no_more_are_kept_than_allowed_and_the_stale_go_first() -> None:
     ),
     st.integers(-5, 400),
 )
-def test_what_is_taken_fits(claims: list[Claim], room: int) -> None:
+def test_taken_claims_fit_in_the_free_space(claims: list[Claim], room: int) -> None:
     queue = ClaimQueue(4)
     for claim in claims:
         queue.add(claim)

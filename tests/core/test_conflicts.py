@@ -1,6 +1,4 @@
-"""Nodes whose identity others do not accept: they take another one, soon, and not more often than
-they should.
-"""
+"""`ConflictResolver`: a node whose identity is rejected renews it quickly, at a limited rate."""
 
 from __future__ import annotations
 
@@ -21,32 +19,32 @@ from priomon_core.table import MAX_VERSION
 from tests.support.core_cluster import CODEC, CoreCluster, CoreMember
 from tests.support.datagrams import delta
 
-SOON = 15  # seconds: rounds until all have heard
+SOON = 15  # seconds for an update to reach all nodes
 
 
 @pytest.fixture(autouse=True)
-def foreseeable(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let nodes pass over no version, so that tests can tell the next one."""
+def predictable_versions(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make renewed nodes skip no versions, so that tests can predict the next one."""
     monkeypatch.setattr(conflicts, "MAX_SKIPPED_VERSIONS", 1)
 
 
 def settled(strategy: str = "tree", **settings: object) -> CoreCluster:
-    """Five nodes that know each other."""
+    """Return a cluster of five nodes that know each other."""
     cluster = CoreCluster(
         5, gossip=GossipSettings(strategy=strategy), strategy=create_strategy, **settings
-    )  # type: ignore[arg-type]
+    )
     cluster.until(cluster.well, 30)
     cluster.run(10)
     return cluster
 
 
-def hear(cluster: CoreCluster, member: CoreMember, data: bytes) -> None:
-    """Let a node receive a datagram that no honest node sent."""
+def inject(cluster: CoreCluster, member: CoreMember, data: bytes) -> None:
+    """Deliver a forged datagram to a node."""
     member.node.receive(CODEC.decode(data, member.replica), Address("10.6.6.6", 6), cluster.now)
 
 
 def seen(cluster: CoreCluster) -> set[frozenset[tuple[str, str]]]:
-    """The (name, host) of the living nodes, as each running node sees them."""
+    """Return each running node's view of the live nodes, as (name, host) pairs."""
     views = set()
     for member in (member for member in cluster.everybody if member.up):
         replica, state = member.replica, member.detection.membership.state
@@ -57,14 +55,16 @@ def seen(cluster: CoreCluster) -> set[frozenset[tuple[str, str]]]:
         ]
         views.add(
             frozenset(
-                (who.name, who.address.host) for who in known if state(who.key) == State.ALIVE
+                (identity.name, identity.address.host)
+                for identity in known
+                if state(identity.key) == State.ALIVE
             )
         )
     return views
 
 
-def alike(cluster: CoreCluster) -> bool:
-    """Whether all nodes that run see each other and hold their newest versions."""
+def converged(cluster: CoreCluster) -> bool:
+    """Return whether all running nodes have each other's newest versions."""
     newest = {
         member.replica.key: member.replica.versions[member.replica.own]
         for member in cluster.everybody
@@ -79,12 +79,12 @@ def alike(cluster: CoreCluster) -> bool:
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
-def test_a_version_that_was_never_published_does_not_silence_a_node(strategy: str) -> None:
+def test_forged_version_does_not_silence_a_node(strategy: str) -> None:
     cluster = settled(strategy)
     victim = cluster.members["n2"]
     liar, deceived = cluster.members["n1"].identity.key, cluster.members["n0"]
     news = {victim.identity.key: Update(MAX_VERSION, 0, ((0, 0),))}
-    hear(cluster, deceived, delta(deceived.identity.key, news=news, sender=liar))
+    inject(cluster, deceived, delta(deceived.identity.key, news=news, sender=liar))
     cluster.until(lambda: bool(victim.renewals), SOON)
     assert victim.renewals == [
         (
@@ -92,7 +92,7 @@ def test_a_version_that_was_never_published_does_not_silence_a_node(strategy: st
             "other nodes had data that it never published",
         )
     ]
-    cluster.until(lambda: alike(cluster) and cluster.well(), SOON)
+    cluster.until(lambda: converged(cluster) and cluster.well(), SOON)
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
@@ -107,7 +107,7 @@ def test_a_version_that_was_never_published_does_not_silence_a_node(strategy: st
         ("leave", 70, None),
     ],
 )  # after 70 s it is forgotten
-def test_a_start_with_the_clock_ahead_does_not_hide_the_next_one(
+def test_restart_succeeds_after_a_start_with_the_clock_ahead(
     strategy: str, end: str, down: int, host: str | None
 ) -> None:
     cluster = settled(strategy, tombstone=60 * SECOND)
@@ -117,7 +117,7 @@ def test_a_start_with_the_clock_ahead_does_not_hide_the_next_one(
     getattr(cluster, end)("n2")
     cluster.run(down)
     member = cluster.start("n2", generation=20, host=host)
-    cluster.until(lambda: alike(cluster) and cluster.well(), SOON + 10)
+    cluster.until(lambda: converged(cluster) and cluster.well(), SOON + 10)
     assert (member.identity.name, member.identity.generation) == ("n2", 1001)
     assert [reason for _, reason in member.renewals] == [
         "other nodes knew a newer generation of it"
@@ -125,11 +125,11 @@ def test_a_start_with_the_clock_ahead_does_not_hide_the_next_one(
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
-def test_two_machines_of_one_name_are_both_shown(strategy: str) -> None:
+def test_two_machines_with_one_name_are_both_visible(strategy: str) -> None:
     cluster = settled(strategy)
     elder, younger = cluster.members["n2"], cluster.start("n7", 9, called="n2")
     both = {("n2", "10.0.0.8"), ("n2@10.0.0.3:7946", "10.0.0.3")}
-    cluster.until(lambda: all(view >= both for view in seen(cluster)) and alike(cluster), 6)
+    cluster.until(lambda: all(view >= both for view in seen(cluster)) and converged(cluster), 6)
     assert elder.renewal.namesake == younger.identity and younger.renewal.namesake is None
     cluster.run(300)
     assert (
@@ -147,27 +147,27 @@ def test_two_machines_of_one_name_are_both_shown(strategy: str) -> None:
     assert len(elder.renewals) == 1
     cluster.until(
         lambda: (
-            alike(cluster)
+            converged(cluster)
             and all(("n2", "10.0.0.3") in view and len(view) == 5 for view in seen(cluster))
         ),
         SOON,
     )
     assert elder.renewal.namesake is None and elder.identity.generation == 11
-    for member in cluster.everybody:  # nobody goes on showing what the two were called before
-        assert not member.up or {who.name for who in member.replica.latest.identities()} == {
-            f"n{i}" for i in range(5)
-        }
+    for member in cluster.everybody:  # No node keeps the earlier names of the two machines.
+        assert not member.up or {
+            identity.name for identity in member.replica.latest.identities()
+        } == {f"n{i}" for i in range(5)}
 
 
 def test_original_takes_its_name_back_when_its_clone_dies() -> None:
     cluster = settled()
     original = cluster.members["n2"]
     cluster.start("n7", 9, called="n2")
-    cluster.until(lambda: original.identity.name != "n2" and alike(cluster), SOON)
+    cluster.until(lambda: original.identity.name != "n2" and converged(cluster), SOON)
     cluster.crash("n7")
     cluster.until(
         lambda: (
-            alike(cluster)
+            converged(cluster)
             and all(("n2", "10.0.0.3") in view and len(view) == 5 for view in seen(cluster))
         ),
         30,
@@ -179,13 +179,13 @@ def test_isolated_node_does_not_take_the_name_of_a_living_namesake() -> None:
     cluster = settled()
     original = cluster.members["n2"]
     cluster.start("n7", 9, called="n2")
-    cluster.until(lambda: original.identity.name != "n2" and alike(cluster), SOON)
+    cluster.until(lambda: original.identity.name != "n2" and converged(cluster), SOON)
     cluster.cut = lambda source, target: original.identity.name in (source, target)
     cluster.run(300)
     assert len(original.renewals) == 1
 
 
-def test_a_restart_at_a_new_address_is_no_conflict() -> None:
+def test_restart_at_a_new_address_is_no_conflict() -> None:
     cluster = settled()
     cluster.leave("n2")
     member = cluster.start("n2", 2, host="10.9.9.9")
@@ -197,12 +197,12 @@ def test_a_restart_at_a_new_address_is_no_conflict() -> None:
     )
 
 
-def test_a_node_that_moves_is_found_at_its_new_address() -> None:
+def test_moved_node_is_found_at_its_new_address() -> None:
     cluster = settled()
     cluster.members["n2"].renewal.set_address(Address("10.9.9.9", 7946))
     cluster.until(
         lambda: (
-            alike(cluster)
+            converged(cluster)
             and all(("n2", "10.9.9.9") in view and len(view) == 5 for view in seen(cluster))
         ),
         SOON,
@@ -211,15 +211,13 @@ def test_a_node_that_moves_is_found_at_its_new_address() -> None:
     assert cluster.members["n2"].renewals == [(moved, "its address has changed")]
 
 
-# Of a node that others leave alone, to spare its data budget.
+# The description of a node that others do not contact, because of its data budget.
 GHOST = format_description(BUILT_IN, budget=1)
 
 
-@pytest.mark.parametrize("lost", [0, 10])  # seconds in which nobody hears it say who it is
-def test_a_generation_that_somebody_else_has_taken_is_given_up(lost: int) -> None:
-    """A lie was there before the truth: others hold the next generation of a node already when it
-    takes that, with another description.
-    """
+@pytest.mark.parametrize("lost", [0, 10])  # seconds for which the renewed node is cut off
+def test_node_gives_up_a_generation_that_was_forged_in_advance(lost: int) -> None:
+    """Others already have the node's next generation, with a different description."""
     cluster = settled()
     victim, liar = cluster.members["n2"], cluster.members["n1"].identity.key
     false = Identity(
@@ -230,7 +228,7 @@ def test_a_generation_that_somebody_else_has_taken_is_given_up(lost: int) -> Non
     )
     for member in cluster.everybody:
         if member is not victim:
-            hear(
+            inject(
                 cluster,
                 member,
                 delta(member.identity.key, {false: Update(1, 0, ((0, 0),))}, sender=liar),
@@ -253,16 +251,16 @@ def test_a_generation_that_somebody_else_has_taken_is_given_up(lost: int) -> Non
     cluster.sample(victim)
     cluster.run(lost)
     cluster.heal()
-    cluster.until(lambda: is_known() and alike(cluster) and cluster.well(), 2 * SOON)
+    cluster.until(lambda: is_known() and converged(cluster) and cluster.well(), 2 * SOON)
 
 
-def test_values_that_somebody_invented_for_the_next_generation_do_not_last() -> None:
+def test_forged_values_for_the_next_generation_are_overwritten() -> None:
     cluster = settled()
     victim, liar = cluster.members["n2"], cluster.members["n1"].identity.key
     following = replace(victim.identity, generation=2)
     for member in cluster.everybody:
         if member is not victim:
-            hear(
+            inject(
                 cluster,
                 member,
                 delta(member.identity.key, {following: Update(1, 0, ((0, 0),))}, sender=liar),
@@ -280,7 +278,7 @@ def test_values_that_somebody_invented_for_the_next_generation_do_not_last() -> 
     cluster.until(lambda: {levels(member) for member in cluster.everybody} == {len(BUILT_IN)}, SOON)
 
 
-def test_nobody_can_tell_the_next_version_of_a_renewed_node(
+def test_renewed_node_skips_an_unpredictable_number_of_versions(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.undo()
@@ -297,17 +295,19 @@ def test_nobody_can_tell_the_next_version_of_a_renewed_node(
     victim.renewal.renew(cluster.now)
     cluster.sample(victim)
     assert victim.replica.versions[victim.replica.own] > versions[-1] + 1
-    cluster.until(lambda: alike(cluster), SOON)
+    cluster.until(lambda: converged(cluster), SOON)
 
 
-def test_a_node_hears_who_took_its_place_though_only_others_speak_of_it() -> None:
+def test_outdated_node_is_corrected_even_if_a_third_node_introduced_it() -> None:
     cluster = settled()
     victim, deceived, other = (cluster.members[name].identity for name in ("n2", "n0", "n1"))
     member, ghost = cluster.members["n0"], Identity("n2", 1000, Address("10.9.9.9", 7946), GHOST)
-    hear(cluster, member, delta(deceived.key, {ghost: Update(1, 0, ((0, 0),))}, sender=other.key))
+    inject(cluster, member, delta(deceived.key, {ghost: Update(1, 0, ((0, 0),))}, sender=other.key))
     member.detection.membership.apply_claim(Claim(ghost.key, State.LEFT, 0), cluster.now)
-    hear(cluster, member, delta(deceived.key, {victim: Update(1, 0, ((0, 0),))}, sender=other.key))
-    member.replica.outdated.append((other, ghost))  # the one that speaks was replaced, too
+    inject(
+        cluster, member, delta(deceived.key, {victim: Update(1, 0, ((0, 0),))}, sender=other.key)
+    )
+    member.replica.outdated.append((other, ghost))  # the sender is outdated too
     member.node.outbox.clear()
     member.renewal.send_corrections(other.key, other.address, cluster.now)
     assert [peer for peer, _ in member.node.outbox] == [victim.address, other.address]
@@ -316,16 +316,16 @@ def test_a_node_hears_who_took_its_place_though_only_others_speak_of_it() -> Non
         for _, message in member.node.outbox
     )
     member.node.outbox.clear()
-    cluster.until(lambda: alike(cluster) and cluster.well(), 2 * SOON)
+    cluster.until(lambda: converged(cluster) and cluster.well(), 2 * SOON)
 
 
-def test_a_node_is_asked_a_few_times_whether_it_is_who_others_take_it_for() -> None:
+def test_contested_identity_is_checked_a_limited_number_of_times() -> None:
     cluster = settled()
     victim, deceived = cluster.members["n2"], cluster.members["n0"]
     slot, source = deceived.replica.known(victim.identity.key), victim.identity.address
     assert slot is not None
     false = replace(victim.identity, address=Address("10.9.9.9", 7946))
-    deceived.replica.latest.set_identity(slot, false)  # which came first
+    deceived.replica.latest.set_identity(slot, false)  # the forged identity arrived first
     assert deceived.replica.introduce(victim.identity) is None
     asked = []
     for second in range(60):
@@ -333,15 +333,15 @@ def test_a_node_is_asked_a_few_times_whether_it_is_who_others_take_it_for() -> N
         deceived.renewal.send_corrections(victim.identity.key, source, second * SECOND)
         asked += [message for _, message in deceived.node.outbox]
     assert len(asked) == 5
-    hear(cluster, victim, CODEC.encode(asked[0], deceived.replica, 0))
+    inject(cluster, victim, CODEC.encode(asked[0], deceived.replica, 0))
     assert victim.renewal.renew(cluster.now) == "other nodes had data that it never published"
 
 
-def test_a_lie_about_a_node_that_is_known_changes_nothing() -> None:
+def test_forged_identity_of_a_known_node_changes_nothing() -> None:
     cluster = settled()
     victim, deceived = cluster.members["n2"], cluster.members["n0"]
     false = Identity("n2", 1, Address("10.9.9.9", 7946), GHOST)
-    hear(
+    inject(
         cluster,
         deceived,
         delta(
@@ -351,32 +351,34 @@ def test_a_lie_about_a_node_that_is_known_changes_nothing() -> None:
         ),
     )
     cluster.run(SOON)
-    assert alike(cluster) and cluster.well() and not victim.renewals
+    assert converged(cluster) and cluster.well() and not victim.renewals
     assert deceived.replica.peer_of(victim.identity.key) == victim.identity.address
 
 
-def test_a_name_is_taken_back_from_a_machine_that_never_answers() -> None:
+def test_name_is_taken_back_from_a_machine_that_never_answers() -> None:
     cluster = settled()
     victim, liar = cluster.members["n2"], cluster.members["n1"].identity.key
     ghost = Identity("n2", 9, Address("10.9.9.9", 7946), GHOST)
     for member in cluster.everybody:
-        hear(
+        inject(
             cluster,
             member,
             delta(member.identity.key, {ghost: Update(1, 0, ((0, 0),))}, sender=liar),
         )
-    cluster.until(lambda: alike(cluster) and cluster.well(), NAMESAKE_TIMEOUT_NS / SECOND + SOON)
+    cluster.until(
+        lambda: converged(cluster) and cluster.well(), NAMESAKE_TIMEOUT_NS / SECOND + SOON
+    )
     assert (victim.identity.name, victim.identity.generation) == ("n2", 10)
 
 
-def test_a_node_of_which_nobody_hears_is_found_dead_though_others_spare_it() -> None:
+def test_silent_metered_node_is_eventually_declared_dead() -> None:
     cluster = settled()
     liar = cluster.members["n1"].identity.key
     ghost = Identity(
         "ghost", 1, Address("10.9.9.9", 7946), format_description(BUILT_IN, budget=10_000_000)
     )
     for member in cluster.everybody:
-        hear(
+        inject(
             cluster,
             member,
             delta(member.identity.key, {ghost: Update(1, 0, ((0, 0),))}, sender=liar),
@@ -386,7 +388,7 @@ def test_a_node_of_which_nobody_hears_is_found_dead_though_others_spare_it() -> 
     cluster.until(lambda: all(len(view) == 5 for view in seen(cluster)), 1000)
 
 
-def test_two_nodes_with_one_key_part() -> None:
+def test_key_collision_makes_one_node_renew() -> None:
     keys: dict[int, str] = {}
     for number in count():
         name = f"{number}"
@@ -399,55 +401,55 @@ def test_two_nodes_with_one_key_part() -> None:
     cluster.run(10)
     cluster.sample(first)
     cluster.until(
-        lambda: alike(cluster) and all(len(view) == 7 for view in seen(cluster)), 2 * SOON
+        lambda: converged(cluster) and all(len(view) == 7 for view in seen(cluster)), 2 * SOON
     )
     assert len(first.renewals) + len(second.renewals) == 1
 
 
-def test_who_lies_all_the_time_does_not_keep_a_node_busy() -> None:
+def test_constant_forgeries_cause_only_rate_limited_renewals() -> None:
     cluster = settled()
     victim = cluster.members["n2"]
     for _ in range(600):
-        hear(
+        inject(
             cluster,
             victim,
             delta(victim.identity.key, news={victim.identity.key: Update(MAX_VERSION, 0, ())}),
         )
         cluster.run(1)
     assert -2 <= len(victim.renewals) - RENEWAL_BURST - 600 * SECOND // RENEWAL_INTERVAL_NS <= 0
-    cluster.until(lambda: alike(cluster) and cluster.well(), RENEWAL_INTERVAL_NS // SECOND + SOON)
+    cluster.until(
+        lambda: converged(cluster) and cluster.well(), RENEWAL_INTERVAL_NS // SECOND + SOON
+    )
 
 
-def test_no_generation_is_a_trap() -> None:
-    """Names are claimed with the largest generation there is, one after the other, where the node
-    lives.
-    """
+def test_node_without_a_generation_left_appends_a_number_to_its_name() -> None:
+    """Each name that the node takes is then forged with the maximum generation."""
     cluster = settled()
     victim = cluster.members["n2"]
     names = []
     for version in range(3):
         claim = Identity(victim.identity.name, MAX_GENERATION, victim.identity.address)
-        hear(cluster, victim, delta(victim.identity.key, {claim: Update(1 + version, 0, ())}))
-        cluster.until(lambda: len(victim.renewals) > version and alike(cluster), SOON)  # noqa: B023  (called at once)
+        inject(cluster, victim, delta(victim.identity.key, {claim: Update(1 + version, 0, ())}))
+        cluster.until(lambda: len(victim.renewals) > version and converged(cluster), SOON)  # noqa: B023
         names.append(victim.identity.name)
     assert names == ["n2#2", "n2#3", "n2#4"]
     cluster.run(600)
-    assert len(victim.renewals) == 3 and alike(cluster)
+    assert len(victim.renewals) == 3 and converged(cluster)
 
 
-def test_a_node_that_can_refute_no_more_begins_anew() -> None:
+def test_node_without_an_incarnation_left_starts_a_new_generation() -> None:
     cluster = settled()
     victim = cluster.members["n2"]
     accusation = Claim(
         victim.identity.key, State.DEAD, MAX_INCARNATION - 1, cluster.members["n1"].identity.key
     )
     call = Call(cluster.members["n1"].identity.key, Ask.ACK, claims=(accusation,))
-    hear(cluster, victim, CODEC.encode(call, victim.replica, 0))
+    inject(cluster, victim, CODEC.encode(call, victim.replica, 0))
     cluster.until(lambda: bool(victim.renewals) and cluster.well(), SOON)
     assert victim.detection.membership.incarnation == 0
 
 
-def test_a_long_name_leaves_room_for_its_address() -> None:
+def test_long_name_is_truncated_to_fit_its_address() -> None:
     cluster = settled()
     name = "é" * 31
     elder = cluster.start("n7", called=name)

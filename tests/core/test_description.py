@@ -1,4 +1,4 @@
-"""What nodes say of themselves: it arrives as it was meant, and nothing else passes."""
+"""Descriptions: formatting and parsing round-trip, and invalid ones are refused."""
 
 from __future__ import annotations
 
@@ -51,12 +51,12 @@ LOG = st.builds(
 )
 
 
-def test_a_usual_node_says_only_its_release() -> None:
+def test_default_description_has_only_the_release() -> None:
     assert format_description(BUILT_IN) == f"v\t{__version__}\t{THIS_RELEASE.highest}"
     assert parse_description(format_description(BUILT_IN)) == (BUILT_IN, {}, THIS_RELEASE, 0)
 
 
-def test_a_data_budget_travels_with_the_rest() -> None:
+def test_data_budget_round_trips() -> None:
     about = format_description(BUILT_IN, {"role": "db"}, budget=10_000_000)
     assert about.endswith("\nd\t10000000")
     assert (parse_description(about).budget, parse_description(about).tags) == (
@@ -67,12 +67,12 @@ def test_a_data_budget_travels_with_the_rest() -> None:
         parse_description("d\tmuch")
 
 
-def test_whoever_says_nothing_is_older_than_the_numbers_of_formats() -> None:
+def test_empty_description_means_an_unknown_release() -> None:
     assert parse_description("") == (BUILT_IN, {}, UNKNOWN_RELEASE, 0)
     assert format_description(BUILT_IN, release=UNKNOWN_RELEASE) == ""
 
 
-def test_a_later_release_may_say_more_of_itself() -> None:
+def test_extra_fields_of_the_release_line_are_ignored() -> None:
     assert parse_description("v\t3.0\t7\t2\tnew").release == Release("3.0", 2, 7)
     assert parse_description(
         format_description(BUILT_IN, release=Release("3.0", 2, 7))
@@ -82,33 +82,31 @@ def test_a_later_release_may_say_more_of_itself() -> None:
 @pytest.mark.parametrize(
     ("others", "shared"), [((1, 1), 1), ((1, 9), 3), ((2, 2), 2), ((3, 4), 3), ((4, 5), 0)]
 )
-def test_two_nodes_use_the_highest_format_that_both_speak(
-    others: tuple[int, int], shared: int
-) -> None:
+def test_releases_share_their_highest_common_format(others: tuple[int, int], shared: int) -> None:
     here, there = Release("1.0", 1, 3), Release("2.0", *others)
     assert here.shares(there) == there.shares(here) == shared
 
 
 @given(LINEAR, LOG, st.booleans())
-def test_metrics_arrive_as_they_are(linear: Metric, log: Metric, usual: bool) -> None:
+def test_metrics_round_trip(linear: Metric, log: Metric, usual: bool) -> None:
     metrics = (*BUILT_IN, linear, log) if usual else (linear, NETWORK, log)
     assert parse_description(format_description(metrics)).metrics == metrics
 
 
-def test_a_filter_is_told_only_by_what_it_promises() -> None:
+def test_description_says_only_whether_a_filter_keeps_the_bound() -> None:
     metrics = [Metric("a", "", 1.0, filter="none"), Metric("b", "", 1.0, filter="schedule")]
     assert [
         metric.keeps_bound for metric in parse_description(format_description(metrics)).metrics
     ] == [True, False]
 
 
-def test_tags_arrive_in_order_of_their_names() -> None:
+def test_tags_are_sorted_by_name() -> None:
     found = parse_description(format_description(BUILT_IN, {"role": "db primary", "rack": "3"}))
     assert [*found.tags.items()] == [("rack", "3"), ("role", "db primary")]
     assert found.metrics == BUILT_IN
 
 
-def test_what_a_later_release_adds_is_ignored() -> None:
+def test_unknown_lines_and_fields_are_ignored() -> None:
     found = parse_description(
         "b\tmore\nm\tqueue\tjobs\t5\t1\ta90\tznew\nnew\tline\nt\trole\tdb\tmore"
     )
@@ -118,7 +116,7 @@ def test_what_a_later_release_adds_is_ignored() -> None:
     )
 
 
-def test_usual_metrics_need_no_more_than_their_names() -> None:
+def test_standard_metrics_are_written_by_name() -> None:
     queue, home, hot = (
         Metric("queue", "jobs", 5.0),
         replace(STORAGE, name="storage_home"),
@@ -137,16 +135,15 @@ def test_usual_metrics_need_no_more_than_their_names() -> None:
         [replace(LOAD, bound=3.0), replace(SWAP, alarm=None), replace(SWAP, alarm=50.0)]
     ),
 )
-def test_they_may_be_changed_and_in_any_order(usual: list[Metric], changed: Metric) -> None:
+def test_modified_and_reordered_standard_metrics_round_trip(
+    usual: list[Metric], changed: Metric
+) -> None:
     metrics = tuple(changed if metric.name == changed.name else metric for metric in usual)
     assert parse_description(format_description(metrics)).metrics == metrics
 
 
-def test_names_stand_for_the_same_in_all_releases() -> None:
-    """Nodes of several releases would read each other's values wrongly otherwise.
-
-    So change none of the lines on the page.
-    """
+def test_standard_metrics_match_the_wire_docs() -> None:
+    """These definitions must never change, or releases would misread each other's values."""
     names = (
         "b\n"
         "u\tload\tswap\ttemperature\tbattery\tdisk\tgpu\tgpu_memory\tgpu_temperature\tstorage_home"
@@ -157,8 +154,10 @@ def test_names_stand_for_the_same_in_all_releases() -> None:
     assert parse_description(names).metrics == parse_description(written_out).metrics
 
 
-def test_a_usual_metric_of_a_later_release_is_written_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    """So releases that have never heard of it show it like one that people declared."""
+def test_standard_metric_of_a_later_release_is_written_in_full(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Older releases then show it like a custom metric."""
     monkeypatch.setattr(description, "DESCRIBED_IN_FULL", {"swap"})
     text = format_description(
         metrics := (*BUILT_IN, LOAD, SWAP, TEMPERATURE), release=UNKNOWN_RELEASE
@@ -167,13 +166,13 @@ def test_a_usual_metric_of_a_later_release_is_written_out(monkeypatch: pytest.Mo
     assert parse_description(text).metrics == metrics
 
 
-def test_nothing_is_read_behind_an_unknown_name() -> None:
-    """Its place among the levels is taken, so those behind it would be read as others."""
+def test_parsing_stops_at_an_unknown_standard_metric() -> None:
+    """Skipping only that metric would assign the later levels to the wrong metrics."""
     assert parse_description("b\nu\tload\tdark_matter\tswap").metrics == (*BUILT_IN, LOAD)
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         ("m\tqueue\tjobs", "invalid line"),
         ("m\tqueue\tjobs\tfive\t1", "invalid line .*: could not convert"),
@@ -197,12 +196,12 @@ def test_nothing_is_read_behind_an_unknown_name() -> None:
         ),
     ],
 )
-def test_what_cannot_be_is_refused(text: str, said: str) -> None:
-    with pytest.raises(SettingError, match=said):
+def test_invalid_description_is_refused(text: str, message: str) -> None:
+    with pytest.raises(SettingError, match=message):
         parse_description(text)
 
 
 @pytest.mark.parametrize("tags", [{"role": "a\tb"}, {"role": "a\nb"}, {"ro le": "a"}, {"role": ""}])
-def test_tags_that_would_say_something_else_cannot_be_written(tags: dict[str, str]) -> None:
+def test_invalid_tag_is_refused(tags: dict[str, str]) -> None:
     with pytest.raises(SettingError, match="tag"):
         format_description((CPU,), tags)

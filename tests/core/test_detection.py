@@ -1,4 +1,4 @@
-"""Who is alive, in clusters that lose nodes, datagrams, links and time."""
+"""Failure detection in clusters with crashes, packet loss, partitions and stalls."""
 
 from itertools import pairwise
 
@@ -25,8 +25,8 @@ DETECTORS = ("swim", "phi", "count")
 
 
 def settled(count: int = 10, seed: int = 1, seconds: float = 20, **settings: object) -> CoreCluster:
-    """A cluster in which everybody knows everybody."""
-    cluster = CoreCluster(count, seed, **settings)  # type: ignore[arg-type]
+    """Return a cluster in which all nodes know each other."""
+    cluster = CoreCluster(count, seed, **settings)
     cluster.until(cluster.well, 30)
     cluster.run(seconds)
     return cluster
@@ -34,10 +34,8 @@ def settled(count: int = 10, seed: int = 1, seconds: float = 20, **settings: obj
 
 @pytest.mark.parametrize(("detector", "bound"), [("swim", 9), ("phi", 30), ("count", 40)])
 @pytest.mark.parametrize("seed", range(5))
-def test_a_crash_is_known_to_all_in_time(detector: str, bound: float, seed: int) -> None:
-    """swim: a pass at most, two periods of probing, the shortest suspicion of 3 s, and some rounds
-    to tell.
-    """
+def test_all_nodes_detect_a_crash_in_time(detector: str, bound: float, seed: int) -> None:
+    """The bound for swim covers one rotation, two periods of probing, 3 s and some rounds."""
     cluster = settled(10, seed, detector=detector, heartbeat=2 * SECOND)
     cluster.crash("n4", "n7")
     cluster.until(lambda: cluster.all_hold(State.DEAD, "n4", "n7"), bound)
@@ -49,7 +47,7 @@ def test_a_crash_is_known_to_all_in_time(detector: str, bound: float, seed: int)
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_machine_that_returns_under_another_name_is_not_alive_twice(seed: int) -> None:
+def test_old_name_dies_when_a_machine_returns_under_a_new_one(seed: int) -> None:
     cluster = settled(4, seed)
     cluster.crash("n2")
     cluster.start("n7", host="10.0.0.3", called="renamed")
@@ -59,14 +57,14 @@ def test_a_machine_that_returns_under_another_name_is_not_alive_twice(seed: int)
 
 
 @pytest.mark.parametrize("detector", DETECTORS)
-def test_of_two_nodes_one_crashes(detector: str) -> None:
+def test_crash_is_detected_in_a_cluster_of_two(detector: str) -> None:
     cluster = settled(2, detector=detector, heartbeat=2 * SECOND)
     cluster.crash("n1")
     cluster.until(lambda: cluster.all_hold(State.DEAD, "n1"), 30)
 
 
 @pytest.mark.parametrize("detector", DETECTORS)
-def test_calm_costs_an_ack_per_exchange_and_no_claim(detector: str) -> None:
+def test_healthy_cluster_costs_one_ack_per_exchange_and_no_claims(detector: str) -> None:
     cluster = settled(8, detector=detector)
     for member in cluster.everybody:
         member.sent.clear()
@@ -82,7 +80,7 @@ def test_calm_costs_an_ack_per_exchange_and_no_claim(detector: str) -> None:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_loss_and_one_way_links_kill_nobody(seed: int) -> None:
+def test_loss_and_one_way_links_cause_no_deaths(seed: int) -> None:
     cluster = settled(12, seed, loss=0.3, seconds=0)
     one_way = {("n0", "n1"), ("n2", "n3"), ("n4", "n5"), ("n5", "n4"), ("n6", "n1"), ("n7", "n8")}
     cluster.cut = lambda source, target: (source, target) in one_way
@@ -91,14 +89,14 @@ def test_loss_and_one_way_links_kill_nobody(seed: int) -> None:
     assert all(cluster.state(a, b) != State.DEAD for a in cluster.live() for b in cluster.live())
 
 
-def test_a_one_way_link_makes_no_suspicion() -> None:
+def test_one_way_link_causes_no_suspicion() -> None:
     cluster = settled(8)
     cluster.cut = lambda source, target: (source, target) in {("n1", "n0"), ("n2", "n3")}
     cluster.run(300)
     assert cluster.events(Suspected) == []
 
 
-def test_who_hears_nothing_kills_nobody_but_is_held_dead() -> None:
+def test_node_that_cannot_receive_is_declared_dead_and_kills_no_others() -> None:
     cluster = settled(10)
     cluster.cut = lambda source, target: target == "n3"
     cluster.run(120)
@@ -108,7 +106,7 @@ def test_who_hears_nothing_kills_nobody_but_is_held_dead() -> None:
     cluster.until(cluster.well, 30)
 
 
-def test_an_accusation_is_refuted_before_it_kills() -> None:
+def test_false_accusation_is_refuted_before_it_times_out() -> None:
     cluster = settled(10)
     for accuser in ("n1", "n2", "n5", "n6"):
         cluster.members[accuser].detection.accuse(
@@ -118,10 +116,10 @@ def test_an_accusation_is_refuted_before_it_kills() -> None:
     cluster.run(20)
     assert cluster.well() and cluster.events(Died) == []
     (refuted, *_) = [event for observer, event in cluster.events(Refuted) if observer == "n3"]
-    assert refuted.incarnation == 1 and not refuted.was_dead  # type: ignore[attr-defined]
+    assert refuted.incarnation == 1 and not refuted.was_dead
 
 
-def test_forged_verdicts_are_refuted_and_stale_ones_ignored() -> None:
+def test_forged_claims_are_refuted_and_stale_ones_ignored() -> None:
     cluster = settled(6)
     keys = {name: member.identity.key for name, member in cluster.members.items()}
     forged = (
@@ -144,7 +142,7 @@ def test_forged_verdicts_are_refuted_and_stale_ones_ignored() -> None:
 
 
 @pytest.mark.parametrize("detector", DETECTORS)
-def test_who_stalled_accuses_nobody(detector: str) -> None:
+def test_stalled_node_accuses_no_others(detector: str) -> None:
     cluster = settled(10, detector=detector)
     for seconds in (2.5, 4, 60):
         cluster.pause("n2", seconds)
@@ -159,7 +157,7 @@ def test_who_stalled_accuses_nobody(detector: str) -> None:
     cluster.until(cluster.well, 30)
 
 
-def test_a_stall_in_the_middle_of_a_suspicion_holds_the_verdict() -> None:
+def test_stall_postpones_a_running_suspicion() -> None:
     cluster = settled(10)
     cluster.members["n2"].detection.accuse(
         cluster.members["n3"].identity.key, cluster.now, "a grudge"
@@ -175,7 +173,7 @@ def test_a_stall_in_the_middle_of_a_suspicion_holds_the_verdict() -> None:
 
 @pytest.mark.parametrize("seconds", [5, 60, 1000])
 @pytest.mark.parametrize("share", [1, 5])
-def test_a_partition_of_any_length_heals(seconds: float, share: int) -> None:
+def test_partition_of_any_length_heals(seconds: float, share: int) -> None:
     cluster = settled(10)
     names = cluster.live()
     cluster.split(names[:share], names[share:])
@@ -192,7 +190,7 @@ def test_a_partition_of_any_length_heals(seconds: float, share: int) -> None:
     cluster.until(cluster.well, 30)
 
 
-def test_a_partition_heals_when_both_sides_have_forgotten_each_other() -> None:
+def test_partition_heals_after_both_sides_have_forgotten_each_other() -> None:
     cluster = settled(10, tombstone=20 * SECOND)
     names = cluster.live()
     cluster.split(names[:5], names[5:])
@@ -203,8 +201,8 @@ def test_a_partition_heals_when_both_sides_have_forgotten_each_other() -> None:
 
 
 @pytest.mark.parametrize("rest", [0, 2, 30, 100])
-def test_a_restarted_node_is_taken_at_once(rest: float) -> None:
-    """Whether it is held alive, suspect, dead or forgotten, and from a new address."""
+def test_restarted_node_is_accepted_at_once(rest: float) -> None:
+    """The old generation is alive, suspect, dead or forgotten, and the address is new."""
     cluster = settled(8, tombstone=60 * SECOND)
     before = cluster.members["n5"].identity.key
     cluster.crash("n5")
@@ -221,7 +219,7 @@ def test_a_restarted_node_is_taken_at_once(rest: float) -> None:
     assert cluster.well()
 
 
-def test_a_goodbye_is_no_death() -> None:
+def test_node_that_leaves_is_never_suspected() -> None:
     cluster = settled(10)
     cluster.leave("n4")
     cluster.until(lambda: cluster.all_hold(State.LEFT, "n4"), 6)
@@ -241,7 +239,7 @@ def test_goodbyes_arrive_when_most_nodes_leave_together() -> None:
     assert cluster.all_hold(State.LEFT, *leaving)
 
 
-def test_flapping_is_noticed_and_damped() -> None:
+def test_flapping_is_reported_and_damped() -> None:
     cluster = settled(8)
     suspected = []
     for _ in range(4):
@@ -257,13 +255,13 @@ def test_flapping_is_noticed_and_damped() -> None:
         suspected.append(cluster.until(lambda: cluster.all_hold(State.DEAD, "n6"), 120))
         cluster.heal()
         cluster.until(cluster.well, 60)
-    assert max(event.times for _, event in cluster.events(Flapping, "n6")) == 4  # type: ignore[attr-defined]
+    assert max(event.times for _, event in cluster.events(Flapping, "n6")) == 4
     assert suspected[3] >= 4 * 3, (
         "after three returns the shortest suspicion of 3 s lasts four times as long"
     )
 
 
-def test_what_departed_is_forgotten_by_all_and_does_not_come_back() -> None:
+def test_departed_nodes_are_forgotten_and_stay_forgotten() -> None:
     cluster = settled(10, tombstone=30 * SECOND)
     cluster.crash("n3")
     cluster.leave("n8")
@@ -278,10 +276,8 @@ def test_what_departed_is_forgotten_by_all_and_does_not_come_back() -> None:
         assert len(cluster.members[name].replica.versions) == 8
 
 
-def test_old_news_raise_nobody_from_the_dead() -> None:
-    """n0 was cut off while n5 published and crashed; it knows versions of n5 that nobody else has,
-    and holds it dead as all do.
-    """
+def test_late_updates_do_not_revive_a_dead_node() -> None:
+    """n0 and n5 are cut off together, so only n0 has the last versions before n5 crashes."""
     cluster = settled(8)
     rest = [name for name in cluster.live() if name not in ("n0", "n5")]
     cluster.split(("n0", "n5"), rest)
@@ -290,20 +286,20 @@ def test_old_news_raise_nobody_from_the_dead() -> None:
         cluster.members["n5"].node.sample([level] * 4, cluster.now)
         cluster.run(3)
     cluster.crash("n5")
-    last = {max(last_words(cluster, "n5"))}
+    last = {max(known_versions(cluster, "n5"))}
     cluster.run(60)
     cluster.heal()
     cluster.until(lambda: all(cluster.state("n0", name) == State.ALIVE for name in rest), 30)
     died = cluster.now
-    # What it published last gets to all.
-    cluster.until(lambda: last_words(cluster, "n5") == last, 120)
+    # Its last publication reaches all nodes.
+    cluster.until(lambda: known_versions(cluster, "n5") == last, 120)
     cluster.run(30)
     assert cluster.all_hold(State.DEAD, "n5")
     assert not [event for _, event in cluster.events(Refuted, "n5") if event.at > died]
 
 
-def last_words(cluster: CoreCluster, name: str) -> set[int]:
-    """The versions that the nodes that run hold of one that does not."""
+def known_versions(cluster: CoreCluster, name: str) -> set[int]:
+    """Return the versions of a stopped node that the running nodes have."""
     replicas = [cluster.members[each].replica for each in cluster.live()]
     return {
         replica.versions[replica.known(cluster.members[name].identity.key) or 0]
@@ -312,7 +308,7 @@ def last_words(cluster: CoreCluster, name: str) -> set[int]:
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
-def test_deaths_and_later_joins_leave_the_cost_of_calm_as_it_was(strategy: str) -> None:
+def test_deaths_and_joins_do_not_raise_the_idle_traffic(strategy: str) -> None:
     cluster = settled(12, gossip=GossipSettings(strategy=strategy), strategy=create_strategy)
 
     def bytes_per_node() -> float:
@@ -337,7 +333,9 @@ def test_deaths_and_later_joins_leave_the_cost_of_calm_as_it_was(strategy: str) 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
 @pytest.mark.parametrize("away", [["n4"], ["n6", "n7", "n8"]])
-def test_who_comes_back_from_a_partition_kills_nobody(strategy: str, away: list[str]) -> None:
+def test_healed_partition_causes_no_deaths_within_the_majority(
+    strategy: str, away: list[str]
+) -> None:
     cluster = CoreCluster(5 if len(away) == 1 else 9, strategy=STRATEGIES.load(strategy))
     cluster.until(cluster.well, 60)
     for _ in range(3):
@@ -351,7 +349,7 @@ def test_who_comes_back_from_a_partition_kills_nobody(strategy: str, away: list[
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
-def test_who_was_cut_off_alone_soon_takes_all_for_alive_again(strategy: str) -> None:
+def test_isolated_node_marks_peers_alive_after_partition_heals(strategy: str) -> None:
     cluster = settled(20, gossip=GossipSettings(strategy=strategy), strategy=create_strategy)
     cluster.split(["n7"], [name for name in cluster.live() if name != "n7"])
     cluster.run(60)
@@ -359,7 +357,7 @@ def test_who_was_cut_off_alone_soon_takes_all_for_alive_again(strategy: str) -> 
     cluster.until(cluster.well, 8)
 
 
-def test_a_newcomer_does_not_take_the_departed_for_alive() -> None:
+def test_new_node_does_not_learn_of_departed_nodes() -> None:
     cluster = settled(8)
     cluster.crash("n3")
     cluster.leave("n4")
@@ -374,7 +372,7 @@ def test_a_newcomer_does_not_take_the_departed_for_alive() -> None:
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
-def test_a_call_from_a_stranger_begins_an_exchange_and_no_round(strategy: str) -> None:
+def test_ping_from_an_unknown_node_starts_an_exchange_but_no_round(strategy: str) -> None:
     cluster = settled(8, gossip=GossipSettings(strategy=strategy), strategy=create_strategy)
     node = cluster.members["n0"].node
     for key in range(5):
@@ -383,7 +381,7 @@ def test_a_call_from_a_stranger_begins_an_exchange_and_no_round(strategy: str) -
         node.outbox.clear()
 
 
-def test_who_was_not_introduced_because_it_seemed_dead_is_met_when_it_returns() -> None:
+def test_node_that_joined_during_a_partition_meets_the_other_side() -> None:
     cluster = settled(8)
     names = cluster.live()
     cluster.split(names[:4], [*names[4:], "n9"])
@@ -400,7 +398,7 @@ def test_who_was_not_introduced_because_it_seemed_dead_is_met_when_it_returns() 
     cluster.until(cluster.well, 30)
 
 
-def test_who_missed_a_refutation_learns_of_it_from_the_next_partner() -> None:
+def test_node_that_missed_a_refutation_learns_it_from_its_next_partner() -> None:
     cluster = settled(12)
     key = cluster.members["n5"].identity.key
     cluster.cut = lambda source, target: "n5" in (source, target)
@@ -414,7 +412,7 @@ def test_who_missed_a_refutation_learns_of_it_from_the_next_partner() -> None:
     assert cluster.until(lambda: cluster.state("n0", "n5") == State.ALIVE, 2) > 0
 
 
-def test_most_may_crash_at_once() -> None:
+def test_survivors_detect_the_crash_of_most_nodes() -> None:
     cluster = settled(15)
     victims = [f"n{i}" for i in range(3, 15)]
     cluster.crash(*victims)
@@ -422,7 +420,7 @@ def test_most_may_crash_at_once() -> None:
     assert all(cluster.state(a, b) == State.ALIVE for a, b in pairwise(("n0", "n1", "n2", "n0")))
 
 
-def test_churn_leaves_memory_flat() -> None:
+def test_memory_stays_flat_under_churn() -> None:
     cluster = settled(6, tombstone=20 * SECOND)
     sizes = []
     for i in range(60):

@@ -1,4 +1,4 @@
-"""Each detector by itself: what it sends, whom it accuses, and when it holds its verdict."""
+"""Each failure detector in isolation: what it sends, and when it accuses a node."""
 
 from math import erfc, log10, sqrt
 
@@ -19,8 +19,8 @@ TARGET = 99
 HALF = SECOND // 2
 
 
-class Record:
-    """Means that write down what they were asked to do. There are four helpers, taken in turn."""
+class RecordingMeans:
+    """`Means` that record the detector's actions, with four helpers that are used in turn."""
 
     def __init__(self) -> None:
         self.awareness = Awareness()
@@ -52,12 +52,12 @@ def pass_time(detector: Detector, end: int) -> None:
         detector.wake(detector.deadline)
 
 
-def swim(**settings: int) -> tuple[Swim, Record]:
-    means = Record()
-    return Swim(means, DetectionSettings(**settings), SECOND), means  # type: ignore[arg-type]
+def swim(**settings: int) -> tuple[Swim, RecordingMeans]:
+    means = RecordingMeans()
+    return Swim(means, DetectionSettings(**settings), SECOND), means
 
 
-def test_swim_pings_again_and_asks_others_three_times_before_it_accuses() -> None:
+def test_swim_retries_and_asks_helpers_three_times_before_it_accuses() -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     pass_time(detector, HALF // 2 - 1)
@@ -78,7 +78,7 @@ def test_swim_pings_again_and_asks_others_three_times_before_it_accuses() -> Non
 
 
 @pytest.mark.parametrize("heard_at", [1, HALF, SECOND - 1])
-def test_swim_takes_any_sign_of_life(heard_at: int) -> None:
+def test_swim_closes_a_probe_on_any_message(heard_at: int) -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     pass_time(detector, heard_at - 1)
@@ -89,7 +89,7 @@ def test_swim_takes_any_sign_of_life(heard_at: int) -> None:
 
 
 @pytest.mark.parametrize(("spoke", "score"), [((), 1), ((1, 4), 1), ((1, 2, 4), 0)])
-def test_swim_blames_itself_when_most_helpers_are_silent(
+def test_swim_worsens_its_own_health_when_most_helpers_are_silent(
     spoke: tuple[int, ...], score: int
 ) -> None:
     detector, means = swim()
@@ -103,7 +103,7 @@ def test_swim_blames_itself_when_most_helpers_are_silent(
     } == {1, 2, 3, 4}
 
 
-def test_swim_in_bad_health_waits_longer() -> None:
+def test_swim_waits_longer_in_bad_health() -> None:
     detector, means = swim()
     means.awareness.worsen(3)
     detector.contacted(TARGET, 0)
@@ -114,15 +114,14 @@ def test_swim_in_bad_health_waits_longer() -> None:
     assert means.awareness.score == 2
 
 
-def test_swim_without_helpers_still_judges() -> None:
+def test_swim_accuses_without_helpers() -> None:
     detector, means = swim(indirect_probes=0)
     detector.contacted(TARGET, 0)
     pass_time(detector, SECOND)
     assert means.accused == [(TARGET, SECOND)] and means.done == [("ping", TARGET)] * 4
 
 
-def test_swim_judges_nobody_whom_it_did_not_ask_twice() -> None:
-    """The timer came so late that there was no time to ask others."""
+def test_swim_does_not_accuse_if_it_woke_too_late_to_retry() -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     detector.wake(SECOND)
@@ -130,8 +129,8 @@ def test_swim_judges_nobody_whom_it_did_not_ask_twice() -> None:
 
 
 @pytest.mark.parametrize("kind", [Swim, Count])
-def test_what_a_stall_swallowed_is_void(kind: type[Swim] | type[Count]) -> None:
-    means = Record()
+def test_stall_cancels_open_probes(kind: type[Swim] | type[Count]) -> None:
+    means = RecordingMeans()
     detector = kind(means, DetectionSettings(failures=1), SECOND)
     detector.contacted(TARGET, 0)
     detector.stalled(SECOND)
@@ -139,7 +138,7 @@ def test_what_a_stall_swallowed_is_void(kind: type[Swim] | type[Count]) -> None:
     assert means.accused == means.condemned == []
 
 
-def test_a_probe_that_waits_is_not_begun_again() -> None:
+def test_swim_does_not_restart_an_open_probe() -> None:
     detector, means = swim()
     detector.contacted(TARGET, 0)
     detector.contacted(TARGET, SECOND - 1)
@@ -147,8 +146,8 @@ def test_a_probe_that_waits_is_not_begun_again() -> None:
     assert means.accused == [(TARGET, SECOND)]
 
 
-def test_count_condemns_after_failures_in_a_row() -> None:
-    means = Record()
+def test_count_declares_dead_after_consecutive_failures() -> None:
+    means = RecordingMeans()
     detector = Count(means, DetectionSettings(failures=3), SECOND)
     for i in range(6):
         detector.contacted(TARGET, 10 * i * SECOND)
@@ -159,28 +158,26 @@ def test_count_condemns_after_failures_in_a_row() -> None:
 
 
 @given(st.floats(0.5, 300))
-def test_deviations_are_those_of_the_normal_distribution(phi: float) -> None:
+def test_z_score_matches_the_normal_distribution(phi: float) -> None:
     z = z_score(phi)
     assert -log10(erfc(z / sqrt(2)) / 2) == pytest.approx(phi, rel=1e-6)
 
 
-def phi(**settings: object) -> tuple[Phi, Record, Replica]:
-    """A phi detector that looks once a second at two others, slots 0 and 2, from slot 1."""
+def phi(**settings: object) -> tuple[Phi, RecordingMeans, Replica]:
+    """Return a phi detector for the node in slot 1, with peers in slots 0 and 2."""
     others = sorted(
         (Identity(f"n{i}", 1, Address("10.0.0.1", 7946)) for i in range(3)), key=lambda one: one.key
     )
     replica = AgentReplica(others[1], BUILT_IN)
     for other in (others[0], others[2]):
         replica.introduce(other)
-    means = Record()
+    means = RecordingMeans()
     means.replica = replica
-    return Phi(means, DetectionSettings(**settings), SECOND), means, replica  # type: ignore[arg-type]
+    return Phi(means, DetectionSettings(**settings), SECOND), means, replica
 
 
-def test_phi_expects_what_it_has_heard() -> None:
-    """After a while of a version a second, a silence is suspicious much sooner than at the
-    beginning.
-    """
+def test_phi_adapts_to_the_observed_update_interval() -> None:
+    """After 100 updates at one per second, a silence becomes suspicious much sooner."""
     silences = []
     for versions in (1, 100):
         detector, means, replica = phi(heartbeat=5 * SECOND)
@@ -198,7 +195,7 @@ def test_phi_expects_what_it_has_heard() -> None:
     assert 5 < silences[1] < silences[0] // 2
 
 
-def test_phi_with_a_higher_threshold_waits_longer() -> None:
+def test_phi_waits_longer_with_a_higher_threshold() -> None:
     first = []
     for threshold in (1.0, 4.0, 8.0, 16.0):
         detector, means, replica = phi(phi_threshold=threshold)
@@ -211,7 +208,7 @@ def test_phi_with_a_higher_threshold_waits_longer() -> None:
     assert first == sorted(set(first))
 
 
-def test_phi_knows_no_more_of_a_node_that_it_has_never_heard() -> None:
+def test_phi_ignores_nodes_without_a_version() -> None:
     detector, means, _ = phi()
     for now in range(0, 1000 * SECOND, SECOND):
         detector.wake(now)
@@ -227,7 +224,7 @@ def test_phi_does_not_count_the_time_of_a_stall() -> None:
     assert means.accused == []
 
 
-def test_phi_publishes_a_heartbeat_when_nothing_else_was() -> None:
+def test_phi_publishes_a_heartbeat_after_a_silence() -> None:
     detector, _, replica = phi(heartbeat=5 * SECOND)
     replica.publish(((0, 1),), 0)
     versions = []
@@ -240,7 +237,7 @@ def test_phi_publishes_a_heartbeat_when_nothing_else_was() -> None:
     assert replica.values.changes(replica.own, 4, 5) == ()
 
 
-def test_phi_follows_its_nodes_when_slots_move() -> None:
+def test_phi_tracks_nodes_when_slots_move() -> None:
     detector, means, replica = phi()
     assert isinstance(replica, AgentReplica)
     watched = replica.values.keys[2]
@@ -256,7 +253,7 @@ def test_phi_follows_its_nodes_when_slots_move() -> None:
 
 
 @pytest.mark.parametrize(
-    ("settings", "said"),
+    ("settings", "message"),
     [
         (
             {"detector": "guess"},
@@ -269,6 +266,6 @@ def test_phi_follows_its_nodes_when_slots_move() -> None:
         ({"phi_threshold": float("nan")}, "phi_threshold: expected 0.5 to 300, found nan"),
     ],
 )
-def test_settings_out_of_range_are_refused(settings: dict[str, object], said: str) -> None:
-    with pytest.raises(SettingError, match=said):
-        DetectionSettings(**settings)  # type: ignore[arg-type]
+def test_invalid_detection_settings_are_refused(settings: dict[str, object], message: str) -> None:
+    with pytest.raises(SettingError, match=message):
+        DetectionSettings(**settings)

@@ -1,4 +1,4 @@
-"""Why a node is held for what it is: the same facts as values and as lines."""
+"""Explanations of a node's state, as data and as text."""
 
 import json
 
@@ -18,29 +18,33 @@ def cluster() -> CoreCluster:
     return cluster
 
 
-def test_nothing_is_held_against_a_node_that_was_always_alive(cluster: CoreCluster) -> None:
-    reasons = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
-    assert reasons["state"] == "alive" and reasons["generation"] == 1 and "rule" not in reasons
-    (contact,) = reasons["contacts"]
+def test_healthy_node_is_explained_by_its_last_contact(cluster: CoreCluster) -> None:
+    explanation = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
+    assert (
+        explanation["state"] == "alive"
+        and explanation["generation"] == 1
+        and "rule" not in explanation
+    )
+    (contact,) = explanation["contacts"]
     assert contact["path"] == "direct" and 0 <= contact["seconds_ago"] <= 12
-    assert format_explanation(reasons) == [
+    assert format_explanation(explanation) == [
         f"n3 is fine: it answered {contact['seconds_ago']:.1f} s ago",
         "protocol: alive, generation 1, incarnation 0",
     ]
 
 
-def test_the_accusers_of_a_suspect_are_named(cluster: CoreCluster) -> None:
+def test_explanation_names_the_accusers_of_a_suspect(cluster: CoreCluster) -> None:
     cluster.crash("n3")
     cluster.until(lambda: cluster.state("n0", "n3") == State.SUSPECT, 20)
-    reasons = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
-    assert reasons["state"] == "suspect" and reasons["for_seconds"] >= 0
-    assert {one["name"] for one in reasons["accusers"]} <= set(cluster.live())
-    assert reasons["confirmations"] == {"found": len(reasons["accusers"]) - 1, "needed": 3}
-    assert 0 < reasons["dead_in_seconds"] <= 18
-    state, evidence, deadline, _ = format_explanation(reasons)
+    explanation = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
+    assert explanation["state"] == "suspect" and explanation["for_seconds"] >= 0
+    assert {one["name"] for one in explanation["accusers"]} <= set(cluster.live())
+    assert explanation["confirmations"] == {"found": len(explanation["accusers"]) - 1, "needed": 3}
+    assert 0 < explanation["dead_in_seconds"] <= 18
+    state, evidence, deadline, _ = format_explanation(explanation)
     assert state.startswith("n3 has been suspected for ")
     assert (
-        reasons["accusers"][0]["name"] in evidence
+        explanation["accusers"][0]["name"] in evidence
         and " could not reach it; it last answered " in evidence
     )
     assert deadline.startswith("it counts as down in ") and deadline.endswith(
@@ -48,47 +52,49 @@ def test_the_accusers_of_a_suspect_are_named(cluster: CoreCluster) -> None:
     )
 
 
-def test_a_dead_node_keeps_its_story_until_it_is_forgotten(cluster: CoreCluster) -> None:
+def test_dead_node_keeps_its_explanation_until_it_is_forgotten(cluster: CoreCluster) -> None:
     cluster.crash("n3")
     cluster.until(lambda: cluster.all_hold(State.DEAD, "n3"), 40)
-    stories = {
+    explanations = {
         name: explain_state(cluster.members[name].detection, "n3", cluster.now)
         for name in cluster.live()
     }
     assert all(
-        story["state"] == "dead" and story["accusers"] and 0 < story["forgotten_in_seconds"] <= 40
-        for story in stories.values()
+        explanation["state"] == "dead"
+        and explanation["accusers"]
+        and 0 < explanation["forgotten_in_seconds"] <= 40
+        for explanation in explanations.values()
     )
     assert all(
-        format_explanation(story)[0].startswith("n3 has been down for ")
-        for story in stories.values()
+        format_explanation(explanation)[0].startswith("n3 has been down for ")
+        for explanation in explanations.values()
     )
-    rules = {story["rule"] for story in stories.values()}
+    rules = {explanation["rule"] for explanation in explanations.values()}
     assert any(rule.startswith("suspicion timed out after ") for rule in rules)
     assert all(rule.startswith(("suspicion timed out after ", "reported by n")) for rule in rules)
     cluster.run(45)
-    reasons = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
-    assert reasons["state"] == "forgotten" and 0 < reasons["refused_for_seconds"] <= 40
-    assert format_explanation(reasons)[0] == "n3 was down or left, and has been forgotten"
+    explanation = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
+    assert explanation["state"] == "forgotten" and 0 < explanation["refused_for_seconds"] <= 40
+    assert format_explanation(explanation)[0] == "n3 was down or left, and has been forgotten"
 
 
-def test_who_came_back_from_the_dead_is_said_to_have(cluster: CoreCluster) -> None:
+def test_explanation_mentions_a_return_from_the_dead(cluster: CoreCluster) -> None:
     cluster.cut = lambda source, target: "n3" in (source, target)
     cluster.until(lambda: cluster.all_hold(State.DEAD, "n3"), 40)
     cluster.heal()
     cluster.until(cluster.well, 30)
-    reasons = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
+    explanation = explain_state(cluster.members["n0"].detection, "n3", cluster.now)
     assert (
-        reasons["state"] == "alive"
-        and reasons["returns"] == 1
-        and reasons["rule"] == "reported by the node itself"
+        explanation["state"] == "alive"
+        and explanation["returns"] == 1
+        and explanation["rule"] == "reported by the node itself"
     )
     assert "it was down once recently, so it gets more time to answer" in format_explanation(
-        reasons
+        explanation
     )
 
 
-def test_a_contact_over_another_path_is_told(cluster: CoreCluster) -> None:
+def test_explanation_names_the_helper_of_an_indirect_contact(cluster: CoreCluster) -> None:
     cluster.cut = lambda source, target: (source, target) == ("n3", "n0")
     cluster.run(40)
     paths = {
@@ -98,20 +104,20 @@ def test_a_contact_over_another_path_is_told(cluster: CoreCluster) -> None:
     assert paths & {"n1", "n2", "n4", "n5"}
 
 
-def test_a_node_asked_about_itself_and_about_strangers(cluster: CoreCluster) -> None:
-    watch = cluster.members["n0"].detection
-    assert format_explanation(explain_state(watch, "n0", cluster.now)) == [
+def test_explanations_of_the_node_itself_and_of_an_unknown_name(cluster: CoreCluster) -> None:
+    detection = cluster.members["n0"].detection
+    assert format_explanation(explain_state(detection, "n0", cluster.now)) == [
         "n0 is fine: it answered you itself",
         "protocol: self, generation 1, incarnation 0",
     ]
-    assert format_explanation(explain_state(watch, "nobody", cluster.now)) == [
+    assert format_explanation(explain_state(detection, "nobody", cluster.now)) == [
         "nobody: no node with this name is known"
     ]
 
 
-def test_the_reasons_are_plain_values(cluster: CoreCluster) -> None:
+def test_explanation_is_json_serializable(cluster: CoreCluster) -> None:
     cluster.crash("n3")
     cluster.run(40)
     for name in ("n0", "n1", "n3", "nobody"):
-        reasons = explain_state(cluster.members["n0"].detection, name, cluster.now)
-        assert json.loads(json.dumps(reasons)) == reasons
+        explanation = explain_state(cluster.members["n0"].detection, name, cluster.now)
+        assert json.loads(json.dumps(explanation)) == explanation

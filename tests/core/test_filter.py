@@ -1,4 +1,4 @@
-"""The filters: what bounded promises, what the prototype's schedule does not, and the counts."""
+"""Filters: the error bound, silences, alarms, absent values and counters."""
 
 import math
 from collections.abc import Sequence
@@ -32,9 +32,7 @@ DRIFTS = st.builds(
 
 @st.composite
 def alarmed(draw: st.DrawFn) -> tuple[Metric, list[float]]:
-    """A metric with any alarm, and samples: some anywhere, most of them within a few levels of the
-    alarm, and some right at it.
-    """
+    """Draw a metric with an alarm, and samples that are mostly near or at the threshold."""
     scale = draw(st.sampled_from(("linear", "log")))
     signed = scale == "linear" and draw(st.booleans())
     bound = draw(st.floats(1e-3, 1e6) if scale == "linear" else st.floats(1.001, 1e3))
@@ -54,14 +52,14 @@ def alarmed(draw: st.DrawFn) -> tuple[Metric, list[float]]:
 
 
 def levels(metric: Metric, samples: Sequence[float], every: int = SECOND) -> list[int | None]:
-    """What is published at each sample, None where nothing is."""
+    """Return the published level for each sample, or None if it was filtered."""
     publisher = Publisher((metric,))
     found = [publisher.select((value,), i * every) for i, value in enumerate(samples)]
     return [changes[0][1] if changes else None for changes in found]
 
 
 def errors(metric: Metric, samples: Sequence[float]) -> list[float]:
-    """The error in bounds, after each sample, of an observer that lacks no publication."""
+    """Return the error in bounds of an up-to-date observer after each sample."""
     held: list[int] = []
     for level in levels(metric, samples):
         held.append(held[-1] if level is None else level)
@@ -83,9 +81,7 @@ def test_bounded_keeps_a_log_error_below_one_bound(samples: list[float]) -> None
 
 
 @given(st.floats(0.05, 0.95), st.sampled_from([Priority.MEDIUM, Priority.LOW]))
-def test_schedule_lets_a_drift_pass_where_bounded_holds_it(
-    slope: float, priority: Priority
-) -> None:
+def test_schedule_misses_a_drift_that_bounded_follows(slope: float, priority: Priority) -> None:
     bound = 2.0
     drift = [bound * slope * i for i in range(40)]
     schedule = Metric("m", "u", bound, priority, filter="schedule")
@@ -96,14 +92,14 @@ def test_schedule_lets_a_drift_pass_where_bounded_holds_it(
     assert max(errors(replace(schedule, filter="bounded"), drift)) < 1
 
 
-def test_a_drift_passes_three_bounds_under_schedule() -> None:
+def test_schedule_can_exceed_three_bounds_on_a_drift() -> None:
     drift = [0.9 * 5 * i for i in range(20)]
     assert max(errors(replace(CPU, filter="schedule"), drift)) > 3
     assert max(errors(CPU, drift)) < 1
 
 
 @given(st.floats(0, 100), st.integers(1, 20), st.integers(1, 30))
-def test_a_constant_is_published_once_per_longest_silence(
+def test_constant_is_published_once_per_longest_silence(
     value: float, silence: int, count: int
 ) -> None:
     found = levels(replace(CPU, silence=float(silence)), [value] * count)
@@ -117,7 +113,7 @@ def test_silence_counts_from_the_last_publication() -> None:
     assert [level is not None for level in found] == [True, False, True, False, False, True]
 
 
-def test_the_last_quarter_of_a_silence_may_be_left_out() -> None:
+def test_early_republishing_skips_the_last_quarter_of_a_silence() -> None:
     publisher = Publisher((replace(CPU, silence=8.0),))
     assert [bool(publisher.select((50,), now * SECOND, early=now != 0)) for now in range(13)] == [
         now % 6 == 0 for now in range(13)
@@ -133,12 +129,14 @@ def test_crossing_the_alarm_is_published_at_once(first: float, second: float) ->
 
 
 @pytest.mark.parametrize(("first", "second"), [(81, 83), (80, 82), (76, 78)])
-def test_staying_on_one_side_of_the_alarm_is_not(first: float, second: float) -> None:
+def test_small_change_on_one_side_of_the_alarm_is_not_published(
+    first: float, second: float
+) -> None:
     assert levels(replace(CPU, alarm=80.0), [first, second]) == [CPU.level(first), None]
 
 
 @given(alarmed())
-def test_what_is_shown_is_on_the_samples_side_of_the_alarm(
+def test_published_value_is_on_the_samples_side_of_the_alarm(
     case: tuple[Metric, list[float]],
 ) -> None:
     metric, samples = case
@@ -147,14 +145,14 @@ def test_what_is_shown_is_on_the_samples_side_of_the_alarm(
     for value, level in zip(samples, levels(metric, samples), strict=True):
         if level is not None:
             held = level
-            # Where the alarm does not interfere, half of that.
+            # Away from the alarm, the error is at most half of this.
             assert metric.error(level, value) <= 1 / STEPS_PER_BOUND + 1e-6
         assert (metric.value(held) >= metric.alarm) == (value >= metric.alarm)
         assert metric.error(held, value) < 1
 
 
 @given(alarmed())
-def test_a_constant_beside_its_alarm_is_published_once_per_longest_silence(
+def test_constant_next_to_the_alarm_is_published_once_per_longest_silence(
     case: tuple[Metric, list[float]],
 ) -> None:
     metric, samples = case
@@ -165,16 +163,14 @@ def test_a_constant_beside_its_alarm_is_published_once_per_longest_silence(
 @pytest.mark.parametrize(
     ("alarm", "value", "shown"), [(90.0, 89.9, 89.5), (90.1, 90.2, 90.5), (90.0, 90.0, 90.0)]
 )
-def test_the_nearest_level_may_be_on_the_other_side_of_the_alarm(
-    alarm: float, value: float, shown: float
-) -> None:
+def test_rounding_never_crosses_the_alarm(alarm: float, value: float, shown: float) -> None:
     metric = replace(CPU, alarm=alarm)
     (level, *later) = levels(metric, [value] * 10)
     assert level is not None and metric.value(level) == shown
     assert later == [None] * 9
 
 
-def test_one_bound_is_worth_it_and_less_is_not() -> None:
+def test_bounded_publishes_a_change_of_exactly_one_bound() -> None:
     assert levels(CPU, [50, 54.999, 55]) == [100, None, 110]
     assert levels(CPU, [50, 45.001, 45]) == [100, None, 90]
 
@@ -226,20 +222,20 @@ def test_every_sample_is_counted_once(samples: list[tuple[float, ...]], name: st
         ] == len(samples)
 
 
-def test_a_hiccup_leaves_what_was_published() -> None:
+def test_briefly_missing_value_is_not_published() -> None:
     assert levels(CPU, [50, math.nan, 54, -math.inf, 55]) == [100, None, None, None, 110]
     assert levels(CPU, ([50] + [math.nan] * 5) * 4) == [100] + [None] * 23
 
 
 @pytest.mark.parametrize("name", ["none", "schedule", "bounded"])
-def test_a_metric_that_is_no_longer_measured_is_published_as_such(name: str) -> None:
+def test_missing_metric_is_published_as_absent(name: str) -> None:
     metric = replace(CPU, silence=10.0, filter=name)
     found = levels(metric, [50, *[math.nan] * 30, 50, 50])
     published = {second: level for second, level in enumerate(found[:-1]) if level is not None}
     assert published == {0: 100, 6: ABSENT + 5, 16: ABSENT + 15, 26: ABSENT + 25, 31: 100}
 
 
-def test_a_new_identity_tells_again_what_is_not_measured() -> None:
+def test_reset_republishes_an_absent_metric() -> None:
     publisher = Publisher((CPU,))
     for second, value in enumerate([50.0, *[math.nan] * 9]):
         publisher.select((value,), second * SECOND)
@@ -247,13 +243,13 @@ def test_a_new_identity_tells_again_what_is_not_measured() -> None:
     assert publisher.select((math.nan,), 10 * SECOND) == [(0, ABSENT + 9)]
 
 
-def test_what_was_never_measured_is_missed_only_if_it_should_be() -> None:
+def test_metric_without_any_value_is_absent_only_if_one_was_expected() -> None:
     assert levels(CPU, [math.nan] * 100 + [50]) == [None] * 100 + [100]
     assert levels(CPU, [math.inf] * 7 + [50]) == [None] * 5 + [ABSENT + 5, None, 100]
 
 
 @pytest.mark.parametrize(
-    ("values", "said"),
+    ("values", "message"),
     [
         ((1.0,), "expected 2 values, one per metric, found 1"),
         ((1.0, 2.0, 3.0), "expected 2 values, one per metric, found 3"),
@@ -263,12 +259,12 @@ def test_what_was_never_measured_is_missed_only_if_it_should_be() -> None:
         ((90.0, 1.7e308), "metric 'traffic': .* is too large for its bound"),
     ],
 )
-def test_a_refused_sample_changes_nothing(values: tuple[float, ...], said: str) -> None:
+def test_refused_sample_changes_nothing(values: tuple[float, ...], message: str) -> None:
     metrics = (CPU, LOG)
     refused, spared = Publisher(metrics), Publisher(metrics)
     for publisher in (refused, spared):
         assert publisher.select((50.0, 200.0), 0) == [(0, 100), (1, 10)]
-    with pytest.raises(SampleError, match=said):
+    with pytest.raises(SampleError, match=message):
         refused.select(values, SECOND)
     assert (refused.published, refused.filtered, refused.missing) == ([1, 1], [0, 0], [0, 0])
     for i, later in enumerate([(54.0, 300.0), (55.0, 400.0)], 2):
@@ -278,13 +274,13 @@ def test_a_refused_sample_changes_nothing(values: tuple[float, ...], said: str) 
 @given(st.floats(allow_nan=False, allow_infinity=False))
 @example(1.7e308)
 @example(MAX_LEVEL * 0.3)
-def test_what_is_published_has_a_value(value: float) -> None:
+def test_every_published_level_has_a_finite_value(value: float) -> None:
     for metric in (LINEAR, LOG, replace(LOG, floor=1e-6), replace(LINEAR, bound=1e-12)):
         try:
             ((_, level),) = Publisher((metric,)).select((value,), 0)
         except SampleError:
             continue
         assert abs(level) <= metric.largest_level
-        # Past 1e12 bounds a double is coarser.
+        # Beyond 1e12 bounds, a double is less precise than a level.
         assert metric.error(level, value) <= 0.0501 or abs(metric.position(value)) > 1e12
         assert math.isfinite(metric.value(level))

@@ -1,4 +1,4 @@
-"""Who a node is: what a name, a generation and an address may be, and the key made from them."""
+"""Identities: valid names, generations and addresses, and the keys of origins."""
 
 import pytest
 from hypothesis import given
@@ -27,23 +27,23 @@ def test_key_is_the_same_on_every_machine() -> None:
     st.text(st.characters(codec="utf-8", categories=["L", "N", "P", "S"]), min_size=1, max_size=15),
     st.integers(1, MAX_GENERATION - 1),
 )
-def test_every_generation_is_another_origin(name: str, generation: int) -> None:
+def test_each_generation_has_its_own_key(name: str, generation: int) -> None:
     first, second = Identity(name, generation, HOME), Identity(name, generation + 1, HOME)
     assert first.key != second.key
     assert max(first.key, second.key) < 1 << 8 * KEY_BYTES
 
 
-def test_an_origin_may_move() -> None:
+def test_key_does_not_depend_on_the_address() -> None:
     assert Identity("a", 3, HOME).key == Identity("a", 3, Address("2001:db8::1", 1)).key
 
 
 @pytest.mark.parametrize("name", ["a", "é" * 31, "x" * MAX_NAME_BYTES])
-def test_longest_names(name: str) -> None:
+def test_names_up_to_the_maximum_length_are_accepted(name: str) -> None:
     assert Identity(name, MAX_GENERATION, HOME).name == name
 
 
 @pytest.mark.parametrize(
-    ("name", "generation", "port", "said"),
+    ("name", "generation", "port", "message"),
     [
         ("", 1, 1, "node name '': expected 1 to 63 bytes, found 0"),
         ("é" * 32, 1, 1, "expected 1 to 63 bytes, found 64"),
@@ -55,14 +55,12 @@ def test_longest_names(name: str) -> None:
         ("a", 1, 65536, "expected a port"),
     ],
 )
-def test_what_the_wire_cannot_carry_is_refused(
-    name: str, generation: int, port: int, said: str
-) -> None:
-    with pytest.raises(SettingError, match=said):
+def test_invalid_identity_is_refused(name: str, generation: int, port: int, message: str) -> None:
+    with pytest.raises(SettingError, match=message):
         Identity(name, generation, Address("10.0.0.1", port))
 
 
-def test_a_name_that_is_too_long_is_shortened_and_stays_another_one() -> None:
+def test_shortened_names_fit_and_stay_distinct() -> None:
     assert shorten_name("x" * 63) == "x" * 63
     assert shorten_name("web-1." + "x" * 60) == "web-1"
     first, second = shorten_name("x" * 64), shorten_name("x" * 65)

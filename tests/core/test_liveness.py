@@ -1,4 +1,4 @@
-"""Beliefs: which claim wins, how a suspicion ends, and what is forgotten when."""
+"""`Membership`: the precedence of claims, suspicion timeouts, tombstones and refusals."""
 
 from collections.abc import Sequence
 
@@ -37,11 +37,8 @@ KEYS = [identity(i).key for i in range(10)]
 ME, A, B, C, D, E, *_ = KEYS
 
 
-def membership(nodes: int = 10, **settings: int) -> Membership:
-    """What n0 believes, who knows `nodes` nodes with itself.
-
-    A suspicion lasts 3 s to 18 s, a tombstone 100 s.
-    """
+def new_membership(nodes: int = 10, **settings: int) -> Membership:
+    """Return the membership of n0 in a cluster of `nodes`. Suspicions last 3 s to 18 s."""
     replica = AgentReplica(identity(0), BUILT_IN)
     replica.publish(((0, 1),), 0)
     for i in range(1, nodes):
@@ -64,7 +61,7 @@ def kinds(events: Sequence[Event]) -> list[type[Event]]:
 
 
 PRECEDENCE = [
-    # held,         heard,        then
+    # current, received, resulting state
     ((ALIVE, 0), (ALIVE, 0), (ALIVE, 0)),
     ((ALIVE, 0), (SUSPECT, 0), (SUSPECT, 0)),
     ((ALIVE, 1), (SUSPECT, 0), (ALIVE, 1)),
@@ -90,14 +87,14 @@ PRECEDENCE = [
 
 
 @pytest.mark.parametrize(("held", "heard", "then"), PRECEDENCE)
-def test_precedence(
+def test_stronger_claim_wins(
     held: tuple[State, int], heard: tuple[State, int], then: tuple[State, int]
 ) -> None:
-    one = membership()
-    one.apply_claim(accusation(A, *held), 0)
-    one.apply_claim(accusation(A, *heard), 1)
-    belief = one.peer_state(A)
-    assert (one.state(A), belief.incarnation if belief else 0) == then
+    node = new_membership()
+    node.apply_claim(accusation(A, *held), 0)
+    node.apply_claim(accusation(A, *heard), 1)
+    peer = node.peer_state(A)
+    assert (node.state(A), peer.incarnation if peer else 0) == then
 
 
 CLAIMS = st.builds(
@@ -113,13 +110,13 @@ TWO_ORDERS = st.lists(CLAIMS, max_size=12).flatmap(
 
 
 @given(TWO_ORDERS)
-def test_the_order_of_claims_matters_only_where_accusers_are_accused(
+def test_order_of_claims_matters_only_if_an_accuser_is_accused(
     orders: tuple[list[Claim], list[Claim]],
 ) -> None:
-    first, second = (told(order) for order in orders)
-    # Else it is a question, which nobody believes.
+    first, second = (after_claims(order) for order in orders)
+    # A claim whose accuser is its subject is a question, and is never adopted.
     others = [claim for claim in orders[0] if claim.accuser != claim.key]
-    # Who has refuted was accused.
+    # A node with an incarnation above 0 has been accused.
     doubted = {claim.key for claim in others if claim.state != ALIVE or claim.incarnation}
     for key in (A, B, C):
         if doubted.isdisjoint(claim.accuser for claim in others if claim.key == key):
@@ -128,157 +125,159 @@ def test_the_order_of_claims_matters_only_where_accusers_are_accused(
 
 
 @given(TWO_ORDERS, st.sampled_from((accusation(A, ALIVE, 4), accusation(A, DEAD, 3, E))))
-def test_beliefs_agree_after_a_refutation_or_a_credible_verdict(
+def test_states_converge_after_a_refutation_or_a_credible_death(
     orders: tuple[list[Claim], list[Claim]], last: Claim
 ) -> None:
-    first, second = (told([*order, last]) for order in orders)
+    first, second = (after_claims([*order, last]) for order in orders)
     assert outcome(first, A) == outcome(second, A)
 
 
-def told(claims: Sequence[Claim]) -> Membership:
-    """What is believed after some claims."""
-    one = membership()
+def after_claims(claims: Sequence[Claim]) -> Membership:
+    """Return a membership that has applied these claims."""
+    node = new_membership()
     for claim in claims:
-        one.apply_claim(claim, 0)
-    return one
+        node.apply_claim(claim, 0)
+    return node
 
 
-def outcome(one: Membership, key: int) -> tuple[State, int, int]:
-    """State, incarnation, and how many accusers a suspicion has: what claims alone decide."""
-    belief = one.peer_state(key)
-    if belief is None:
+def outcome(node: Membership, key: int) -> tuple[State, int, int]:
+    """Return a node's state, incarnation and number of accusers."""
+    peer = node.peer_state(key)
+    if peer is None:
         return ALIVE, 0, 0
-    accusers = len(belief.suspicion.accusers) if belief.state == SUSPECT and belief.suspicion else 0
-    return belief.state, belief.incarnation, accusers
+    accusers = len(peer.suspicion.accusers) if peer.state == SUSPECT and peer.suspicion else 0
+    return peer.state, peer.incarnation, accusers
 
 
-def test_a_node_does_not_accuse_itself() -> None:
-    one = membership()
-    # As when a peer was known at the address that this node has now.
-    assert not one.suspect(ME, 0, "silent")
-    assert one.state(ME) == ALIVE
+def test_node_does_not_suspect_itself() -> None:
+    node = new_membership()
+    # This can happen if a peer used to have this node's address.
+    assert not node.suspect(ME, 0, "silent")
+    assert node.state(ME) == ALIVE
 
 
-def test_a_suspicion_becomes_a_verdict_in_time() -> None:
-    one = membership()
-    assert one.suspect(A, 0, "silent")
-    assert one.deadline == 18 * SECOND
-    one.expire(18 * SECOND - 1)
-    assert one.state(A) == SUSPECT
-    one.expire(18 * SECOND)
-    assert one.state(A) == DEAD and one.departed == {A: 18 * SECOND + TOMBSTONE}
-    assert kinds(one.events) == [Suspected, Died]
-    assert one.claims.take(100, 10) == [Claim(A, DEAD, 0, ME)]
+def test_suspicion_times_out_into_death() -> None:
+    node = new_membership()
+    assert node.suspect(A, 0, "silent")
+    assert node.deadline == 18 * SECOND
+    node.expire(18 * SECOND - 1)
+    assert node.state(A) == SUSPECT
+    node.expire(18 * SECOND)
+    assert node.state(A) == DEAD and node.departed == {A: 18 * SECOND + TOMBSTONE}
+    assert kinds(node.events) == [Suspected, Died]
+    assert node.claims.take(100, 10) == [Claim(A, DEAD, 0, ME)]
 
 
-def test_three_confirmations_make_it_six_times_as_fast() -> None:
-    one = membership()
-    one.suspect(A, 0, "silent")
+def test_three_confirmations_cut_the_timeout_to_a_sixth() -> None:
+    node = new_membership()
+    node.suspect(A, 0, "silent")
     for accuser in (B, B, C, D):
-        one.apply_claim(Claim(A, SUSPECT, 0, accuser), SECOND)
-    assert one.deadline == 3 * SECOND
-    assert {claim.accuser for claim in one.claims.take(100, 10)} == {ME, B, C, D}
+        node.apply_claim(Claim(A, SUSPECT, 0, accuser), SECOND)
+    assert node.deadline == 3 * SECOND
+    assert {claim.accuser for claim in node.claims.take(100, 10)} == {ME, B, C, D}
 
 
-def test_accusing_again_confirms_nothing() -> None:
-    one = membership()
-    assert one.suspect(A, 0, "silent")
-    assert not one.suspect(A, 1, "silent")
-    one.apply_claim(Claim(B, SUSPECT, 0, C), 0)
-    assert one.suspect(B, 1, "silent")
-    one.declare_dead(A, 2, "really")
-    assert not one.suspect(A, 3, "silent")
-    assert one.state(A) == DEAD
+def test_repeated_accusation_is_no_confirmation() -> None:
+    node = new_membership()
+    assert node.suspect(A, 0, "silent")
+    assert not node.suspect(A, 1, "silent")
+    node.apply_claim(Claim(B, SUSPECT, 0, C), 0)
+    assert node.suspect(B, 1, "silent")
+    node.declare_dead(A, 2, "really")
+    assert not node.suspect(A, 3, "silent")
+    assert node.state(A) == DEAD
 
 
-def test_the_accused_refutes() -> None:
-    one = membership()
-    assert one.apply_claim(Claim(ME, SUSPECT, 0, B), 5) == Claim(ME, ALIVE, 1)
-    assert one.incarnation == 1
-    assert one.apply_claim(Claim(ME, DEAD, 7, B), 6) == Claim(ME, ALIVE, 8)
-    assert one.claims.take(100, 10) == [Claim(ME, ALIVE, 8)]
-    assert one.events == [Refuted(5, ME, "n0", 1, False), Refuted(6, ME, "n0", 8, True)]
+def test_accused_node_refutes() -> None:
+    node = new_membership()
+    assert node.apply_claim(Claim(ME, SUSPECT, 0, B), 5) == Claim(ME, ALIVE, 1)
+    assert node.incarnation == 1
+    assert node.apply_claim(Claim(ME, DEAD, 7, B), 6) == Claim(ME, ALIVE, 8)
+    assert node.claims.take(100, 10) == [Claim(ME, ALIVE, 8)]
+    assert node.events == [Refuted(5, ME, "n0", 1, False), Refuted(6, ME, "n0", 8, True)]
 
 
-def test_an_old_accusation_is_answered_without_a_new_incarnation() -> None:
-    one = membership()
-    one.apply_claim(Claim(ME, SUSPECT, 4, B), 0)
+def test_old_accusation_is_answered_without_a_new_incarnation() -> None:
+    node = new_membership()
+    node.apply_claim(Claim(ME, SUSPECT, 4, B), 0)
     for _ in range(50):
-        one.claims.take(100, 10)
-    assert one.apply_claim(Claim(ME, SUSPECT, 2, C), 1) == Claim(ME, ALIVE, 5)
-    assert one.incarnation == 5
-    assert one.claims.take(100, 10) == [Claim(ME, ALIVE, 5)]
+        node.claims.take(100, 10)
+    assert node.apply_claim(Claim(ME, SUSPECT, 2, C), 1) == Claim(ME, ALIVE, 5)
+    assert node.incarnation == 5
+    assert node.claims.take(100, 10) == [Claim(ME, ALIVE, 5)]
 
 
-def test_incarnations_end_without_harm() -> None:
-    one = membership()
-    one.apply_claim(Claim(ME, DEAD, MAX_INCARNATION - 1, B), 0)
-    assert one.incarnation == MAX_INCARNATION
-    one.apply_claim(Claim(A, ALIVE, MAX_INCARNATION), 0)  # or nobody could accuse it any more
-    one.apply_claim(Claim(A, ALIVE, MAX_INCARNATION - 1), 0)
-    assert one.suspect(A, 1, "silent")
-    one.apply_claim(Claim(A, DEAD, MAX_INCARNATION - 1, B), 1)
-    assert one.state(A) == DEAD
-    one.apply_claim(Claim(ME, DEAD, MAX_INCARNATION - 1, B), 1)
-    assert one.incarnation == MAX_INCARNATION
+def test_incarnation_stops_at_its_maximum() -> None:
+    node = new_membership()
+    node.apply_claim(Claim(ME, DEAD, MAX_INCARNATION - 1, B), 0)
+    assert node.incarnation == MAX_INCARNATION
+    node.apply_claim(
+        Claim(A, ALIVE, MAX_INCARNATION), 0
+    )  # ignored, because it could never be accused again
+    node.apply_claim(Claim(A, ALIVE, MAX_INCARNATION - 1), 0)
+    assert node.suspect(A, 1, "silent")
+    node.apply_claim(Claim(A, DEAD, MAX_INCARNATION - 1, B), 1)
+    assert node.state(A) == DEAD
+    node.apply_claim(Claim(ME, DEAD, MAX_INCARNATION - 1, B), 1)
+    assert node.incarnation == MAX_INCARNATION
 
 
-def test_whoever_is_behind_is_told() -> None:
-    one = membership()
-    one.apply_claim(Claim(A, ALIVE, 3), 0)
+def test_weaker_claim_is_answered_with_the_stronger_one() -> None:
+    node = new_membership()
+    node.apply_claim(Claim(A, ALIVE, 3), 0)
     for _ in range(50):
-        one.claims.take(100, 10)
-    assert one.apply_claim(Claim(A, DEAD, 2, B), 1) == Claim(A, ALIVE, 3)
-    assert one.claims.take(100, 10) == [Claim(A, ALIVE, 3)]
-    assert one.apply_claim(Claim(A, ALIVE, 3), 1) is None
+        node.claims.take(100, 10)
+    assert node.apply_claim(Claim(A, DEAD, 2, B), 1) == Claim(A, ALIVE, 3)
+    assert node.claims.take(100, 10) == [Claim(A, ALIVE, 3)]
+    assert node.apply_claim(Claim(A, ALIVE, 3), 1) is None
 
 
 @pytest.mark.parametrize("state", [SUSPECT, DEAD])
-def test_an_accuser_that_is_not_held_alive_is_not_believed(state: State) -> None:
-    one = membership()
-    one.apply_claim(accusation(B, state, 0), 0)
-    one.apply_claim(Claim(A, SUSPECT, 0, B), 1)
-    one.apply_claim(Claim(A, DEAD, 0, B), 1)
-    assert one.state(A) == ALIVE
-    one.apply_claim(Claim(B, ALIVE, 1), 2)
-    one.apply_claim(Claim(A, DEAD, 0, B), 1 + SELF_DOUBT_PERIODS * SECOND)
-    assert one.state(A) == ALIVE  # who was just accused itself may not know better yet
-    one.apply_claim(Claim(A, DEAD, 0, B), 2 + SELF_DOUBT_PERIODS * SECOND)
-    assert one.state(A) == DEAD
+def test_accuser_that_is_not_alive_is_ignored(state: State) -> None:
+    node = new_membership()
+    node.apply_claim(accusation(B, state, 0), 0)
+    node.apply_claim(Claim(A, SUSPECT, 0, B), 1)
+    node.apply_claim(Claim(A, DEAD, 0, B), 1)
+    assert node.state(A) == ALIVE
+    node.apply_claim(Claim(B, ALIVE, 1), 2)
+    node.apply_claim(Claim(A, DEAD, 0, B), 1 + SELF_DOUBT_PERIODS * SECOND)
+    assert node.state(A) == ALIVE  # B has only just refuted, so it is not trusted yet
+    node.apply_claim(Claim(A, DEAD, 0, B), 2 + SELF_DOUBT_PERIODS * SECOND)
+    assert node.state(A) == DEAD
 
 
 @pytest.mark.parametrize("state", [SUSPECT, DEAD])
-def test_who_was_cut_off_together_does_not_bury_each_other(state: State) -> None:
-    """The others accuse A as well when this node comes back, and A is about to refute."""
-    one = membership()
-    one.apply_claim(Claim(ME, state, 0, B), 1)
-    one.apply_claim(Claim(A, DEAD, 0, B), 2)
-    assert one.state(A) == ALIVE
-    one.apply_claim(Claim(A, DEAD, 0, B), 1 + SELF_DOUBT_PERIODS * SECOND)
-    assert one.state(A) == DEAD
+def test_node_that_just_refuted_ignores_accusations_of_live_nodes(state: State) -> None:
+    """A was cut off together with this node, and is about to refute too."""
+    node = new_membership()
+    node.apply_claim(Claim(ME, state, 0, B), 1)
+    node.apply_claim(Claim(A, DEAD, 0, B), 2)
+    assert node.state(A) == ALIVE
+    node.apply_claim(Claim(A, DEAD, 0, B), 1 + SELF_DOUBT_PERIODS * SECOND)
+    assert node.state(A) == DEAD
 
 
-def test_who_was_accused_accuses_nobody_for_a_while() -> None:
-    one = membership()
-    one.declare_dead(A, 0, "silent")
-    one.apply_claim(Claim(ME, DEAD, 0, B), SECOND)
-    assert one.claims.take(100, 10) == [Claim(ME, ALIVE, 1)]
-    assert one.apply_claim(Claim(A, ALIVE, 0), 2 * SECOND) is None
-    one.suspect(C, 3 * SECOND, "silent")
-    one.rebroadcast(A)
-    assert one.claims.take(100, 10) == [Claim(ME, ALIVE, 1)]
-    one.expire((1 + SELF_DOUBT_PERIODS) * SECOND)
-    assert one.apply_claim(Claim(A, ALIVE, 0), (1 + SELF_DOUBT_PERIODS) * SECOND) == Claim(
+def test_node_that_refuted_its_death_holds_back_accusations() -> None:
+    node = new_membership()
+    node.declare_dead(A, 0, "silent")
+    node.apply_claim(Claim(ME, DEAD, 0, B), SECOND)
+    assert node.claims.take(100, 10) == [Claim(ME, ALIVE, 1)]
+    assert node.apply_claim(Claim(A, ALIVE, 0), 2 * SECOND) is None
+    node.suspect(C, 3 * SECOND, "silent")
+    node.rebroadcast(A)
+    assert node.claims.take(100, 10) == [Claim(ME, ALIVE, 1)]
+    node.expire((1 + SELF_DOUBT_PERIODS) * SECOND)
+    assert node.apply_claim(Claim(A, ALIVE, 0), (1 + SELF_DOUBT_PERIODS) * SECOND) == Claim(
         A, DEAD, 0, ME
     )
-    assert Claim(A, DEAD, 0, ME) in one.claims.take(100, 10)
+    assert Claim(A, DEAD, 0, ME) in node.claims.take(100, 10)
 
 
 @pytest.mark.parametrize("held", [(ALIVE, 0), (SUSPECT, 0), (DEAD, 0), (ALIVE, 1), (LEFT, 1)])
-def test_a_question_is_answered_by_who_knows_better_and_believed_by_nobody(
+def test_question_is_answered_but_never_adopted(
     held: tuple[State, int],
 ) -> None:
-    asking, asked = membership(), membership()
+    asking, asked = new_membership(), new_membership()
     asking.apply_claim(Claim(A, DEAD, 0, B), 0)
     asked.apply_claim(accusation(A, *held), 0)
     before = outcome(asked, A)
@@ -290,38 +289,35 @@ def test_a_question_is_answered_by_who_knows_better_and_believed_by_nobody(
         assert outcome(asking, A) == before
 
 
-def test_who_becomes_known_is_not_believed_at_once() -> None:
-    """It may come back from a partition, and take all others for dead.
-
-    Those who started meanwhile have never heard of it.
-    """
-    one, newcomer = membership(3), identity(8)
-    one.note_stranger(newcomer.key, 0)
-    one.replica.introduce(newcomer)
-    one.apply_claim(Claim(B, DEAD, 0, newcomer.key), SELF_DOUBT_PERIODS * SECOND - 1)
-    assert one.state(B) == ALIVE
-    one.expire(SELF_DOUBT_PERIODS * SECOND)
-    one.apply_claim(Claim(B, DEAD, 0, newcomer.key), SELF_DOUBT_PERIODS * SECOND)
-    assert one.state(B) == DEAD
-    other = membership(3)
+def test_accusations_of_a_new_node_are_ignored_at_first() -> None:
+    """It may be returning from a partition, and consider all other nodes dead."""
+    node, newcomer = new_membership(3), identity(8)
+    node.note_stranger(newcomer.key, 0)
+    node.replica.introduce(newcomer)
+    node.apply_claim(Claim(B, DEAD, 0, newcomer.key), SELF_DOUBT_PERIODS * SECOND - 1)
+    assert node.state(B) == ALIVE
+    node.expire(SELF_DOUBT_PERIODS * SECOND)
+    node.apply_claim(Claim(B, DEAD, 0, newcomer.key), SELF_DOUBT_PERIODS * SECOND)
+    assert node.state(B) == DEAD
+    other = new_membership(3)
     other.note_stranger(A, 0)
     other.apply_claim(Claim(B, DEAD, 0, A), 0)
     assert other.state(B) == DEAD
 
 
-def test_nothing_is_believed_of_unknown_nodes() -> None:
-    one = membership(3)
+def test_claims_about_unknown_nodes_are_ignored() -> None:
+    node = new_membership(3)
     stranger = identity(8).key
-    one.apply_claim(Claim(stranger, DEAD, 0, A), 0)
-    assert not one.suspect(stranger, 0, "silent")
-    one.declare_dead(stranger, 0, "silent")
-    assert one.peer_state(stranger) is None and one.departed == {}
+    node.apply_claim(Claim(stranger, DEAD, 0, A), 0)
+    assert not node.suspect(stranger, 0, "silent")
+    node.declare_dead(stranger, 0, "silent")
+    assert node.peer_state(stranger) is None and node.departed == {}
 
 
-def test_who_leaves_is_gone_and_says_nothing_more() -> None:
-    one, other = membership(), membership()
-    goodbye = one.leave()
-    assert one.has_left and goodbye == Claim(ME, LEFT, 1)
+def test_leaving_overrides_a_suspicion() -> None:
+    node, other = new_membership(), new_membership()
+    goodbye = node.leave()
+    assert node.has_left and goodbye == Claim(ME, LEFT, 1)
     other_me = Claim(A, LEFT, 1)
     other.suspect(A, 0, "silent")
     other.apply_claim(other_me, 1)
@@ -329,86 +325,86 @@ def test_who_leaves_is_gone_and_says_nothing_more() -> None:
     assert kinds(other.events) == [Suspected, Left]
 
 
-def test_tombstones_and_refusals_end() -> None:
-    one = membership()
-    one.declare_dead(A, 0, "silent")
-    one.expire(TOMBSTONE - 1)
-    assert one.replica.known(A) is not None
-    one.expire(TOMBSTONE)
-    assert one.replica.known(A) is None and one.peer_state(A) is None and one.departed == {}
-    assert one.replica.introduce(identity(1)) is None  # type: ignore[attr-defined]
-    assert one.refused_until("n1") == 2 * TOMBSTONE
-    one.expire(2 * TOMBSTONE)
-    assert one.refused_until("n1") is None
-    assert one.replica.introduce(identity(1)) is not None  # type: ignore[attr-defined]
-    assert kinds(one.events) == [Died, Forgotten]
+def test_tombstones_and_refusals_expire() -> None:
+    node = new_membership()
+    node.declare_dead(A, 0, "silent")
+    node.expire(TOMBSTONE - 1)
+    assert node.replica.known(A) is not None
+    node.expire(TOMBSTONE)
+    assert node.replica.known(A) is None and node.peer_state(A) is None and node.departed == {}
+    assert node.replica.introduce(identity(1)) is None
+    assert node.refused_until("n1") == 2 * TOMBSTONE
+    node.expire(2 * TOMBSTONE)
+    assert node.refused_until("n1") is None
+    assert node.replica.introduce(identity(1)) is not None
+    assert kinds(node.events) == [Died, Forgotten]
 
 
-def test_a_forgotten_node_is_welcome_when_it_speaks_itself() -> None:
-    one = membership()
-    one.declare_dead(A, 0, "silent")
-    one.expire(TOMBSTONE)
-    one.readmit(B)
-    assert one.replica.introduce(identity(1)) is None  # type: ignore[attr-defined]
-    one.readmit(A)
-    assert one.replica.introduce(identity(1)) is not None and not one.refused  # type: ignore[attr-defined]
+def test_readmit_accepts_a_forgotten_node_again() -> None:
+    node = new_membership()
+    node.declare_dead(A, 0, "silent")
+    node.expire(TOMBSTONE)
+    node.readmit(B)
+    assert node.replica.introduce(identity(1)) is None
+    node.readmit(A)
+    assert node.replica.introduce(identity(1)) is not None and not node.refused
 
 
-def test_a_forgotten_node_is_welcome_when_it_has_refuted() -> None:
-    one = membership()
-    one.apply_claim(Claim(A, DEAD, 3, B), 0)
-    one.expire(TOMBSTONE)
-    one.apply_claim(Claim(A, ALIVE, 3), TOMBSTONE)
-    assert one.refused_until("n1") == 2 * TOMBSTONE
-    one.apply_claim(Claim(A, ALIVE, 4), TOMBSTONE)
-    assert one.refused_until("n1") is None
+def test_refutation_readmits_a_forgotten_node() -> None:
+    node = new_membership()
+    node.apply_claim(Claim(A, DEAD, 3, B), 0)
+    node.expire(TOMBSTONE)
+    node.apply_claim(Claim(A, ALIVE, 3), TOMBSTONE)
+    assert node.refused_until("n1") == 2 * TOMBSTONE
+    node.apply_claim(Claim(A, ALIVE, 4), TOMBSTONE)
+    assert node.refused_until("n1") is None
 
 
-def test_the_departed_are_withheld_from_others_until_they_return() -> None:
-    one = membership()
-    row, slot = one.replica.versions, one.replica.known(A)
+def test_departed_nodes_are_not_introduced_until_they_return() -> None:
+    node = new_membership()
+    row, slot = node.replica.versions, node.replica.known(A)
     assert slot is not None
 
     def introduced() -> bool:
         versions = row_of(version if i == slot else 0 for i, version in enumerate(row))
-        return one.replica.drop_withheld(
-            Delta(one.replica.key, B, 0, len(row), versions, Row(len(row)), 1, 0, 0, 1)
+        return node.replica.drop_withheld(
+            Delta(node.replica.key, B, 0, len(row), versions, Row(len(row)), 1, 0, 0, 1)
         )
 
     for incarnation, departure in enumerate((DEAD, LEFT)):
-        one.apply_claim(Claim(A, SUSPECT, incarnation, B), 0)
+        node.apply_claim(Claim(A, SUSPECT, incarnation, B), 0)
         assert introduced()
-        one.apply_claim(Claim(A, departure, incarnation, B), 0)
+        node.apply_claim(Claim(A, departure, incarnation, B), 0)
         assert not introduced()
-        one.apply_claim(Claim(A, ALIVE, incarnation + 1), 0)
+        node.apply_claim(Claim(A, ALIVE, incarnation + 1), 0)
         assert introduced()
 
 
-def test_a_younger_generation_ends_all_that_was_held_against_the_older() -> None:
-    one = membership()
-    one.suspect(A, 0, "silent")
-    one.replica.introduce(identity(1, 2))  # type: ignore[attr-defined]
-    ((older, younger),) = one.replica.superseded
-    one.on_superseded(older, younger, 7)
-    one.expire(100 * SECOND)
-    assert older == A and one.peer_state(A) is None and one.deadline == module.NEVER
-    assert [type(event) for event in one.events] == [Suspected, Restarted]
-    one.apply_claim(Claim(A, DEAD, 5, B), 8)
-    assert one.departed == {}
+def test_new_generation_clears_the_state_of_the_old_one() -> None:
+    node = new_membership()
+    node.suspect(A, 0, "silent")
+    node.replica.introduce(identity(1, 2))
+    ((older, younger),) = node.replica.superseded
+    node.on_superseded(older, younger, 7)
+    node.expire(100 * SECOND)
+    assert older == A and node.peer_state(A) is None and node.deadline == module.NEVER
+    assert [type(event) for event in node.events] == [Suspected, Restarted]
+    node.apply_claim(Claim(A, DEAD, 5, B), 8)
+    assert node.departed == {}
 
 
-def test_flapping_is_counted_and_lengthens_suspicion() -> None:
-    one = membership()
+def test_flapping_is_counted_and_lengthens_suspicions() -> None:
+    node = new_membership()
     lasted = []
     for i in range(8):
-        one.suspect(A, 0, "silent")
-        suspicion = one.peer_state(A).suspicion  # type: ignore[union-attr]
+        node.suspect(A, 0, "silent")
+        suspicion = node.peer_state(A).suspicion
         assert suspicion is not None
         lasted.append(suspicion.min_timeout // SECOND)
-        one.apply_claim(Claim(A, DEAD, i, B), 0)
-        one.apply_claim(Claim(A, ALIVE, i + 1), 0)
+        node.apply_claim(Claim(A, DEAD, i, B), 0)
+        node.apply_claim(Claim(A, ALIVE, i + 1), 0)
     assert lasted == [3, 6, 9, 12, 15, 18, 18, 18]
-    assert [event.times for event in one.events if isinstance(event, Flapping)] == [
+    assert [event.times for event in node.events if isinstance(event, Flapping)] == [
         2,
         3,
         4,
@@ -417,71 +413,71 @@ def test_flapping_is_counted_and_lengthens_suspicion() -> None:
         7,
         8,
     ]
-    one.suspect(A, 6 * FLAP_DECAY_NS, "silent")
-    assert one.peer_state(A).suspicion.min_timeout == (1 + 2) * 3 * SECOND  # type: ignore[union-attr]
+    node.suspect(A, 6 * FLAP_DECAY_NS, "silent")
+    assert node.peer_state(A).suspicion.min_timeout == (1 + 2) * 3 * SECOND
 
 
-def test_postponing_holds_verdicts() -> None:
-    one = membership()
-    one.suspect(A, 0, "silent")
-    one.postpone(4 * SECOND)
-    one.expire(22 * SECOND - 1)
-    assert one.state(A) == SUSPECT
-    one.expire(22 * SECOND)
-    assert one.state(A) == DEAD
+def test_postpone_delays_the_timeout() -> None:
+    node = new_membership()
+    node.suspect(A, 0, "silent")
+    node.postpone(4 * SECOND)
+    node.expire(22 * SECOND - 1)
+    assert node.state(A) == SUSPECT
+    node.expire(22 * SECOND)
+    assert node.state(A) == DEAD
 
 
-def test_before_a_verdict_the_accusation_is_told_again() -> None:
-    one = membership()
-    one.suspect(A, 0, "silent")
+def test_final_check_rebroadcasts_the_accusation() -> None:
+    node = new_membership()
+    node.suspect(A, 0, "silent")
     for _ in range(50):
-        one.claims.take(100, 10)
-    assert one.final_checks(14 * SECOND) == [] and one.claims.count == 0
-    assert one.final_checks(15 * SECOND) == [A]
-    assert one.claims.take(100, 10) == [Claim(A, SUSPECT, 0, ME)]
+        node.claims.take(100, 10)
+    assert node.final_checks(14 * SECOND) == [] and node.claims.count == 0
+    assert node.final_checks(15 * SECOND) == [A]
+    assert node.claims.take(100, 10) == [Claim(A, SUSPECT, 0, ME)]
 
 
-def test_only_a_few_of_many_suspects_are_asked_once_more() -> None:
-    one = membership()
+def test_final_checks_are_limited_per_round() -> None:
+    node = new_membership()
     for key in KEYS[1:]:
-        one.suspect(key, 0, "silent")
-    assert one.final_checks(one.deadline) == KEYS[1 : 1 + module.MAX_FINAL_CHECKS] != KEYS[1:]
+        node.suspect(key, 0, "silent")
+    assert node.final_checks(node.deadline) == KEYS[1 : 1 + module.MAX_FINAL_CHECKS] != KEYS[1:]
 
 
-def test_in_a_pair_nobody_can_confirm() -> None:
-    one = membership(2)
-    one.suspect(A, 0, "silent")
-    assert one.deadline == 3 * SECOND
+def test_suspicion_in_a_cluster_of_two_has_the_minimum_timeout() -> None:
+    node = new_membership(2)
+    node.suspect(A, 0, "silent")
+    assert node.deadline == 3 * SECOND
 
 
-def test_memory_of_the_departed_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_departed_and_refused_nodes_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "MAX_DEPARTED", 4)
-    one = membership()
+    node = new_membership()
     for now, key in enumerate(KEYS[1:]):
-        one.declare_dead(key, now, "silent")
-        one.expire(now)
-    assert list(one.departed) == KEYS[-4:] and list(one.refused) == KEYS[2:6]
-    assert one.live_count == 1
+        node.declare_dead(key, now, "silent")
+        node.expire(now)
+    assert list(node.departed) == KEYS[-4:] and list(node.refused) == KEYS[2:6]
+    assert node.live_count == 1
 
 
-def test_many_lives_and_deaths_leave_nothing_behind() -> None:
-    one = membership(2)
+def test_memory_stays_bounded_under_churn() -> None:
+    node = new_membership(2)
     for i in range(2000):
         key = Identity(f"churn{i}", 1, Address("10.9.0.1", 1)).key
-        slot = one.replica.introduce(Identity(f"churn{i}", 1, Address("10.9.0.1", 1)))  # type: ignore[attr-defined]
-        one.replica.versions[slot] = 1
-        one.replica.survey()
-        one.suspect(key, i * SECOND, "silent")
-        one.expire(i * SECOND)
-        one.events.clear()
-    names = list(one.replica.latest._by_name)[::2]  # type: ignore[attr-defined]  # each origin has a name and a full name
+        slot = node.replica.introduce(Identity(f"churn{i}", 1, Address("10.9.0.1", 1)))
+        node.replica.versions[slot] = 1
+        node.replica.survey()
+        node.suspect(key, i * SECOND, "silent")
+        node.expire(i * SECOND)
+        node.events.clear()
+    names = list(node.replica.latest._by_name)[::2]  # each origin has a name and a full name
     held = [
-        one.departed,
-        one.refused,
-        one.replica.values.keys,
-        one.replica._refused,
+        node.departed,
+        node.refused,
+        node.replica.values.keys,
+        node.replica._refused,
         names,
-        one.peer_states,
-    ]  # type: ignore[attr-defined]
+        node.peer_states,
+    ]
     assert max(map(len, held)) <= 2 * (TOMBSTONE // SECOND) + 30
-    assert one.claims.count <= 2 * (TOMBSTONE // SECOND) + 30
+    assert node.claims.count <= 2 * (TOMBSTONE // SECOND) + 30

@@ -1,4 +1,4 @@
-"""Scales, levels and errors of metrics, and what a declaration may say."""
+"""Metrics: scales, levels, errors and validation."""
 
 import math
 from typing import Any
@@ -36,37 +36,35 @@ def test_linear_level_is_within_half_a_step(bound: float, value: float) -> None:
 
 
 @given(FACTORS, st.floats(1e-3, 1e6), st.floats(0, 1e15))
-def test_log_level_is_within_half_a_step_of_the_factor(
-    bound: float, floor: float, value: float
-) -> None:
+def test_log_level_is_within_half_a_step(bound: float, floor: float, value: float) -> None:
     metric = Metric("m", "u", bound, scale="log", floor=floor)
     level = metric.level(value)
     assert level >= 0
-    if level == 0:  # stands for all up to the floor
+    if level == 0:  # level 0 stands for all values up to the floor
         assert metric.value(level) == 0 and value <= floor * bound**0.0501
     else:
         assert bound**-0.0501 <= metric.value(level) / max(value, floor) <= bound**0.0501
 
 
 @given(BOUNDS, st.floats(-1e6, 1e6))
-def test_one_bound_is_one_unit_of_length(bound: float, value: float) -> None:
+def test_linear_bound_has_length_one(bound: float, value: float) -> None:
     metric = linear(bound)
     assert metric.position(value + bound) - metric.position(value) == pytest.approx(1, abs=1e-5)
 
 
 @given(FACTORS, st.floats(1, 1e6))
-def test_one_factor_is_one_unit_of_length(bound: float, value: float) -> None:
+def test_log_bound_has_length_one(bound: float, value: float) -> None:
     metric = Metric("m", "u", bound, scale="log")
     assert metric.position(value * bound) - metric.position(value) == pytest.approx(1, abs=1e-5)
 
 
 @given(st.floats(MIN_BOUND, 1e300), st.booleans(), st.floats(allow_nan=False, allow_infinity=False))
-def test_every_value_has_a_level(bound: float, signed: bool, value: float) -> None:
+def test_every_finite_value_has_a_level(bound: float, signed: bool, value: float) -> None:
     metric = Metric("m", "u", bound, signed=signed)
     assert metric.level(value) <= metric.largest_level
 
 
-def test_built_in() -> None:
+def test_built_in_metrics_have_the_expected_levels() -> None:
     assert [metric.name for metric in BUILT_IN] == ["cpu", "memory", "network", "storage"]
     assert CPU.level(52.4) == 105 and CPU.value(105) == 52.5
     assert CPU.error(105, 57.5) == pytest.approx(1)
@@ -75,7 +73,7 @@ def test_built_in() -> None:
     assert NETWORK.error(30, 160_000) == pytest.approx(1)
 
 
-def test_longest_silence() -> None:
+def test_longest_silence_defaults_by_priority() -> None:
     assert [Metric("m", "u", 1, priority).longest_silence for priority in Priority] == list(
         DEFAULT_SILENCE_SECONDS.values()
     )
@@ -83,22 +81,22 @@ def test_longest_silence() -> None:
 
 
 @given(st.floats(1.0001, 1e300), st.floats(1e-300, 1e300))
-def test_the_largest_level_has_a_value(bound: float, floor: float) -> None:
+def test_largest_log_level_has_a_finite_value(bound: float, floor: float) -> None:
     metric = Metric("m", "u", bound, scale="log", floor=floor)
     assert 0 <= metric.value(metric.largest_level) < math.inf
     assert metric.largest_level <= MAX_LEVEL
 
 
-def test_the_largest_level_reaches_far() -> None:
+def test_largest_network_level_exceeds_1e300() -> None:
     assert NETWORK.value(NETWORK.largest_level) > 1e300
 
 
-def test_the_largest_linear_level_is_an_exact_double() -> None:
+def test_largest_linear_level_is_an_exact_double() -> None:
     assert linear(1).largest_level == MAX_LEVEL == int(float(MAX_LEVEL))
 
 
 @pytest.mark.parametrize(
-    ("fields", "said"),
+    ("fields", "message"),
     [
         ({"name": "2x"}, "metric '2x': the name must be letters"),
         ({"name": "a b"}, "the name must be letters"),
@@ -125,6 +123,6 @@ def test_the_largest_linear_level_is_an_exact_double() -> None:
         ),
     ],
 )
-def test_bad_declarations(fields: dict[str, Any], said: str) -> None:
-    with pytest.raises(SettingError, match=said):
+def test_invalid_metric_is_refused(fields: dict[str, Any], message: str) -> None:
+    with pytest.raises(SettingError, match=message):
         Metric(**{"name": "m", "unit": "u", "bound": 1.0, **fields})

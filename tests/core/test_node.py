@@ -1,4 +1,4 @@
-"""GossipNode: when rounds begin, with whom, and what a sample does."""
+"""`GossipNode`: the timing of rounds and samples, the choice of peers, and probes."""
 
 import math
 from collections.abc import Sequence
@@ -27,8 +27,8 @@ FIRST = SECOND // 2
 NO_DETECTION = DetectionSettings(detector="none")
 
 
-class Diary(Strategy):
-    """A strategy that writes down what it was told."""
+class RecordingStrategy(Strategy):
+    """A strategy that records its rounds and the messages that it receives."""
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
@@ -44,7 +44,7 @@ class Diary(Strategy):
 
 def node(
     peers: Sequence[Peer] = ("a", "b", "c"), fanout: int = 1, seed: int = 1
-) -> tuple[GossipNode, Diary]:
+) -> tuple[GossipNode, RecordingStrategy]:
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
     gossip = GossipSettings(period=PERIOD, fanout=fanout)
     made = GossipNode(
@@ -56,18 +56,18 @@ def node(
         NO_DETECTION,
         0,
         lambda purpose: Random(seed),
-        Diary,
+        RecordingStrategy,
         FIRST,
     )
-    assert isinstance(made.strategy, Diary)
+    assert isinstance(made.strategy, RecordingStrategy)
     return made, made.strategy
 
 
-def test_rounds_begin_at_their_deadlines() -> None:
-    gossip, diary = node()
+def test_rounds_start_at_their_deadlines() -> None:
+    gossip, strategy = node()
     for now in range(0, 10 * SECOND, SECOND // 2):
         gossip.wake(now)
-    assert [now for now, _ in diary.rounds] == [FIRST + i * PERIOD for i in range(5)]
+    assert [now for now, _ in strategy.rounds] == [FIRST + i * PERIOD for i in range(5)]
 
 
 def test_nodes_that_reload_together_do_not_republish_together() -> None:
@@ -84,52 +84,52 @@ def test_nodes_that_reload_together_do_not_republish_together() -> None:
 
 
 def test_waking_early_does_nothing() -> None:
-    gossip, diary = node()
+    gossip, strategy = node()
     gossip.wake(FIRST - 1)
-    assert diary.rounds == [] and gossip.deadline == FIRST
+    assert strategy.rounds == [] and gossip.deadline == FIRST
 
 
-def test_waking_late_keeps_the_rhythm() -> None:
+def test_waking_late_keeps_the_schedule() -> None:
     gossip, _ = node()
     gossip.wake(FIRST + PERIOD - 1)
     assert gossip.deadline == FIRST + PERIOD
 
 
 @given(st.integers(PERIOD, 100 * PERIOD))
-def test_overslept_rounds_are_not_made_up_for(late: int) -> None:
-    gossip, diary = node()
+def test_missed_rounds_are_skipped(late: int) -> None:
+    gossip, strategy = node()
     gossip.wake(FIRST + late)
     gossip.wake(FIRST + late)
-    assert len(diary.rounds) == 1
+    assert len(strategy.rounds) == 1
     assert gossip.deadline == FIRST + late + PERIOD
 
 
 @given(st.integers(1, 8), st.integers(0, 6), st.integers(0, 1000))
-def test_a_round_has_distinct_peers(fanout: int, count: int, seed: int) -> None:
-    gossip, diary = node(range(count), fanout, seed)
+def test_partners_of_a_round_are_distinct(fanout: int, count: int, seed: int) -> None:
+    gossip, strategy = node(range(count), fanout, seed)
     for _ in range(5):
         gossip.wake(gossip.deadline)
-    assert len(diary.rounds) == (5 if count else 0)
-    for _, peers in diary.rounds:
+    assert len(strategy.rounds) == (5 if count else 0)
+    for _, peers in strategy.rounds:
         assert len(set(peers)) == len(peers) == min(fanout, count)
         assert set(peers) <= set(range(count))
 
 
-def test_without_peers_time_goes_on() -> None:
-    gossip, diary = node(())
+def test_rounds_are_skipped_without_peers() -> None:
+    gossip, strategy = node(())
     gossip.wake(FIRST)
-    assert diary.rounds == [] and gossip.deadline == FIRST + PERIOD
+    assert strategy.rounds == [] and gossip.deadline == FIRST + PERIOD
     gossip.peers = ("late",)
     gossip.wake(FIRST + PERIOD)
-    assert diary.rounds == [(FIRST + PERIOD, ["late"])]
+    assert strategy.rounds == [(FIRST + PERIOD, ["late"])]
 
 
 @pytest.mark.parametrize("fanout", [1, 2])
-def test_every_peer_has_the_same_chance(fanout: int) -> None:
-    gossip, diary = node(range(4), fanout)
+def test_peers_are_chosen_uniformly(fanout: int) -> None:
+    gossip, strategy = node(range(4), fanout)
     for _ in range(4000):
         gossip.wake(gossip.deadline)
-    chosen = [peer for _, peers in diary.rounds for peer in peers]
+    chosen = [peer for _, peers in strategy.rounds for peer in peers]
     share = fanout / 4
     assert all(
         abs(chosen.count(peer) - 4000 * share) < 4 * math.sqrt(4000 * share * (1 - share))
@@ -137,26 +137,26 @@ def test_every_peer_has_the_same_chance(fanout: int) -> None:
     )
 
 
-def test_the_same_seed_chooses_the_same_peers() -> None:
+def test_same_seed_chooses_the_same_peers() -> None:
     rounds = []
     for seed in (1, 1, 2):
-        gossip, diary = node(range(10), 2, seed)
+        gossip, strategy = node(range(10), 2, seed)
         for _ in range(10):
             gossip.wake(gossip.deadline)
-        rounds.append(diary.rounds)
+        rounds.append(strategy.rounds)
     assert rounds[0] == rounds[1] != rounds[2]
 
 
-def test_messages_go_to_the_strategy_and_come_from_it() -> None:
-    gossip, diary = node()
+def test_strategy_receives_messages_and_shares_the_outbox() -> None:
+    gossip, strategy = node()
     hello, reply = Summary(1, None), Summary(2, None)
     gossip.receive(hello, "a", 7)
-    assert diary.received == [(hello, "a", 7)]
-    diary.outbox.append(("a", reply))
+    assert strategy.received == [(hello, "a", 7)]
+    strategy.outbox.append(("a", reply))
     assert gossip.outbox == [("a", reply)]
 
 
-def test_a_sample_worth_it_is_a_publication() -> None:
+def test_only_significant_samples_are_published() -> None:
     gossip, _ = node()
     versions = []
     for now, cpu in enumerate([50.0, 51.0, 56.0, math.nan]):
@@ -167,7 +167,7 @@ def test_a_sample_worth_it_is_a_publication() -> None:
     assert gossip.publisher.missing == [1, 0, 0, 0]
 
 
-def test_a_refused_sample_is_no_publication() -> None:
+def test_refused_sample_is_not_published() -> None:
     gossip, _ = node()
     with pytest.raises(SampleError):
         gossip.sample((50.0, -1.0, 0.0, 70.0), 0)
@@ -184,7 +184,7 @@ def test_a_refused_sample_is_no_publication() -> None:
         ("settling", 0, "rounds"),
     ],
 )
-def test_settings_out_of_range_are_refused(field: str, smallest: int, unit: str) -> None:
+def test_invalid_gossip_settings_are_refused(field: str, smallest: int, unit: str) -> None:
     assert getattr(GossipSettings(**{field: smallest}), field) == smallest
     with pytest.raises(
         SettingError, match=f"{field}: expected at least {smallest} {unit}, found {smallest - 1}"
@@ -192,8 +192,8 @@ def test_settings_out_of_range_are_refused(field: str, smallest: int, unit: str)
         GossipSettings(**{field: smallest - 1})
 
 
-def watched() -> tuple[GossipNode, AgentReplica]:
-    """A node with a watch and scuttlebutt that knows three others at 10.0.0.2 to 10.0.0.4."""
+def node_with_detection() -> tuple[GossipNode, AgentReplica]:
+    """Return a node with failure detection that knows three peers, and its replica."""
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
     replica.publish(((0, 1),), 0)
     for i, other in enumerate(OTHERS):
@@ -222,18 +222,18 @@ OTHERS = [Identity(f"other{i}", 1, Address(f"10.0.0.{i + 2}", 7946)) for i in ra
 KEYS = [other.key for other in OTHERS]
 
 
-def said(gossip: GossipNode) -> list[tuple[Peer, Any]]:
+def drain(gossip: GossipNode) -> list[tuple[Peer, Any]]:
     messages = list(gossip.outbox)
     gossip.outbox.clear()
     return messages
 
 
-def test_watched_partners_take_turns_and_are_asked_for_an_answer() -> None:
-    gossip, _ = watched()
+def test_partners_rotate_and_are_probed() -> None:
+    gossip, _ = node_with_detection()
     partners = []
     for _ in range(6):
         gossip.wake(gossip.round_due)
-        ((peer, digest),) = said(gossip)
+        ((peer, digest),) = drain(gossip)
         assert digest.probe and digest.claims == ()
         gossip.receive(
             Call(KEYS[gossip.peers.index(peer)], Ask.ACK), peer, gossip.round_due - PERIOD + 1
@@ -242,25 +242,25 @@ def test_watched_partners_take_turns_and_are_asked_for_an_answer() -> None:
     assert sorted(partners[:3]) == sorted(partners[3:]) == sorted(gossip.peers)
 
 
-def test_an_answered_probe_leaves_nothing_to_wake_for() -> None:
-    gossip, _ = watched()
+def test_answered_probe_cancels_its_timeout() -> None:
+    gossip, _ = node_with_detection()
     gossip.wake(FIRST)
-    ((peer, _),) = said(gossip)
+    ((peer, _),) = drain(gossip)
     assert gossip.deadline == FIRST + SECOND // 4
     gossip.receive(Call(KEYS[gossip.peers.index(peer)], Ask.ACK), peer, FIRST + 1)
     gossip.wake(gossip.deadline)
-    assert gossip.deadline == gossip.round_due == FIRST + PERIOD and said(gossip) == []
+    assert gossip.deadline == gossip.round_due == FIRST + PERIOD and drain(gossip) == []
 
 
-def test_an_unanswered_probe_is_made_again_and_then_through_others() -> None:
-    gossip, _ = watched()
+def test_unanswered_probe_is_retried_directly_and_then_through_helpers() -> None:
+    gossip, _ = node_with_detection()
     gossip.wake(FIRST)
-    ((peer, _),) = said(gossip)
+    ((peer, _),) = drain(gossip)
     target = KEYS[gossip.peers.index(peer)]
     gossip.wake(gossip.deadline)
-    assert said(gossip) == [(peer, Call(gossip.replica.key, Ask.PING))]
+    assert drain(gossip) == [(peer, Call(gossip.replica.key, Ask.PING))]
     gossip.wake(gossip.deadline)
-    (again, ping), *requests = said(gossip)
+    (again, ping), *requests = drain(gossip)
     assert again == peer and ping == Call(gossip.replica.key, Ask.PING)
     assert {helper for helper, _ in requests} == set(gossip.peers) - {peer}
     assert {request for _, request in requests} == {
@@ -273,32 +273,32 @@ def test_an_unanswered_probe_is_made_again_and_then_through_others() -> None:
     [
         (Call(KEYS[0], Ask.PING), [(0, Ask.ACK, 0, 0)]),
         (Call(KEYS[0], Ask.ACK), []),
-        # asked about another: the asker hears at once that it was heard, and the other is asked
+        # As the helper: ack the requester, and forward the request.
         (
             Call(KEYS[0], Ask.PING_REQUEST, KEYS[0], KEYS[1]),
             [(0, Ask.ACK, 0, 0), (1, Ask.PING_REQUEST, KEYS[0], KEYS[1])],
         ),
-        # asked on behalf of another: the helper gets the answer, and the asker a direct one
+        # As the target: reply via the helper, and directly.
         (
             Call(KEYS[1], Ask.PING_REQUEST, KEYS[0], -1),
             [(1, Ask.INDIRECT_ACK, KEYS[0], -1), (0, Ask.ACK, 0, 0)],
         ),
-        # an answer for another is carried on
+        # As the helper: forward the indirect ack.
         (
             Call(KEYS[1], Ask.INDIRECT_ACK, KEYS[0], KEYS[1]),
             [(0, Ask.INDIRECT_ACK, KEYS[0], KEYS[1])],
         ),
-        # but nothing travels more than one hop
+        # Nothing is forwarded twice.
         (Call(KEYS[2], Ask.PING_REQUEST, KEYS[0], KEYS[1]), []),
         (Call(KEYS[2], Ask.INDIRECT_ACK, KEYS[0], KEYS[1]), []),
-        # nor to nobody
+        # Nothing is forwarded to an unknown target.
         (Call(KEYS[0], Ask.PING_REQUEST, KEYS[0], 12345), [(0, Ask.ACK, 0, 0)]),
     ],
 )
-def test_calls_are_answered_and_carried_one_hop(
+def test_calls_are_answered_and_forwarded_one_hop(
     call: Call, answers: list[tuple[int, Ask, int, int]]
 ) -> None:
-    gossip, replica = watched()
+    gossip, replica = node_with_detection()
     asked = Call(
         call.sender,
         Ask(call.kind),
@@ -310,102 +310,102 @@ def test_calls_are_answered_and_carried_one_hop(
         (gossip.peers[i], Call(replica.key, kind, of, replica.key if about == -1 else about))
         for i, kind, of, about in answers
     ]
-    assert said(gossip) == expected
+    assert drain(gossip) == expected
 
 
-def test_a_probe_with_nothing_to_answer_is_acknowledged() -> None:
-    gossip, replica = watched()
+def test_probe_without_another_reply_is_acked() -> None:
+    gossip, replica = node_with_detection()
     digest = Digest(KEYS[0], 0, 4, row_of(replica.versions), replica.roster, 20)
     gossip.receive(digest, gossip.peers[0], 1)
-    assert said(gossip) == []
+    assert drain(gossip) == []
     digest.probe = True
     gossip.receive(digest, gossip.peers[0], 1)
-    assert said(gossip) == [(gossip.peers[0], Call(replica.key, Ask.ACK))]
+    assert drain(gossip) == [(gossip.peers[0], Call(replica.key, Ask.ACK))]
 
 
-def test_the_accused_hears_of_it_whatever_is_sent_to_it() -> None:
-    gossip, replica = watched()
+def test_every_message_to_a_suspect_carries_the_accusation() -> None:
+    gossip, replica = node_with_detection()
     gossip.receive(
         Call(KEYS[1], Ask.ACK, claims=(Claim(KEYS[0], State.SUSPECT, 0, KEYS[1]),)),
         gossip.peers[1],
         1,
     )
-    assert said(gossip) == [
+    assert drain(gossip) == [
         (
             gossip.peers[0],
             Call(replica.key, Ask.PING, claims=(Claim(KEYS[0], State.SUSPECT, 0, KEYS[1]),)),
         )
     ]
     heard = {}
-    # Another one hears of it a few times, and what the accused was told before does not count.
+    # Other nodes get the claim a few times, however often the suspect got it.
     for peer in (0, 2):
         heard[peer] = 0
         for _ in range(20):
             gossip.receive(Call(KEYS[peer], Ask.PING), gossip.peers[peer], 2)
-            ((_, ack),) = said(gossip)
+            ((_, ack),) = drain(gossip)
             heard[peer] += ack.claims == (Claim(KEYS[0], State.SUSPECT, 0, KEYS[1]),)
     assert heard[0] == 20
     assert 0 < heard[2] < 20
 
 
-def test_an_accusation_of_this_node_is_answered_at_once() -> None:
-    gossip, replica = watched()
+def test_accusation_against_this_node_is_refuted_at_once() -> None:
+    gossip, replica = node_with_detection()
     gossip.receive(
         Call(KEYS[1], Ask.ACK, claims=(Claim(replica.key, State.SUSPECT, 0, KEYS[2]),)),
         gossip.peers[1],
         1,
     )
-    assert said(gossip) == [
+    assert drain(gossip) == [
         (gossip.peers[1], Call(replica.key, Ask.ACK, claims=(Claim(replica.key, State.ALIVE, 1),)))
     ]
 
 
-def test_a_dead_node_that_others_hold_alive_is_asked_in_the_next_round_and_only_once() -> None:
-    """Were it asked for each message, restarts of many nodes at once would make calls breed calls."""
-    gossip, replica = watched()
+def test_contested_dead_node_is_pinged_once_in_the_next_round() -> None:
+    """A ping per message would cause a storm when many nodes restart at once."""
+    gossip, replica = node_with_detection()
     assert gossip.detection is not None
     gossip.detection.condemn(KEYS[0], 1, "a mistake")
     dead, other = gossip.peers[0], gossip.peers[1]
     for _ in range(20):
         gossip.receive(Digest(KEYS[1], 0, 4, row_of(replica.versions), None, 20), other, 2)
-    assert said(gossip) == []
+    assert drain(gossip) == []
     gossip.wake(FIRST)
-    assert [type(message) for peer, message in said(gossip) if peer == dead] == [Call]
+    assert [type(message) for peer, message in drain(gossip) if peer == dead] == [Call]
 
 
-def test_messages_of_its_own_are_ignored() -> None:
-    gossip, replica = watched()
+def test_own_messages_are_ignored() -> None:
+    gossip, replica = node_with_detection()
     gossip.receive(Call(replica.key, Ask.PING), gossip.peers[0], 1)
-    assert said(gossip) == []
+    assert drain(gossip) == []
 
 
-def test_a_goodbye_is_the_last_word() -> None:
-    gossip, replica = watched()
+def test_node_sends_nothing_after_its_goodbye() -> None:
+    gossip, replica = node_with_detection()
     gossip.leave()
-    goodbyes = said(gossip)
+    goodbyes = drain(gossip)
     assert {peer for peer, _ in goodbyes} == set(gossip.peers)
     assert {call for _, call in goodbyes} == {
         Call(replica.key, Ask.ACK, claims=(Claim(replica.key, State.LEFT, 1),))
     }
     gossip.wake(100 * PERIOD)
     gossip.receive(Call(KEYS[0], Ask.PING), gossip.peers[0], 1)
-    assert said(gossip) == [] and gossip.deadline == NEVER
+    assert drain(gossip) == [] and gossip.deadline == NEVER
 
 
-def test_without_a_watch_there_is_no_goodbye() -> None:
-    gossip, diary = node()
+def test_node_without_detection_sends_no_goodbye() -> None:
+    gossip, strategy = node()
     gossip.leave()
     gossip.wake(100 * PERIOD)
-    assert gossip.outbox == [] and diary.rounds == []
+    assert gossip.outbox == [] and strategy.rounds == []
 
 
-def test_no_detector_needs_no_watch() -> None:
-    gossip, diary = node()
+def test_detector_none_disables_failure_detection() -> None:
+    gossip, strategy = node()
     assert gossip.detection is None
     with pytest.raises(SettingError, match="detector: none needs no failure detection"):
         FailureDetection(
             gossip.replica,
-            diary,
+            strategy,
             AgentReplica(OTHERS[0], BUILT_IN),
             GossipSettings(),
             NO_DETECTION,
@@ -416,9 +416,9 @@ def test_no_detector_needs_no_watch() -> None:
 def sampled(
     period: int, every: int, seed: int = 1, seconds: int = 60
 ) -> tuple[list[int], list[int]]:
-    """When a node samples, and when its rounds begin, if its driver is exact."""
+    """Return the times of a node's samples and rounds under a punctual driver."""
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
-    gossip, chance = GossipSettings(period=period), Random(seed)
+    gossip, random = GossipSettings(period=period), Random(seed)
     it = GossipNode(
         replica,
         replica,
@@ -427,8 +427,8 @@ def sampled(
         gossip,
         NO_DETECTION,
         0,
-        lambda purpose: chance,
-        Diary,
+        lambda purpose: random,
+        RecordingStrategy,
         sample_every=every,
     )
     samples, rounds, now = [], [], 0
@@ -446,20 +446,20 @@ def sampled(
 @pytest.mark.parametrize(
     "every", [SECOND - 1_000_000, SECOND, SECOND + 1_000_000, 5 * SECOND, 3 * SECOND // 2]
 )
-def test_a_node_measures_when_a_round_begins_whatever_the_interval(every: int) -> None:
+def test_samples_coincide_with_rounds(every: int) -> None:
     samples, rounds = sampled(SECOND, every)
     assert {*samples} <= {*rounds}
     assert len(samples) == pytest.approx(60 * SECOND / every, abs=2)
 
 
 @pytest.mark.parametrize("every", [SECOND // 10, SECOND // 3, 7 * SECOND // 10])
-def test_a_node_that_measures_more_often_also_does_when_a_round_begins(every: int) -> None:
+def test_frequent_samples_include_the_start_of_most_rounds(every: int) -> None:
     samples, rounds = sampled(SECOND, every)
     assert len(samples) == pytest.approx(60 * SECOND / every, rel=0.1)
     assert len({*rounds[2:]} - {*samples}) < 0.1 * len(rounds)
     assert min(later - sooner for sooner, later in pairwise(samples[1:])) >= every // 2
 
 
-def test_nodes_that_start_together_measure_in_different_rounds() -> None:
+def test_nodes_that_start_together_sample_in_different_rounds() -> None:
     second = [sampled(SECOND, 5 * SECOND, seed)[0][1] // SECOND for seed in range(200)]
     assert min(second.count(round_) for round_ in range(3, 7)) > 20

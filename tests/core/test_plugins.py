@@ -1,6 +1,4 @@
-"""Classes are found by the name of a built-in one, by the name that a package offers, and as
-MODULE:CLASS.
-"""
+"""Plugin classes are found by built-in name, by entry point, and as MODULE:CLASS."""
 
 from pathlib import Path
 
@@ -13,7 +11,7 @@ from priomon_core.tree import Tree
 
 @pytest.fixture(autouse=True)
 def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An installed package that offers a strategy called `mine`."""
+    """Install a package with an entry point for a strategy called `mine`."""
     (tmp_path / "my_package.py").write_text("class Mine: ...\n")
     information = tmp_path / "my_package-1.dist-info"
     information.mkdir()
@@ -23,11 +21,11 @@ def package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("kind", [STRATEGIES, DETECTORS, FILTERS], ids=lambda kind: kind.group)
-def test_every_built_in_name_stands_for_a_class(kind: PluginKind) -> None:
+def test_every_built_in_name_loads_a_class(kind: PluginKind) -> None:
     assert all(isinstance(kind.load(name), type) for name, place in kind.built_in.items() if place)
 
 
-def test_a_class_of_ones_own_is_named_by_its_module_or_as_its_package_offers_it() -> None:
+def test_plugin_is_loaded_by_path_or_entry_point() -> None:
     assert STRATEGIES.load("my_package:Mine") is STRATEGIES.load("mine")
     assert STRATEGIES.load("priomon_core.tree:Tree") is Tree
     assert GossipSettings(strategy="mine").strategy == "mine"
@@ -37,7 +35,7 @@ def test_a_class_of_ones_own_is_named_by_its_module_or_as_its_package_offers_it(
     "name",
     ["min", "my_package", "my_package:", ":Mine", "..my_package:Mine", "my package:Mine", ""],
 )
-def test_an_unknown_name_is_refused_with_those_there_are(name: str) -> None:
+def test_unknown_name_is_refused_with_the_valid_choices(name: str) -> None:
     with pytest.raises(SettingError) as error:
         STRATEGIES.resolve(name)
     assert (
@@ -47,18 +45,19 @@ def test_an_unknown_name_is_refused_with_those_there_are(name: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("name", "said"),
+    ("name", "message"),
     [
         ("my_pakcage:Mine", "No module named 'my_pakcage'"),
         ("my_package:Yours", "has no attribute 'Yours'"),
     ],
 )
-def test_a_class_that_is_not_there_is_only_missed_when_it_is_needed(name: str, said: str) -> None:
+def test_missing_class_fails_only_when_it_is_loaded(name: str, message: str) -> None:
     assert STRATEGIES.resolve(name) == name
     with pytest.raises(
         SettingError,
         match=(
-            f"{name} cannot be loaded: .*{said}.*; my_pa.*age must be on Python's path and define "
+            f"{name} cannot be loaded: .*{message}.*; "
+            "my_pa.*age must be on Python's path and define "
         ),
     ):
         STRATEGIES.load(name)

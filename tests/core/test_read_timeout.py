@@ -1,4 +1,4 @@
-"""How long a read waits before it asks somebody else."""
+"""`RetryTimer`: the time that a read waits before it queries more nodes."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -9,24 +9,24 @@ MILLISECOND = 1_000_000
 
 
 def after(trips: list[int]) -> int:
-    patience = RetryTimer()
+    timer = RetryTimer()
     for trip in trips:
-        patience.add_round_trip(trip)
-    return patience.delay
+        timer.add_round_trip(trip)
+    return timer.delay
 
 
-def test_before_anything_was_measured() -> None:
+def test_delay_has_a_default_before_the_first_round_trip() -> None:
     assert after([]) == INITIAL_RETRY_NS
 
 
-def test_equal_round_trips_leave_half_of_one() -> None:
+def test_constant_round_trips_give_one_and_a_half_times_as_long() -> None:
     assert after([40 * MILLISECOND] * 60) in range(60 * MILLISECOND, 60 * MILLISECOND + 100)
 
 
-def test_round_trips_that_vary_are_given_more_time() -> None:
+def test_varying_round_trips_lengthen_the_delay() -> None:
     assert after([20 * MILLISECOND, 60 * MILLISECOND] * 60) > 100 * MILLISECOND
 
 
 @given(st.lists(st.integers(0, 10**10), min_size=1, max_size=50))
-def test_it_stays_between_the_least_and_what_the_longest_trip_explains(trips: list[int]) -> None:
+def test_delay_stays_between_its_minimum_and_six_round_trips(trips: list[int]) -> None:
     assert MIN_RETRY_NS <= after(trips) <= max(MIN_RETRY_NS, 6 * max(trips))

@@ -1,4 +1,4 @@
-"""Reads: whom they ask and when, what they take for an answer, and when they end."""
+"""Quorum reads: which nodes are queried and when, and how a read ends."""
 
 from __future__ import annotations
 
@@ -31,10 +31,7 @@ TARGET = Identity("target", 1, Address("10.0.0.99", 7946))
 
 
 class Reader:
-    """A node that knows `others` and, at version 5, the target; tests play everybody else.
-
-    `states` are what it holds others for.
-    """
+    """A node that knows `others` nodes and version 5 of the target. Tests play all peers."""
 
     def __init__(self, others: int, seed: int = 1) -> None:
         self.replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), BUILT_IN)
@@ -60,13 +57,13 @@ class Reader:
         )
 
     def asked(self) -> list[tuple[int, Query]]:
-        """Whom it has asked since this was called last: (key, question)."""
+        """Return the (key, query) pairs that were sent since the last call."""
         sent = [(self.keys[peer], message) for peer, message in self.outbox]
         self.outbox.clear()
         for _, message in sent:
             assert isinstance(message, Query)
             assert len(CODEC.encode(message, self.replica, 0)) == message.size
-        return sent  # type: ignore[return-value]
+        return sent
 
     def answer(
         self,
@@ -80,7 +77,7 @@ class Reader:
         self.reads.receive(Answer(key, query.number, version, age, levels, 0), None, now)
 
     def outcome(self) -> Outcome:
-        """How the only read has ended."""
+        """Return the outcome of the only read."""
         (outcome,) = self.reads.outcomes
         assert self.reads.deadline == NEVER
         return outcome
@@ -96,7 +93,7 @@ def learn(
     replica.survey()
 
 
-def test_local_asks_nobody() -> None:
+def test_local_read_sends_no_queries() -> None:
     reader = Reader(5)
     reader.begin("local", now=3 * SECOND)
     outcome = reader.outcome()
@@ -111,34 +108,34 @@ def test_local_asks_nobody() -> None:
 @pytest.mark.parametrize(
     ("level", "asked"), [("from(3)", 3), ("agree(2)", 2), ("majority", 5), ("all", 9)]
 )
-def test_as_many_are_asked_in_parallel_as_the_level_needs(level: str, asked: int) -> None:
+def test_read_queries_as_many_nodes_as_its_level_needs(level: str, asked: int) -> None:
     reader = Reader(9)
     reader.begin(level)
     assert len({key for key, _ in reader.asked()}) == asked
 
 
-def test_the_freshest_answer_wins_with_what_it_changes() -> None:
+def test_freshest_answer_is_merged_with_the_own_copy() -> None:
     reader = Reader(9)
     reader.begin("from(3)")
-    questions = reader.asked()
-    assert {query.since for _, query in questions} == {5}
-    for (key, query), version in zip(questions, (5, 8, 4), strict=True):
+    queries = reader.asked()
+    assert {query.since for _, query in queries} == {5}
+    for (key, query), version in zip(queries, (5, 8, 4), strict=True):
         reader.answer(key, query, version, SECOND // 10, ((1, 77),) if version > 5 else ())
     outcome = reader.outcome()
     assert outcome.met and outcome.messages == 6 and outcome.ended == SECOND // 10
     assert (outcome.result.key, outcome.result.version, outcome.result.levels) == (
-        questions[1][0],
+        queries[1][0],
         8,
         ((0, 10), (1, 77)),
     )
-    # The reader knew the first already.
+    # The first metric comes from the reader's own copy.
     assert [outcome.result.times[metric] + decode_age(0) for metric in (0, 1)] == [0, SECOND // 10]
     assert [(held.key, held.version) for held in outcome.answers] == [
-        (questions[i][0], version) for i, version in enumerate((5, 8, 4))
+        (queries[i][0], version) for i, version in enumerate((5, 8, 4))
     ]
 
 
-def test_who_knows_nothing_is_replaced_at_once() -> None:
+def test_node_without_the_target_is_replaced_at_once() -> None:
     reader = Reader(9)
     reader.begin("from(2)")
     (first, query), _ = reader.asked()
@@ -150,20 +147,20 @@ def test_who_knows_nothing_is_replaced_at_once() -> None:
 def test_agreement_needs_equal_versions_and_equal_values() -> None:
     reader = Reader(9)
     reader.begin("agree(2)")
-    questions = reader.asked()
-    assert {query.since for _, query in questions} == {0}
+    queries = reader.asked()
+    assert {query.since for _, query in queries} == {0}
     for i, (version, levels) in enumerate(
         [(6, ((0, 1),)), (6, ((0, 2),)), (7, ((0, 2),)), (6, ((0, 2),))]
     ):
         assert reader.reads.outcomes == []
-        key, query = questions[i]
+        key, query = queries[i]
         reader.answer(key, query, version, 1000, levels)
-        questions += reader.asked()
+        queries += reader.asked()
     outcome = reader.outcome()
     assert outcome.met and (outcome.result.version, outcome.result.levels) == (6, ((0, 2),))
 
 
-def test_late_answers_make_it_ask_others_and_ever_more() -> None:
+def test_late_answers_double_the_number_of_queries() -> None:
     reader = Reader(60)
     reader.begin("from(3)")
     seen: list[int] = []
@@ -174,7 +171,7 @@ def test_late_answers_make_it_ask_others_and_ever_more() -> None:
         reader.reads.wake(reader.reads.deadline)
 
 
-def test_once_all_were_asked_it_asks_again_and_less_often() -> None:
+def test_silent_nodes_are_queried_again_with_backoff() -> None:
     reader = Reader(3)
     reader.begin("all", within=20 * INITIAL_RETRY_NS)
     times = []
@@ -192,7 +189,7 @@ def test_once_all_were_asked_it_asks_again_and_less_often() -> None:
     assert not reader.outcome().met
 
 
-def test_the_dead_are_not_asked_and_suspects_come_last() -> None:
+def test_dead_nodes_are_not_queried_and_suspects_come_last() -> None:
     reader = Reader(9)
     dead, suspects = [one.key for one in reader.others[:3]], [one.key for one in reader.others[3:6]]
     reader.states = dict.fromkeys(dead, State.DEAD) | dict.fromkeys(suspects, State.SUSPECT)
@@ -203,7 +200,7 @@ def test_the_dead_are_not_asked_and_suspects_come_last() -> None:
     )
 
 
-def test_what_cannot_be_met_does_not_wait_for_the_deadline() -> None:
+def test_read_that_cannot_succeed_ends_early() -> None:
     reader = Reader(9)
     reader.states = dict.fromkeys([one.key for one in reader.others[:6]], State.DEAD)
     reader.begin("majority")
@@ -218,7 +215,7 @@ def test_what_cannot_be_met_does_not_wait_for_the_deadline() -> None:
     )
 
 
-def test_who_dies_while_it_is_asked_is_not_waited_for() -> None:
+def test_read_does_not_wait_for_a_node_that_has_died() -> None:
     reader = Reader(2)
     reader.begin("all")
     (first, query), (second, _) = reader.asked()
@@ -228,7 +225,7 @@ def test_who_dies_while_it_is_asked_is_not_waited_for() -> None:
     assert not reader.outcome().met
 
 
-def test_who_is_found_dead_before_it_answers_is_replaced() -> None:
+def test_node_that_dies_before_answering_is_replaced() -> None:
     reader = Reader(9)
     reader.begin("from(3)")
     (one, _), (other, _), (third, query) = reader.asked()
@@ -241,8 +238,8 @@ def test_who_is_found_dead_before_it_answers_is_replaced() -> None:
     assert reader.outcome().met and reader.outcome().ended == 2000
 
 
-def test_who_restarts_before_it_answers_is_replaced() -> None:
-    """The key that was asked is gone then, and nothing is held against it."""
+def test_node_that_restarts_before_answering_is_replaced() -> None:
+    """The queried key then disappears without ever being suspected."""
     reader = Reader(9)
     reader.begin("from(2)")
     (restarted, _), (second, query) = reader.asked()
@@ -252,7 +249,7 @@ def test_who_restarts_before_it_answers_is_replaced() -> None:
     assert replacement not in (restarted, second)
 
 
-def test_who_left_is_no_member_and_who_is_dead_still_is() -> None:
+def test_majority_counts_dead_nodes_but_not_those_that_left() -> None:
     reader = Reader(9)
     gone = [one.key for one in reader.others[:4]]
     reader.states = dict.fromkeys(gone, State.LEFT)
@@ -263,22 +260,22 @@ def test_who_left_is_no_member_and_who_is_dead_still_is() -> None:
     assert len(reader.asked()) == 5
 
 
-def test_a_read_of_everybody_is_a_window_that_slides() -> None:
+def test_read_of_all_nodes_limits_the_queries_in_flight() -> None:
     reader = Reader(200)
     reader.begin("all")
-    questions = reader.asked()
-    assert len(questions) == MAX_PARALLEL_QUERIES
+    queries = reader.asked()
+    assert len(queries) == MAX_PARALLEL_QUERIES
     answered = 0
-    while questions:
-        key, query = questions.pop()
+    while queries:
+        key, query = queries.pop()
         reader.answer(key, query, 5, 1000)
         answered += 1
-        questions += reader.asked()
-        assert len(questions) <= MAX_PARALLEL_QUERIES
+        queries += reader.asked()
+        assert len(queries) <= MAX_PARALLEL_QUERIES
     assert answered == 200 and reader.outcome().met
 
 
-def test_what_cannot_be_read_is_refused_and_nothing_is_sent() -> None:
+def test_impossible_read_is_refused_without_sending() -> None:
     reader = Reader(3)
     with pytest.raises(QueryError, match="is not known here"):
         reader.reads.start(12345, parse_level("local"), SECOND, 0, lambda key: State.ALIVE)
@@ -292,7 +289,7 @@ def test_what_cannot_be_read_is_refused_and_nothing_is_sent() -> None:
 
 
 @pytest.mark.parametrize("since", [0, 4, 5, 9])
-def test_an_answer_carries_what_changed_since(since: int) -> None:
+def test_answer_carries_only_the_changes_since_the_query(since: int) -> None:
     reader = Reader(3)
     reader.reads.receive(Query(7, 3, TARGET.key, since), "asker", SECOND)
     ((peer, answer),) = reader.outbox
@@ -302,13 +299,13 @@ def test_an_answer_carries_what_changed_since(since: int) -> None:
     assert len(CODEC.encode(answer, reader.replica, 0)) == answer.size
 
 
-def test_who_knows_nothing_says_so() -> None:
+def test_query_for_an_unknown_origin_is_answered_with_version_zero() -> None:
     reader = Reader(3)
     reader.reads.receive(Query(7, 3, 12345, 0), "asker", SECOND)
     ((_, answer),) = reader.outbox
     assert answer == Answer(
         reader.replica.key, 3, 0, 0, (), len(CODEC.encode(answer, reader.replica, 0))
-    )  # type: ignore[arg-type]
+    )
 
 
 Act = tuple[str, int]
@@ -322,27 +319,29 @@ ACTS = st.lists(st.tuples(st.sampled_from(KINDS), st.integers(0, 10**6)), max_si
     st.integers(0, 10**6),
     ACTS,
 )
-def test_whatever_happens(level: str, others: int, seed: int, acts: list[Act]) -> None:
-    """No responder counts twice, and a read is met exactly if as many answered as its level needs.
+def test_read_invariants_hold_for_any_sequence_of_events(
+    level: str, others: int, seed: int, acts: list[Act]
+) -> None:
+    """Each node counts once, and a read is met exactly if enough nodes answered.
 
-    It never outlives its deadline, and gives up earlier only when every live node has answered.
+    A read never outlives its timeout, and fails earlier only if every live node has answered.
     """
     reader, random = Reader(others, seed), Random(seed)
     within, now = SECOND, 0
     number = reader.begin(level, within)
     asked: dict[int, Query] = {}
-    said: dict[int, int] = {}
+    answered_with: dict[int, int] = {}
 
     def act(kind: str, choice: int) -> None:
         nonlocal now
         asked.update(reader.asked())
-        silent = sorted(set(asked) - set(said))
+        silent = sorted(set(asked) - set(answered_with))
         if kind in ("answer", "nothing") and silent:
             key = silent[choice % len(silent)]
-            said[key] = 0 if kind == "nothing" else random.choice((5, 6))
-            reader.answer(key, asked[key], said[key], now)
-        elif kind == "again" and said:
-            key = sorted(said)[choice % len(said)]
+            answered_with[key] = 0 if kind == "nothing" else random.choice((5, 6))
+            reader.answer(key, asked[key], answered_with[key], now)
+        elif kind == "again" and answered_with:
+            key = sorted(answered_with)[choice % len(answered_with)]
             reader.answer(key, asked[key], 6, now)
         elif kind == "stranger" and (strangers := sorted(set(reader.keys.values()) - set(asked))):
             reader.answer(strangers[choice % len(strangers)], Query(0, number, 0, 0), 6, now)
@@ -365,10 +364,11 @@ def test_whatever_happens(level: str, others: int, seed: int, acts: list[Act]) -
     assert outcome.ended <= within
     if not outcome.met and outcome.ended < within:
         assert all(
-            key in said or reader.states.get(key) == State.DEAD for key in reader.keys.values()
+            key in answered_with or reader.states.get(key) == State.DEAD
+            for key in reader.keys.values()
         )
     assert {held.key: held.version for held in outcome.answers} == {
-        key: version for key, version in said.items() if version
+        key: version for key, version in answered_with.items() if version
     }
     assert len({held.key for held in outcome.answers}) == len(outcome.answers)
     versions = [held.version for held in outcome.answers]
@@ -377,7 +377,7 @@ def test_whatever_happens(level: str, others: int, seed: int, acts: list[Act]) -
     assert outcome.result.version == max([5, *versions]) or (level == "agree(3)" and outcome.met)
 
 
-def test_the_same_randomness_asks_the_same_nodes() -> None:
+def test_same_seed_queries_the_same_nodes() -> None:
     def asked(seed: int) -> list[int]:
         reader = Reader(30, seed)
         reader.begin("from(5)")

@@ -1,4 +1,4 @@
-"""The ways to nodes that can only call out."""
+"""Relays and placeholder addresses for nodes behind NAT."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from priomon_core.identity import (
 from priomon_core.metrics import BUILT_IN
 from priomon_core.relays import KEEPALIVE_INTERVAL_NS, NAT_TIMEOUT_NS, RELAYS_PER_NODE, Relays
 from priomon_core.replica import AgentReplica
-from tests.core.test_agent_replica import hear
+from tests.support.datagrams import introduce
 
 OPEN = [
     Identity(f"open{i}", 1, Address(f"203.0.113.{i + 1}", 7946), format_description(BUILT_IN))
@@ -39,22 +39,22 @@ EAST, EAST_TOO, WEST = (
 ALL = [*OPEN, EAST, EAST_TOO, WEST]
 
 
-def ways_of(own: Identity, others: list[Identity] = ALL) -> tuple[AgentReplica, Relays]:
+def relays_for(own: Identity, others: list[Identity] = ALL) -> tuple[AgentReplica, Relays]:
     replica = AgentReplica(own, BUILT_IN)
     replica.publish([(0, 1)], 0)
     for other in others:
-        hear(replica, other, 1)
+        introduce(replica, other, 1)
     return replica, Relays(replica, replica)
 
 
 def following(key: int) -> list[int]:
-    """The nodes in the open in the order in which they become relays."""
+    """Return the reachable nodes in the order in which they become relays for `key`."""
     return sorted((node.key for node in OPEN), key=lambda other: (other < key, other))
 
 
-def test_all_choose_the_same_relays_and_the_next_one_when_one_dies() -> None:
+def test_all_nodes_choose_the_same_relays_and_replace_a_dead_one() -> None:
     for own in ALL:
-        replica, relays = ways_of(own)
+        replica, relays = relays_for(own)
         expected = following(EAST.key)
         assert relays.relays_of(EAST.key) == expected[:RELAYS_PER_NODE]
         if expected[0] != own.key:
@@ -62,8 +62,8 @@ def test_all_choose_the_same_relays_and_the_next_one_when_one_dies() -> None:
             assert relays.relays_of(EAST.key) == expected[1 : 1 + RELAYS_PER_NODE]
 
 
-def test_datagrams_take_turns_over_the_relays_unless_they_get_there_straight() -> None:
-    _, relays = ways_of(WEST)
+def test_datagrams_alternate_between_relays_unless_they_can_go_directly() -> None:
+    _, relays = relays_for(WEST)
     first, second = (
         next(node.address for node in OPEN if node.key == key)
         for key in following(EAST.key)[:RELAYS_PER_NODE]
@@ -74,11 +74,11 @@ def test_datagrams_take_turns_over_the_relays_unless_they_get_there_straight() -
         is relays.choose_relay(Address("198.51.100.1", 1))
         is None
     )
-    assert ways_of(EAST_TOO)[1].choose_relay(EAST.address) is None
+    assert relays_for(EAST_TOO)[1].choose_relay(EAST.address) is None
 
 
-def test_who_called_is_answered_straight_while_the_hole_is_open() -> None:
-    _, relays = ways_of(OPEN[0])
+def test_node_behind_nat_is_reached_directly_while_its_mapping_is_open() -> None:
+    _, relays = relays_for(OPEN[0])
     relays.note_direct(EAST.key, 0)
     relays.note_direct(OPEN[1].key, 0)
     assert (relays.needs_relay(EAST.key), relays.needs_relay(WEST.key), relays.client_groups()) == (
@@ -92,27 +92,27 @@ def test_who_called_is_answered_straight_while_the_hole_is_open() -> None:
     assert (relays.needs_relay(EAST.key), relays.client_groups()) == (True, 0)
 
 
-def test_only_who_needs_relays_calls_them_and_often_enough() -> None:
-    _, relays = ways_of(EAST)
+def test_only_nodes_behind_nat_send_keepalives() -> None:
+    _, relays = relays_for(EAST)
     assert [
         sorted(relays.due_keepalives(at))
         for at in (0, KEEPALIVE_INTERVAL_NS - 1, KEEPALIVE_INTERVAL_NS)
     ] == [sorted(relays.relays_of(EAST.key)), [], sorted(relays.relays_of(EAST.key))]
-    # One call in time, and room for its way.
+    # One keepalive falls within the lifetime of a mapping, with time to spare.
     assert 2 * KEEPALIVE_INTERVAL_NS > NAT_TIMEOUT_NS > KEEPALIVE_INTERVAL_NS
-    assert ways_of(OPEN[0])[1].due_keepalives(0) == []
+    assert relays_for(OPEN[0])[1].due_keepalives(0) == []
 
 
-def test_nodes_of_older_releases_are_no_relays() -> None:
+def test_nodes_of_older_releases_are_not_relays() -> None:
     older = [
         Identity(node.name, 1, node.address, format_description(BUILT_IN, None, UNKNOWN_RELEASE))
         for node in OPEN
     ]
-    _, relays = ways_of(WEST, [*older[:4], OPEN[4], EAST])
+    _, relays = relays_for(WEST, [*older[:4], OPEN[4], EAST])
     assert relays.relays_of(EAST.key) == [OPEN[4].key]
 
 
-def test_an_address_names_the_router_and_the_machine() -> None:
+def test_placeholder_address_encodes_router_and_machine() -> None:
     machine = Address("192.168.1.1", 7946)
     assert (local_address_of(EAST.address), describe_router(EAST.address)) == (
         machine,
@@ -137,5 +137,5 @@ def test_an_address_names_the_router_and_the_machine() -> None:
 @pytest.mark.parametrize(
     ("router", "machine"), [("2001:db8::1", "192.168.1.1"), ("203.0.113.7", "fd00::1")]
 )
-def test_addresses_of_ipv6_do_not_fit(router: str, machine: str) -> None:
+def test_placeholder_address_needs_ipv4(router: str, machine: str) -> None:
     assert nat_address(router, Address(machine, 1)) is None

@@ -1,6 +1,4 @@
-"""A replica with fixed slots, as in a simulation: generations beside each other, and what is
-forgotten.
-"""
+"""A `Replica` with fixed slots, as in a simulation: generations, and departed origins."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -11,16 +9,16 @@ from priomon_core.replica import LatestValues, Replica
 from priomon_core.table import Row, row_of
 
 ME = Identity("me", 1, Address("10.0.0.1", 7946))
-LIVES = [
+GENERATIONS = [
     Identity("other", generation, Address(f"10.0.0.{generation}", 7946)) for generation in (1, 2, 3)
 ]
-ORIGINS = sorted([ME, *LIVES], key=lambda origin: origin.key)
+ORIGINS = sorted([ME, *GENERATIONS], key=lambda origin: origin.key)
 SLOT = {origin: slot for slot, origin in enumerate(ORIGINS)}
-FIRST, SECOND, THIRD = (SLOT[life] for life in LIVES)
+FIRST, SECOND, THIRD = (SLOT[life] for life in GENERATIONS)
 
 
 def replica() -> Replica:
-    """Of `me`, who knows only itself, with a slot for each of three lives of another node."""
+    """Return a replica that knows only itself, with slots for three generations of a peer."""
     values = LatestValues()
     for origin in ORIGINS:
         values.set_identity(values.insert(origin.key), origin)
@@ -31,13 +29,13 @@ def replica() -> Replica:
     return made
 
 
-def learn(one: Replica, news: dict[int, int]) -> None:
-    row = row_of(news.get(slot, 0) for slot in range(len(ORIGINS)))
-    one.learn(Delta(1, one.key, 0, len(row), row, row, 0, len(news), 0, 0), 0)
+def learn(node: Replica, updates: dict[int, int]) -> None:
+    row = row_of(updates.get(slot, 0) for slot in range(len(ORIGINS)))
+    node.learn(Delta(1, node.key, 0, len(row), row, row, 0, len(updates), 0, 0), 0)
 
 
-def held(one: Replica) -> list[int]:
-    return [one.versions[slot] for slot in (FIRST, SECOND, THIRD)]
+def held(node: Replica) -> list[int]:
+    return [node.versions[slot] for slot in (FIRST, SECOND, THIRD)]
 
 
 @given(
@@ -45,94 +43,97 @@ def held(one: Replica) -> list[int]:
         st.dictionaries(st.sampled_from((FIRST, SECOND, THIRD)), st.integers(1, 9)), max_size=8
     )
 )
-def test_one_generation_is_known_and_it_only_grows(deltas: list[dict[int, int]]) -> None:
-    one, youngest = replica(), -1
-    for news in deltas:
-        learn(one, news)
-        youngest = max([youngest, *((FIRST, SECOND, THIRD).index(slot) for slot in news)])
-        known = [i for i, version in enumerate(held(one)) if version]
+def test_only_the_newest_generation_is_known(deltas: list[dict[int, int]]) -> None:
+    node, youngest = replica(), -1
+    for updates in deltas:
+        learn(node, updates)
+        youngest = max([youngest, *((FIRST, SECOND, THIRD).index(slot) for slot in updates)])
+        known = [i for i, version in enumerate(held(node)) if version]
         assert known == ([youngest] if youngest >= 0 else [])
-        assert one.roster[0] == 1 + len(known)
+        assert node.roster[0] == 1 + len(known)
 
 
-def test_a_younger_generation_replaces_the_older_for_good() -> None:
-    one = replica()
-    learn(one, {FIRST: 5})
-    learn(one, {THIRD: 1})
-    assert held(one) == [0, 0, 1]
-    learn(one, {FIRST: 9, SECOND: 4})
-    assert held(one) == [0, 0, 1]
-    learn(one, {FIRST: 10, SECOND: 4})
-    assert held(one) == [0, 0, 1]
-    assert list(one.superseded) == [(LIVES[0].key, LIVES[2].key), (LIVES[1].key, LIVES[2].key)]
+def test_newer_generation_replaces_the_older_for_good() -> None:
+    node = replica()
+    learn(node, {FIRST: 5})
+    learn(node, {THIRD: 1})
+    assert held(node) == [0, 0, 1]
+    learn(node, {FIRST: 9, SECOND: 4})
+    assert held(node) == [0, 0, 1]
+    learn(node, {FIRST: 10, SECOND: 4})
+    assert held(node) == [0, 0, 1]
+    assert list(node.superseded) == [
+        (GENERATIONS[0].key, GENERATIONS[2].key),
+        (GENERATIONS[1].key, GENERATIONS[2].key),
+    ]
 
 
-def test_what_was_forgotten_is_refused_until_it_is_admitted() -> None:
-    one = replica()
-    learn(one, {FIRST: 5})
-    roster = one.roster
-    one.forget(LIVES[0].key)
-    assert one.known(LIVES[0].key) is None and one.roster[0] == 1
-    learn(one, {FIRST: 6})
-    assert held(one) == [0, 0, 0]
-    one.admit(LIVES[0].key)
-    learn(one, {FIRST: 6})
-    assert one.known(LIVES[0].key) == FIRST and one.roster == roster
+def test_forgotten_origin_is_refused_until_admitted() -> None:
+    node = replica()
+    learn(node, {FIRST: 5})
+    roster = node.roster
+    node.forget(GENERATIONS[0].key)
+    assert node.known(GENERATIONS[0].key) is None and node.roster[0] == 1
+    learn(node, {FIRST: 6})
+    assert held(node) == [0, 0, 0]
+    node.admit(GENERATIONS[0].key)
+    learn(node, {FIRST: 6})
+    assert node.known(GENERATIONS[0].key) == FIRST and node.roster == roster
 
 
-def test_what_is_kept_beside_a_version_goes_with_it() -> None:
-    """Else a strategy would tell of an origin that it does not know any more."""
-    one = replica()
-    learn(one, {FIRST: 5})
-    beside = one.companion()
+def test_companion_rows_are_cleared_with_their_origin() -> None:
+    """Otherwise a strategy could send an origin that the node no longer knows."""
+    node = replica()
+    learn(node, {FIRST: 5})
+    beside = node.companion()
     beside[FIRST], beside[SLOT[ME]] = 7, 8
-    learn(one, {SECOND: 1})
+    learn(node, {SECOND: 1})
     assert (beside[FIRST], beside[SLOT[ME]]) == (0, 8)
     beside[SECOND] = 9
-    one.forget(LIVES[1].key)
+    node.forget(GENERATIONS[1].key)
     assert (beside[SECOND], beside[SLOT[ME]]) == (0, 8)
 
 
-def test_who_is_withheld_is_not_introduced_until_it_is_back() -> None:
-    one = replica()
-    learn(one, {SECOND: 300})
+def test_withheld_origin_is_not_introduced_until_it_returns() -> None:
+    node = replica()
+    learn(node, {SECOND: 300})
 
     def draft(known: int) -> tuple[bool, Delta]:
-        row, since = row_of(one.versions), row_of(one.versions)
+        row, since = row_of(node.versions), row_of(node.versions)
         since[SECOND] = known
-        made = Delta(one.key, 1, 0, len(row), row, since, int(known == 0), int(known > 0), 0, 2)
-        return one.drop_withheld(made), made
+        made = Delta(node.key, 1, 0, len(row), row, since, int(known == 0), int(known > 0), 0, 2)
+        return node.drop_withheld(made), made
 
-    one.withhold(LIVES[1].key, True)
-    said, made = draft(known=0)
-    assert (said, made.row[SECOND], made.introductions, made.size) == (False, 0, 0, 0)
-    said, made = draft(known=7)
-    assert (said, made.row[SECOND], made.news, made.size) == (True, 300, 1, 2)
-    one.withhold(LIVES[1].key, False)
-    said, made = draft(known=0)
-    assert (said, made.row[SECOND], made.introductions, made.size) == (True, 300, 1, 2)
+    node.withhold(GENERATIONS[1].key, True)
+    is_left, made = draft(known=0)
+    assert (is_left, made.row[SECOND], made.introductions, made.size) == (False, 0, 0, 0)
+    is_left, made = draft(known=7)
+    assert (is_left, made.row[SECOND], made.updates, made.size) == (True, 300, 1, 2)
+    node.withhold(GENERATIONS[1].key, False)
+    is_left, made = draft(known=0)
+    assert (is_left, made.row[SECOND], made.introductions, made.size) == (True, 300, 1, 2)
 
 
-def test_who_has_departed_stays_known_and_counts_no_more() -> None:
-    one = replica()
-    alone = one.roster
-    learn(one, {SECOND: 300})
-    together = one.roster
-    one.withhold(LIVES[1].key, True)
-    assert one.roster == alone and sum(one.present()) == one.versions[SLOT[ME]]
-    learn(one, {SECOND: 301})
-    assert one.versions[SECOND] == 301 and one.roster == alone, (
+def test_departed_origin_stays_known_but_leaves_the_roster() -> None:
+    node = replica()
+    alone = node.roster
+    learn(node, {SECOND: 300})
+    together = node.roster
+    node.withhold(GENERATIONS[1].key, True)
+    assert node.roster == alone and sum(node.present()) == node.versions[SLOT[ME]]
+    learn(node, {SECOND: 301})
+    assert node.versions[SECOND] == 301 and node.roster == alone, (
         "it has departed, whatever comes late"
     )
-    assert [list(one.present_in(slot, 1)) for slot in (SECOND, SLOT[ME])] == [[0], [1]]
-    one.withhold(LIVES[1].key, False)
-    assert one.roster == together and list(one.present()) == list(one.versions)
+    assert [list(node.present_in(slot, 1)) for slot in (SECOND, SLOT[ME])] == [[0], [1]]
+    node.withhold(GENERATIONS[1].key, False)
+    assert node.roster == together and list(node.present()) == list(node.versions)
 
 
-def test_unknown_keys_are_nobody() -> None:
-    one = replica()
-    one.forget(12345)
-    one.admit(12345)
-    one.withhold(12345, True)
-    assert one.known(12345) is None
-    assert one.known(one.key) == SLOT[ME]
+def test_unknown_keys_are_ignored() -> None:
+    node = replica()
+    node.forget(12345)
+    node.admit(12345)
+    node.withhold(12345, True)
+    assert node.known(12345) is None
+    assert node.known(node.key) == SLOT[ME]

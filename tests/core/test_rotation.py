@@ -1,4 +1,4 @@
-"""Whom to speak with: everybody once a pass, in an order of chance."""
+"""`PeerRotation`: every peer once per pass, in random order."""
 
 from math import sqrt
 from random import Random
@@ -10,7 +10,7 @@ from priomon_core.detection import PeerRotation
 
 
 @given(st.integers(1, 60), st.integers(0, 1000))
-def test_a_pass_visits_everybody_once(count: int, seed: int) -> None:
+def test_pass_visits_every_peer_once(count: int, seed: int) -> None:
     rotation, peers = PeerRotation(Random(seed)), [f"peer{i}" for i in range(count)]
     for _ in range(3):
         assert sorted(peer for _ in range(count) for peer in rotation.next(peers, 1)) == sorted(
@@ -27,7 +27,7 @@ def test_partners_of_a_round_are_distinct(count: int, fanout: int, seed: int) ->
 
 
 @given(st.integers(1, 40), st.sets(st.integers(0, 39)), st.integers(0, 1000))
-def test_the_turn_of_those_passed_over_goes_to_others(count: int, out: set[int], seed: int) -> None:
+def test_skipped_peers_are_replaced_by_others(count: int, out: set[int], seed: int) -> None:
     rotation = PeerRotation(Random(seed))
     rounds = [rotation.next(range(count), 1, lambda peer: peer in out) for _ in range(2 * count)]
     left = set(range(count)) - out
@@ -35,16 +35,14 @@ def test_the_turn_of_those_passed_over_goes_to_others(count: int, out: set[int],
     assert all(rounds) or not left
 
 
-def test_a_list_may_change_at_any_time() -> None:
+def test_peer_list_may_change_at_any_time() -> None:
     rotation = PeerRotation(Random(1))
     for count in (5, 3, 0, 7, 7, 1, 2):
         assert set(rotation.next(range(count), 2)) <= set(range(count))
 
 
-def test_each_round_is_as_good_as_a_draw() -> None:
-    """Also the tenth of a pass: the number of visits to each peer is that of independent draws, or
-    closer to the mean.
-    """
+def test_each_position_of_a_pass_is_uniformly_random() -> None:
+    """Over many seeds, the tenth peer of a pass is as uniform as an independent draw."""
     visits = [0] * 50
     for seed in range(5000):
         rotation = PeerRotation(Random(seed))

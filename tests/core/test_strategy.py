@@ -1,4 +1,4 @@
-"""Strategies by name: each is made, known by what it says, and understood by the others."""
+"""Strategies: creation by name, recognition by their messages, and mixed clusters."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -21,13 +21,13 @@ from tests.support.lossy_network import Factory, LossyNetwork, LossyNode
 
 
 def mixed(names: Sequence[str]) -> Factory:
-    """Makes strategies of these names in turn."""
+    """Return a factory that creates these strategies in turn."""
     turn = cycle(names)
     return lambda replica, gossip: create_strategy(replica, replace(gossip, strategy=next(turn)))
 
 
 @pytest.mark.parametrize("name", STRATEGIES.built_in)
-def test_a_strategy_is_made_by_its_name(name: str) -> None:
+def test_strategy_is_created_by_name(name: str) -> None:
     made: list[Strategy] = []
 
     def factory(replica: Replica, gossip: GossipSettings) -> Strategy:
@@ -38,7 +38,7 @@ def test_a_strategy_is_made_by_its_name(name: str) -> None:
     assert [type(one).__name__.lower() for one in made] == [name]
 
 
-def test_an_unknown_name_is_refused() -> None:
+def test_unknown_strategy_is_refused() -> None:
     with pytest.raises(
         SettingError,
         match="strategy: expected scuttlebutt, rumor, tree or MODULE:CLASS, found 'gossip'",
@@ -53,53 +53,53 @@ def test_an_unknown_name_is_refused() -> None:
     st.sampled_from([0.0, 0.2]),
     st.booleans(),
 )
-def test_nodes_of_different_strategies_learn_all_of_each_other(
+def test_nodes_with_different_strategies_converge(
     names: list[str], seed: int, loss: float, rough: bool
 ) -> None:
-    flock = LossyNetwork(len(names), mixed(names), GossipSettings(), seed, loss, rough)
+    network = LossyNetwork(len(names), mixed(names), GossipSettings(), seed, loss, rough)
     for _ in range(8):
-        flock.publish_some()
-        flock.run(0.7)
-    flock.seconds_to_converge(120)
+        network.publish_some()
+        network.run(0.7)
+    network.seconds_to_converge(120)
 
 
-def test_a_lone_speaker_of_another_strategy_is_not_left_behind() -> None:
+def test_single_node_with_another_strategy_stays_up_to_date() -> None:
     for lone, others in (
         ("scuttlebutt", "tree"),
         ("tree", "scuttlebutt"),
         ("rumor", "tree"),
         ("scuttlebutt", "rumor"),
     ):
-        flock = LossyNetwork(8, mixed([lone, *[others] * 7]), GossipSettings())
-        flock.seconds_to_converge(30)
-        flock.publish(flock.living()[0], list(range(len(BUILT_IN))))
-        flock.publish(flock.living()[5], list(range(len(BUILT_IN))))
-        assert flock.seconds_to_converge(30) <= 6, (lone, others)
+        network = LossyNetwork(8, mixed([lone, *[others] * 7]), GossipSettings())
+        network.seconds_to_converge(30)
+        network.publish(network.living()[0], list(range(len(BUILT_IN))))
+        network.publish(network.living()[5], list(range(len(BUILT_IN))))
+        assert network.seconds_to_converge(30) <= 6, (lone, others)
 
 
-class Overheard(LossyNetwork):
-    """A flock that notes which strategies send each message."""
+class RecordingNetwork(LossyNetwork):
+    """A network that records which strategies each message is attributed to."""
 
     def __init__(self, name: str) -> None:
         self.senders: list[tuple[str, ...]] = []
         super().__init__(6, create_strategy, GossipSettings(strategy=name), loss=0.2)
 
-    def _flush(self, bird: LossyNode) -> None:
-        self.senders += (sent_by(message) for _, message in bird.node.outbox)
-        super()._flush(bird)
+    def _flush(self, node: LossyNode) -> None:
+        self.senders += (sent_by(message) for _, message in node.node.outbox)
+        super()._flush(node)
 
 
 @pytest.mark.parametrize("name", STRATEGIES.built_in)
-def test_nobody_is_taken_for_another(name: str) -> None:
-    flock = Overheard(name)
+def test_sent_messages_are_attributed_to_their_strategy(name: str) -> None:
+    network = RecordingNetwork(name)
     for _ in range(8):
-        flock.publish_some()
-        flock.run(2)
-    assert all(name in one for one in flock.senders if one)
-    assert name == "scuttlebutt" or (name,) in flock.senders
+        network.publish_some()
+        network.run(2)
+    assert all(name in one for one in network.senders if one)
+    assert name == "scuttlebutt" or (name,) in network.senders
 
 
-def test_messages_tell_which_strategies_send_them() -> None:
+def test_strategies_that_send_recognises_each_message() -> None:
     def push(got: int = 0, begin: bool = False) -> Push:
         return Push(1, 2, 1, got, 0, False, Entries(0), 20, begin=begin)
 

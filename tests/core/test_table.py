@@ -1,4 +1,4 @@
-"""Rows and the loops over them: what each one promises, and the algebra that the protocol rests on."""
+"""Rows, the loops over them, and the algebraic properties that the protocol relies on."""
 
 from array import array
 from collections.abc import Sequence
@@ -22,14 +22,14 @@ from priomon_core.table import (
 from priomon_sim.strategies import phi
 
 VERSION = st.integers(0, 5) | st.integers(0, MAX_VERSION)
-# Of a delta: nothing, news, or a request.
+# A cell of a delta: 0, an update or a request.
 ENTRY = VERSION | VERSION.map(lambda version: version | REQUEST_FLAG)
 PAIRS = st.lists(st.tuples(VERSION, VERSION), max_size=40)
 CLASSES = 4
 
 
 def size(version: int) -> int:
-    """Bytes of a version in a row, in which 0 says nothing."""
+    """Return the size of a version in a row, where 0 takes no bytes."""
     return varint_size(version) if version else 0
 
 
@@ -37,9 +37,7 @@ def size(version: int) -> int:
     st.lists(VERSION, max_size=9),
     st.lists(st.tuples(st.integers(0, 9), st.integers(-3, 3)), max_size=5),
 )
-def test_a_row_grows_and_shrinks_like_a_list(
-    numbers: list[int], changes: list[tuple[int, int]]
-) -> None:
+def test_row_resizes_like_a_list(numbers: list[int], changes: list[tuple[int, int]]) -> None:
     short, long, expected = row_of(numbers), long_row_of(numbers), list(numbers)
     for at, by in changes:
         place = min(at, len(expected))
@@ -50,7 +48,7 @@ def test_a_row_grows_and_shrinks_like_a_list(
             assert list(row) == expected and len(row) == len(expected)
 
 
-def test_a_row_has_ends_and_shares_its_memory_with_its_parts() -> None:
+def test_row_part_checks_bounds_and_shares_memory() -> None:
     memory = array("i", range(9))
     row = Row(9, memory)
     part = row.part(2, 4)
@@ -64,7 +62,9 @@ def test_a_row_has_ends_and_shares_its_memory_with_its_parts() -> None:
 
 
 @given(st.lists(VERSION, max_size=40), st.randoms(use_true_random=False))
-def test_a_snapshot_is_counted_and_so_is_a_roster(versions: list[int], random: Any) -> None:
+def test_copy_versions_and_compute_roster_count_known_origins(
+    versions: list[int], random: Any
+) -> None:
     row, out = row_of(versions), Row(len(versions))
     assert table.copy_versions(row, out) == (sum(v > 0 for v in versions), sum(map(size, versions)))
     assert list(out) == versions
@@ -74,7 +74,7 @@ def test_a_snapshot_is_counted_and_so_is_a_roster(versions: list[int], random: A
 
 
 @given(st.lists(VERSION, min_size=1, max_size=40), st.integers(0, 4), st.integers(10, 60))
-def test_cut_digest_takes_the_longest_interval_that_fits(
+def test_digest_end_finds_the_longest_interval_that_fits(
     versions: list[int], entry: int, budget: int
 ) -> None:
     sizes = [entry + size(v) if v else 0 for v in versions]
@@ -87,7 +87,7 @@ def test_cut_digest_takes_the_longest_interval_that_fits(
 
 
 @given(PAIRS)
-def test_answer_says_what_each_side_lacks(pairs: list[tuple[int, int]]) -> None:
+def test_answer_digest_lists_what_each_side_lacks(pairs: list[tuple[int, int]]) -> None:
     out = row_of([9] * len(pairs))
     result = table.answer_digest(row_of(a for a, _ in pairs), row_of(b for _, b in pairs), out)
     assert list(out) == [a if a > b else a | REQUEST_FLAG if b > a else 0 for a, b in pairs]
@@ -100,7 +100,7 @@ def test_answer_says_what_each_side_lacks(pairs: list[tuple[int, int]]) -> None:
 
 
 @given(st.lists(st.tuples(VERSION, ENTRY), max_size=40))
-def test_fulfil_serves_requests_of_what_is_older(pairs: list[tuple[int, int]]) -> None:
+def test_serve_requests_sends_only_newer_versions(pairs: list[tuple[int, int]]) -> None:
     out = row_of([9] * len(pairs))
     result = table.serve_requests(row_of(a for a, _ in pairs), row_of(b for _, b in pairs), out)
     served = [a if b >= REQUEST_FLAG and a > b - REQUEST_FLAG else 0 for a, b in pairs]
@@ -113,8 +113,10 @@ def test_fulfil_serves_requests_of_what_is_older(pairs: list[tuple[int, int]]) -
 
 
 @given(st.lists(st.tuples(ENTRY, ENTRY, st.booleans()), max_size=40))
-def test_who_is_withheld_is_not_introduced(entries: list[tuple[int, int, bool]]) -> None:
-    """News of what the other side knows stay, and so do requests."""
+def test_drop_introductions_removes_only_withheld_origins(
+    entries: list[tuple[int, int, bool]],
+) -> None:
+    """Requests, and updates of origins that the recipient knows, are kept."""
     delta = row_of(d for d, _, _ in entries)
     gone = [
         withheld and 0 < d < REQUEST_FLAG and known in (0, REQUEST_FLAG)
@@ -135,7 +137,7 @@ def test_who_is_withheld_is_not_introduced(entries: list[tuple[int, int, bool]])
 
 
 @given(st.lists(st.tuples(VERSION, st.booleans()), max_size=40))
-def test_who_has_departed_is_not_present_and_who_is_barred_is_dropped(
+def test_copy_present_and_clear_barred_zero_the_marked_origins(
     pairs: list[tuple[int, bool]],
 ) -> None:
     versions, marks, out = (
@@ -165,14 +167,14 @@ def test_merge_is_monotone_idempotent_and_commutative(triples: list[tuple[int, i
         list(one)
         == list(other)
         == [
-            max(v, *(0 if entry >= REQUEST_FLAG else entry for entry in told))
-            for v, *told in triples
+            max(v, *(0 if entry >= REQUEST_FLAG else entry for entry in entries))
+            for v, *entries in triples
         ]
     )
 
 
 @given(PAIRS)
-def test_an_exchange_makes_both_sides_equal_to_their_maximum(pairs: list[tuple[int, int]]) -> None:
+def test_exchange_makes_both_sides_equal_to_their_maximum(pairs: list[tuple[int, int]]) -> None:
     a, b = row_of(p for p, _ in pairs), row_of(p for _, p in pairs)
     digest, delta, reply = (Row(len(pairs)) for _ in range(3))
     table.copy_versions(a, digest)
@@ -186,19 +188,19 @@ def test_an_exchange_makes_both_sides_equal_to_their_maximum(pairs: list[tuple[i
     assert length == sum(varint_size(p) for p, q in pairs if p > q)
 
 
-# What the entries of a delta cost, and which of them go first
+# The size and urgency of a delta's entries
 
 
 @dataclass(frozen=True)
 class Case:
-    """A delta, what its recipient has, and the values of the origins."""
+    """A delta, its recipient's versions, and the values of the origins."""
 
     delta: list[int]
     since: list[int]
     values: Values
 
     def size(self, i: int) -> int:
-        """Bytes that entry i takes."""
+        """Return the size of entry i in bytes."""
         if not self.delta[i]:
             return 0
         values, version, since = (
@@ -216,7 +218,7 @@ class Case:
         return 4 + varint_size(version) + 1 + levels + (0 if since else values.introduction[i])
 
     def shed(self, offset: int, budget: int, now: int, ageing: int) -> tuple[int, list[int]]:
-        """The bytes kept, and what is left of the delta."""
+        """Return the size and the entries of the delta after shedding."""
         delta = row_of(self.delta)
         return self.values.shed(delta, row_of(self.since), 0, offset, budget, now, ageing), list(
             delta
@@ -231,7 +233,7 @@ def tables(
     changed: list[int],
     width: list[int],
 ) -> Values:
-    """Values with one line per origin where `depth` is 1, else with one per version."""
+    """Return values with one line per origin if `depth` is 1, or else one per version."""
     values = Values(len(priority), depth, int(depth > 1))
     values.priority = row_of([*priority] * len(introduction))
     values.crossed = row_of([0] * len(published))
@@ -267,7 +269,7 @@ def cases(draw: st.DrawFn) -> Case:
 
 
 @given(cases(), st.integers(30, 400))
-def test_the_parts_of_a_delta_add_up(case: Case, budget: int) -> None:
+def test_parts_of_a_delta_add_up_to_the_whole(case: Case, budget: int) -> None:
     count, at = len(case.delta), 0
     total = [0, 0, 0, 0]
     while at < count:
@@ -307,9 +309,7 @@ def test_shed_keeps_within_its_budget(
 
 
 def queue(priorities: Sequence[int], published: Sequence[int]) -> Case:
-    """One metric per class; origin i has news of metric `priorities[i]` only, 7 bytes (4 key, 1
-    version, 1 age, 1 mask) and 1 of values.
-    """
+    """Return a delta whose entry i is an 8-byte update with the priority `priorities[i]`."""
     count = len(priorities)
     changed = [2 * (metric == priority) for priority in priorities for metric in range(CLASSES)]
     return Case(
@@ -320,9 +320,7 @@ def queue(priorities: Sequence[int], published: Sequence[int]) -> Case:
 
 
 @given(st.permutations([0, 0, 1, 1, 2, 2, 3, 3]), st.integers(0, 7), st.integers(0, 8))
-def test_shed_keeps_the_urgent_before_the_rest(
-    priorities: list[int], offset: int, room: int
-) -> None:
+def test_shed_keeps_urgent_updates_first(priorities: list[int], offset: int, room: int) -> None:
     _, delta = queue(priorities, [0] * 8).shed(offset, 8 * room, now=0, ageing=1000)
     assert (
         sorted(p for p, entry in zip(priorities, delta, strict=True) if entry)
@@ -332,8 +330,8 @@ def test_shed_keeps_the_urgent_before_the_rest(
 
 @given(st.integers(0, 4))
 def test_waiting_makes_a_low_update_urgent(classes: int) -> None:
-    # A low update that has waited for `classes` steps, against a fresh one of each class: how much
-    # room until it is kept?
+    # A low update has waited for `classes` ageing steps, and competes with a fresh update of each
+    # class. Find the budgets at which it is kept.
     case = queue([3, 0, 1, 2, 3], [0, *[classes * 1000] * 4])
     rooms = [
         room for room in range(1, 6) if case.shed(0, 8 * room, classes * 1000, ageing=1000)[1][0]
@@ -342,10 +340,8 @@ def test_waiting_makes_a_low_update_urgent(classes: int) -> None:
 
 
 @given(st.integers(2, 40), st.integers(1, 3))
-def test_none_starves_where_critical_updates_never_end(count: int, room: int) -> None:
-    """Every round each critical origin has something new; the receiver takes what fits; the one low
-    update gets through.
-    """
+def test_low_update_does_not_starve_behind_endless_critical_ones(count: int, room: int) -> None:
+    """All other origins have a new critical update in every round."""
     for turn in range(200):
         now = turn * 1000
         case = queue([3] + [0] * (count - 1), [0] + [now] * (count - 1))
@@ -355,14 +351,12 @@ def test_none_starves_where_critical_updates_never_end(count: int, room: int) ->
     assert 15 <= turn <= 15 + 3 * count or count <= room
 
 
-# Generations, and silences
+# Generations and silences
 
 
 @given(st.lists(st.tuples(st.integers(0, 3), st.integers(0, 8)), min_size=1, max_size=30))
-def test_only_the_youngest_generation_stays(origins: list[tuple[int, int]]) -> None:
-    """Each origin has a version and a name; of the origins of one name, each is the next generation
-    of the one before.
-    """
+def test_drop_superseded_keeps_only_the_newest_generation(origins: list[tuple[int, int]]) -> None:
+    """Each origin is (version, name). Later origins of a name are its newer generations."""
     known, names = zip(*origins, strict=True)
     younger = [
         next((j for j in range(i + 1, len(names)) if names[j] == name), -1)
@@ -380,8 +374,8 @@ def test_only_the_youngest_generation_stays(origins: list[tuple[int, int]]) -> N
     assert list(dropped)[:count] == [i for i, v in enumerate(known) if v and not expected[i]]
 
 
-def test_listen_averages_the_silences_between() -> None:
-    """Of two origins, of which only the first goes on publishing."""
+def test_find_silent_averages_the_intervals_between_updates() -> None:
+    """Only the first of two origins keeps publishing."""
     heard, last, mean, deviation = (long_row_of([fill] * 2) for fill in (1, 0, 5000, 2500))
     silent = Row(2)
 

@@ -1,4 +1,4 @@
-"""Logs of news, and the loops of strategies that push: what each one promises."""
+"""Update logs, the entry lists of pushes, and the loops of strategies that push."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -8,13 +8,13 @@ from priomon_core.config import NEVER
 from priomon_core.table import Row, Values, long_row_of, row_of, varint_size
 from priomon_core.update_log import INTRODUCED, PeerGroup, new_entries
 from priomon_sim.strategies.rumor import apply_feedback, mark_known, reset_counters
-from tests.support.datagrams import told
+from tests.support.datagrams import entries_of
 
 METRICS = 3
 KEYS = sorted((0x1F3A7C55 * (i + 1)) & 0xFFFFFFFF for i in range(40))
 WIDTHS = [1, 2, 1]
 PRIORITY = [1, 3, 0]
-EXCESS = 12  # bytes by which an introduction exceeds other news
+EXCESS = 12  # extra bytes of an introduction
 
 Columns = list[list[int]]
 COLUMNS = st.lists(
@@ -25,7 +25,7 @@ COLUMNS = st.lists(
 
 
 def tables(versions: list[int]) -> Values:
-    """Values with one line per origin, whose metric m changed last m versions ago."""
+    """Return values with one line per origin, whose metric m last changed m versions ago."""
     values = Values(METRICS, 1, 0)
     values.priority = row_of(PRIORITY * len(versions))
     values.published = long_row_of(1000 * v for v in versions)
@@ -37,9 +37,7 @@ def tables(versions: list[int]) -> Values:
 
 
 def entry(versions: list[int], i: int, base: int, name: int | None) -> int:
-    """Bytes of an entry whose origin is named by a number, or by its key and an identity if it has
-    no base.
-    """
+    """Return the size of an entry with the rank code `name`, or of a keyed one for None."""
     steps = versions[i] - base if base else 0
     size = (
         varint_size(versions[i])
@@ -52,48 +50,46 @@ def entry(versions: list[int], i: int, base: int, name: int | None) -> int:
 
 
 def lacking(versions: list[int], had: list[int], sources: list[int]) -> PeerGroup:
-    """The audience of a node that has taken `versions` over the links `sources`, the last slot
-    first.
-    """
+    """Return the peer group of a node that received `versions` on the links `sources`."""
     held = row_of(map(min, versions, had))
-    audience = PeerGroup(held, tables(versions))
+    group = PeerGroup(held, tables(versions))
     for i in reversed(range(len(versions))):
-        update_log.apply_entries(held, pushed := told([(i, i, versions[i], INTRODUCED)]))
-        audience.log_push(pushed, sources[i])
-    return audience
+        update_log.apply_entries(held, pushed := entries_of([(i, i, versions[i], INTRODUCED)]))
+        group.log_push(pushed, sources[i])
+    return group
 
 
-def untold(audience: PeerGroup, withheld: Row | None = None) -> dict[int, tuple[int, int]]:
-    """Base and source of what is pending, by slot."""
+def pending_by_slot(group: PeerGroup, withheld: Row | None = None) -> dict[int, tuple[int, int]]:
+    """Return the base and source of each pending update, by slot."""
     return {
         slot: (base, source)
-        for slot, _, _, base, _, source in audience.pending(withheld, 3, 0, NEVER, False)
+        for slot, _, _, base, _, source in group.pending(withheld, 3, 0, NEVER, False)
     }
 
 
-def tell(audience: PeerGroup, number: int, budget: int = 1 << 20) -> update_log.Entries:
-    """Tell as much as fits, in one push."""
-    listed = audience.pending(None, 3, 0, NEVER, False)
-    update_log.trim_to_budget(listed, Row(listed.count), budget)
-    part = listed.part(0, listed.count)
+def send_push(group: PeerGroup, number: int, budget: int = 1 << 20) -> update_log.Entries:
+    """Mark as many updates as fit in `budget` as sent in one push, and return them."""
+    entries = group.pending(None, 3, 0, NEVER, False)
+    update_log.trim_to_budget(entries, Row(entries.count), budget)
+    part = entries.part(0, entries.count)
     part.number = number
-    audience.mark_sent([part])
+    group.mark_sent([part])
     return part
 
 
 @given(COLUMNS, st.integers(0, 3), st.integers(1, 500), st.integers(0, 10**6), st.booleans())
-def test_pending_lists_what_is_new_with_its_class_and_size(
+def test_pending_lists_unsent_updates_with_class_and_size(
     columns: Columns, worst: int, ageing: int, late: int, keyed: bool
 ) -> None:
-    versions, told, sources, _ = columns
+    versions, previous, sources, _ = columns
     now = 1000 * max(versions) + late
-    audience = lacking(versions, told, sources)
-    listed = audience.pending(None, worst, now, ageing, keyed)
-    total = listed.size
-    update_log.assign_ranks(listed, row_of(versions), sum(v > 0 for v in versions))
-    classes = update_log.classify_entries(listed, tables(versions), now, ageing)
+    group = lacking(versions, previous, sources)
+    entries = group.pending(None, worst, now, ageing, keyed)
+    total = entries.size
+    update_log.assign_ranks(entries, row_of(versions), sum(v > 0 for v in versions))
+    classes = update_log.classify_entries(entries, tables(versions), now, ageing)
     expected = []
-    for i, (v, base) in enumerate(zip(versions, told, strict=True)):
+    for i, (v, base) in enumerate(zip(versions, previous, strict=True)):
         new = [m for m in range(METRICS) if v > base and v - m > base]
         urgency = (
             max(min((PRIORITY[m] for m in new), default=3) - (now - 1000 * v) // ageing, 0)
@@ -106,24 +102,26 @@ def test_pending_lists_what_is_new_with_its_class_and_size(
             expected.append(
                 ((i, rank, v, base or (INTRODUCED if keyed else 0), size, sources[i]), urgency)
             )
-    assert [*zip(listed, classes, strict=False)] == expected
+    assert [*zip(entries, classes, strict=False)] == expected
     assert total == sum(line[4] for line, _ in expected)
-    assert audience.pending(None, worst, now, ageing, keyed).size == total, (
-        "what was listed and not told is listed again"
+    assert group.pending(None, worst, now, ageing, keyed).size == total, (
+        "unsent updates stay pending"
     )
 
 
 @given(st.lists(st.tuples(st.integers(1, 30), st.integers(0, 3)), max_size=40), st.integers(0, 300))
-def test_fit_keeps_the_urgent_within_the_budget(given: list[tuple[int, int]], budget: int) -> None:
+def test_trim_to_budget_keeps_urgent_entries_first(
+    given: list[tuple[int, int]], budget: int
+) -> None:
     n = len(given)
     sizes, classes = [size for size, _ in given], [rank for _, rank in given]
-    listed = new_entries(n)
+    entries = new_entries(n)
     for i, size in enumerate(sizes):
-        listed.put(i, i, 2, 1, size, 0)
-    update_log.trim_to_budget(listed, row_of(classes), budget)
-    chosen = [slot for slot, *_ in listed]
+        entries.put(i, i, 2, 1, size, 0)
+    update_log.trim_to_budget(entries, row_of(classes), budget)
+    chosen = [slot for slot, *_ in entries]
     assert chosen == sorted(chosen)
-    assert [*listed] == [(i, i, 2, 1, sizes[i], 0) for i in chosen]
+    assert [*entries] == [(i, i, 2, 1, sizes[i], 0) for i in chosen]
     left = budget - sum(sizes[i] for i in chosen)
     assert left >= 0
     for i in set(range(n)) - set(chosen):
@@ -134,35 +132,35 @@ def test_fit_keeps_the_urgent_within_the_budget(given: list[tuple[int, int]], bu
 
 
 @given(st.lists(st.integers(1, 30), min_size=1, max_size=40), st.integers(0, 100))
-def test_cut_takes_what_fits_and_at_least_one(sizes: list[int], budget: int) -> None:
+def test_take_part_takes_what_fits_and_at_least_one_entry(sizes: list[int], budget: int) -> None:
     begin = len(sizes) // 3
-    listed = new_entries(len(sizes))
+    entries = new_entries(len(sizes))
     for i, size in enumerate(sizes):
-        listed.put(i, i, 2, 1, size, 0)
-    part = update_log.take_part(listed, begin, budget)
+        entries.put(i, i, 2, 1, size, 0)
+    part = update_log.take_part(entries, begin, budget)
     end = begin + part.count
-    assert [*part] == [*listed][begin:end]
+    assert [*part] == [*entries][begin:end]
     assert end == begin + 1 or sum(sizes[begin:end]) <= budget
     assert end == len(sizes) or sum(sizes[begin : end + 1]) > budget
 
 
 @given(COLUMNS, st.integers(0, 3), st.booleans())
-def test_a_neighbour_is_not_told_what_came_from_there(
+def test_without_drops_the_entries_that_came_from_a_link(
     columns: Columns, link: int, keyed: bool
 ) -> None:
     versions, source, n = [max(v, 2) for v in columns[0]], columns[2], len(columns[0])
     bases = [base % v for v, base in zip(versions, columns[1], strict=True)]
-    listed = new_entries(n)
-    listed.keyed = keyed
+    entries = new_entries(n)
+    entries.keyed = keyed
     for i, base in enumerate(bases):
-        listed.put(
+        entries.put(
             i, i, versions[i], base, entry(versions, i, base, None if keyed else i * 2), source[i]
         )
-    part = update_log.take_part(listed, 0, 1 << 20)
+    part = update_log.take_part(entries, 0, 1 << 20)
     part.number = 7
     rest = part.without(link)
     chosen = [i for i in range(n) if source[i] != link]
-    assert [*rest] == [[*listed][i] for i in chosen] and (rest.keyed, rest.number) == (keyed, 7)
+    assert [*rest] == [[*entries][i] for i in chosen] and (rest.keyed, rest.number) == (keyed, 7)
     distances = [i - previous - 1 for i, previous in zip(chosen, [-1, *chosen], strict=False)]
     assert rest.size == sum(
         entry(versions, i, bases[i], None if keyed else d * 2)
@@ -171,14 +169,14 @@ def test_a_neighbour_is_not_told_what_came_from_there(
 
 
 @given(COLUMNS)
-def test_take_leaves_no_gap(columns: Columns) -> None:
+def test_apply_entries_leaves_no_gap(columns: Columns) -> None:
     own, versions, bases, n = (
         [v % 5 for v in columns[0]],
         [v % 6 + 1 for v in columns[1]],
         [v % 6 - 1 for v in columns[3]],
         len(columns[0]),
     )
-    held, pushed = row_of(own), told(zip(range(n), range(n), versions, bases, strict=True))
+    held, pushed = row_of(own), entries_of(zip(range(n), range(n), versions, bases, strict=True))
     lacking, taken = [], []
     useful, discovered, gaps = update_log.apply_entries(held, pushed)
     for i in range(n):
@@ -216,7 +214,7 @@ def test_hashes_differ_exactly_where_rows_do(
 @given(
     st.lists(st.integers(0, 300), min_size=1, max_size=40), st.integers(1, 6), st.integers(0, 2**64)
 )
-def test_a_selection_covers_its_buckets_and_is_completed_elsewhere(
+def test_selection_covers_marked_buckets_and_is_filled_elsewhere(
     versions: list[int], bits: int, chosen: int
 ) -> None:
     own, keys, shift, row = (
@@ -236,12 +234,14 @@ def test_a_selection_covers_its_buckets_and_is_completed_elsewhere(
 
 
 @given(COLUMNS, st.integers(1, 3))
-def test_feedback_cools_what_was_pushed_in_vain_often_enough(columns: Columns, hot: int) -> None:
+def test_feedback_stops_a_rumor_after_enough_redundant_pushes(columns: Columns, hot: int) -> None:
     own, _, before, last = columns
     n = len(own)
-    pushed = [v + (mark == 0) for v, mark in zip(own, last, strict=True)]  # some have changed since
+    pushed = [
+        v + (mark == 0) for v, mark in zip(own, last, strict=True)
+    ]  # some versions have changed since the push
     entries, counters, moved = (
-        told(zip(range(n), range(n), pushed, pushed, strict=True)),
+        entries_of(zip(range(n), range(n), pushed, pushed, strict=True)),
         row_of(before),
         Row(n),
     )
@@ -269,17 +269,17 @@ STEPS = st.lists(
 
 
 @given(STEPS)
-def test_whatever_is_lost_no_entry_leaves_a_gap_and_repeats_bring_all(
+def test_lost_pushes_leave_no_gap_and_retransmissions_deliver_everything(
     steps: list[tuple[list[int], int, bool, bool]],
 ) -> None:
     own, theirs = row_of([1] * 40), row_of([1] * 40)
-    audience, lost = PeerGroup(own, tables([1] * 40)), []
+    group, lost = PeerGroup(own, tables([1] * 40)), []
 
     def repeat() -> None:
         number = lost.pop(0)
         assert (
             update_log.apply_entries(
-                theirs, audience.retransmission(None, number - 1, number - 1, number, False)
+                theirs, group.retransmission(None, number - 1, number - 1, number, False)
             )[2]
             == 0
         )
@@ -289,66 +289,66 @@ def test_whatever_is_lost_no_entry_leaves_a_gap_and_repeats_bring_all(
     ):
         for slot in published:
             own[slot] += 1
-            audience.log_published(slot, own[slot] - 1)
-        part = tell(audience, number, budget)
+            group.log_published(slot, own[slot] - 1)
+        part = send_push(group, number, budget)
         if arrives:
             assert update_log.apply_entries(theirs, part)[2] == 0
         else:
             lost.append(number)
         if repeats and lost:
             repeat()
-        audience.acknowledge(lost[0] - 1 if lost else number)
+        group.acknowledge(lost[0] - 1 if lost else number)
     while lost:
         repeat()
     assert [*theirs] == [*own]
-    audience.acknowledge(number)
-    assert audience.unsent.count == audience.unacked.count == 0
+    group.acknowledge(number)
+    assert group.unsent.count == group.unacked.count == 0
 
 
-def test_a_base_is_the_newest_version_that_was_confirmed() -> None:
+def test_base_is_the_newest_acknowledged_version() -> None:
     own = row_of([1])
-    audience, bases = PeerGroup(own, tables([1])), []
-    for number in range(1, 6):  # confirmations are always two pushes late
+    group, bases = PeerGroup(own, tables([1])), []
+    for number in range(1, 6):  # acks are always two pushes late
         own[0] += 1
-        audience.log_published(0, own[0] - 1)
-        audience.acknowledge(number - 3)
-        bases += [base for _, _, _, base, _, _ in tell(audience, number)]
+        group.log_published(0, own[0] - 1)
+        group.acknowledge(number - 3)
+        bases += [base for _, _, _, base, _, _ in send_push(group, number)]
     assert bases == [1, 1, 1, 2, 3]
 
 
-def test_logs_stay_short_for_neighbours_that_are_never_told_or_never_confirm() -> None:
+def test_logs_stay_short_without_sends_or_acks() -> None:
     own = row_of([1, 1])
     ignored, deaf = PeerGroup(own, tables([1, 1])), PeerGroup(own, tables([1, 1]))
     for number in range(1, 1000):
         own[1] += 1
-        for audience in (ignored, deaf):
-            audience.log_published(1, own[1] - 1)
+        for group in (ignored, deaf):
+            group.log_published(1, own[1] - 1)
         deaf.acknowledge(0)
-        tell(deaf, number)
+        send_push(deaf, number)
     assert ignored.unsent.capacity < 20 and deaf.unacked.capacity < 200
-    assert untold(ignored) == {1: (1, 0)}
+    assert pending_by_slot(ignored) == {1: (1, 0)}
 
 
-def test_news_of_a_departed_origin_wait_for_its_return() -> None:
-    audience = lacking([5, 5], [2, 3], [0, 0])
-    assert untold(audience, row_of([1, 0])) == {1: (3, 0)}
-    assert untold(audience) == {0: (2, 0), 1: (3, 0)}
+def test_updates_of_a_departed_origin_wait_for_its_return() -> None:
+    group = lacking([5, 5], [2, 3], [0, 0])
+    assert pending_by_slot(group, row_of([1, 0])) == {1: (3, 0)}
+    assert pending_by_slot(group) == {0: (2, 0), 1: (3, 0)}
 
 
-def test_lines_follow_their_origins_when_slots_move() -> None:
-    audience = lacking([9] * 5, [1, 2, 3, 9, 9], [0] * 5)
+def test_records_follow_their_origins_when_slots_move() -> None:
+    group = lacking([9] * 5, [1, 2, 3, 9, 9], [0] * 5)
     for slot, by, bases in [(1, 1, {0: 1, 2: 2, 3: 3}), (0, -1, {1: 2, 2: 3}), (1, 0, {2: 3})]:
-        audience.vacate(slot, by)
-        assert {slot: base for slot, (base, _) in untold(audience).items()} == bases
+        group.vacate(slot, by)
+        assert {slot: base for slot, (base, _) in pending_by_slot(group).items()} == bases
 
 
 @given(COLUMNS)
-def test_what_came_is_compared_with_what_is_held(columns: Columns) -> None:
+def test_rumor_marks_entries_that_were_already_known(columns: Columns) -> None:
     versions, theirs = columns[:2]
     n = len(versions)
     marks = Row(n)
     known = mark_known(
-        row_of(versions), told(zip(range(n), range(n), theirs, theirs, strict=True)), marks
+        row_of(versions), entries_of(zip(range(n), range(n), theirs, theirs, strict=True)), marks
     )
     assert list(marks) == [
         int(news <= v) for news, v in zip(theirs, versions, strict=True)
@@ -356,40 +356,40 @@ def test_what_came_is_compared_with_what_is_held(columns: Columns) -> None:
 
 
 @given(COLUMNS)
-def test_what_a_neighbour_tells_it_need_not_be_told(columns: Columns) -> None:
+def test_updates_from_a_neighbour_are_not_sent_back(columns: Columns) -> None:
     own, theirs, sources, before = columns
-    audience = lacking(own, before, sources)
-    audience.mark_known(told((i, i, theirs[i], 0) for i in range(1, len(own), 2)))
+    group = lacking(own, before, sources)
+    group.mark_known(entries_of((i, i, theirs[i], 0) for i in range(1, len(own), 2)))
     had = [max(v, theirs[i]) if i % 2 else v for i, v in enumerate(before)]
-    assert untold(audience) == {i: (v, sources[i]) for i, v in enumerate(had) if v < own[i]}
+    assert pending_by_slot(group) == {i: (v, sources[i]) for i, v in enumerate(had) if v < own[i]}
 
 
 @given(COLUMNS, st.booleans())
-def test_what_a_delta_brought_is_told_to_all_but_its_sender(
-    columns: Columns, is_teller: bool
+def test_updates_of_a_delta_go_to_all_neighbours_but_its_sender(
+    columns: Columns, is_sender: bool
 ) -> None:
     versions, theirs, asks, _ = columns
     own, delta = (
         row_of([7, *versions]),
         row_of(v if ask else v | table.REQUEST_FLAG for v, ask in zip(theirs, asks, strict=True)),
     )
-    audience = PeerGroup(own, tables([*own]))
-    audience.log_published(0, 6)
-    audience.log_delta(delta, 1)
+    group = PeerGroup(own, tables([*own]))
+    group.log_published(0, 6)
+    group.log_delta(delta, 1)
     table.merge_delta(own.part(1, len(delta)), delta)
-    audience.set_source(delta, 1, 5, is_teller)
-    assert untold(audience) == {0: (6, 0)} | {
-        i: (v, 5) for i, v in enumerate(versions, 1) if own[i] > v and not is_teller
+    group.set_source(delta, 1, 5, is_sender)
+    assert pending_by_slot(group) == {0: (6, 0)} | {
+        i: (v, 5) for i, v in enumerate(versions, 1) if own[i] > v and not is_sender
     }
 
 
 @given(COLUMNS, st.integers(0, 3))
-def test_who_leaves_an_audience_was_told_the_same_and_knows_what_it_told(
-    columns: Columns, link: int
-) -> None:
+def test_split_group_inherits_the_logs_without_its_own_updates(columns: Columns, link: int) -> None:
     versions, before, sources, _ = columns
     one, several = PeerGroup(row_of(versions), tables(versions)), lacking(versions, before, sources)
-    part = tell(several, 1, 30)
+    part = send_push(several, 1, 30)
     one.split_from(several, link)
-    assert untold(one) == {i: line for i, line in untold(several).items() if sources[i] != link}
+    assert pending_by_slot(one) == {
+        i: line for i, line in pending_by_slot(several).items() if sources[i] != link
+    }
     assert [*one.retransmission(None, 0, 0, 1, False)] == [*part.without(link)]

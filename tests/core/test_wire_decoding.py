@@ -1,4 +1,4 @@
-"""What a node takes from a message, and what it leaves out."""
+"""Decoding against a replica: the entries that a node accepts, and those that it drops."""
 
 from collections.abc import Sequence
 
@@ -23,70 +23,74 @@ ALL = ((0, 10), (1, 20), (2, 30), (3, 40))
 
 
 def replica(own: int, known: Sequence[int] = (), version: int = 1, now: int = 0) -> AgentReplica:
-    """A replica of node `own` that has published once and has heard of the nodes `known`."""
+    """Return the replica of node `own`, which has published once and knows the nodes `known`."""
     made = AgentReplica(IDENTITIES[own], BUILT_IN)
     made.publish(ALL, now)
     made.learn(
-        hear_delta(delta(KEYS[own], {IDENTITIES[i]: Update(version, 0, ALL) for i in known}), made),
+        decode_delta(
+            delta(KEYS[own], {IDENTITIES[i]: Update(version, 0, ALL) for i in known}), made
+        ),
         now,
     )
     return made
 
 
-def hear_delta(data: bytes, at: AgentReplica) -> Delta:
-    message = CODEC.decode(data, at)
+def decode_delta(data: bytes, receiver: AgentReplica) -> Delta:
+    message = CODEC.decode(data, receiver)
     assert isinstance(message, Delta)
     return message
 
 
-def hear_digest(data: bytes, at: AgentReplica) -> Digest:
-    message = CODEC.decode(data, at)
+def decode_digest(data: bytes, receiver: AgentReplica) -> Digest:
+    message = CODEC.decode(data, receiver)
     assert isinstance(message, Digest)
     return message
 
 
 def carry(message: Message, source: Replica, target: AgentReplica) -> Message:
-    """What is left of a message after its way over the network."""
+    """Encode a message at `source`, and decode it at `target`."""
     data = CODEC.encode(message, source, 0)
     assert len(data) == message.size
     return CODEC.decode(data, target)
 
 
-def versions(at: AgentReplica) -> dict[int, int]:
-    """What is held, by index in IDENTITIES."""
-    return {KEYS.index(key): v for key, v in zip(at.values.keys, at.versions, strict=True)}
+def versions(receiver: AgentReplica) -> dict[int, int]:
+    """Return a replica's versions by index in IDENTITIES."""
+    return {
+        KEYS.index(key): v for key, v in zip(receiver.values.keys, receiver.versions, strict=True)
+    }
 
 
 def positional(keys: Sequence[int], low: int = 0, last: int = KEY_END - 1) -> bytes:
     return digest(dict.fromkeys(keys, 5), low, last, positional=True)
 
 
-def test_an_explicit_digest_makes_room_for_what_it_names() -> None:
-    at = replica(2, [4])
-    message = hear_digest(digest({KEYS[0]: 7, KEYS[4]: 3}), at)
-    assert versions(at) == {0: 0, 2: 1, 4: 1}
+def test_keyed_digest_creates_slots_for_its_origins() -> None:
+    receiver = replica(2, [4])
+    message = decode_digest(digest({KEYS[0]: 7, KEYS[4]: 3}), receiver)
+    assert versions(receiver) == {0: 0, 2: 1, 4: 1}
     assert message.versions is not None and list(message.versions) == [7, 0, 3]
     assert (message.start, message.count, message.roster) == (0, 3, None)
 
 
-def test_a_digest_of_an_interval_is_aligned_to_it() -> None:
-    at = replica(2, [4, 6, 8])
-    message = hear_digest(digest({KEYS[6]: 9}, KEYS[3], KEYS[7]), at)
+def test_partial_digest_is_aligned_to_its_interval() -> None:
+    receiver = replica(2, [4, 6, 8])
+    message = decode_digest(digest({KEYS[6]: 9}, KEYS[3], KEYS[7]), receiver)
     assert (message.start, message.count) == (1, 2)
     assert message.versions is not None and list(message.versions) == [0, 9]
 
 
-def test_a_positional_digest_is_read_by_a_node_that_knows_the_same() -> None:
-    at = replica(2, [4, 6, 8])
-    at.slot(KEYS[5])  # named once, never introduced: not one of the known
-    message = hear_digest(positional([KEYS[4], KEYS[6]], KEYS[3], KEYS[7]), at)
+def test_positional_digest_is_readable_with_the_same_roster() -> None:
+    receiver = replica(2, [4, 6, 8])
+    receiver.slot(KEYS[5])  # has a slot but no version, so it is not in the roster
+    message = decode_digest(positional([KEYS[4], KEYS[6]], KEYS[3], KEYS[7]), receiver)
     assert (message.start, message.count) == (1, 3)
     assert message.versions is not None and list(message.versions) == [5, 0, 5]
 
 
 @pytest.mark.parametrize("other", [[2, 4], [2, 4, 7], [2, 4, 6, 8]])
-def test_a_positional_digest_of_other_origins_is_not_read(other: list[int]) -> None:
-    message = hear_digest(positional([KEYS[i] for i in other]), replica(2, [4, 6]))
+def test_positional_digest_is_unreadable_with_another_roster(other: list[int]) -> None:
+    message = decode_digest(positional([KEYS[i] for i in other]), replica(2, [4, 6]))
     assert message.versions is None and message.roster is not None
 
 
@@ -102,27 +106,27 @@ def test_a_positional_digest_of_other_origins_is_not_read(other: list[int]) -> N
     ],
 )
 @pytest.mark.parametrize("known", [[], [4], [4, 6], [0, 8]])
-def test_the_answer_to_an_unreadable_digest_covers_its_interval(
+def test_reply_to_an_unreadable_digest_covers_its_interval(
     low: int, last: int, known: list[int]
 ) -> None:
-    """Also where the node knows no origin of the interval at all, so that it hears of them."""
-    at = replica(2, known)
-    strategy = Scuttlebutt(at, GossipSettings())
+    """This holds even if the node knows no origin in the interval, so that it learns of them."""
+    receiver = replica(2, known)
+    strategy = Scuttlebutt(receiver, GossipSettings())
     strategy.receive(
-        hear_digest(positional([low, last] if low < last else [low], low, last), at), "peer", 0
+        decode_digest(positional([low, last] if low < last else [low], low, last), receiver),
+        "peer",
+        0,
     )
     ((_, answer),) = strategy.outbox
     everybody = replica(0, range(1, 400))
-    heard = carry(answer, at, everybody)
+    heard = carry(answer, receiver, everybody)
     assert isinstance(heard, Digest)
     covered = KEYS[heard.start : heard.start + heard.count]
     assert set(covered) >= {key for key in KEYS if low <= key <= last}
 
 
-def test_positional_digests_in_parts_heal_a_hole() -> None:
-    """Two nodes with 300 common origins and one that lacks a whole part of them agree again,
-    through datagrams of 256 B.
-    """
+def test_split_positional_digests_repair_a_missing_interval() -> None:
+    """One node lacks 100 adjacent origins of 400, and datagrams have 256 B."""
     gossip = GossipSettings(datagram_limit=256, settling=0)
     full, holed = (
         replica(0, range(1, 400)),
@@ -140,91 +144,101 @@ def test_positional_digests_in_parts_heal_a_hole() -> None:
     assert versions(full) == versions(holed) == dict.fromkeys(range(400), 1)
 
 
-def test_rounds_go_on_where_the_last_digest_ended() -> None:
-    at = replica(0, range(1, 400))
-    strategy = Scuttlebutt(at, GossipSettings(datagram_limit=256, burst=2))
+def test_next_round_continues_where_the_last_digest_ended() -> None:
+    receiver = replica(0, range(1, 400))
+    strategy = Scuttlebutt(receiver, GossipSettings(datagram_limit=256, burst=2))
     seen: list[int] = []
     while len(seen) < 400:
         strategy.round(["peer"], 0)
         for _, message in strategy.outbox:
-            heard = carry(message, at, at)
+            heard = carry(message, receiver, receiver)
             assert isinstance(heard, Digest) and heard.size <= 256
             seen += KEYS[heard.start : heard.start + heard.count]
         strategy.outbox.clear()
     assert seen[:400] == KEYS
 
 
-def test_news_of_what_is_known_are_taken() -> None:
-    at = replica(2, [4], now=SECOND)
+def test_update_of_a_known_origin_is_applied() -> None:
+    receiver = replica(2, [4], now=SECOND)
     news = delta(KEYS[2], news={KEYS[4]: Update(3, encode_age(SECOND // 4), ((1, 21),))})
-    message = hear_delta(news, at)
+    message = decode_delta(news, receiver)
     assert (message.introductions, message.news, message.requests) == (0, 1, 0)
-    at.learn(message, SECOND)
-    slot = at.latest.find(KEYS[4])
-    assert slot is not None and at.versions[slot] == 3
-    assert at.values.changes(slot, 0, 3) == ((0, 10), (1, 21), (2, 30), (3, 40))
-    assert at.values.changes(slot, 1, 3) == ((1, 21),)
-    assert at.values.age(slot, 3, SECOND) == pytest.approx(SECOND / 4, rel=0.05)
-    assert (at.delivered, at.useful) == (2, 2)  # with the introduction
-    at.learn(hear_delta(news, at), 2 * SECOND)
-    assert (at.delivered, at.useful) == (3, 2)
-    assert at.values.age(slot, 3, SECOND) == pytest.approx(SECOND / 4, rel=0.05)
+    receiver.learn(message, SECOND)
+    slot = receiver.latest.find(KEYS[4])
+    assert slot is not None and receiver.versions[slot] == 3
+    assert receiver.values.changes(slot, 0, 3) == ((0, 10), (1, 21), (2, 30), (3, 40))
+    assert receiver.values.changes(slot, 1, 3) == ((1, 21),)
+    assert receiver.values.age(slot, 3, SECOND) == pytest.approx(SECOND / 4, rel=0.05)
+    assert (receiver.delivered, receiver.useful) == (2, 2)  # with the introduction
+    receiver.learn(decode_delta(news, receiver), 2 * SECOND)
+    assert (receiver.delivered, receiver.useful) == (3, 2)
+    assert receiver.values.age(slot, 3, SECOND) == pytest.approx(SECOND / 4, rel=0.05)
 
 
-def test_older_news_leave_the_values_alone() -> None:
-    at = replica(2, [4], version=5)
-    at.learn(hear_delta(delta(KEYS[2], news={KEYS[4]: Update(4, 0, ((1, 99),))}), at), 0)
-    slot = at.latest.find(KEYS[4])
-    assert slot is not None and at.versions[slot] == 5 and at.values.changes(slot, 0, 5) == ALL
+def test_older_update_changes_nothing() -> None:
+    receiver = replica(2, [4], version=5)
+    receiver.learn(
+        decode_delta(delta(KEYS[2], news={KEYS[4]: Update(4, 0, ((1, 99),))}), receiver), 0
+    )
+    slot = receiver.latest.find(KEYS[4])
+    assert (
+        slot is not None
+        and receiver.versions[slot] == 5
+        and receiver.values.changes(slot, 0, 5) == ALL
+    )
 
 
-def test_news_of_strangers_and_of_the_node_itself_are_left_out() -> None:
-    at = replica(2)
-    at.slot(KEYS[4])
+def test_updates_of_unknown_origins_and_of_the_node_itself_are_dropped() -> None:
+    receiver = replica(2)
+    receiver.slot(KEYS[4])
     impostor = Identity(IDENTITIES[2].name, 1, Address("6.6.6.6", 6))
-    message = hear_delta(
+    message = decode_delta(
         delta(
             KEYS[2],
             {impostor: Update(9, 0, ALL)},
             dict.fromkeys((KEYS[3], KEYS[4]), Update(5, 0, ALL)),
         ),
-        at,
+        receiver,
     )
     assert (message.introductions, message.news) == (0, 0)
-    at.learn(message, 0)
-    assert versions(at) == {2: 1, 4: 0}
-    assert at.values.identity(at.own) == IDENTITIES[2]
+    receiver.learn(message, 0)
+    assert versions(receiver) == {2: 1, 4: 0}
+    assert receiver.values.identity(receiver.own) == IDENTITIES[2]
 
 
-def test_a_push_means_the_same_though_a_node_has_departed_before_it_is_sent() -> None:
-    at = replica(2, [3, 4])
-    flow = Flow(at, GossipSettings())
+def test_push_stays_valid_if_a_node_departs_before_it_is_sent() -> None:
+    receiver = replica(2, [3, 4])
+    flow = Flow(receiver, GossipSettings())
     flow.start_child_log()
-    at.learn(hear_delta(delta(KEYS[2], news={KEYS[4]: Update(2, 0, ((1, 21),))}), at), 0)
+    receiver.learn(
+        decode_delta(delta(KEYS[2], news={KEYS[4]: Update(2, 0, ((1, 21),))}), receiver), 0
+    )
     (push,) = flow.build_pushes(flow.pending(flow.children, Priority.LOW, 0, False), 7, flow.number)
-    at.withhold(KEYS[3], True)
-    heard = CODEC.decode(CODEC.encode(push, at, 0), replica(3, [2, 4]))
+    receiver.withhold(KEYS[3], True)
+    heard = CODEC.decode(CODEC.encode(push, receiver, 0), replica(3, [2, 4]))
     assert isinstance(heard, Push) and heard.checksum == sum(KEYS[2:5]) % KEY_END
     assert [(slot, version) for slot, _, version, _, _, _ in heard.entries] == [(2, 2)]
 
 
-def test_requests_of_strangers_make_no_room() -> None:
-    at = replica(2, [4])
-    message = hear_delta(delta(KEYS[2], requests={KEYS[3]: 0, KEYS[4]: 0}), at)
+def test_request_for_an_unknown_origin_creates_no_slot() -> None:
+    receiver = replica(2, [4])
+    message = decode_delta(delta(KEYS[2], requests={KEYS[3]: 0, KEYS[4]: 0}), receiver)
     assert message.requests == 1
-    assert versions(at) == {2: 1, 4: 1}
+    assert versions(receiver) == {2: 1, 4: 1}
 
 
-def test_an_introduction_carries_everything_and_news_what_changed() -> None:
-    at = replica(2, [4], now=SECOND)
-    at.publish(((1, 25),), 3 * SECOND)
-    strategy = Scuttlebutt(at, GossipSettings())
+def test_introduction_carries_all_values_and_update_only_changes() -> None:
+    receiver = replica(2, [4], now=SECOND)
+    receiver.publish(((1, 25),), 3 * SECOND)
+    strategy = Scuttlebutt(receiver, GossipSettings())
     strategy.receive(
-        hear_digest(digest({KEYS[2]: 1, KEYS[7]: 6}, sender=KEYS[7]), at), "peer", 4 * SECOND
+        decode_digest(digest({KEYS[2]: 1, KEYS[7]: 6}, sender=KEYS[7]), receiver),
+        "peer",
+        4 * SECOND,
     )
     ((peer, message),) = strategy.outbox
     assert peer == "peer"
-    assert CODEC.encode(message, at, 4 * SECOND) == delta(
+    assert CODEC.encode(message, receiver, 4 * SECOND) == delta(
         KEYS[7],
         # An age code of 0 stands for 1 ms.
         {IDENTITIES[4]: Update(1, encode_age(3 * SECOND + 1_000_000), ALL)},
@@ -235,10 +249,10 @@ def test_an_introduction_carries_everything_and_news_what_changed() -> None:
 
 
 @pytest.mark.parametrize("recipient", [0, KEYS[3]])
-def test_a_delta_for_somebody_else_introduces_nobody(recipient: int) -> None:
-    at = replica(2, [4])
-    message = hear_delta(
-        delta(recipient, {IDENTITIES[6]: Update(1, 0, ALL)}, {KEYS[4]: Update(9, 0, ALL)}), at
+def test_delta_for_another_recipient_is_ignored(recipient: int) -> None:
+    receiver = replica(2, [4])
+    message = decode_delta(
+        delta(recipient, {IDENTITIES[6]: Update(1, 0, ALL)}, {KEYS[4]: Update(9, 0, ALL)}), receiver
     )
-    at.learn(message, 0)
-    assert versions(at) == {2: 1, 4: 1} and message.recipient == recipient
+    receiver.learn(message, 0)
+    assert versions(receiver) == {2: 1, 4: 1} and message.recipient == recipient

@@ -1,4 +1,4 @@
-"""docs/wire.md says what the wire writes, for any message."""
+"""docs/wire.md matches the codec."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from priomon_core.replica import AgentReplica
 from priomon_node.network import handshake, other_releases
 from priomon_node.network import nat as sightings
 from priomon_node.network import nat as ways
-from tests.core.test_wire import ME, RECORDED, Case, cases
+from tests.support.wire_cases import ME, RECORDED, Case, cases
 from tests.support.wire_layout import PAGE, Layout
 
 LAYOUT = Layout(PAGE.read_text("utf-8"))
-CALLED = {  # on the page, and in the code if it is called otherwise there
+NAMES_IN_CODE = {  # for the fields that have other names in the docs
     "digest": {"positional": "roster"},
     "selection": {"positional": "roster", "exponent": "bits", "bit": "marks"},
     "buckets": {"exponent": "bits"},
@@ -37,16 +37,16 @@ CALLED = {  # on the page, and in the code if it is called otherwise there
 }
 
 
-def test_it_has_every_kind_of_message_and_no_other() -> None:
+def test_docs_list_exactly_the_message_kinds_of_the_codec() -> None:
     kinds = {first + (call - messages.Ask.PING) for first in (0x43,) for call in messages.Ask}
     assert LAYOUT.kinds.keys() == kinds | {first for first, _, _ in wire._FORMS.values()}
     assert LAYOUT.formats == {*range(1, THIS_RELEASE.highest + 1)}
 
 
 @given(cases())
-def test_every_message_has_the_fields_and_flags_of_its_tables(case: Case) -> None:
+def test_every_message_has_the_documented_fields_and_flags(case: Case) -> None:
     found, message = LAYOUT.read(case.data), case.message
-    names, pulse = CALLED.get(found["message"], {}), getattr(message, "pulse", None)
+    names, pulse = NAMES_IN_CODE.get(found["message"], {}), getattr(message, "pulse", None)
     assert (found["kind"], found["sender"], found["claims"]) == (
         case.data[0] & ~8,
         message.sender,
@@ -69,8 +69,8 @@ def test_every_message_has_the_fields_and_flags_of_its_tables(case: Case) -> Non
             ), name
 
 
-def test_a_datagram_of_every_kind_with_every_flag_is_recorded() -> None:
-    """Add a line to tests/core/format_N.txt for what format N adds."""
+def test_every_kind_and_flag_has_a_recorded_datagram() -> None:
+    """If this fails for a new format N, add a datagram to tests/core/format_N.txt."""
     found = [LAYOUT.read(bytes.fromhex(data)) for _, data in RECORDED]
     assert {each["kind"] for each in found} == {*LAYOUT.kinds}
     text = str(found)
@@ -93,12 +93,14 @@ def test_a_datagram_of_every_kind_with_every_flag_is_recorded() -> None:
         ("life of a note", notes.MAX_NOTE_LIFE_SECONDS // 86_400),
     ],
 )
-def test_the_limits_are_those_of_the_code(what: str, limit: int) -> None:
-    (said,) = re.findall(rf"^\| {what} \| ([\d^ -]*\d)", PAGE.read_text("utf-8"), re.MULTILINE)
-    assert eval(said.replace("^", "**")) == limit
+def test_documented_limits_match_the_code(what: str, limit: int) -> None:
+    (documented,) = re.findall(
+        rf"^\| {what} \| ([\d^ -]*\d)", PAGE.read_text("utf-8"), re.MULTILINE
+    )
+    assert eval(documented.replace("^", "**")) == limit
 
 
-def test_the_first_bytes_of_other_datagrams() -> None:
+def test_documented_first_bytes_of_other_datagrams_match_the_code() -> None:
     firsts = [int(first, 16) for first in re.findall(r"`(0xE\d)`", PAGE.read_text("utf-8"))]
     others = [
         wire.SEALED_MARKER,
@@ -112,7 +114,7 @@ def test_the_first_bytes_of_other_datagrams() -> None:
     assert not {*others} & {kind | claims for kind in LAYOUT.kinds for claims in (0, 8)}
 
 
-def test_every_line_of_a_description_is_on_the_page() -> None:
+def test_every_description_line_is_documented() -> None:
     read = re.findall(r'kind == "(.)"', inspect.getsource(description))
     rows = re.findall(r"^\| `(.)` \|", PAGE.read_text("utf-8"), re.MULTILINE)
     assert read
@@ -122,7 +124,7 @@ def test_every_line_of_a_description_is_on_the_page() -> None:
 @given(
     st.dictionaries(st.integers(0, 2**32 - 1), st.integers(1, table.MAX_VERSION)), st.integers(1, 4)
 )
-def test_keys_and_hashes_are_those_of_the_code(versions: dict[int, int], exponent: int) -> None:
+def test_documented_keys_and_hashes_match_the_code(versions: dict[int, int], exponent: int) -> None:
     page: dict[str, Any] = {}
     exec(
         re.findall(r"^```python run\n(.*?)^```", PAGE.read_text("utf-8"), re.MULTILINE | re.DOTALL)[
@@ -146,9 +148,9 @@ def test_keys_and_hashes_are_those_of_the_code(versions: dict[int, int], exponen
         wire.cluster_tag("é"),
         identity.origin_key("é", 7),
     )
-    notebook = NoteTable(AgentReplica(ME, BUILT_IN), [], lambda count: (), GossipSettings())
-    notebook.put({"b": "text", "a": "é"}, 0, 60 * SECOND)
+    note_table = NoteTable(AgentReplica(ME, BUILT_IN), [], lambda count: (), GossipSettings())
+    note_table.put({"b": "text", "a": "é"}, 0, 60 * SECOND)
     assert page["hash_of_notes"](
-        [(note.key, note.counter, note.writer) for note in notebook.lasting(0)]
-    ) == notebook.checksum(0)
+        [(note.key, note.counter, note.writer) for note in note_table.lasting(0)]
+    ) == note_table.checksum(0)
     assert round(page["seconds"](exponent) * 1e9) == messages.decode_age(exponent)

@@ -1,8 +1,7 @@
-"""A cluster of agents in memory, for tests of what needs many nodes and time: virtual time, real
-bytes, seeded chance.
+"""A cluster of core nodes in memory, with virtual time, real encoding and seeded randomness.
 
-Nodes crash, restart, pause and leave; links lose datagrams, all or some, in one direction or both.
-Every datagram is encoded, compared with its size and the limit, and decoded again.
+Nodes can crash, restart, pause and leave, and links can lose datagrams in either direction. Every
+message is encoded, checked against its declared size and the datagram limit, and decoded again.
 """
 
 from __future__ import annotations
@@ -34,10 +33,9 @@ DELAY = SECOND // 50
 
 @dataclass
 class CoreMember:
-    """One start of a node. `up` is false once it has crashed or left; a paused one takes nothing in
-    until `resumes`.
+    """One run of a node, until it crashes or leaves. It is paused until `resumes` (ns).
 
-    `renewals` are the identities that it took since, each with the reason.
+    `renewals` has each new identity that it took, with the reason.
     """
 
     replica: AgentReplica
@@ -47,21 +45,22 @@ class CoreMember:
     up: bool = True
     resumes: int = 0
     events: list[Event] = field(default_factory=list)
-    # To, bytes, whether it is a call.
+    # Each datagram's destination and size, and whether it is a ping or ack.
     sent: list[tuple[Address, int, bool]] = field(default_factory=list)
     renewals: list[tuple[Identity, str]] = field(default_factory=list)
+    peer_inputs: object = None  # from which `node.peers` was last computed
 
     @property
     def identity(self) -> Identity:
-        """Who it is now."""
+        """The node's current identity."""
         return self.replica.identity
 
 
 class CoreCluster:
-    """`members` holds the newest start of each name. `loss` is the share of datagrams lost, `cut`
-    says which links carry nothing at all.
+    """A cluster whose `members` are the latest run of each node.
 
-    Nodes know the first one's address as a seed, and else those whom they hear of, as agents do.
+    `loss` is the packet loss rate, and `cut(source, target)` returns whether a link is down. Like
+    agents, nodes know the first node as a seed, and discover the others.
     """
 
     def __init__(
@@ -75,7 +74,7 @@ class CoreCluster:
     ) -> None:
         self.gossip = gossip or GossipSettings()
         self.strategy = strategy
-        self.detection = DetectionSettings(**detection)  # type: ignore[arg-type]
+        self.detection = DetectionSettings(**detection)
         self.random = Random(seed)
         self.loss = loss
         self.cut: Callable[[str, str], bool] = lambda source, target: False
@@ -87,7 +86,7 @@ class CoreCluster:
         for i in range(names):
             self.start(f"n{i}")
 
-    # What happens to nodes
+    # Faults
 
     def start(
         self,
@@ -97,9 +96,7 @@ class CoreCluster:
         called: str | None = None,
         release: Release = THIS_RELEASE,
     ) -> CoreMember:
-        """Start a node, again with a higher generation if it has run before; `called` something
-        else than `members` calls it.
-        """
+        """Start or restart a node. `called` is its name in the protocol, by default `name`."""
         address = Address(host or f"10.0.0.{int(name[1:]) + 1}", 7946)
         identity = Identity(
             called or name, generation, address, format_description(BUILT_IN, release=release)
@@ -124,7 +121,7 @@ class CoreCluster:
         )
         self.everybody.append(member)
         self.sample(member)
-        self._meet(member)
+        self._update_peers(member)
         self._at(node.deadline, lambda: self._wake(member))
         return member
 
@@ -132,11 +129,11 @@ class CoreCluster:
         return Random(self.random.random())
 
     def sample(self, member: CoreMember) -> None:
-        """Let a node measure something."""
+        """Give a node a random sample."""
         member.node.sample([self.random.random() * 100] * len(BUILT_IN), self.now)
 
     def crash(self, *names: str) -> None:
-        """Stop nodes without a word."""
+        """Stop nodes without a goodbye."""
         for name in names:
             self.members[name].up = False
 
@@ -148,22 +145,22 @@ class CoreCluster:
         member.up = False
 
     def pause(self, name: str, seconds: float) -> None:
-        """Let a node rest; what arrives waits until it has woken."""
+        """Suspend a node. Datagrams for it are queued until it resumes."""
         self.members[name].resumes = self.now + round(seconds * SECOND)
 
     def split(self, *sides: Iterable[str]) -> None:
-        """Carry datagrams only within each side."""
+        """Partition the network into these sides."""
         side_of = {name: i for i, side in enumerate(sides) for name in side}
         self.cut = lambda source, target: side_of[source] != side_of[target]
 
     def heal(self) -> None:
-        """Carry all datagrams again."""
+        """End all partitions."""
         self.cut = lambda source, target: False
 
     # Time
 
     def run(self, seconds: float) -> None:
-        """Let time pass."""
+        """Advance the time."""
         end = self.now + round(seconds * SECOND)
         while self._due and self._due[0][0] <= end:
             self.now, _, action = heappop(self._due)
@@ -171,9 +168,7 @@ class CoreCluster:
         self.now = end
 
     def until(self, condition: Callable[[], bool], seconds: float) -> float:
-        """Let time pass until something holds, looking every tenth of a second; returns the seconds
-        it took.
-        """
+        """Advance the time in steps of 0.1 s until a condition holds, and return the seconds."""
         for tenths in range(round(seconds * 10) + 1):
             if condition():
                 return tenths / 10
@@ -183,40 +178,40 @@ class CoreCluster:
     def _at(self, time: int, action: Callable[[], None]) -> None:
         heappush(self._due, (time, next(self._number), action))
 
-    # What can be asked
+    # Queries
 
     def live(self) -> list[str]:
-        """The names of the nodes that run."""
+        """Return the names of the running nodes."""
         return [name for name, member in self.members.items() if member.up]
 
     def state(self, observer: str, target: str) -> State | None:
-        """For what a node holds the newest start of another, None if it does not know it."""
+        """Return the state of `target` as `observer` sees it, or None if it is unknown."""
         member, key = self.members[observer], self.members[target].identity.key
         return None if member.replica.known(key) is None else member.detection.membership.state(key)
 
     def all_hold(self, state: State | None, *targets: str) -> bool:
-        """Whether all nodes that run, other than the targets, hold each target for this."""
+        """Return whether all other running nodes see each target in this state."""
         observers = [name for name in self.live() if name not in targets]
         return all(
             self.state(observer, target) == state for observer in observers for target in targets
         )
 
     def well(self) -> bool:
-        """Whether all nodes that run hold each other alive."""
+        """Return whether all running nodes consider each other alive."""
         live = self.live()
         return all(self.state(a, b) == State.ALIVE for a in live for b in live if a != b)
 
     def events(self, kind: type[Event], about: str | None = None) -> list[tuple[str, Event]]:
-        """What all nodes noticed of one kind: (observer, event)."""
-        told = [
+        """Return the events of one kind from all nodes, as (observer, event)."""
+        found = [
             (member.identity.name, event)
             for member in self.everybody
             for event in member.events
             if isinstance(event, kind)
         ]
-        return [(observer, event) for observer, event in told if about in (None, event.name)]
+        return [(observer, event) for observer, event in found if about in (None, event.name)]
 
-    # How it runs
+    # The driver
 
     def _wake(self, member: CoreMember) -> None:
         if not member.up:
@@ -240,11 +235,15 @@ class CoreCluster:
         message = CODEC.decode(payload, member.replica)
         member.node.receive(message, source, self.now)
         member.renewal.send_corrections(message.sender, source, self.now)
-        self._meet(member)
+        self._update_peers(member)
         self._flush(member)
 
-    def _meet(self, member: CoreMember) -> None:
+    def _update_peers(self, member: CoreMember) -> None:
         seed = next(iter(self.members.values())).identity.address
+        inputs = (seed, member.replica.latest.identity_changes)
+        if inputs == member.peer_inputs:
+            return
+        member.peer_inputs = inputs
         known = [identity.address for identity in member.replica.latest.identities()]
         peers = [
             address
@@ -277,7 +276,7 @@ class CoreCluster:
             self._at(
                 self.now + DELAY,
                 lambda to=there, data=payload: self._arrive(to, member.identity.address, data),
-            )  # type: ignore[misc]
+            )
         member.node.outbox.clear()
         member.events += member.detection.events
         member.detection.events.clear()

@@ -1,4 +1,4 @@
-"""Datagrams that say whatever a test wants, whether it is true or not."""
+"""Builds datagrams with arbitrary content, true or false."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from priomon_core.filter import Change
 from priomon_core.identity import Identity
 from priomon_core.messages import Delta, Digest, Update, decode_age
-from priomon_core.replica import Replica
+from priomon_core.replica import AgentReplica, Replica
 from priomon_core.table import REQUEST_FLAG, LongRow, Row, Values, long_row_of, row_of
 from priomon_core.update_log import Entries
 from priomon_core.wire import KEY_END, Codec
@@ -15,19 +15,19 @@ from priomon_core.wire import KEY_END, Codec
 CODEC = Codec("test")
 
 
-def told(lines: Iterable[Sequence[int]]) -> Entries:
-    """What a push tells: the slot, rank, version and base of each entry."""
-    listed = Entries(len(lines := list(lines)))
-    for line in lines:
-        listed.put(*line)
-    return listed
+def entries_of(rows: Iterable[Sequence[int]]) -> Entries:
+    """Return push entries from (slot, rank, version, base) tuples."""
+    entries = Entries(len(rows := list(rows)))
+    for row in rows:
+        entries.put(*row)
+    return entries
 
 
 Updates = Mapping[int, Update]  # by key
 
 
-class Stated(Values):
-    """What somebody says that some origins have published, and who they are."""
+class FakeValues(Values):
+    """Values that return the given updates and identities."""
 
     def __init__(
         self, keys: Iterable[int], updates: Updates, identities: Iterable[Identity] = ()
@@ -51,9 +51,11 @@ class Stated(Values):
         return self._identities[self.keys[slot]]
 
 
-def speaker(keys: Sequence[int], updates: Updates, identities: Iterable[Identity] = ()) -> Replica:
-    """A node that says so."""
-    return Replica(Stated(keys, updates, identities), Row(len(keys)), 0)
+def fake_replica(
+    keys: Sequence[int], updates: Updates, identities: Iterable[Identity] = ()
+) -> Replica:
+    """Return a replica that encodes the given updates and identities."""
+    return Replica(FakeValues(keys, updates, identities), Row(len(keys)), 0)
 
 
 def digest(
@@ -63,13 +65,13 @@ def digest(
     positional: bool = False,
     sender: int = 1,
 ) -> bytes:
-    """A digest of the keys from `low` to `last`, which claims to know these versions by key."""
+    """Return a digest of these versions, for the keys from `low` to `last`."""
     inside = sorted({*versions, low})
     before, after = [0] if low else [], [last + 1] if last < KEY_END - 1 else []
     roster = (len(versions), sum(versions) % KEY_END) if positional else None
     row = row_of(versions.get(key, 0) for key in inside)
     message = Digest(sender, len(before), len(inside), row, roster, 0)
-    return CODEC.encode(message, speaker([*before, *inside, *after], {}), 0)
+    return CODEC.encode(message, fake_replica([*before, *inside, *after], {}), 0)
 
 
 def delta(
@@ -80,7 +82,7 @@ def delta(
     sender: int = 1,
     codec: Codec = CODEC,
 ) -> bytes:
-    """A delta for `recipient`."""
+    """Return a delta for `recipient`."""
     introductions, news, requests = introductions or {}, news or {}, requests or {}
     updates = {identity.key: update for identity, update in introductions.items()} | news
     keys = sorted({*updates, *requests}) or [0]
@@ -96,4 +98,14 @@ def delta(
     message = Delta(
         sender, recipient, 0, len(keys), row, since, len(introductions), len(news), len(requests), 0
     )
-    return codec.encode(message, speaker(keys, updates, introductions), 0)
+    return codec.encode(message, fake_replica(keys, updates, introductions), 0)
+
+
+def introduce(replica: AgentReplica, identity: Identity, version: int) -> int | None:
+    """Add an origin at a version to a replica without a message, and return its slot."""
+    slot = replica.introduce(identity)
+    if slot is not None:
+        replica.values.store(slot, Update(version, 0, ((0, version),)), 0)
+        replica.versions[slot] = version
+        replica.survey()
+    return slot

@@ -1,8 +1,7 @@
-"""Nodes in memory under any strategy, for property tests: virtual time, real bytes, datagrams lost,
-doubled and overtaken.
+"""Nodes in memory under any strategy, on a network that loses, duplicates and reorders datagrams.
 
-Every message is encoded, compared with its size and the limit, and decoded again; every node is
-checked after every message.
+Every message is encoded, checked against its declared size and the datagram limit, and decoded
+again. The receiver's invariants are checked after every message.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ Factory = Callable[[Replica, GossipSettings], Strategy]
 
 @dataclass
 class LossyNode:
-    """A node, and the highest version of each origin that it ever held."""
+    """A node, with the highest version of each origin that it has ever had."""
 
     identity: Identity
     replica: AgentReplica
@@ -41,9 +40,10 @@ class LossyNode:
 
 
 class LossyNetwork:
-    """`history[key][version - 1]` are the levels of an origin as it published them, by metric.
+    """A cluster in virtual time. With `rough`, datagrams are duplicated and reordered.
 
-    `sent` counts messages and their bytes.
+    `history[key][version - 1]` has the levels that an origin published, by metric. `sent` has the
+    kind and size of every message.
     """
 
     def __init__(
@@ -72,12 +72,9 @@ class LossyNetwork:
     def start(
         self, name: str, generation: int = 1, metrics: Sequence[Metric] = METRICS
     ) -> LossyNode:
-        """Start a node; all know its address.
-
-        One that ran before under this name is gone, and its address with it.
-        """
+        """Start a node whose address all others know. It replaces any node with its name."""
         for address in [
-            address for address, bird in self.birds.items() if bird.identity.name == name
+            address for address, member in self.birds.items() if member.identity.name == name
         ]:
             self.birds.pop(address).alive = False
         identity = Identity(
@@ -97,45 +94,43 @@ class LossyNetwork:
             self.strategy,
             reads=False,
         )
-        bird = self.birds[identity.address] = LossyNode(identity, replica, node)
+        member = self.birds[identity.address] = LossyNode(identity, replica, node)
         self.history[identity.key] = []
         for address, other in self.birds.items():
             other.node.peers = [peer for peer in self.birds if peer != address]
-        self.publish(bird, range(len(metrics)))
-        self._at(node.deadline, lambda: self._wake(bird))
-        return bird
+        self.publish(member, range(len(metrics)))
+        self._at(node.deadline, lambda: self._wake(member))
+        return member
 
     def _stream(self, purpose: str) -> Random:
         return Random(self.random.random())
 
-    def publish(self, bird: LossyNode, metrics: range | list[int]) -> None:
-        """Let a node publish levels of some metrics: one of few, so that many change and change
-        back.
-        """
+    def publish(self, member: LossyNode, metrics: range | list[int]) -> None:
+        """Publish random levels, from so few choices that many change and change back."""
         changes = [
             (m, self.random.choice((0, 7, -7 if METRICS[m].signed else 7, 299))) for m in metrics
         ]
-        bird.replica.publish(changes, self.now)
-        versions = self.history[bird.identity.key]
+        member.replica.publish(changes, self.now)
+        versions = self.history[member.identity.key]
         versions.append({**(versions[-1] if versions else {}), **dict(changes)})
-        bird.node.strategy.published(self.now)
-        self._flush(bird)
+        member.node.strategy.published(self.now)
+        self._flush(member)
 
     def publish_some(self) -> None:
-        """Let about every third node publish some metrics."""
-        for bird in self.living():
+        """Make about every third node publish some metrics."""
+        for member in self.living():
             if self.random.random() < 0.3:
                 self.publish(
-                    bird,
+                    member,
                     sorted(self.random.sample(range(len(METRICS)), self.random.randrange(1, 3))),
                 )
 
     def living(self) -> list[LossyNode]:
-        """The nodes that run."""
-        return [bird for bird in self.birds.values() if bird.alive]
+        """Return the running nodes."""
+        return [member for member in self.birds.values() if member.alive]
 
     def run(self, seconds: float) -> None:
-        """Let time pass."""
+        """Advance the time."""
         end = self.now + round(seconds * SECOND)
         while self._due and self._due[0][0] <= end:
             self.now, _, action = heappop(self._due)
@@ -143,16 +138,18 @@ class LossyNetwork:
         self.now = end
 
     def converged(self) -> bool:
-        """Whether all nodes that run hold the newest version of each other."""
-        newest = {bird.identity.key: len(self.history[bird.identity.key]) for bird in self.living()}
-        for bird in self.living():
-            held = dict(zip(bird.replica.values.keys, bird.replica.versions, strict=True))
+        """Return whether all running nodes have each other's newest version."""
+        newest = {
+            member.identity.key: len(self.history[member.identity.key]) for member in self.living()
+        }
+        for member in self.living():
+            held = dict(zip(member.replica.values.keys, member.replica.versions, strict=True))
             if any(held.get(key) != version for key, version in newest.items()):
                 return False
         return True
 
     def seconds_to_converge(self, most: int) -> int:
-        """Let time pass until all is known to all; returns the seconds it took."""
+        """Advance the time until the nodes have converged, and return the seconds."""
         for seconds in range(most):
             if self.converged():
                 return seconds
@@ -162,52 +159,50 @@ class LossyNetwork:
     def _at(self, time: int, action: Callable[[], None]) -> None:
         heappush(self._due, (time, next(self._number), action))
 
-    def _wake(self, bird: LossyNode) -> None:
-        if bird.alive:
-            bird.node.wake(self.now)
-            self._flush(bird)
-            self._at(bird.node.deadline, lambda: self._wake(bird))
+    def _wake(self, member: LossyNode) -> None:
+        if member.alive:
+            member.node.wake(self.now)
+            self._flush(member)
+            self._at(member.node.deadline, lambda: self._wake(member))
 
-    def _flush(self, bird: LossyNode) -> None:
-        for peer, message in bird.node.outbox:
-            payload = CODEC.encode(message, bird.replica, self.now)
+    def _flush(self, member: LossyNode) -> None:
+        for peer, message in member.node.outbox:
+            payload = CODEC.encode(message, member.replica, self.now)
             assert len(payload) == message.size <= self.gossip.datagram_limit
             self.sent.append((type(message).__name__, len(payload)))
             for _ in range(self.random.choice((1, 1, 1, 2)) if self.rough else 1):
                 if self.random.random() >= self.loss:
                     delay = self.random.randrange(SECOND) if self.rough else SECOND // 50
                     arrive = lambda to=peer, data=payload: self._arrive(  # noqa: E731
-                        to, bird.identity.address, data
+                        to, member.identity.address, data
                     )
                     self._at(self.now + delay, arrive)
-        bird.node.outbox.clear()
+        member.node.outbox.clear()
 
     def _arrive(self, target: Address, source: Address, payload: bytes) -> None:
-        bird = self.birds.get(target)
-        if bird is not None and bird.alive:
-            message = CODEC.decode(payload, bird.replica)
-            bird.node.receive(message, source, self.now)
-            self._check(bird)
-            self._flush(bird)
+        member = self.birds.get(target)
+        if member is not None and member.alive:
+            message = CODEC.decode(payload, member.replica)
+            member.node.receive(message, source, self.now)
+            self._check(member)
+            self._flush(member)
 
-    def _check(self, bird: LossyNode) -> None:
-        """What must hold at any time: versions never go back, values are those of the version, and
-        a node knows itself best.
-        """
-        replica = bird.replica
-        assert replica.versions[replica.own] == len(self.history[bird.identity.key])
+    def _check(self, member: LossyNode) -> None:
+        """Assert that versions never decrease, and that values match their versions."""
+        replica = member.replica
+        assert replica.versions[replica.own] == len(self.history[member.identity.key])
         assert list(replica.values.keys) == sorted(replica.values.keys)
         known: dict[str, int] = {}
         for slot, version in enumerate(replica.versions):
             if version:
                 key, name = replica.values.keys[slot], replica.values.identity(slot).name
-                assert version >= bird.highest.get(key, 0), (
+                assert version >= member.highest.get(key, 0), (
                     "a version went back, or a dropped origin came back"
                 )
-                bird.highest[key] = version
+                member.highest[key] = version
                 assert (
                     dict(replica.values.changes(slot, 0, version)) == self.history[key][version - 1]
                 ), "a gap"
                 assert known.setdefault(name, key) == key, "two generations of one node"
-        for key in bird.highest.keys() - known.values():
-            bird.highest[key] = 1 << 60  # dropped: no version of it may be held again
+        for key in member.highest.keys() - known.values():
+            member.highest[key] = 1 << 60  # dropped, so it must never come back

@@ -1,7 +1,6 @@
-"""Takes datagrams apart by the tables of docs/wire.md, and by nothing else.
+"""Parses datagrams using only the tables in docs/wire.md, which keeps that page exact.
 
-So the page stays exact. To generate it, the code would need a description of every message that
-nothing else uses.
+Generating the page instead would need a description of every message that nothing else uses.
 """
 
 from __future__ import annotations
@@ -19,9 +18,7 @@ Fields = dict[str, Any]
 
 
 class Layout:
-    """`kinds` has each message by its first byte, and `flags` which (message or part, field, bit)
-    says what.
-    """
+    """The parsed tables: `kinds` by first byte, and `flags` by (message or part, field, bit)."""
 
     def __init__(self, page: str) -> None:
         rows = [
@@ -45,10 +42,7 @@ class Layout:
         self._at = 0
 
     def read(self, data: bytes) -> Fields:
-        """The fields and flags of a datagram, under their names; what stands in parts is in lists.
-
-        Raises if it has another layout.
-        """
+        """Return a datagram's fields and flags by name, with repeated parts as lists."""
         self._data, self._at = data, 0
         header: Fields = {}
         self._fields("every message", "1 kind, 2 cluster, 4 sender", header)
@@ -116,7 +110,7 @@ class Layout:
         return inner
 
     def _flagged(self, of: str, field: str, number: int, found: Fields) -> None:
-        """Note a number, and its flags under their own names."""
+        """Store a number, and each of its flags under its own name."""
         for (whose, where, bit), flag in self.flags.items():
             if (whose, where) == (of, field):
                 found[flag] = number & bit != 0

@@ -1,4 +1,4 @@
-"""Who belongs to the cluster: everybody who was ever met, until a person removes them."""
+"""The member registry: a machine stays a member until a user removes it."""
 
 from __future__ import annotations
 
@@ -13,237 +13,192 @@ from priomon_core.cluster.members import (
     Member,
     MemberRegistry,
 )
-from priomon_core.compat.notes import Note
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError
 from priomon_core.messages import State
 from tests.support.core_cluster import CoreCluster
-
-NOON = 1_800_000_000  # when the clusters of these tests begin (Unix seconds)
-
-
-class Members:
-    """A cluster whose nodes keep a roll.
-
-    `stored` and `notes` are what each of them finds again after a restart.
-    """
-
-    def __init__(self, names: int, **settings: object) -> None:
-        self.cluster = CoreCluster(names, **settings)  # type: ignore[arg-type]
-        self.rolls = {
-            name: MemberRegistry(self.cluster.members[name].node) for name in self.cluster.members
-        }
-        self.stored: dict[str, list[Member]] = {}
-        self.notes: dict[str, list[Note]] = {}
-
-    def run(self, seconds: int) -> None:
-        for _ in range(seconds):
-            self.cluster.run(1)
-            for name in self.cluster.live():
-                self.rolls[name].update(self.cluster.now, self.clock)
-                self.stored[name] = self.rolls[name].snapshot(self.clock)
-                self.notes[name] = self.cluster.members[name].node.notes.lasting(self.cluster.now)
-
-    @property
-    def clock(self) -> int:
-        return NOON + self.cluster.now // SECOND
-
-    def start(self, name: str, generation: int = 1, forgetful: bool = False) -> None:
-        member = self.cluster.start(name, generation)
-        self.rolls[name] = MemberRegistry(
-            member.node, () if forgetful else self.stored.get(name, ())
-        )
-        for note in () if forgetful else self.notes.get(name, ()):
-            member.node.notes.restore(note, self.cluster.now)
-
-    def known(self) -> dict[str, list[str]]:
-        """The members that each running node knows."""
-        return {name: sorted(self.rolls[name].members) for name in self.cluster.live()}
-
-    def agree(self, *names: str) -> bool:
-        return all(known == sorted(names) for known in self.known().values())
+from tests.support.member_cluster import NOON, MemberCluster
 
 
-def test_after_a_power_cut_a_machine_that_stays_away_is_still_a_member() -> None:
-    it = Members(4)
-    it.run(20)
-    it.cluster.crash("n0", "n1", "n2", "n3")
-    it.cluster.run(600)
+def test_machine_that_stays_off_after_a_power_cut_is_still_a_member() -> None:
+    harness = MemberCluster(4)
+    harness.run(20)
+    harness.cluster.crash("n0", "n1", "n2", "n3")
+    harness.cluster.run(600)
     for name in ("n0", "n1", "n2"):
-        it.start(name, generation=2)
-    it.run(20)
-    assert it.agree("n0", "n1", "n2", "n3")
+        harness.start(name, generation=2)
+    harness.run(20)
+    assert harness.agree("n0", "n1", "n2", "n3")
     for name in ("n0", "n1", "n2"):
-        (absent,) = it.rolls[name].absent()
+        (absent,) = harness.registries[name].absent()
         assert (absent.name, absent.heard, absent.away) == ("n3", NOON + 20, False)
 
 
-def test_a_clock_that_is_behind_puts_nobody_into_the_future() -> None:
+def test_last_seen_is_never_in_the_future_when_the_clock_is_behind() -> None:
     cluster = CoreCluster(2)
     cluster.run(5)
-    roll = MemberRegistry(
+    registry = MemberRegistry(
         cluster.members["n0"].node, [nas := Member("nas", 1, "10.9.9.9:7946", (), NOON - 900, NOON)]
     )
     for clock in (0, 60):
-        roll.update(cluster.now, clock)
-        assert roll.last_seen(nas) == 5 * SECOND
+        registry.update(cluster.now, clock)
+        assert registry.last_seen(nas) == 5 * SECOND
         cluster.run(60)
 
 
-def test_the_roll_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whatever names come and go: those are dropped that have been missing for longest."""
+def test_full_registry_drops_the_longest_missing_members(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("priomon_core.cluster.members.MAX_MEMBERS", 4)
     cluster = CoreCluster(2)
     gone = [
         Member(f"gone-{i}", 1, "10.9.9.9:7946", (), NOON - 900, NOON - 10 * i) for i in range(9)
     ]
     cluster.run(5)
-    roll = MemberRegistry(cluster.members["n0"].node, gone)
-    roll.update(cluster.now, NOON)
-    assert sorted(roll.members) == ["gone-0", "gone-1", "n0", "n1"]
+    registry = MemberRegistry(cluster.members["n0"].node, gone)
+    registry.update(cluster.now, NOON)
+    assert sorted(registry.members) == ["gone-0", "gone-1", "n0", "n1"]
 
 
-def test_a_newcomer_and_one_without_a_memory_hear_of_the_missing() -> None:
-    it = Members(4, loss=0.1)
-    it.run(20)
-    it.cluster.crash("n3")
-    it.run(SHARE_DELAY_SECONDS + SHARE_JITTER_SECONDS + 30)
+def test_nodes_without_saved_state_learn_of_missing_members() -> None:
+    harness = MemberCluster(4, loss=0.1)
+    harness.run(20)
+    harness.cluster.crash("n3")
+    harness.run(SHARE_DELAY_SECONDS + SHARE_JITTER_SECONDS + 30)
     for name in ("n0", "n1", "n2"):
-        it.cluster.crash(name)
-        it.start(name, generation=2, forgetful=name == "n1")
-        it.run(10)
-    it.start("n4")
-    it.run(30)
-    assert it.agree("n0", "n1", "n2", "n3", "n4")
-    assert it.rolls["n4"].absent()[0].heard == pytest.approx(NOON + 20, abs=30)
+        harness.cluster.crash(name)
+        harness.start(name, generation=2, without_state=name == "n1")
+        harness.run(10)
+    harness.start("n4")
+    harness.run(30)
+    assert harness.agree("n0", "n1", "n2", "n3", "n4")
+    assert harness.registries["n4"].absent()[0].heard == pytest.approx(NOON + 20, abs=30)
 
 
-def test_a_member_outlives_its_tombstone() -> None:
-    it = Members(3, tombstone=30 * SECOND)
-    it.run(10)
-    it.cluster.crash("n2")
-    it.run(150)
-    assert it.agree("n0", "n1", "n2")
-    assert [member.name for member in it.rolls["n0"].absent()] == ["n2"]
+def test_member_outlives_its_tombstone() -> None:
+    harness = MemberCluster(3, tombstone=30 * SECOND)
+    harness.run(10)
+    harness.cluster.crash("n2")
+    harness.run(150)
+    assert harness.agree("n0", "n1", "n2")
+    assert [member.name for member in harness.registries["n0"].absent()] == ["n2"]
 
 
-def test_who_was_removed_stays_away_though_an_old_roll_returns_and_is_back_once_it_starts() -> None:
-    it = Members(5)
-    it.run(20)
-    it.cluster.crash("n3", "n4")
-    it.run(20)
+def test_removed_member_returns_only_by_starting_again() -> None:
+    harness = MemberCluster(5)
+    harness.run(20)
+    harness.cluster.crash("n3", "n4")
+    harness.run(20)
     with pytest.raises(MemberError, match="n1 is still running"):
-        it.rolls["n0"].remove("n1", it.cluster.now)
-    it.rolls["n0"].remove("n4", it.cluster.now)
-    it.run(10)
-    assert it.agree("n0", "n1", "n2", "n3")
+        harness.registries["n0"].remove("n1", harness.cluster.now)
+    harness.registries["n0"].remove("n4", harness.cluster.now)
+    harness.run(10)
+    assert harness.agree("n0", "n1", "n2", "n3")
     with pytest.raises(MemberError, match="not a member"):
-        it.rolls["n1"].remove("n4", it.cluster.now)
-    it.start("n3", generation=2)  # it did not hear of that, and its roll has all five
-    it.run(20)
-    assert it.agree("n0", "n1", "n2", "n3")
-    it.start("n4", generation=2)
-    it.run(20)
-    assert it.agree("n0", "n1", "n2", "n3", "n4")
-    it.cluster.crash("n4")
-    it.run(20)
-    assert it.agree("n0", "n1", "n2", "n3", "n4")
+        harness.registries["n1"].remove("n4", harness.cluster.now)
+    harness.start("n3", generation=2)  # n3 missed the removal, so its saved registry has all five
+    harness.run(20)
+    assert harness.agree("n0", "n1", "n2", "n3")
+    harness.start("n4", generation=2)
+    harness.run(20)
+    assert harness.agree("n0", "n1", "n2", "n3", "n4")
+    harness.cluster.crash("n4")
+    harness.run(20)
+    assert harness.agree("n0", "n1", "n2", "n3", "n4")
 
 
-def test_a_node_that_lives_objects_to_its_removal_during_a_partition() -> None:
-    it = Members(5)
-    it.run(20)
-    it.cluster.split(["n0", "n1", "n2", "n3"], ["n4"])
-    it.run(30)
-    it.rolls["n0"].remove("n4", it.cluster.now)
-    it.run(5)
-    assert it.known()["n1"] == ["n0", "n1", "n2", "n3"]
-    it.cluster.heal()
-    it.run(60)
-    it.cluster.crash("n4")
-    it.run(60)
-    assert it.agree("n0", "n1", "n2", "n3", "n4")
+def test_live_node_cancels_its_removal_after_a_partition() -> None:
+    harness = MemberCluster(5)
+    harness.run(20)
+    harness.cluster.split(["n0", "n1", "n2", "n3"], ["n4"])
+    harness.run(30)
+    harness.registries["n0"].remove("n4", harness.cluster.now)
+    harness.run(5)
+    assert harness.known()["n1"] == ["n0", "n1", "n2", "n3"]
+    harness.cluster.heal()
+    harness.run(60)
+    harness.cluster.crash("n4")
+    harness.run(60)
+    assert harness.agree("n0", "n1", "n2", "n3", "n4")
 
 
-def test_a_goodbye_is_no_end_unless_the_machine_says_so() -> None:
-    it = Members(4)
-    it.run(20)
-    it.cluster.leave("n2")
-    it.rolls["n3"].remove("n3", it.cluster.now)
-    it.cluster.leave("n3")
-    it.run(10)
-    assert it.agree("n0", "n1", "n2")
-    assert it.rolls["n0"].members["n2"].away
+def test_leaving_ends_membership_only_with_a_removal() -> None:
+    harness = MemberCluster(4)
+    harness.run(20)
+    harness.cluster.leave("n2")
+    harness.registries["n3"].remove("n3", harness.cluster.now)
+    harness.cluster.leave("n3")
+    harness.run(10)
+    assert harness.agree("n0", "n1", "n2")
+    assert harness.registries["n0"].members["n2"].away
 
 
-def test_guests_come_and_go() -> None:
-    it = Members(3)
-    it.run(10)
-    roll = it.rolls["n0"]
+def test_guest_is_dropped_after_leaving_or_timing_out() -> None:
+    harness = MemberCluster(3)
+    harness.run(10)
+    registry = harness.registries["n0"]
     old = Member(
-        "old", 1, "10.0.0.9:7946", (GUEST_TAG,), NOON, it.clock - GUEST_TIMEOUT_SECONDS - 1
+        "old", 1, "10.0.0.9:7946", (GUEST_TAG,), NOON, harness.clock - GUEST_TIMEOUT_SECONDS - 1
     )
-    roll.members |= {
-        "late": old._replace(name="late", heard=it.clock),
-        "gone": old._replace(name="gone", heard=it.clock, away=True),
+    registry.members |= {
+        "late": old._replace(name="late", heard=harness.clock),
+        "gone": old._replace(name="gone", heard=harness.clock, away=True),
         "old": old,
     }
-    it.start("n3")  # something has to change, or nobody looks
-    it.run(10)
-    assert sorted(roll.members) == ["late", "n0", "n1", "n2", "n3"]
-    it.run(GUEST_TIMEOUT_SECONDS)
-    assert sorted(roll.members) == ["n0", "n1", "n2", "n3"]
+    harness.start("n3")  # the registry refreshes only when the roster changes
+    harness.run(10)
+    assert sorted(registry.members) == ["late", "n0", "n1", "n2", "n3"]
+    harness.run(GUEST_TIMEOUT_SECONDS)
+    assert sorted(registry.members) == ["n0", "n1", "n2", "n3"]
 
 
-def test_nothing_is_sent_while_all_are_there() -> None:
-    it = Members(5)
-    it.run(60)
-    assert not any(member.node.notes for member in it.cluster.members.values())
+def test_nothing_is_stored_while_all_members_are_present() -> None:
+    harness = MemberCluster(5)
+    harness.run(60)
+    assert not any(member.node.notes for member in harness.cluster.members.values())
 
 
 @pytest.mark.parametrize("tags", [(), ("role=db", "site=a b", "rack=" + "x" * 150, "room=1")])
-def test_a_note_says_all_that_fits(tags: tuple[str, ...]) -> None:
+def test_member_text_round_trips_with_the_tags_that_fit(tags: tuple[str, ...]) -> None:
     member = Member("Größe", 7, "[fd00::1]:7946", tags, NOON, NOON + 1, away=True)
-    told = Member.from_text(member.name, member.to_text())
-    assert told == member._replace(
+    parsed = Member.from_text(member.name, member.to_text())
+    assert parsed == member._replace(
         tags=tuple(tag for tag in tags if len(tag) < 100 and " " not in tag)
     )
     assert Member.from_text("n1", "what a later release writes") is None
 
 
-def test_who_does_not_come_back_is_first_missed_and_then_down() -> None:
-    it = Members(4)
-    it.run(20)
-    it.cluster.leave("n2")
-    it.run(2)
-    it.cluster.crash("n0", "n1", "n3")
-    it.cluster.run(600)
+def test_absent_member_is_suspect_first_and_then_dead() -> None:
+    harness = MemberCluster(4)
+    harness.run(20)
+    harness.cluster.leave("n2")
+    harness.run(2)
+    harness.cluster.crash("n0", "n1", "n3")
+    harness.cluster.run(600)
     for name in ("n0", "n1"):
-        it.start(name, generation=2)
-    it.run(RETURN_TIMEOUT_SECONDS - 5)
+        harness.start(name, generation=2)
+    harness.run(RETURN_TIMEOUT_SECONDS - 5)
 
     def states(name: str) -> dict[str, State]:
         return {
-            member.name: it.rolls[name].state(member, it.cluster.now)
-            for member in it.rolls[name].absent()
+            member.name: harness.registries[name].state(member, harness.cluster.now)
+            for member in harness.registries[name].absent()
         }
 
     assert states("n0") == states("n1") == {"n2": State.LEFT, "n3": State.SUSPECT}
-    it.run(10)
+    harness.run(10)
     assert states("n0") == states("n1") == {"n2": State.LEFT, "n3": State.DEAD}
-    it.run(RETURN_TIMEOUT_SECONDS)
-    it.start("n4")
-    it.run(10)
+    harness.run(RETURN_TIMEOUT_SECONDS)
+    harness.start("n4")
+    harness.run(10)
     assert states("n4")["n3"] == State.DEAD, "others have missed it for long"
 
 
-def test_who_sees_no_majority_writes_nothing_of_the_missing() -> None:
-    it = Members(2)
-    it.run(20)
-    it.cluster.crash("n1")
-    roll, notes = it.rolls["n0"], it.cluster.members["n0"].node.notes
+def test_node_without_a_majority_writes_no_missing_members() -> None:
+    harness = MemberCluster(2)
+    harness.run(20)
+    harness.cluster.crash("n1")
+    registry, notes = harness.registries["n0"], harness.cluster.members["n0"].node.notes
     for tells in (False, True):
         for _ in range(SHARE_DELAY_SECONDS + SHARE_JITTER_SECONDS + 20):
-            it.cluster.run(1)
-            roll.update(it.cluster.now, it.clock, tells)
-        assert bool(notes.find("missing", it.cluster.now)) == tells
+            harness.cluster.run(1)
+            registry.update(harness.cluster.now, harness.clock, tells)
+        assert bool(notes.find("missing", harness.cluster.now)) == tells

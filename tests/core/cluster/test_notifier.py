@@ -1,340 +1,269 @@
-"""Who tells people of an incident: one node, another if that fails, and nobody what is not true."""
+"""The notifier: exactly one node sends each notification, and another takes over if it fails."""
 
 from __future__ import annotations
-
-from collections.abc import Callable
 
 import pytest
 
 from priomon_core.cluster.incidents import CLUSTER, AlertDetails, NotificationLog, RecordState
-from priomon_core.cluster.members import MemberRegistry
 from priomon_core.cluster.notifier import (
     LEASE_PREFIX,
     LEASE_TIME_NS,
     REMINDER_INTERVAL_NS,
     RESOLVE_DELAY_NS,
     SEND_TIMEOUT_NS,
-    Change,
     Notifier,
 )
 from priomon_core.cluster.outages import Outages
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from tests.support.core_cluster import CoreCluster, CoreMember
-
-Opinions = dict[str, bool | None]
+from tests.support.notifying_cluster import settled
 
 
-class People:
-    """Asks every node once a second what it has to tell, and keeps what people `heard`: (seconds,
-    from whom, changes).
-
-    `rules` gives the opinions of a node beside those of outages. `channel` says what becomes of a
-    message: whether it arrives, or None if the node never hears of it again. `roll` gives that of a
-    node, if it keeps one.
-    """
-
-    def __init__(self, cluster: CoreCluster) -> None:
-        self.cluster = cluster
-        self.heard: list[tuple[float, str, list[Change]]] = []
-        self.rules: Callable[[str], Opinions] = lambda name: {}
-        self.channel: Callable[[str], bool | None] = lambda name: True
-        self._voices: dict[int, tuple[Outages, Notifier]] = {}
-        self.roll: Callable[[str], MemberRegistry | None] = lambda name: None
-
-    def run(self, seconds: int) -> None:
-        """Let time pass."""
-        for _ in range(seconds):
-            self.cluster.run(1)
-            self.ask()
-
-    def ask(self) -> None:
-        """Ask all nodes now."""
-        for name in self.cluster.live():
-            self._ask(name, self.cluster.members[name])
-
-    def _ask(self, name: str, member: CoreMember) -> None:
-        now = self.cluster.now
-        if id(member) not in self._voices:
-            outages = Outages(member.node, self.roll(name))
-            self._voices[id(member)] = outages, Notifier(member.node, outages)
-        outages, notifier = self._voices[id(member)]
-        changes = notifier.due_changes(outages.evaluate(now) | self.rules(name), now)
-        if not changes:
-            return
-        arrives = self.channel(name)
-        if arrives:
-            self.heard.append((now / 1e9, name, changes))
-            notifier.mark_sent(changes, now)
-        elif arrives is not None:
-            notifier.mark_failed(changes, now)
-
-    @property
-    def changes(self) -> list[Change]:
-        """All that people heard."""
-        return [change for _, _, changes in self.heard for change in changes]
+def test_crash_and_recovery_are_each_notified_once() -> None:
+    inbox = settled(8)
+    inbox.cluster.crash("n5")
+    inbox.run(40)
+    assert inbox.changes == [("down n5", True)]
+    inbox.cluster.start("n5", 2)
+    inbox.run(50)
+    assert len(inbox.received) == 1
+    inbox.run(60)
+    assert inbox.changes == [("down n5", True), ("down n5", False)]
+    inbox.run(200)
+    assert len(inbox.received) == 2
 
 
-def settled(count: int, seed: int = 1, loss: float = 0.1) -> People:
-    """A cluster in which everybody knows everybody, and people who have heard nothing."""
-    cluster = CoreCluster(count, seed, loss=loss)
-    cluster.until(cluster.well, 60)
-    people = People(cluster)
-    people.run(12)
-    assert not people.heard
-    return people
-
-
-def test_people_hear_once_of_a_crash_and_once_of_its_end() -> None:
-    people = settled(8)
-    people.cluster.crash("n5")
-    people.run(40)
-    assert people.changes == [("down n5", True)]
-    people.cluster.start("n5", 2)
-    people.run(50)
-    assert len(people.heard) == 1
-    people.run(60)
-    assert people.changes == [("down n5", True), ("down n5", False)]
-    people.run(200)
-    assert len(people.heard) == 2
-
-
-def test_another_node_tells_people_if_one_cannot_or_dies_meanwhile() -> None:
-    people = settled(8)
+def test_another_node_notifies_if_the_sender_fails_or_dies() -> None:
+    inbox = settled(8)
     tried: list[str] = []
 
     def channel(name: str) -> bool | None:
         tried.append(name)
         if len(tried) == 2:
-            people.cluster.crash(name)
+            inbox.cluster.crash(name)
             return None
         return len(tried) > 2
 
-    people.channel = channel
-    people.cluster.crash("n5")
-    people.run(60)
+    inbox.channel = channel
+    inbox.cluster.crash("n5")
+    inbox.run(60)
     assert len(set(tried)) >= 3
-    assert people.changes == [("down n5", True), (f"down {tried[1]}", True)]
+    assert inbox.changes == [("down n5", True), (f"down {tried[1]}", True)]
 
 
-def test_a_node_that_never_says_what_became_of_a_message_is_not_waited_for_for_ever() -> None:
-    people = settled(5)
+def test_another_node_notifies_after_the_send_timeout() -> None:
+    inbox = settled(5)
     tried: list[str] = []
 
     def channel(name: str) -> bool | None:
         tried.append(name)
         return True if len(tried) > 1 else None
 
-    people.channel = channel
-    people.rules = lambda name: {"disk n1": True}
-    people.run(SEND_TIMEOUT_NS // SECOND)
+    inbox.channel = channel
+    inbox.rules = lambda name: {"disk n1": True}
+    inbox.run(SEND_TIMEOUT_NS // SECOND)
     assert len(tried) == 1
-    people.run(20)
-    assert people.changes == [("disk n1", True)] and tried[0] != tried[1]
+    inbox.run(20)
+    assert inbox.changes == [("disk n1", True)] and tried[0] != tried[1]
 
 
-def test_a_node_that_missed_a_claim_leaves_people_to_the_node_that_is_telling_them() -> None:
-    people = settled(5)
+def test_node_that_missed_the_lease_does_not_notify_while_another_is_sending() -> None:
+    inbox = settled(5)
     tried: list[str] = []
-    people.channel = lambda name: tried.append(name)
-    people.rules = lambda name: {"disk n1": True}
-    people.run(5)
-    people.cluster.run(0.5)
+    inbox.channel = lambda name: tried.append(name)
+    inbox.rules = lambda name: {"disk n1": True}
+    inbox.run(5)
+    inbox.cluster.run(0.5)
     assert len(tried) == 1
-    rival = next(name for name in people.cluster.members if [name] != tried)
-    people.cluster.members[rival].node.notes.put(
-        {f"{LEASE_PREFIX}disk": "claimed"}, people.cluster.now, LEASE_TIME_NS
+    rival = next(name for name in inbox.cluster.members if [name] != tried)
+    inbox.cluster.members[rival].node.notes.put(
+        {f"{LEASE_PREFIX}disk": "claimed"}, inbox.cluster.now, LEASE_TIME_NS
     )
-    people.run(SEND_TIMEOUT_NS // SECOND // 2)
+    inbox.run(SEND_TIMEOUT_NS // SECOND // 2)
     assert len(tried) == 1
 
 
-def test_people_hear_of_a_node_that_is_cut_off_together_with_the_node_that_tells_its_end() -> None:
-    people = settled(9)
-    people.cluster.crash("n5")
-    people.run(40)
-    people.cluster.start("n5", 2)
-    teller = people.heard[0][1]
+def test_incident_fires_again_if_its_node_is_cut_off_with_the_resolving_sender() -> None:
+    inbox = settled(9)
+    inbox.cluster.crash("n5")
+    inbox.run(40)
+    inbox.cluster.start("n5", 2)
+    sender = inbox.received[0][1]
 
     def channel(name: str) -> bool:
-        if len(people.heard) == 1:
-            people.cluster.split(
-                [teller, "n5"],
-                [other for other in people.cluster.members if other not in (teller, "n5")],
+        if len(inbox.received) == 1:
+            inbox.cluster.split(
+                [sender, "n5"],
+                [other for other in inbox.cluster.members if other not in (sender, "n5")],
             )
         return True
 
-    people.channel = channel
-    people.run(100)
-    assert people.changes[:2] == [("down n5", True), ("down n5", False)]
-    assert sorted(people.changes[2:]) == sorted(
-        [("cut-off", True), ("down n5", True), (f"down {teller}", True)]
+    inbox.channel = channel
+    inbox.run(100)
+    assert inbox.changes[:2] == [("down n5", True), ("down n5", False)]
+    assert sorted(inbox.changes[2:]) == sorted(
+        [("cut-off", True), ("down n5", True), (f"down {sender}", True)]
     )
 
 
-def test_a_node_that_is_cut_off_before_it_tells_an_end_leaves_it_to_the_others() -> None:
-    people = settled(9)
-    people.rules = lambda name: {"down web": True}
-    people.run(15)
-    teller = people.heard[0][1]
-    people.rules = lambda name: {"down web": False}
-    people.run(RESOLVE_DELAY_NS // SECOND)
-    people.cluster.split([teller], [other for other in people.cluster.members if other != teller])
+def test_majority_sends_the_resolution_if_the_owner_is_cut_off() -> None:
+    inbox = settled(9)
+    inbox.rules = lambda name: {"down web": True}
+    inbox.run(15)
+    sender = inbox.received[0][1]
+    inbox.rules = lambda name: {"down web": False}
+    inbox.run(RESOLVE_DELAY_NS // SECOND)
+    inbox.cluster.split([sender], [other for other in inbox.cluster.members if other != sender])
     for i in range(9):
-        people.cluster.members[teller].node.notes.put(
-            {"written meanwhile": f"{i}"}, people.cluster.now, 60 * SECOND
+        inbox.cluster.members[sender].node.notes.put(
+            {"written meanwhile": f"{i}"}, inbox.cluster.now, 60 * SECOND
         )
-    people.run(10)
-    # It has noticed that it sees no majority.
-    people.rules = lambda name: {"down web": None if name == teller else False}
-    people.run(40)
-    people.cluster.heal()
-    people.run(100)
-    assert people.changes.count(("down web", False)) == 1
+    inbox.run(10)
+    # By now the sender has noticed that it sees no majority.
+    inbox.rules = lambda name: {"down web": None if name == sender else False}
+    inbox.run(40)
+    inbox.cluster.heal()
+    inbox.run(100)
+    assert inbox.changes.count(("down web", False)) == 1
 
 
-def test_an_end_that_a_node_took_with_it_is_in_doubt() -> None:
-    """It was cut off when it had told people.
-
-    Another node is about to tell them too when the incident fires again.
-    """
-    people = settled(9)
-    people.rules = lambda name: {"down web": True}
-    people.run(15)
-    teller = people.heard[0][1]
-    others = [other for other in people.cluster.members if other != teller]
+def test_incident_is_notified_again_after_an_uncertain_resolution() -> None:
+    """The sender is cut off after a resolution, and the incident then fires again."""
+    inbox = settled(9)
+    inbox.rules = lambda name: {"down web": True}
+    inbox.run(15)
+    sender = inbox.received[0][1]
+    others = [other for other in inbox.cluster.members if other != sender]
 
     def channel(name: str) -> bool:
-        people.cluster.split([teller], others)
+        inbox.cluster.split([sender], others)
         return True
 
-    people.channel = channel
-    people.rules = lambda name: {"down web": False}
-    people.run(RESOLVE_DELAY_NS // SECOND + 5)
-    assert people.changes == [("down web", True), ("down web", False)]
-    nodes = [people.cluster.members[name].node for name in others]
+    inbox.channel = channel
+    inbox.rules = lambda name: {"down web": False}
+    inbox.run(RESOLVE_DELAY_NS // SECOND + 5)
+    assert inbox.changes == [("down web", True), ("down web", False)]
+    nodes = [inbox.cluster.members[name].node for name in others]
     while not any(
-        NotificationLog(node.notes).announcer_of("down web", people.cluster.now) == node.replica.key
+        NotificationLog(node.notes).announcer_of("down web", inbox.cluster.now) == node.replica.key
         for node in nodes
     ):
-        people.run(1)
-    people.rules = lambda name: {"down web": None if name == teller else True}
-    people.run(15)
+        inbox.run(1)
+    inbox.rules = lambda name: {"down web": None if name == sender else True}
+    inbox.run(15)
     assert (
-        people.changes.count(("down web", False)) == 1
-        and people.changes.count(("down web", True)) == 2
+        inbox.changes.count(("down web", False)) == 1
+        and inbox.changes.count(("down web", True)) == 2
     )
 
 
-def test_an_incident_that_fires_again_before_its_end_is_told_goes_on_for_people() -> None:
-    people = settled(5)
-    people.rules = lambda name: {"disk n1": True}
-    people.run(10)
-    teller = people.heard[0][1]
-    people.rules = lambda name: {"disk n1": False}
-    notes = people.cluster.members[teller].node.notes
-    while NotificationLog(notes).announcer_of("disk n1", people.cluster.now) is None:
-        people.run(1)
-    assert len(people.heard) == 1
-    people.rules = lambda name: {"disk n1": True}
-    people.run(5)
-    people.cluster.crash(teller)
-    people.run(200)
-    assert people.changes == [("disk n1", True), (f"down {teller}", True)]
+def test_incident_that_fires_again_before_its_resolution_is_sent_stays_open() -> None:
+    inbox = settled(5)
+    inbox.rules = lambda name: {"disk n1": True}
+    inbox.run(10)
+    sender = inbox.received[0][1]
+    inbox.rules = lambda name: {"disk n1": False}
+    notes = inbox.cluster.members[sender].node.notes
+    while NotificationLog(notes).announcer_of("disk n1", inbox.cluster.now) is None:
+        inbox.run(1)
+    assert len(inbox.received) == 1
+    inbox.rules = lambda name: {"disk n1": True}
+    inbox.run(5)
+    inbox.cluster.crash(sender)
+    inbox.run(200)
+    assert inbox.changes == [("disk n1", True), (f"down {sender}", True)]
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_a_majority_gives_one_list_and_a_minority_says_that_it_is_cut_off(seed: int) -> None:
-    people = settled(9, seed)
+def test_majority_lists_the_down_nodes_and_minority_reports_being_cut_off(seed: int) -> None:
+    inbox = settled(9, seed)
     inside, outside = ["n0", "n2", "n4", "n6"], ["n1", "n3", "n5", "n7", "n8"]
-    people.cluster.split(inside, outside)
-    people.run(60)
-    assert sorted(people.changes) == [
+    inbox.cluster.split(inside, outside)
+    inbox.run(60)
+    assert sorted(inbox.changes) == [
         ("cut-off", True),
         *((f"down {name}", True) for name in inside),
     ]
     assert all(
-        (name in inside) == (changes[0][0] == "cut-off") for _, name, changes in people.heard
+        (name in inside) == (changes[0][0] == "cut-off") for _, name, changes in inbox.received
     )
-    assert len(people.heard) <= 3
-    people.cluster.heal()
-    people.run(150)
-    assert sorted(people.changes[5:]) == [
+    assert len(inbox.received) <= 3
+    inbox.cluster.heal()
+    inbox.run(150)
+    assert sorted(inbox.changes[5:]) == [
         ("cut-off", False),
         *((f"down {name}", False) for name in inside),
     ]
 
 
-def test_a_cluster_may_lose_most_of_its_nodes_one_after_the_other() -> None:
-    people = settled(7)
+def test_nodes_that_die_one_by_one_are_all_reported() -> None:
+    inbox = settled(7)
     for i in range(6):
-        people.cluster.crash(f"n{i}")
-        people.run(40)
-    assert people.changes == [(f"down n{i}", True) for i in range(6)]
+        inbox.cluster.crash(f"n{i}")
+        inbox.run(40)
+    assert inbox.changes == [(f"down n{i}", True) for i in range(6)]
 
 
 @pytest.mark.parametrize(
     ("count", "sides"), [(2, [["n0"], ["n1"]]), (4, [["n0", "n1"], ["n2", "n3"]])]
 )
-def test_of_two_halves_one_speaks_for_the_majority_and_of_two_nodes_each_tells_of_the_other(
+def test_even_split_has_one_majority_except_in_a_cluster_of_two(
     count: int, sides: list[list[str]]
 ) -> None:
-    people = settled(count)
-    people.cluster.split(*sides)
-    people.run(60)
+    inbox = settled(count)
+    inbox.cluster.split(*sides)
+    inbox.run(60)
     if count == 2:
-        assert sorted(people.changes) == [("down n0", True), ("down n1", True)]
+        assert sorted(inbox.changes) == [("down n0", True), ("down n1", True)]
     else:
-        cut_off = next(side for side in sides if f"down {side[0]}" in dict(people.changes))
-        assert sorted(people.changes) == [
+        cut_off = next(side for side in sides if f"down {side[0]}" in dict(inbox.changes))
+        assert sorted(inbox.changes) == [
             ("cut-off", True),
             *((f"down {name}", True) for name in cut_off),
         ]
 
 
-def test_nodes_that_disagree_do_not_contradict_each_other() -> None:
-    people = settled(6)
-    people.rules = lambda name: {"disk n1": name == "n3"}
-    people.run(600)
-    assert people.changes == [("disk n1", True)]
-    people.rules = lambda name: {"disk n1": False}
-    people.run(70)
-    assert people.changes == [("disk n1", True), ("disk n1", False)]
+def test_nodes_with_different_evaluations_do_not_contradict_each_other() -> None:
+    inbox = settled(6)
+    inbox.rules = lambda name: {"disk n1": name == "n3"}
+    inbox.run(600)
+    assert inbox.changes == [("disk n1", True)]
+    inbox.rules = lambda name: {"disk n1": False}
+    inbox.run(70)
+    assert inbox.changes == [("disk n1", True), ("disk n1", False)]
 
 
-def test_an_incident_that_comes_and_goes_makes_no_storm() -> None:
-    people = settled(5)
+def test_flapping_incident_causes_few_notifications() -> None:
+    inbox = settled(5)
     fires = False
 
-    people.rules = lambda name: {"disk n1": fires}
+    inbox.rules = lambda name: {"disk n1": fires}
     for _ in range(40):
         fires = not fires
-        people.run(90)
-    assert len(people.heard) <= 10
+        inbox.run(90)
+    assert len(inbox.received) <= 10
 
 
-def test_a_restarted_cluster_member_does_not_repeat_what_people_know() -> None:
-    people = settled(5)
-    people.rules = lambda name: {"disk n1": True}
-    people.run(10)
+def test_rolling_restart_does_not_repeat_notifications() -> None:
+    inbox = settled(5)
+    inbox.rules = lambda name: {"disk n1": True}
+    inbox.run(10)
     for i in range(5):
-        people.cluster.crash(f"n{i}")
-        people.cluster.start(f"n{i}", 2)
-        people.run(30)
-    assert people.changes == [("disk n1", True)]
+        inbox.cluster.crash(f"n{i}")
+        inbox.cluster.start(f"n{i}", 2)
+        inbox.run(30)
+    assert inbox.changes == [("disk n1", True)]
 
 
-def test_people_are_reminded_of_a_dead_node_once_a_day_by_another_node_if_the_first_has_gone() -> (
-    None
-):
-    people = settled(5)
-    people.rules = lambda name: {"down web": True, "disk n1": True}
-    people.run(10)
-    teller = next(name for _, name, changes in people.heard if changes == [("down web", True)])
+def test_daily_reminder_is_sent_even_if_the_owner_has_died() -> None:
+    inbox = settled(5)
+    inbox.rules = lambda name: {"down web": True, "disk n1": True}
+    inbox.run(10)
+    sender = next(name for _, name, changes in inbox.received if changes == [("down web", True)])
 
     def almost_a_day_later(seconds: int) -> None:
-        people.heard.clear()
-        now, store = people.cluster.now, people.cluster.members[teller].node.stores.incidents
+        inbox.received.clear()
+        now, store = inbox.cluster.now, inbox.cluster.members[sender].node.stores.incidents
         store.put(
             {entry.key: entry.text for entry in store.find("told ", now)},
             now,
@@ -343,76 +272,78 @@ def test_people_are_reminded_of_a_dead_node_once_a_day_by_another_node_if_the_fi
         )
 
     almost_a_day_later(20)
-    people.run(15)
-    assert not people.heard
-    people.run(25)
-    assert [(name, changes) for _, name, changes in people.heard] == [
-        (teller, [("down web", True)])
+    inbox.run(15)
+    assert not inbox.received
+    inbox.run(25)
+    assert [(name, changes) for _, name, changes in inbox.received] == [
+        (sender, [("down web", True)])
     ]
     almost_a_day_later(60)
-    people.run(3)
-    people.cluster.crash(teller)
-    people.run(90)
-    assert sorted(people.changes) == sorted([(f"down {teller}", True), ("down web", True)])
-    people.heard.clear()
-    people.rules = lambda name: {"down web": False, "disk n1": True}
-    # Reminders do not make it wait as if the node had been down often.
-    people.run(RESOLVE_DELAY_NS // SECOND + 30)
-    assert people.changes == [("down web", False)]
+    inbox.run(3)
+    inbox.cluster.crash(sender)
+    inbox.run(90)
+    assert sorted(inbox.changes) == sorted([(f"down {sender}", True), ("down web", True)])
+    inbox.received.clear()
+    inbox.rules = lambda name: {"down web": False, "disk n1": True}
+    # Reminders do not count as flapping, so they do not delay the resolution.
+    inbox.run(RESOLVE_DELAY_NS // SECOND + 30)
+    assert inbox.changes == [("down web", False)]
 
 
-def test_one_living_node_keeps_what_people_know_and_no_audience_knows_what_another_was_told() -> (
-    None
-):
-    people = settled(6)
-    people.rules = lambda name: {"disk n1": True}
-    people.run(10)
-    ((_, teller, _),) = people.heard
-    told = {
+def test_orphaned_incident_is_adopted_by_one_node_of_its_own_audience() -> None:
+    inbox = settled(6)
+    inbox.rules = lambda name: {"disk n1": True}
+    inbox.run(10)
+    ((_, sender, _),) = inbox.received
+    notifiers = {
         name: Notifier(member.node, Outages(member.node))
-        for name, member in people.cluster.members.items()
+        for name, member in inbox.cluster.members.items()
     }
-    said = {"disk n1": AlertDetails("critical", 1_797_531_862)}
-    told[teller].log.record({"disk n1": RecordState.RESOLVED}, people.cluster.now)
-    told[teller].log.record({"disk n1": RecordState.FIRING}, people.cluster.now, said)
+    details = {"disk n1": AlertDetails("critical", 1_797_531_862)}
+    notifiers[sender].log.record({"disk n1": RecordState.RESOLVED}, inbox.cluster.now)
+    notifiers[sender].log.record({"disk n1": RecordState.FIRING}, inbox.cluster.now, details)
 
-    def keepers(seconds: int) -> list[str]:
+    def owners(seconds: int) -> list[str]:
         found = []
         for _ in range(seconds):
-            people.cluster.run(1)
+            inbox.cluster.run(1)
             found = [
-                name for name in people.cluster.live() if told[name].adopt_all(people.cluster.now)
+                name
+                for name in inbox.cluster.live()
+                if notifiers[name].adopt_all(inbox.cluster.now)
             ]
         return found
 
-    assert keepers(10) == [teller]
-    people.cluster.crash(teller)
-    (heir,) = keepers(40)
-    assert told[heir].log.get("disk n1", people.cluster.now).details == said["disk n1"]
+    assert owners(10) == [sender]
+    inbox.cluster.crash(sender)
+    (adopter,) = owners(40)
+    assert notifiers[adopter].log.get("disk n1", inbox.cluster.now).details == details["disk n1"]
     assert (
         Notifier(
-            people.cluster.members[heir].node, Outages(people.cluster.members[heir].node), CLUSTER
-        ).adopt_all(people.cluster.now)
+            inbox.cluster.members[adopter].node,
+            Outages(inbox.cluster.members[adopter].node),
+            CLUSTER,
+        ).adopt_all(inbox.cluster.now)
         == []
     )
 
 
-def test_an_incident_that_no_note_can_name_is_refused() -> None:
-    people = settled(1)
-    people.rules = lambda name: {"disk " + "x" * 300: True}
+def test_incident_with_an_overlong_key_is_refused() -> None:
+    inbox = settled(1)
+    inbox.rules = lambda name: {"disk " + "x" * 300: True}
     with pytest.raises(SettingError, match="too long"):
-        people.run(3)
+        inbox.run(3)
 
 
-def test_an_end_that_waits_for_others_does_not_keep_people_from_hearing_news() -> None:
-    people = settled(5)
-    people.rules = lambda name: {"disk n1": True}
-    people.run(10)
-    teller = people.heard[0][1]
-    people.rules = lambda name: {"disk n1": False, "disk n2": None}
-    people.run(RESOLVE_DELAY_NS // SECOND + 3)
-    people.rules = lambda name: {"disk n1": False, "disk n2": None, "disk n3": name != teller}
-    people.run(10)
-    assert people.changes == [("disk n1", True), ("disk n3", True)]
-    people.run(20)
-    assert people.changes[2:] == [("disk n1", False)]
+def test_waiting_resolution_does_not_delay_new_incidents() -> None:
+    inbox = settled(5)
+    inbox.rules = lambda name: {"disk n1": True}
+    inbox.run(10)
+    sender = inbox.received[0][1]
+    inbox.rules = lambda name: {"disk n1": False, "disk n2": None}
+    inbox.run(RESOLVE_DELAY_NS // SECOND + 3)
+    inbox.rules = lambda name: {"disk n1": False, "disk n2": None, "disk n3": name != sender}
+    inbox.run(10)
+    assert inbox.changes == [("disk n1", True), ("disk n3", True)]
+    inbox.run(20)
+    assert inbox.changes[2:] == [("disk n1", False)]

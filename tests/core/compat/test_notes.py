@@ -1,6 +1,4 @@
-"""Notes: all nodes come to share the newest, whatever is lost, and nothing is sent where there are
-none.
-"""
+"""The notes of releases before 0.3.0: all nodes converge on the newest one despite loss."""
 
 from __future__ import annotations
 
@@ -30,7 +28,7 @@ HOUR = 3600 * SECOND
 ME = Identity("me", 1, Address("10.0.0.1", 7946))
 
 
-def notebook() -> tuple[NoteTable, Outbox]:
+def new_table() -> tuple[NoteTable, Outbox]:
     outbox: Outbox = []
     return NoteTable(
         AgentReplica(ME, BUILT_IN), outbox, lambda count: range(count), GossipSettings()
@@ -38,7 +36,7 @@ def notebook() -> tuple[NoteTable, Outbox]:
 
 
 def texts(cluster: CoreCluster, key: str, but: str = "") -> set[str | None]:
-    """What the nodes that run have under a key; one may be left out."""
+    """Return the texts of a key on all running nodes except `but`."""
     found = (
         cluster.members[name].node.notes.get(key, cluster.now)
         for name in cluster.live()
@@ -47,7 +45,7 @@ def texts(cluster: CoreCluster, key: str, but: str = "") -> set[str | None]:
     return {None if note is None else note.text for note in found}
 
 
-def test_a_note_reaches_all_though_its_writer_dies_and_datagrams_are_lost() -> None:
+def test_note_reaches_all_nodes_despite_loss_and_the_death_of_its_writer() -> None:
     cluster = CoreCluster(20, loss=0.2)
     cluster.until(cluster.well, 60)
     writer = cluster.members["n3"].node.notes
@@ -63,7 +61,7 @@ def test_a_note_reaches_all_though_its_writer_dies_and_datagrams_are_lost() -> N
     cluster.until(lambda: texts(cluster, "k") == {None}, 6)
 
 
-def test_both_sides_of_a_partition_agree_once_it_is_over() -> None:
+def test_notes_converge_after_a_partition() -> None:
     cluster = CoreCluster(8, loss=0.1)
     cluster.until(cluster.well, 60)
     cluster.split(["n0", "n1", "n2"], ["n3", "n4", "n5", "n6", "n7"])
@@ -76,7 +74,7 @@ def test_both_sides_of_a_partition_agree_once_it_is_over() -> None:
     assert len(texts(cluster, "both")) == 1
 
 
-def test_without_notes_nothing_is_done_but_a_few_questions_at_the_start(
+def test_note_table_is_not_used_while_there_are_no_notes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cluster = CoreCluster(5)
@@ -87,7 +85,7 @@ def test_without_notes_nothing_is_done_but_a_few_questions_at_the_start(
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_a_new_node_asks_for_the_notes_there_are(seed: int) -> None:
+def test_new_node_fetches_existing_notes(seed: int) -> None:
     cluster = CoreCluster(20, seed=seed, loss=0.2)
     cluster.until(cluster.well, 60)
     cluster.members["n3"].node.notes.put({"k": "text"}, cluster.now, HOUR)
@@ -97,37 +95,37 @@ def test_a_new_node_asks_for_the_notes_there_are(seed: int) -> None:
     cluster.until(lambda: texts(cluster, "k") == {"text"}, 10)
 
 
-def test_notes_that_rest_cost_a_hash_now_and_then() -> None:
-    book, outbox = notebook()
-    book.young = 0
-    book.put({"k": "text"}, 0, HOUR)
+def test_unchanged_notes_cost_only_an_occasional_hash() -> None:
+    table, outbox = new_table()
+    table.young = 0
+    table.put({"k": "text"}, 0, HOUR)
     assert len(outbox) == FANOUT
     rounds = 10 * IDLE_COMPARE_ROUNDS
     for second in range(rounds):
-        book.round(["partner"], second * SECOND)
+        table.round(["partner"], second * SECOND)
     hashes = outbox[FANOUT:]
     assert len(hashes) == 10 + EAGER_ROUNDS
     assert {message.size for _, message in hashes} == {13}
 
 
-def test_the_newest_note_wins_in_any_order() -> None:
+def test_newest_note_wins_in_any_order() -> None:
     notes = [Note("k", "a", 1, 9, 60), Note("k", "b", 2, 1, 60), Note("k", "c", 2, 5, 60)]
     for order in permutations(notes):
-        book, _ = notebook()
+        table, _ = new_table()
         for note in order:
-            book.receive(Notes(1, (note,)), "peer", 0)
-        assert [note.text for note in book.find("", 0)] == ["c"]
-        book.put({"k": "mine"}, 0, HOUR)
-        book.receive(Notes(1, (order[0],)), "peer", 0)
-        assert [note.text for note in book.find("", 0)] == ["mine"]
+            table.receive(Notes(1, (note,)), "peer", 0)
+        assert [note.text for note in table.find("", 0)] == ["c"]
+        table.put({"k": "mine"}, 0, HOUR)
+        table.receive(Notes(1, (order[0],)), "peer", 0)
+        assert [note.text for note in table.find("", 0)] == ["mine"]
 
 
-def test_whoever_has_an_old_note_is_told_the_new_one() -> None:
-    book, outbox = notebook()
-    book.put({"k": "old"}, 0, HOUR)
-    book.put({"k": "new"}, 0, HOUR)
+def test_outdated_note_is_answered_with_the_newer_one() -> None:
+    table, outbox = new_table()
+    table.put({"k": "old"}, 0, HOUR)
+    table.put({"k": "new"}, 0, HOUR)
     outbox.clear()
-    book.receive(Notes(1, (Note("k", "older", 1, 1, 60),)), "peer", 10 * SECOND)
+    table.receive(Notes(1, (Note("k", "older", 1, 1, 60),)), "peer", 10 * SECOND)
     assert [
         (peer, [note.text for note in message.notes])
         for peer, message in outbox
@@ -135,7 +133,7 @@ def test_whoever_has_an_old_note_is_told_the_new_one() -> None:
     ] == [("peer", ["new"])]
 
 
-def test_a_note_ends_and_does_not_live_on_by_travelling() -> None:
+def test_note_expires_on_time_despite_being_forwarded() -> None:
     cluster = CoreCluster(10, loss=0.1)
     cluster.until(cluster.well, 60)
     cluster.members["n0"].node.notes.put({"k": "text"}, cluster.now, 30 * SECOND)
@@ -147,27 +145,27 @@ def test_a_note_ends_and_does_not_live_on_by_travelling() -> None:
     assert not any(member.node.notes for member in cluster.everybody)
 
 
-def test_peers_cannot_make_notes_grow_without_bound() -> None:
-    book, outbox = notebook()
+def test_full_table_evicts_notes_and_sends_the_rest_in_bursts() -> None:
+    table, outbox = new_table()
     for i in range(2 * MAX_NOTES):
-        book.receive(Notes(1, (Note(f"k{i:04}", "t" * 180, i + 1, 1, 1000 + i % 7),)), "peer", 0)
-    assert len(book) == MAX_NOTES
-    assert {note.life for note in book.find("", 0)} >= {1003, 1004, 1005, 1006} and book.get(
+        table.receive(Notes(1, (Note(f"k{i:04}", "t" * 180, i + 1, 1, 1000 + i % 7),)), "peer", 0)
+    assert len(table) == MAX_NOTES
+    assert {note.life for note in table.find("", 0)} >= {1003, 1004, 1005, 1006} and table.get(
         "k0000", 0
     ) is None
-    learnt: set[str] = set()
-    for _ in range(40):  # a newcomer learns all, in bursts
+    received: set[str] = set()
+    for _ in range(40):  # a new node receives all notes, one burst at a time
         outbox.clear()
-        book.receive(Notes(1, (), 7), "newcomer", 0)
+        table.receive(Notes(1, (), 7), "newcomer", 0)
         messages = [message for _, message in outbox if isinstance(message, Notes)]
         assert len(messages) <= GossipSettings().burst and all(
             message.size <= GossipSettings().datagram_limit for message in messages
         )
-        learnt |= {note.key for message in messages for note in message.notes}
-    assert len(learnt) == MAX_NOTES
+        received |= {note.key for message in messages for note in message.notes}
+    assert len(received) == MAX_NOTES
 
 
-def test_a_long_text_is_read_as_a_whole_or_not_at_all() -> None:
+def test_long_text_is_read_whole_or_not_at_all() -> None:
     cluster, old, new = CoreCluster(8, loss=0.3), "o" * 700, "n" * 400
     cluster.until(cluster.well, 60)
     seen: set[str | None] = set()
@@ -192,8 +190,8 @@ def test_a_long_text_is_read_as_a_whole_or_not_at_all() -> None:
 
 
 @pytest.mark.parametrize(("key", "text"), [("", "text"), ("k" * 100, "t" * 100), ("k", "\n")])
-def test_what_is_no_note_is_refused_and_changes_nothing(key: str, text: str) -> None:
-    book, outbox = notebook()
+def test_invalid_note_is_refused_and_changes_nothing(key: str, text: str) -> None:
+    table, outbox = new_table()
     with pytest.raises(SettingError, match="expected"):
-        book.put({"a": "fine", key: text}, 0, HOUR)
-    assert not book and not outbox
+        table.put({"a": "fine", key: text}, 0, HOUR)
+    assert not table and not outbox

@@ -1,0 +1,52 @@
+"""A `CoreCluster` whose nodes keep member registries."""
+
+from __future__ import annotations
+
+from priomon_core.cluster.members import (
+    Member,
+    MemberRegistry,
+)
+from priomon_core.compat.notes import Note
+from priomon_core.config import SECOND
+from tests.support.core_cluster import CoreCluster
+
+NOON = 1_800_000_000  # the Unix time at which each cluster starts
+
+
+class MemberCluster:
+    """A cluster with member registries. `stored` and `notes` survive a node's restart."""
+
+    def __init__(self, names: int, **settings: object) -> None:
+        self.cluster = CoreCluster(names, **settings)
+        self.registries = {
+            name: MemberRegistry(self.cluster.members[name].node) for name in self.cluster.members
+        }
+        self.stored: dict[str, list[Member]] = {}
+        self.notes: dict[str, list[Note]] = {}
+
+    def run(self, seconds: int) -> None:
+        for _ in range(seconds):
+            self.cluster.run(1)
+            for name in self.cluster.live():
+                self.registries[name].update(self.cluster.now, self.clock)
+                self.stored[name] = self.registries[name].snapshot(self.clock)
+                self.notes[name] = self.cluster.members[name].node.notes.lasting(self.cluster.now)
+
+    @property
+    def clock(self) -> int:
+        return NOON + self.cluster.now // SECOND
+
+    def start(self, name: str, generation: int = 1, without_state: bool = False) -> None:
+        member = self.cluster.start(name, generation)
+        self.registries[name] = MemberRegistry(
+            member.node, () if without_state else self.stored.get(name, ())
+        )
+        for note in () if without_state else self.notes.get(name, ()):
+            member.node.notes.restore(note, self.cluster.now)
+
+    def known(self) -> dict[str, list[str]]:
+        """Return the members that each running node knows."""
+        return {name: sorted(self.registries[name].members) for name in self.cluster.live()}
+
+    def agree(self, *names: str) -> bool:
+        return all(known == sorted(names) for known in self.known().values())
