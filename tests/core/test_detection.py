@@ -19,7 +19,7 @@ from priomon_core.events import (
 from priomon_core.identity import Address
 from priomon_core.messages import Ask, Call, Claim, Digest, State
 from priomon_core.strategy import create_strategy
-from tests.support.core_cluster import CoreCluster
+from tests.support.core_cluster import CoreCluster, seeds
 
 DETECTORS = ("swim", "phi", "count")
 
@@ -33,7 +33,7 @@ def settled(count: int = 10, seed: int = 1, seconds: float = 20, **settings: obj
 
 
 @pytest.mark.parametrize(("detector", "bound"), [("swim", 9), ("phi", 30), ("count", 40)])
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_all_nodes_detect_a_crash_in_time(detector: str, bound: float, seed: int) -> None:
     """The bound for swim covers one rotation, two periods of probing, 3 s and some rounds."""
     cluster = settled(10, seed, detector=detector, heartbeat=2 * SECOND)
@@ -46,7 +46,7 @@ def test_all_nodes_detect_a_crash_in_time(detector: str, bound: float, seed: int
     } == {"n4", "n7"}
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(4))
 def test_old_name_dies_when_a_machine_returns_under_a_new_one(seed: int) -> None:
     cluster = settled(4, seed)
     cluster.crash("n2")
@@ -79,7 +79,7 @@ def test_healthy_cluster_costs_one_ack_per_exchange_and_no_claims(detector: str)
     assert (len(sizes) > exchanges // 2) == (detector != "phi")
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_loss_and_one_way_links_cause_no_deaths(seed: int) -> None:
     cluster = settled(12, seed, loss=0.3, seconds=0)
     one_way = {("n0", "n1"), ("n2", "n3"), ("n4", "n5"), ("n5", "n4"), ("n6", "n1"), ("n7", "n8")}
@@ -171,7 +171,7 @@ def test_stall_postpones_a_running_suspicion() -> None:
     assert ("n2", "n3") not in [(observer, event.name) for observer, event in cluster.events(Died)]
 
 
-@pytest.mark.parametrize("seconds", [5, 60, 1000])
+@pytest.mark.parametrize("seconds", [5, 60, pytest.param(1000, marks=pytest.mark.verify)])
 @pytest.mark.parametrize("share", [1, 5])
 def test_partition_of_any_length_heals(seconds: float, share: int) -> None:
     cluster = settled(10)
@@ -332,7 +332,9 @@ def test_deaths_and_joins_do_not_raise_the_idle_traffic(strategy: str) -> None:
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES.built_in)
-@pytest.mark.parametrize("away", [["n4"], ["n6", "n7", "n8"]])
+@pytest.mark.parametrize(
+    "away", [["n4"], pytest.param(["n6", "n7", "n8"], marks=pytest.mark.verify)]
+)
 def test_healed_partition_causes_no_deaths_within_the_majority(
     strategy: str, away: list[str]
 ) -> None:
@@ -420,6 +422,7 @@ def test_survivors_detect_the_crash_of_most_nodes() -> None:
     assert all(cluster.state(a, b) == State.ALIVE for a, b in pairwise(("n0", "n1", "n2", "n0")))
 
 
+@pytest.mark.verify
 def test_memory_stays_flat_under_churn() -> None:
     cluster = settled(6, tombstone=20 * SECOND)
     sizes = []

@@ -108,7 +108,7 @@ def test_withheld_origin_is_not_introduced_until_it_returns() -> None:
     is_left, made = draft(known=0)
     assert (is_left, made.row[SECOND], made.introductions, made.size) == (False, 0, 0, 0)
     is_left, made = draft(known=7)
-    assert (is_left, made.row[SECOND], made.updates, made.size) == (True, 300, 1, 2)
+    assert (is_left, made.row[SECOND], made.news, made.size) == (True, 300, 1, 2)
     node.withhold(GENERATIONS[1].key, False)
     is_left, made = draft(known=0)
     assert (is_left, made.row[SECOND], made.introductions, made.size) == (True, 300, 1, 2)

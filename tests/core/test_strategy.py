@@ -53,6 +53,7 @@ def test_unknown_strategy_is_refused() -> None:
     st.sampled_from([0.0, 0.2]),
     st.booleans(),
 )
+@pytest.mark.verify
 def test_nodes_with_different_strategies_converge(
     names: list[str], seed: int, loss: float, rough: bool
 ) -> None:

@@ -92,6 +92,7 @@ def test_message_round_trips(case: Case) -> None:
 
 
 @given(cases(), st.data())
+@pytest.mark.verify
 def test_truncated_message_is_refused(case: Case, data: st.DataObject) -> None:
     with pytest.raises(WireError):
         case.codec.decode(

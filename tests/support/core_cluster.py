@@ -12,6 +12,8 @@ from heapq import heappop, heappush
 from itertools import count
 from random import Random
 
+import pytest
+
 from priomon_core.compat.notes import STARTUP_ROUNDS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import ConflictResolver
@@ -29,6 +31,11 @@ from priomon_core.wire import Codec
 
 CODEC = Codec("test")
 DELAY = SECOND // 50
+
+
+def seeds(number: int) -> list[object]:
+    """Return seeds for `parametrize`. All but the first run only under `make verify`."""
+    return [0, *(pytest.param(seed, marks=pytest.mark.verify) for seed in range(1, number))]
 
 
 @dataclass

@@ -16,6 +16,7 @@ from priomon_core.cluster.notifier import (
 from priomon_core.cluster.outages import Outages
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
+from tests.support.core_cluster import seeds
 from tests.support.notifying_cluster import settled
 
 
@@ -174,7 +175,7 @@ def test_incident_that_fires_again_before_its_resolution_is_sent_stays_open() ->
     assert inbox.changes == [("disk n1", True), (f"down {sender}", True)]
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(3))
 def test_majority_lists_the_down_nodes_and_minority_reports_being_cut_off(seed: int) -> None:
     inbox = settled(9, seed)
     inside, outside = ["n0", "n2", "n4", "n6"], ["n1", "n3", "n5", "n7", "n8"]
@@ -223,6 +224,7 @@ def test_even_split_has_one_majority_except_in_a_cluster_of_two(
         ]
 
 
+@pytest.mark.verify
 def test_nodes_with_different_evaluations_do_not_contradict_each_other() -> None:
     inbox = settled(6)
     inbox.rules = lambda name: {"disk n1": name == "n3"}
@@ -233,6 +235,7 @@ def test_nodes_with_different_evaluations_do_not_contradict_each_other() -> None
     assert inbox.changes == [("disk n1", True), ("disk n1", False)]
 
 
+@pytest.mark.verify
 def test_flapping_incident_causes_few_notifications() -> None:
     inbox = settled(5)
     fires = False

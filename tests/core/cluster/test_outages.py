@@ -169,6 +169,7 @@ def test_minority_after_a_power_cut_reports_being_cut_off() -> None:
     assert harness.inbox.changes == [("cut-off", True)]
 
 
+@pytest.mark.verify
 def test_long_dead_members_do_not_cost_restarted_nodes_their_majority() -> None:
     harness = NotifyingMemberCluster(7)
     harness.run(20)
@@ -183,6 +184,7 @@ def test_long_dead_members_do_not_cost_restarted_nodes_their_majority() -> None:
     assert before_restarts == len(harness.inbox.changes) == 4
 
 
+@pytest.mark.verify
 def test_machine_that_left_is_reported_down_after_the_away_limit() -> None:
     harness = NotifyingMemberCluster(4)
     harness.run(20)

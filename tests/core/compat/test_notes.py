@@ -22,7 +22,7 @@ from priomon_core.messages import Notes
 from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 from priomon_core.strategy import Outbox
-from tests.support.core_cluster import CoreCluster
+from tests.support.core_cluster import CoreCluster, seeds
 
 HOUR = 3600 * SECOND
 ME = Identity("me", 1, Address("10.0.0.1", 7946))
@@ -84,7 +84,7 @@ def test_note_table_is_not_used_while_there_are_no_notes(
     cluster.run(60)
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", seeds(8))
 def test_new_node_fetches_existing_notes(seed: int) -> None:
     cluster = CoreCluster(20, seed=seed, loss=0.2)
     cluster.until(cluster.well, 60)
