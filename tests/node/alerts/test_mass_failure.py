@@ -5,7 +5,7 @@ from __future__ import annotations
 import runpy
 from pathlib import Path
 
-from tests.core.cluster.test_notifier import settled
+from tests.support.notifying_cluster import settled
 
 BENCHMARK = Path(__file__).parents[3] / "benchmarks" / "mass_failure.py"
 
@@ -19,11 +19,11 @@ def test_machines_that_boot_at_different_speeds_share_one_resolution():
     people, names = settled(9), ["n1", "n2", "n3", "n4"]
     people.cluster.crash(*names)
     people.run(40)
-    people.heard.clear()
+    people.received.clear()
     for name in names:
         people.cluster.start(name, 2)
         people.run(15)
     people.run(80)
-    assert [sorted(changes) for _, _, changes in people.heard] == [
+    assert [sorted(changes) for _, _, changes in people.received] == [
         [(f"down {name}", False) for name in names]
     ]

@@ -33,10 +33,10 @@ from priomon_node.shared_state import SharedState
 from priomon_node.state import StateDirectory
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
-from tests.core.cluster.test_members import NOON, Members
 from tests.node.alerts.test_dispatcher import Phone, Watched
 from tests.node.conftest import FakeAgent, fake_program
 from tests.node.web.test_api import ask
+from tests.support.member_cluster import NOON, MemberCluster
 from tests.support.virtual_cluster import NatRouter, VirtualCluster
 
 LOG = Log("text", "error", io.StringIO())
@@ -107,9 +107,9 @@ def test_alert_is_sent_after_many_removals_reboots_and_incidents(virtual_loop):
 
 
 def test_guests_and_rebooted_machines_leave_nothing_behind():
-    it = Members(3)
+    it = MemberCluster(3)
     it.run(10)
-    roll, store = it.rolls["n0"], it.cluster.members["n1"].node.stores.members
+    roll, store = it.registries["n0"], it.cluster.members["n1"].node.stores.members
     for name in ("vanished", "forgotten"):
         roll.members[name] = Member(name, 1, "10.9.9.9:7946", (GUEST_TAG,), NOON, it.clock)
     roll.remove("forgotten", it.cluster.now)
@@ -141,9 +141,9 @@ def test_late_missing_entry_revives_only_a_newer_generation_than_the_removed_one
 
 
 def test_missing_members_are_announced_in_one_message():
-    it = Members(3)
+    it = MemberCluster(3)
     it.run(10)
-    roll, node = it.rolls["n0"], it.cluster.members["n0"].node
+    roll, node = it.registries["n0"], it.cluster.members["n0"].node
     roll.members |= {
         f"web-{i}": Member(f"web-{i}", 1, "10.9.9.9:7946", (), NOON, NOON) for i in range(15)
     }

@@ -141,7 +141,8 @@ def test_a_failure_is_told_with_its_reason_and_so_is_its_end(
 
 
 @pytest.mark.parametrize(
-    ("answer", "why"), [("-3", "declare it with `signed: true`"), ("1e300", "too many bounds")]
+    ("answer", "why"),
+    [("-3", "declare it with `signed: true`"), ("1e300", "too large for its bound")],
 )
 def test_a_value_that_no_level_expresses_costs_only_itself(
     monkeypatch: pytest.MonkeyPatch, answer: str, why: str
