@@ -31,7 +31,6 @@ from priomon_core.strategy import Peer
 from priomon_core.table import Row, answer_digest, copy_versions, merge_delta, varint_size, zero_row
 from priomon_results.measure.custom import CustomMeasures
 from priomon_sim import compat
-from priomon_sim.scenario.units import DURATION
 
 T = TypeVar("T")
 
@@ -348,6 +347,9 @@ class Protocol(Scuttlebutt):
 
 @lru_cache(maxsize=64)
 def _nanoseconds(delay: float | str) -> int:
+    # Imported here, because it loads pydantic, which the engine does not otherwise need.
+    from priomon_sim.scenario.units import DURATION
+
     try:
         return int(DURATION.parse(delay))
     except SettingError as error:

@@ -24,7 +24,6 @@ from priomon_core.config import NO_LIMIT, SECOND, GossipSettings
 from priomon_core.metrics import BUILT_IN
 from priomon_core.repair import Scuttlebutt
 from priomon_results.schema import RunHeader
-from priomon_results.store import Store
 from priomon_sim.engine.clock import Call, Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.latency import UNIFORM
@@ -111,6 +110,8 @@ def store(nodes: int, seconds: int, folder: Path) -> dict[str, Any]:
 
     `folder` must be empty. `bytes_written` comes from /proc/self/io, and is None without that file.
     """
+    from priomon_results.store import Store  # slow to import, and only this benchmark needs it
+
     figures: dict[str, Any] = {"rows": nodes * seconds}
     for name, batch in (("batched", nodes), ("row_by_row", 1)):
         before = _bytes_written()
