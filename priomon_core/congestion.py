@@ -38,6 +38,7 @@ from enum import Enum
 from statistics import median_low
 from typing import Any
 
+from priomon_core.activity import Activity
 from priomon_core.config import NEVER, NO_LIMIT, SEAL_OVERHEAD, SECOND, UDP_IPV4_HEADERS
 from priomon_core.line_reports import HEARSAY, MAX_RATE, LineReport, LineReports, LineStatus
 from priomon_core.messages import decode_age, encode_age
@@ -136,7 +137,7 @@ def _unknown(peer: Any) -> int | None:
     return None
 
 
-class Congestion:
+class Congestion(Activity):
     """The rate of the node that owns `replica`, and what follows from it and from the rates of
     other nodes. All times are in ns.
 

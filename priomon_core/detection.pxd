@@ -2,6 +2,7 @@
 
 cimport cython
 
+from priomon_core.activity cimport Activity
 from priomon_core.data_budget cimport TokenBucket
 from priomon_core.liveness cimport Membership
 from priomon_core.messages cimport Call, Delta, Digest, Message, Selection
@@ -28,7 +29,8 @@ cdef class FailureDetection(Receiver):
     cdef dict _direct
     cdef readonly list outbox
     cdef Strategy _strategy
-    cdef object _directory, _random, _peers, _detector_heard, _congestion
+    cdef object _directory, _random, _peers, _detector_heard
+    cdef Activity _congestion
     cdef PeerRotation _rotation
     cdef TokenBucket _contact_bucket
     cdef long long _datagram_limit, _catch_up_at, _reconnect_interval

@@ -2,6 +2,7 @@
 
 cimport cython
 
+from priomon_core.activity cimport Activity
 from priomon_core.detection cimport FailureDetection
 from priomon_core.filter cimport Publisher
 from priomon_core.messages cimport Message
@@ -14,7 +15,8 @@ cdef class GossipNode(Receiver):
     cdef public Replica replica
     cdef public Publisher publisher
     cdef public object peers, reads
-    cdef public object congestion, monitor
+    cdef public Activity congestion
+    cdef public object monitor
     cdef bint _is_counting
     cdef public int fanout
     cdef public long long deadline, round_due, sample_due

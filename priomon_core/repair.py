@@ -109,7 +109,8 @@ class Scuttlebutt(Strategy):
 
     def seeks(self, now: int) -> bool:
         """See `Strategy.seeks`. A node whose line is full skips a few rounds."""
-        if self._skipped_rounds < MAX_SKIPPED_ROUNDS and not self.congestion.has_room(None, now):
+        is_full = self.congestion.is_active and not self.congestion.has_room(None, now)
+        if is_full and self._skipped_rounds < MAX_SKIPPED_ROUNDS:
             self._skipped_rounds += 1
             return False
         self._skipped_rounds = 0
@@ -211,7 +212,7 @@ class Scuttlebutt(Strategy):
         begin = at = self._cursor if whole and self._cursor < stop else start
         versions = self.replica.present()
         parts: list[Digest] = []
-        burst = 1 if self.congestion.rate else self.settings.burst
+        burst = 1 if self.congestion.is_active and self.congestion.rate else self.settings.burst
         while len(parts) < burst:
             end = begin if at < begin else stop
             end = digest_end(versions, at, end, 0 if positional else KEY_BYTES, budget)

@@ -1,5 +1,6 @@
 # Cython declarations for strategy.py.
 
+from priomon_core.activity cimport Activity
 from priomon_core.messages cimport Message
 from priomon_core.replica cimport Replica
 
@@ -9,7 +10,8 @@ cdef class Receiver:
 cdef class Strategy(Receiver):
     cdef public list outbox
     cdef public Replica replica
-    cdef public object settings, choose, departed, congestion
+    cdef public object settings, choose, departed
+    cdef public Activity congestion
     cdef readonly list silent
     cdef public long long deadline
     cdef public int guests, thrift
