@@ -144,8 +144,8 @@ def test_findings_name_the_goal_and_the_winner(make_sweep: MakeSweep) -> None:
     result = run_tournament(make_sweep).findings().sentences
     assert result[0] == "Goal: lag_p99 <= 3 s."
     assert result[1] == (
-        "tree wins: it meets the goal in all 2 configurations with 1.41 times the least "
-        "possible traffic (geometric mean)."
+        "tree wins: it meets the goal in all 2 configurations with 1.41 times the winners' "
+        "traffic (geometric mean)."
     )
 
 
