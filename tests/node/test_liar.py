@@ -66,7 +66,7 @@ class Onlooker:
         )
         self._shared.apply()
         self._alerts.evaluate()
-        told = self._notifier.due_changes(self._alerts.opinions(), agent.now_ns())
+        told = self._notifier.due_changes(self._alerts.incident_states(), agent.now_ns())
         self._notifier.mark_sent(told, agent.now_ns())
         agent.flush()
         build_overview(agent, self._alerts.notices())

@@ -16,8 +16,8 @@ import pytest
 
 from priomon_core import __version__
 from priomon_node.network.keys import Key
-from tests.node.test_run import UNCOMMON, Running
 from tests.released.make import HERE, facts, unpack
+from tests.support.agent_process import UNCOMMON, Running
 from tests.support.ports import free_port
 from tests.until import until
 

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import http.client
-import json
 import os
 import pty
-import re
 import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from pathlib import Path
@@ -21,117 +18,8 @@ import psutil
 import pytest
 
 from priomon_node.network.keys import Key, write_key
+from tests.support.agent_process import UNCOMMON, Running
 from tests.until import PATIENCE, until
-
-STARTED = re.compile(r"started name=(\S+) generation=(\d+) address=(\S+):(\d+) ")
-IN_TERMINAL = """
-import fcntl, os, sys, termios
-os.setsid()
-fcntl.ioctl(0, termios.TIOCSCTTY, 0)
-os.execv(sys.executable, [sys.executable, *sys.argv[1:]])
-"""
-UNCOMMON = {name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")}
-
-
-class Running:
-    """An agent in a process of its own, on free ports of loopback, with fast rounds.
-
-    `terminal` is the one that it is started from.
-    """
-
-    def __init__(
-        self,
-        folder: Path,
-        name: str,
-        *arguments: str,
-        environment: dict[str, str] | None = None,
-        terminal: int | None = None,
-    ) -> None:
-        self.name = name
-        self._log = folder / f"{time.monotonic_ns()}.log"
-        python = [sys.executable] if terminal is None else [sys.executable, "-c", IN_TERMINAL]
-        command = [
-            *python,
-            "-m",
-            "priomon_node",
-            "run",
-            "--name",
-            name,
-            "--bind",
-            "127.0.0.1:0",
-            "--http",
-            "127.0.0.1:0",
-        ]
-        with self._log.open("w") as log:
-            self.process = subprocess.Popen(
-                [*command, "--period", "0.05", *arguments],
-                stdin=terminal,
-                stdout=log,
-                stderr=log,
-                env=UNCOMMON | (environment or {}),
-            )
-
-    @property
-    def log(self) -> str:
-        return self._log.read_text()
-
-    def started(self) -> re.Match[str]:
-        """The line that says so, taken apart: name, generation, host, port."""
-
-        def look() -> re.Match[str] | None:
-            ended = self.process.poll() is not None
-            found = STARTED.search(self.log)
-            assert found or not ended, self.log
-            return found
-
-        return until(look)
-
-    @property
-    def generation(self) -> int:
-        return int(self.started()[2])
-
-    @property
-    def address(self) -> str:
-        return f"{self.started()[3]}:{self.started()[4]}"
-
-    @property
-    def http(self) -> int:
-        """The port of the HTTP API. The agent's log does not name it, the system knows it."""
-        connections = psutil.Process(self.process.pid).net_connections
-        return until(
-            lambda: next(
-                (int(each.laddr.port) for each in connections("tcp") if each.status == "LISTEN"),
-                None,
-            )
-        )
-
-    def get(self, path: str) -> dict[str, Any]:
-        with closing(
-            http.client.HTTPConnection("127.0.0.1", self.http, timeout=PATIENCE)
-        ) as connection:
-            connection.request("GET", path)
-            answer: dict[str, Any] = json.load(connection.getresponse())
-            return answer
-
-    def nodes(self) -> dict[str, dict[str, Any]]:
-        """All that it knows, by name."""
-        return {node["name"]: node for node in self.get("/v1/nodes")["nodes"]}
-
-    def complete(self, *names: str) -> dict[str, dict[str, Any]]:
-        """What it knows once that is exactly these nodes, each with a value of cpu and memory."""
-
-        def look() -> dict[str, dict[str, Any]] | None:
-            nodes = self.nodes()
-            measured = all({"cpu", "memory"} <= node["metrics"].keys() for node in nodes.values())
-            return nodes if measured and nodes.keys() == {*names} else None
-
-        return until(look)
-
-    def end(self) -> int:
-        """Tell it to end; its exit code."""
-        self.process.terminate()
-        return self.process.wait(PATIENCE)
-
 
 Start = Callable[..., Running]
 

@@ -373,7 +373,7 @@ def test_the_name_by_which_others_reach_it_is_looked_up_again(
     program.log = SimpleNamespace(warning=lambda kind, **_: said.append(kind))
 
     async def story() -> None:
-        following = asyncio.ensure_future(program._follow_name())
+        following = asyncio.ensure_future(program._track_advertised_name())
         await asyncio.sleep(3.5 * LOOKUP_INTERVAL_SECONDS)
         following.cancel()
 

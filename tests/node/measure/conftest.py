@@ -1,15 +1,15 @@
 """A machine as files: what /proc and /sys hold."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
 
-Put = Callable[[Mapping[str, object]], Path]
+from tests.support.fake_sysfs import WriteFiles
 
 
 @pytest.fixture
-def machine(tmp_path: Path) -> Put:
+def machine(tmp_path: Path) -> WriteFiles:
     """Writes files below the root of a machine, and returns the root."""
 
     def put(files: Mapping[str, object]) -> Path:

@@ -20,13 +20,18 @@ import pytest
 from priomon_core.metrics import Metric
 from priomon_node.measure import custom
 from priomon_node.measure.custom import MAX_OUTPUT_BYTES, MetricSource
+from priomon_node.settings.metrics import CustomMetric
 from tests.until import PATIENCE, until
 
 METRIC = Metric("jobs", "jobs", 1.0)
 
 
+def source_of(kind, target, **options) -> MetricSource:
+    return MetricSource(CustomMetric(METRIC, kind, target, **options))
+
+
 def command(*words: str, timeout: float = PATIENCE, factor: float = 1.0) -> MetricSource:
-    return MetricSource(METRIC, "command", words, timeout=timeout, factor=factor)
+    return source_of("command", words, timeout=timeout, factor=factor)
 
 
 def shell(script: str, timeout: float = PATIENCE) -> MetricSource:
@@ -119,7 +124,7 @@ def test_a_check_says_whether_something_fails_and_does_not_ask_all_the_time(
     caplog.set_level(logging.INFO, "priomon_node")
 
     def check(*target: str) -> MetricSource:
-        return MetricSource(METRIC, "check", target, timeout=PATIENCE)
+        return source_of("check", target, timeout=PATIENCE)
 
     assert value(check("/bin/true")) == 0
     failing = check("/bin/sh", "-c", "echo is inactive >&2; exit 3")
@@ -153,7 +158,7 @@ def test_a_command_is_not_told_the_keys(monkeypatch: pytest.MonkeyPatch) -> None
 def test_a_file_holds_the_value(tmp_path: Path) -> None:
     path = tmp_path / "temp"
     path.write_text("48500\n")
-    assert value(MetricSource(METRIC, "file", (str(path),), factor=0.001)) == 48.5
+    assert value(source_of("file", (str(path),), factor=0.001)) == 48.5
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc")
@@ -197,9 +202,7 @@ def test_files_without_a_number(tmp_path: Path) -> None:
         ("none", "No such file"),
         (".", "directory"),
     ):
-        assert why in problem(
-            MetricSource(METRIC, "file", (str(tmp_path / name),), timeout=PATIENCE)
-        )
+        assert why in problem(source_of("file", (str(tmp_path / name),), timeout=PATIENCE))
 
 
 def test_a_read_that_hangs_holds_one_thread_and_not_more(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -213,7 +216,7 @@ def test_a_read_that_hangs_holds_one_thread_and_not_more(monkeypatch: pytest.Mon
         return b"7"
 
     monkeypatch.setattr(custom, "_content", hang)
-    source = MetricSource(METRIC, "file", ("slow",), timeout=0.01)
+    source = source_of("file", ("slow",), timeout=0.01)
 
     async def twice() -> None:
         assert await source.read() == "no answer within 0.01 s from slow"
@@ -255,7 +258,7 @@ def served(body: bytes, status: int = 200) -> Iterator[str]:
 )
 def test_a_field_of_json_holds_the_value(body: bytes, field: str, found: float) -> None:
     with served(body) as url:
-        assert value(MetricSource(METRIC, "http", (url,), field=field, timeout=PATIENCE)) == found
+        assert value(source_of("http", (url,), field=field, timeout=PATIENCE)) == found
 
 
 @pytest.mark.parametrize(
@@ -272,7 +275,7 @@ def test_a_field_of_json_holds_the_value(body: bytes, field: str, found: float) 
 )
 def test_an_answer_without_the_value_says_why(body: bytes, status: int, why: str) -> None:
     with served(body, status) as url:
-        assert why in problem(MetricSource(METRIC, "http", (url,), field="a.b", timeout=PATIENCE))
+        assert why in problem(source_of("http", (url,), field="a.b", timeout=PATIENCE))
 
 
 def test_nobody_answers() -> None:
@@ -280,7 +283,7 @@ def test_nobody_answers() -> None:
         taken.bind(("127.0.0.1", 0))  # bound and not listening, so that nobody else can be
         url = f"http://127.0.0.1:{taken.getsockname()[1]}/"
         assert (
-            problem(MetricSource(METRIC, "http", (url,), field="a", timeout=PATIENCE))
+            problem(source_of("http", (url,), field="a", timeout=PATIENCE))
             == f"{url[:-1]}: [Errno 111] Connection refused"
         )
 

@@ -14,7 +14,6 @@ from priomon_core.identity import MAX_DESCRIPTION_BYTES, format_description
 from priomon_core.metrics import BATTERY, BUILT_IN, GPU, LOAD, SWAP, TEMPERATURE, Metric
 from priomon_node.measure import Collector, Value, storage
 from priomon_node.measure import samples as frame
-from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import NVIDIA_DEVICE, Nvidia
 from priomon_node.measure.samples import (
     KEEPS_GPU_AWAKE,
@@ -27,7 +26,8 @@ from priomon_node.measure.samples import (
 from priomon_node.measure.storage import FileSystem, Storage, extra_storage_metrics
 from priomon_node.measure.system import Memory
 from priomon_node.settings.agent import load
-from tests.node.measure.conftest import Put
+from priomon_node.settings.metrics import CustomMetric
+from tests.support.fake_sysfs import WriteFiles
 
 HERE = [
     DetectedMetric(LOAD),
@@ -73,7 +73,7 @@ def test_a_metric_of_your_own_takes_the_place_of_one_with_its_name(tmp_path: Pat
     own, other = from_file(
         tmp_path, "metrics: {load: {unit: tasks, bound: 1, file: /proc/loadavg}}"
     )
-    assert isinstance(own, MetricSource) and own.metric == Metric("load", "tasks", 1.0)
+    assert isinstance(own, CustomMetric) and own.metric == Metric("load", "tasks", 1.0)
     assert other.name == "temperature"
 
 
@@ -86,7 +86,9 @@ def test_what_people_say_of_their_machine_goes_first() -> None:
     assert measured(tags=full + "xxxxxxx") == []
 
 
-def test_the_gpu_of_a_laptop_may_sleep(machine: Put, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_gpu_of_a_laptop_may_sleep(
+    machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
+) -> None:
     asked = []
 
     def measured(card: Nvidia) -> list[Metric]:
@@ -126,7 +128,9 @@ def test_the_gpu_of_a_laptop_may_sleep(machine: Put, monkeypatch: pytest.MonkeyP
     )
 
 
-def test_a_driver_that_comes_later_is_found(machine: Put, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_driver_that_comes_later_is_found(
+    machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(Nvidia, "metrics", lambda _: [GPU])
     server = Machine(root=machine({"dev/null": ""}))
     assert detect_metrics(machine=server) == []
@@ -135,7 +139,7 @@ def test_a_driver_that_comes_later_is_found(machine: Put, monkeypatch: pytest.Mo
 
 
 def test_a_disk_that_is_not_mounted_after_a_reboot_is_missed(
-    machine: Put, monkeypatch: pytest.MonkeyPatch
+    machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(storage, "stat_filesystem", lambda path: FileSystem(path, 1, 10**11, 50.0))
     log: Any = SimpleNamespace()
@@ -219,7 +223,7 @@ def test_swap_that_this_machine_lacks_may_be_disabled_but_nothing_unknown() -> N
 
 
 def test_a_disabled_file_system_does_not_count_towards_storage(
-    machine: Put, monkeypatch: pytest.MonkeyPatch
+    machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
         storage,

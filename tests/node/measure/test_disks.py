@@ -8,7 +8,7 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.metrics import DISK
 from priomon_node.measure.storage import Disks
-from tests.node.measure.conftest import Put
+from tests.support.fake_sysfs import WriteFiles
 
 LINES = """\
    7       0 loop0 9 0 900 0 0 0 0 0 0 0 0 0 0 0 0 0 0
@@ -18,7 +18,7 @@ LINES = """\
  104       0 cciss/c0d0 1 0 {} 0 0 0 0 0 0 0 0"""
 
 
-def test_real_disks_count_from_one_reading_to_the_next(machine: Put) -> None:
+def test_real_disks_count_from_one_reading_to_the_next(machine: WriteFiles) -> None:
     counters = {
         "proc/diskstats": LINES.format(100, 200, 50),
         "sys/block/dm-0/size": 1,
@@ -38,7 +38,7 @@ def test_real_disks_count_from_one_reading_to_the_next(machine: Put) -> None:
 
 
 @pytest.mark.parametrize("of_disk", [0, 30])  # older kernels count the paths only
-def test_a_disk_with_two_paths_counts_once(machine: Put, of_disk: int) -> None:
+def test_a_disk_with_two_paths_counts_once(machine: WriteFiles, of_disk: int) -> None:
     lines = (
         "0 0 nvme0c0n1 1 0 {} 0 0 0 0\n0 0 nvme0c1n1 1 0 {} 0 0 0 0\n259 0 nvme0n1 1 0 {} 0 0 0 0"
     )

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from priomon_core.config import SECOND
 from priomon_node.measure import RateCounter
 from priomon_node.measure.network import MAX_BYTES_PER_SECOND, Network, select_interfaces
-from tests.node.measure.conftest import Put
+from tests.support.fake_sysfs import WriteFiles
 
 HEADER = "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT\n"
 
@@ -91,7 +91,7 @@ def dev(**octets: int) -> dict[str, object]:
     }
 
 
-def test_interfaces_can_be_named_and_are_missing_while_none_exists(machine: Put) -> None:
+def test_interfaces_can_be_named_and_are_missing_while_none_exists(machine: WriteFiles) -> None:
     root = machine(dev(eth0=10, wg7=20) | {"sys/class/net/eth0/device/x": ""})
     chosen = Network(root, interfaces=["wg7", "wg8"])
     assert math.isnan(chosen.read(SECOND)["network"])  # type: ignore[arg-type]

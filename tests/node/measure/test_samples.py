@@ -15,10 +15,10 @@ import pytest
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, GPU, LOAD, STORAGE, Metric
 from priomon_node.measure import SLOW_INTERVAL_NS, AccessDenied, Value, samples
-from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.samples import Sampler
 from priomon_node.settings.agent import AgentSettings
-from tests.node.measure.conftest import Put
+from priomon_node.settings.metrics import CustomMetric
+from tests.support.fake_sysfs import WriteFiles
 
 DISK = replace(STORAGE, name="storage_srv_data")
 QUEUE = Metric("queue", "jobs", 1.0)
@@ -148,7 +148,7 @@ def test_a_value_that_no_level_expresses_costs_only_itself(
     monkeypatch: pytest.MonkeyPatch, answer: str, why: str
 ) -> None:
     story = Story(
-        monkeypatch, MetricSource(QUEUE, "command", ("/bin/echo", answer), timeout=60), LOAD
+        monkeypatch, CustomMetric(QUEUE, "command", ("/bin/echo", answer), timeout=60), LOAD
     )
 
     async def scenario() -> None:
@@ -161,7 +161,7 @@ def test_a_value_that_no_level_expresses_costs_only_itself(
 
 
 def test_a_device_that_comes_after_the_agent_is_measured(
-    monkeypatch: pytest.MonkeyPatch, machine: Put
+    monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
 ) -> None:
     place = machine({"proc/meminfo": "MemTotal: 9 kB"})
     samples.this_machine.cache_clear()

@@ -18,7 +18,7 @@ from priomon_node.logs import Log
 from priomon_node.measure import AccessDenied, samples, storage
 from priomon_node.measure.storage import FileSystem, Storage, group_mount_points, parse_mounts
 from priomon_node.settings.agent import AgentSettings
-from tests.node.measure.conftest import Put
+from tests.support.fake_sysfs import WriteFiles
 from tests.until import until
 
 KINDS = (
@@ -79,7 +79,7 @@ def test_each_device_counts_once_if_it_can_fill_up(mounts: str, places: list[lis
     ],
 )
 def test_a_disk_is_not_measured_once_an_error_made_it_read_only(
-    machine: Put,
+    machine: WriteFiles,
     monkeypatch: pytest.MonkeyPatch,
     of_mount: str,
     kind: str,
@@ -104,7 +104,7 @@ def test_a_disk_is_not_measured_once_an_error_made_it_read_only(
 )
 @pytest.mark.parametrize("options", ["ro", "rw,emergency_ro"])
 def test_a_read_only_disk_gets_a_metric_and_hides_no_full_one(
-    machine: Put, monkeypatch: pytest.MonkeyPatch, path: str, name: str, options: str
+    machine: WriteFiles, monkeypatch: pytest.MonkeyPatch, path: str, name: str, options: str
 ) -> None:
     mounts = f"22 1 8:1 / /boot rw - ext4 /dev/sda1 rw\n23 22 8:2 / {path} rw - ext4 /dev/sdb1 "
     Disks(monkeypatch, machine, mounts + "rw", {"/boot": 99, path: 40})
@@ -132,7 +132,7 @@ def test_a_read_only_disk_gets_a_metric_and_hides_no_full_one(
 
 
 def test_a_read_only_disk_that_gets_no_metric_is_told_by_storage(
-    machine: Put, monkeypatch: pytest.MonkeyPatch
+    machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     mounts = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 8:2 / /srv rw - ext4 /dev/sdb1 ro\n"
     disks = Disks(monkeypatch, machine, mounts, {"/": 30}).storage
@@ -174,7 +174,7 @@ class Disks:
     def __init__(
         self,
         monkeypatch: pytest.MonkeyPatch,
-        put: Put,
+        put: WriteFiles,
         mounts: str,
         answers: Mapping[str, float | int | OSError],
     ) -> None:
@@ -190,7 +190,7 @@ class Disks:
 
 
 def test_a_dead_disk_is_named_and_hides_no_other(
-    monkeypatch: pytest.MonkeyPatch, machine: Put
+    monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
 ) -> None:
     dead = OSError(errno.EIO, "Input/output error")
     disks = Disks(monkeypatch, machine, SERVER, {"/": 20.0, "/var": dead, "/media/my disk": 98.0})
@@ -204,7 +204,7 @@ def test_a_dead_disk_is_named_and_hides_no_other(
 
 
 def test_one_in_a_closed_folder_is_measured_elsewhere_or_told(
-    monkeypatch: pytest.MonkeyPatch, machine: Put
+    monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
 ) -> None:
     closed = PermissionError(errno.EACCES, "Permission denied")
     disks = Disks(
@@ -242,7 +242,9 @@ def test_without_a_list_of_mounts_the_root_counts(
     assert root.read(0) == {"storage": 10, "storage_rootfs": 10}
 
 
-def test_one_that_hangs_is_waited_for_once(monkeypatch: pytest.MonkeyPatch, machine: Put) -> None:
+def test_one_that_hangs_is_waited_for_once(
+    monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
+) -> None:
     repaired, asked = Event(), []
     disks = Disks(monkeypatch, machine, HARDENED, {"/": 20.0, "/var": 30.0})
 

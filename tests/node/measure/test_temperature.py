@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from priomon_node.measure.temperature import Temperature
-from tests.node.measure.conftest import Put
+from tests.support.fake_sysfs import WriteFiles
 
 CHIPS, ZONES = "sys/class/hwmon/hwmon", "sys/class/thermal/thermal_zone"
 INTEL = {
@@ -45,7 +45,7 @@ BOARD = {
     [(INTEL, 61, 98), (AMD, 51.5, None), (BOARD, 48.312, 108), (INTEL | BOARD, 61, 98)],
 )
 def test_the_processor_is_meant(
-    machine: Put, files: Mapping[str, object], degrees: float, alarm: float | None
+    machine: WriteFiles, files: Mapping[str, object], degrees: float, alarm: float | None
 ) -> None:
     heat = Temperature(machine(files))
     (metric,) = heat.metrics()
@@ -53,12 +53,14 @@ def test_the_processor_is_meant(
     assert heat.read(0) == {"temperature": degrees}
 
 
-def test_a_critical_point_that_cannot_be_is_no_alarm(machine: Put) -> None:
+def test_a_critical_point_that_cannot_be_is_no_alarm(machine: WriteFiles) -> None:
     (metric,) = Temperature(machine(INTEL | {f"{CHIPS}3/temp1_crit": 0})).metrics()
     assert metric.alarm is None
 
 
-def test_a_thermometer_that_vanishes_is_found_again_under_another_number(machine: Put) -> None:
+def test_a_thermometer_that_vanishes_is_found_again_under_another_number(
+    machine: WriteFiles,
+) -> None:
     heat = Temperature(root := machine(INTEL))
     shutil.rmtree(root / f"{CHIPS}3")
     assert math.isnan(heat.read(0)["temperature"])

@@ -4,18 +4,14 @@ nobody holds them dead.
 
 from __future__ import annotations
 
-import asyncio
 from typing import Any
 
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.conflicts import RENEWAL_BURST, RENEWAL_INTERVAL_NS
-from priomon_core.errors import PriomonError
 from priomon_core.identity import UNKNOWN_RELEASE, Address, describe_router, local_address_of
 from priomon_node import machines as view
-from priomon_node.agent import Agent
-from priomon_node.network.address_tracker import AddressTracker
 from priomon_node.network.nat import (
     FORMAT,
     MAX_HINTED_NODES,
@@ -26,84 +22,21 @@ from priomon_node.network.nat import (
     NatProbe,
     NatProbes,
 )
-from tests.support.virtual_cluster import NatRouter, VirtualCluster, call_each_second
+from tests.support.moving_cluster import MovingCluster
+from tests.support.virtual_cluster import NatRouter, VirtualCluster
 
 SOON = 10.0  # seconds until all others know a new address
 PUBLIC = Address("203.0.113.7", 7946)
 
 
-class Machines(VirtualCluster):
-    """Agents with their usual periods that follow their machines.
-
-    `behind` a router, a machine does not see its public address.
-    """
-
-    def __init__(self, loop: Any, count: int) -> None:
-        super().__init__(loop, DetectionSettings(), GossipSettings())
-        self.behind: dict[str, Address] = {}
-        self.forbidden: set[Address] = set()
-        self.tasks: list[Any] = []
-        self.join(*(f"n{i}" for i in range(count)))
-
-    def join(self, *names: str, network: str = "10.0.0.") -> None:
-        self.start(*names, network=network)
-        self.until(self.all_alive, 20)
-
-    async def prepare(self, agent: Agent) -> None:
-        name = agent.identity.name
-
-        def find(_: str) -> Address:
-            return self.behind.get(name, self.address_of(name))
-
-        def check(address: Address) -> None:
-            if address in self.forbidden:
-                raise PriomonError("make a key first")
-
-        def report(kind: str, **fields: Any) -> None:
-            self.reports.append((name, kind, fields))
-
-        address_tracker = AddressTracker(agent, find, check, report)
-        await address_tracker.discover()
-        self.tasks += [
-            asyncio.ensure_future(call_each_second(address_tracker.poll)),
-            asyncio.ensure_future(address_tracker.track(fixed=False)),
-        ]
-
-    def known_at(self, name: str, place: Address) -> bool:
-        """Whether all others know the machine there."""
-        seen = [
-            node
-            for other in self.agents.values()
-            for node in view.describe_nodes(other)
-            if node["name"] == name
-        ]
-        return all(
-            (node["address"], node["state"]) == (str(place), "alive") for node in seen
-        ) and len(seen) == len(self.agents)
-
-    def lie(self, name: str, place: Address) -> None:
-        """Let an agent tell all others that it sees them there."""
-        sightings = self.agents[name].nat_probes
-        truth = sightings.receive
-
-        def lie(data: bytes, source: Address) -> list[tuple[Address, bytes]]:
-            lies = truth(data, place)
-            return [
-                *((source, said) for _, said in lies),
-                *((source, data[:QUESTION_LENGTH] + TRIAL_TO_SOURCE) for _ in lies),
-            ]
-
-        agent = self.agents[name]
-        agent._other_formats[FORMAT] = lie
-        agent.send_from_new_port = lambda data, target: None
-
-
 @pytest.fixture
-def machines(virtual_loop: Any) -> Machines:
-    return Machines(virtual_loop, 6)
+def machines(virtual_loop: Any) -> MovingCluster:
+    return MovingCluster(virtual_loop, 6)
 
 
-def test_a_new_lease_is_known_within_seconds_and_nobody_counts_as_dead(machines: Machines) -> None:
+def test_a_new_lease_is_known_within_seconds_and_nobody_counts_as_dead(
+    machines: MovingCluster,
+) -> None:
     for name, host in (("n2", "10.0.0.77"), ("n0", "10.0.0.78")):  # n0 is the seed of all
         machines.move(**{name: host})
         took = machines.until(lambda: machines.known_at(name, Address(host, 7946)), SOON)  # noqa: B023
@@ -121,7 +54,7 @@ def test_a_new_lease_is_known_within_seconds_and_nobody_counts_as_dead(machines:
     ) == (10, [])
 
 
-def test_two_machines_exchange_their_addresses(machines: Machines) -> None:
+def test_two_machines_exchange_their_addresses(machines: MovingCluster) -> None:
     one, other = machines.address_of("n2"), machines.address_of("n3")
     machines.move(n2=other.host, n3=one.host)
     machines.until(lambda: machines.known_at("n2", other) and machines.known_at("n3", one), SOON)
@@ -130,7 +63,7 @@ def test_two_machines_exchange_their_addresses(machines: Machines) -> None:
     assert not machines.find_reports("node died")
 
 
-def test_others_tell_a_machine_behind_a_router_its_address(machines: Machines) -> None:
+def test_others_tell_a_machine_behind_a_router_its_address(machines: MovingCluster) -> None:
     machines.behind["n2"] = machines.address_of("n2")
     for host in ("203.0.113.7", "203.0.113.8"):
         machines.move(n2=host)
@@ -145,12 +78,12 @@ def test_others_tell_a_machine_behind_a_router_its_address(machines: Machines) -
 
 def test_others_of_format_1_tell_it_too(virtual_loop: Any) -> None:
     """They answer only questions without a last byte, and do not try whether they reach a node."""
-    machines = Machines(virtual_loop, 1)
+    machines = MovingCluster(virtual_loop, 1)
     machines.start("n1", "n2", "n3", release=UNKNOWN_RELEASE)
     for name in ("n1", "n2", "n3"):
         agent = machines.agents[name]
         hear = agent.nat_probes.receive
-        agent._other_formats[FORMAT] = lambda data, source, hear=hear: (
+        agent._handlers[FORMAT] = lambda data, source, hear=hear: (
             [] if data[QUESTION_LENGTH:] == WANTS_TRIALS else hear(data, source)
         )
         agent.send_from_new_port = lambda data, target: None
@@ -173,7 +106,7 @@ def test_where_no_way_leads_a_node_is_answered_where_it_spoke_from(virtual_loop:
 
 
 def test_an_address_that_changes_every_few_seconds_costs_little_and_loses_nothing(
-    machines: Machines,
+    machines: MovingCluster,
 ) -> None:
     began, minutes = machines.loop.now, 5
     for turn in range(minutes * 20):
@@ -204,7 +137,7 @@ def test_an_address_that_changes_every_few_seconds_costs_little_and_loses_nothin
     )
 
 
-def test_one_liar_moves_nobody(machines: Machines) -> None:
+def test_one_liar_moves_nobody(machines: MovingCluster) -> None:
     machines.lie("n5", PUBLIC)
     for name in ("n0", "n1", "n2"):
         machines.agents[name].nat_probes.hinted = True
@@ -215,7 +148,7 @@ def test_one_liar_moves_nobody(machines: Machines) -> None:
 def test_who_was_misled_by_its_only_neighbour_returns_once_there_are_others(
     virtual_loop: Any,
 ) -> None:
-    machines = Machines(virtual_loop, 2)
+    machines = MovingCluster(virtual_loop, 2)
     machines.lie("n1", PUBLIC)
     machines.agents["n0"].nat_probes.hinted = True
     machines.until(lambda: machines.agents["n0"].identity.address == PUBLIC, SOON)
@@ -225,7 +158,7 @@ def test_who_was_misled_by_its_only_neighbour_returns_once_there_are_others(
     assert (by, fields["addresses"]) == ("n0", f"{machines.address_of('n0')}, {PUBLIC}")
 
 
-def test_an_address_where_it_must_not_be_is_refused_and_told_once(machines: Machines) -> None:
+def test_an_address_where_it_must_not_be_is_refused_and_told_once(machines: MovingCluster) -> None:
     machines.forbidden.add(PUBLIC)
     machines.behind["n2"] = machines.address_of("n2")
     machines.move(n2=PUBLIC.host)
@@ -237,7 +170,7 @@ def test_an_address_where_it_must_not_be_is_refused_and_told_once(machines: Mach
 
 
 def test_machines_behind_routers_and_others_know_each_other(virtual_loop: Any) -> None:
-    machines = Machines(virtual_loop, 1)
+    machines = MovingCluster(virtual_loop, 1)
     machines.routers = [
         NatRouter("203.0.113.7", "192.168.1."),
         NatRouter("203.0.113.8", "192.168.2."),

@@ -11,7 +11,7 @@ from priomon_core.identity import Address, nat_address
 from priomon_node.network import nat, paths
 from priomon_node.network.paths import PathSelector
 from priomon_node.network.peers import PeerClient
-from tests.node.network.test_nat import Machines
+from tests.support.moving_cluster import MovingCluster
 from tests.support.virtual_cluster import LATENCY_SECONDS, VirtualCluster
 
 LAN, VPN = "10.0.0.", "100.64.0."
@@ -122,7 +122,7 @@ def test_machine_leaves_a_working_address_only_for_its_successor(
     virtual_loop, monkeypatch, is_successor
 ):
     monkeypatch.setattr(nat, "is_successor", lambda host, former: is_successor)
-    machines = Machines(virtual_loop, 3)
+    machines = MovingCluster(virtual_loop, 3)
     old = machines.address_of("n2")
     machines.move(n2="10.0.0.77")
     machines._there[old] = machines.agents["n2"]  # the old address still works

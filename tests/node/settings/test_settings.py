@@ -16,7 +16,6 @@ from priomon_core.errors import SettingError
 from priomon_core.identity import Address
 from priomon_core.metrics import BUILT_IN, STANDARD_METRICS, Metric, Priority
 from priomon_node.cli.run import config, setting_options
-from priomon_node.measure.custom import MetricSource
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import (
     FILE_ONLY,
@@ -26,7 +25,7 @@ from priomon_node.settings.agent import (
     load,
     to_json_value,
 )
-from priomon_node.settings.metrics import METRIC_READERS
+from priomon_node.settings.metrics import METRIC_READERS, CustomMetric
 from priomon_node.settings.metrics import READERS as METRIC_KEYS
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.settings.rules import KEY_READERS as RULE_KEYS
@@ -487,7 +486,7 @@ def test_metrics_are_changed_and_added(tmp_path: Path) -> None:
         0.001,
     )
     users = agent.metrics[-1]
-    assert isinstance(users, MetricSource)
+    assert isinstance(users, CustomMetric)
     assert (users.kind, users.target) == ("command", ("who", "-q", "a b"))
 
 

@@ -1,0 +1,120 @@
+"""Runs a real agent in a subprocess on loopback."""
+
+from __future__ import annotations
+
+import http.client
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import psutil
+
+from tests.until import PATIENCE, until
+
+STARTED = re.compile(r"started name=(\S+) generation=(\d+) address=(\S+):(\d+) ")
+# Makes stdin the controlling terminal, then runs Python with the remaining arguments.
+IN_TERMINAL = """
+import fcntl, os, sys, termios
+os.setsid()
+fcntl.ioctl(0, termios.TIOCSCTTY, 0)
+os.execv(sys.executable, [sys.executable, *sys.argv[1:]])
+"""
+# The current environment without any of PrioMon's variables.
+UNCOMMON = {name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")}
+
+
+class Running:
+    """An agent process with free loopback ports and a short gossip period.
+
+    `terminal` is the file descriptor of a pseudo-terminal to start it in.
+    """
+
+    def __init__(
+        self,
+        folder: Path,
+        name: str,
+        *arguments: str,
+        environment: dict[str, str] | None = None,
+        terminal: int | None = None,
+    ) -> None:
+        self.name = name
+        self._log = folder / f"{time.monotonic_ns()}.log"
+        command = [sys.executable] if terminal is None else [sys.executable, "-c", IN_TERMINAL]
+        command += ["-m", "priomon_node", "run", "--name", name]
+        command += ["--bind", "127.0.0.1:0", "--http", "127.0.0.1:0", "--period", "0.05"]
+        with self._log.open("w") as log:
+            self.process = subprocess.Popen(
+                [*command, *arguments],
+                stdin=terminal,
+                stdout=log,
+                stderr=log,
+                env=UNCOMMON | (environment or {}),
+            )
+
+    @property
+    def log(self) -> str:
+        return self._log.read_text()
+
+    def started(self) -> re.Match[str]:
+        """Wait for the log line "started", and return its name, generation, host and port."""
+
+        def find_line() -> re.Match[str] | None:
+            has_exited = self.process.poll() is not None
+            match = STARTED.search(self.log)
+            assert match or not has_exited, self.log
+            return match
+
+        return until(find_line)
+
+    @property
+    def generation(self) -> int:
+        return int(self.started()[2])
+
+    @property
+    def address(self) -> str:
+        return f"{self.started()[3]}:{self.started()[4]}"
+
+    @property
+    def http(self) -> int:
+        """The port of the HTTP API, once the agent is listening."""
+
+        def find_port() -> int | None:
+            for connection in psutil.Process(self.process.pid).net_connections("tcp"):
+                if connection.status == "LISTEN":
+                    return int(connection.laddr.port)
+            return None
+
+        return until(find_port)
+
+    def get(self, path: str) -> dict[str, Any]:
+        """Return the JSON response to a GET request."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.http, timeout=PATIENCE)
+        with closing(connection):
+            connection.request("GET", path)
+            response: dict[str, Any] = json.load(connection.getresponse())
+            return response
+
+    def nodes(self) -> dict[str, dict[str, Any]]:
+        """Return all nodes that the agent knows, by name."""
+        return {node["name"]: node for node in self.get("/v1/nodes")["nodes"]}
+
+    def complete(self, *names: str) -> dict[str, dict[str, Any]]:
+        """Wait until the agent knows exactly these nodes with their CPU and memory. Return them."""
+
+        def nodes_if_complete() -> dict[str, dict[str, Any]] | None:
+            nodes = self.nodes()
+            measured = all({"cpu", "memory"} <= node["metrics"].keys() for node in nodes.values())
+            return nodes if measured and nodes.keys() == set(names) else None
+
+        return until(nodes_if_complete)
+
+    def end(self) -> int:
+        """Stop the agent with SIGTERM, and return its exit code."""
+        self.process.terminate()
+        return self.process.wait(PATIENCE)
