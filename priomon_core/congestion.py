@@ -57,6 +57,9 @@ MAX_JITTER_NS = SECOND * 5 // 4  # the longest round trip that varying latency e
 STEADY_ECHOES = 4  # late ones with about the same round trip, which prove a short queue
 BLOCKED_ECHOES = 4  # in a row without an answer, after which a node holds back even without proof
 PEER_SAMPLE = 5  # answers from which a node judges whether slow lines are common
+MIN_PEER_SAMPLE = 3
+# After the first limit, until a node has found its rate and heard of other slow lines.
+SETTLE_NS = 15 * SECOND
 MAX_UNCONFIRMED = 32  # echoes without an answer in time that are remembered
 # Without any message, after which a node is cut off rather than blocked.
 MAX_SILENCE_NS = 15 * SECOND
@@ -76,7 +79,8 @@ START_FACTOR = 0.7  # the first limit, as a share of the rate that was arriving
 MIN_DECREASE_FACTOR, MAX_DECREASE_FACTOR = 0.5, 0.85  # the longer the queue, the smaller the factor
 # Per echo; the step grows with every echo in a row that returns in time.
 MIN_INCREASE, MAX_INCREASE = 0.04, 0.25
-LINK_SHARE = 0.9  # of the rate, for the links of the tree together
+CAPACITY_SHARE = 0.95  # of the measured capacity, above which the limit does not rise
+LINK_SHARE = 0.8  # of the rate, for the links of the tree together
 BULK_SHARE = 0.3  # of a slow peer's rate, for the bulk messages of any one node
 
 MAX_BACKLOG_NS = SECOND  # a node that is further ahead of its rate sends only what cannot wait
@@ -85,6 +89,9 @@ WINDOW_NS = 5 * SECOND  # over which throughput is measured
 MEMORY_NS = 35 * SECOND  # for which a backlog counts in the status
 ROUND_TRIP_TTL_NS = 60 * SECOND
 MAX_ANSWER_TIME_NS = 4 * SECOND
+MAX_SUSPICION_FACTOR = 6.0
+MAX_BLOCKED_SUSPICION_FACTOR = 15.0
+SLOW_JOIN_NS = SECOND
 CRITICAL_DEADLINE_NS = 5 * SECOND  # a line on which a critical update waits longer is overloaded
 
 
@@ -102,7 +109,7 @@ class Meter:
     def __init__(self, now: int) -> None:
         self._started_at = now
         # When a line of exactly the allowed rate would have carried everything.
-        self._busy_until = now
+        self.busy_until = now
         self._recent: deque[tuple[int, int]] = deque()
 
     def count(self, size: int, rate: float, now: int) -> None:
@@ -111,13 +118,13 @@ class Meter:
         while now - self._recent[0][0] > WINDOW_NS:
             self._recent.popleft()
         if rate:
-            self._busy_until = min(
-                max(self._busy_until, now) + int(size * SECOND / rate), now + MAX_DEBT_NS
+            self.busy_until = min(
+                max(self.busy_until, now) + int(size * SECOND / rate), now + MAX_DEBT_NS
             )
 
     def backlog(self, now: int) -> int:
         """Return how far the traffic is ahead of the rate."""
-        return max(0, self._busy_until - now)
+        return max(0, self.busy_until - now)
 
     def throughput(self, now: int) -> float:
         """Return the bytes per second of the last few seconds."""
@@ -158,6 +165,8 @@ class Congestion(Activity):
         self.limited_at = 0
         self._replica = replica
         self._sent = self._received = _IDLE
+        self._reserved_until = 0
+        self._bulk_sent = Meter(0)
         self._bulk_to: dict[int, Meter] = {}
         self._peers_limited: list[bool] = []
 
@@ -176,12 +185,15 @@ class Congestion(Activity):
         self._decided_at = 0  # an echo that was sent earlier says nothing new
         self._stalled_at = 0
         self._heard_at = 0
+        self._join_began_at = NEVER
+        self._slow_join_at = -NEVER
         self._clear_at = -NEVER  # when an echo last returned in time
 
         # Rate
         # The round trips that caused the decreases since the last echo in time.
         self._decreases: list[int] = []
         self._echoes_in_time = 0
+        self._capacity = 0  # the highest rate at which two datagrams have arrived back to back
         # Up to this rate the line is known to cope, so the limit rises quickly.
         self._fast_below = 0.0
         self._needed_at = 0  # when the limit last had an effect, or a queue was seen
@@ -209,6 +221,16 @@ class Congestion(Activity):
             self._sent, self._received = Meter(now), Meter(now)
             self._checked_at = now
             self._forget_evidence(now)
+
+    def note_joining(self, now: int) -> None:
+        """Record that a message arrived while this node knew no other node.
+
+        A join takes two round trips. If it drags on, the seed's line is probably overloaded, and
+        the node cannot measure that yet, because it sends echoes only to known nodes.
+        """
+        self._join_began_at = min(self._join_began_at, now)
+        if now - self._join_began_at > SLOW_JOIN_NS:
+            self._slow_join_at = now
 
     @property
     def unanswered(self) -> int:
@@ -281,6 +303,10 @@ class Congestion(Activity):
     def count_received(self, size: int, now: int) -> None:
         """Count a message of `size` bytes that has arrived."""
         if self.state is not State.OPEN:
+            if now > self._heard_at:
+                self._capacity = max(
+                    self._capacity, (size + DATAGRAM_OVERHEAD) * SECOND // (now - self._heard_at)
+                )
             self._heard_at = now
             self._received.count(size + DATAGRAM_OVERHEAD, self.rate, now)
 
@@ -393,6 +419,7 @@ class Congestion(Activity):
         self.state, self.limited_at = State.LIMITED, now
         self._rest = MIN_REST_NS // 4
         self._decreases.clear()
+        self._peers_limited.clear()  # the peers may be about to set limits too
         arrived = self._received.throughput(now)
         self._set_lower_rate(START_FACTOR * arrived, now)
         self._fast_below = max(arrived, self._sent.throughput(now) / 2)
@@ -450,13 +477,24 @@ class Congestion(Activity):
                 if self.rate < self._fast_below
                 else min(MIN_INCREASE * self._echoes_in_time, MAX_INCREASE)
             )
-            self.rate = min(int(self.rate * (1 + step)), MAX_RATE)
+            ceiling = max(self.rate, int(CAPACITY_SHARE * self._capacity))
+            self.rate = min(int(self.rate * (1 + step)), ceiling, MAX_RATE)
 
     # What may be sent
 
     def backlog(self, now: int) -> int:
         """Return how far the node is ahead of its rate with what it has sent."""
-        return self._sent.backlog(now)
+        return max(self._sent.busy_until, self._reserved_until, now) - now
+
+    def reserve_line(self, size: int, now: int) -> None:
+        """Add a message to the `backlog` right away.
+
+        `count_sent` sees it only after the current input has been handled.
+        """
+        if self.rate:
+            self._reserved_until = (
+                now + self.backlog(now) + (size + DATAGRAM_OVERHEAD) * SECOND // self.rate
+            )
 
     def has_room(self, peer: Any, now: int) -> bool:
         """Return whether to start an exchange that can wait, such as a comparison.
@@ -486,18 +524,23 @@ class Congestion(Activity):
         """Return how many bytes a bulk message to a peer should have at most: half a second of the
         slower line, or `NO_LIMIT`.
         """
-        rates = [rate for rate in (self.rate, self.rate_of(self.key_at(peer))) if rate]
-        return min(rates) // 2 if rates else NO_LIMIT
+        rate = self.line_rate(self.key_at(peer))
+        return rate // 2 if rate else NO_LIMIT
 
     def admit_bulk(self, peer: Any, size: int, now: int) -> bool:
         """Return whether a bulk message of `size` bytes may be sent.
 
         If so, it counts against the peer's rate.
         """
-        if self._bulk_backlog(peer, now) > MAX_BACKLOG_NS:
-            return False
         key = self.key_at(peer)
-        if key is not None and (rate := self.rate_of(key)):
+        if key is None:
+            return True  # the peer is trying to join
+        if self._bulk_to.get(key, _IDLE).backlog(now) > MAX_BACKLOG_NS:
+            return False
+        if self._sent.backlog(now) > MAX_BACKLOG_NS and self._bulk_sent.backlog(now):
+            return False
+        self._bulk_sent.count(size + DATAGRAM_OVERHEAD, self.rate * BULK_SHARE, now)
+        if rate := self.rate_of(key):
             self._bulk_to.setdefault(key, Meter(now)).count(
                 size + DATAGRAM_OVERHEAD, rate * BULK_SHARE, now
             )
@@ -528,6 +571,27 @@ class Congestion(Activity):
             shares.append(report.rate / _senders(report.links))
         return max(int(LINK_SHARE * min(shares)), 1) if shares else 0
 
+    def line_rate(self, key: int | None) -> int:
+        """Return the limit of the slower of this node's line and another node's, or 0 if neither
+        has one.
+        """
+        peer_rate = self.rate_of(key)
+        if self.rate and peer_rate:
+            return min(self.rate, peer_rate)
+        return self.rate or peer_rate
+
+    def critical_rate_to(self, key: int) -> int:
+        """Return the bytes per second of critical updates that a neighbour can receive from this
+        node, or 0 if it has no limit.
+
+        This is more than an equal share, because a node's neighbours rarely all have critical
+        updates at once.
+        """
+        report = self.reports.limited.get(key)
+        if report is None:
+            return 0
+        return max(int(LINK_SHARE * report.rate / max(report.links / 2, 1)), 1)
+
     # What follows for the tree and for failure detection
 
     def are_slow_lines_rare(self) -> bool:
@@ -540,6 +604,16 @@ class Congestion(Activity):
         return 3 * len(self.reports.limited) <= self._replica.roster_size and 2 * sum(
             self._peers_limited
         ) <= len(self._peers_limited)
+
+    def is_slower_than_peers(self, now: int) -> bool:
+        """Return whether this node has had a limit for a while, and the peers that it has sampled
+        since then have none.
+        """
+        if not self.rate or now - self.limited_at < SETTLE_NS:
+            return False
+        return len(self._peers_limited) >= MIN_PEER_SAMPLE and 4 * sum(self._peers_limited) < len(
+            self._peers_limited
+        )
 
     def note_peer(self, key: int) -> None:
         """Note whether a random peer that has just answered has a limit."""
@@ -566,6 +640,18 @@ class Congestion(Activity):
                 decode_age(report.round_trip) + 3 * TYPICAL_DATAGRAM * SECOND // report.rate,
             )
         return min(expected, MAX_ANSWER_TIME_NS)
+
+    def suspicion_factor(self, key: int, period: int, now: int) -> float:
+        """Return how many times longer than usual a node gets to refute a suspicion."""
+        if self.is_blocked(now) or self.round_trip(now) > MAX_ANSWER_TIME_NS:
+            return MAX_BLOCKED_SUSPICION_FACTOR  # the refutation may be stuck in a long queue
+        if self._clear_at < self._slow_join_at and now - self._slow_join_at < ROUND_TRIP_TTL_NS:
+            return MAX_BLOCKED_SUSPICION_FACTOR
+        factor = min(2 * self.answer_time(key, now) / period, MAX_SUSPICION_FACTOR)
+        if self.reports.has_hearsay():
+            # Slow lines are just being discovered, and the report on this one may not be here yet.
+            return max(factor, 2.0)
+        return factor
 
     # What people are shown
 

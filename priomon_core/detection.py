@@ -53,7 +53,6 @@ RECONNECTS_AFTER_ISOLATION = 32  # the same, including suspects, after this node
 CATCH_UP_PERIODS = 10  # between two requests for the last updates of departed nodes
 CONFIRMING_NODES = 5  # probe a node themselves when they learn that it is suspected
 GOODBYE_FANOUT = 32  # large, because most peers may be shutting down at the same time
-MAX_SUSPICION_FACTOR = 6.0  # on slow links, a suspicion lasts up to this many times as long
 SLOW_CONTACT_SHARE = 0.15  # of its turns as a gossip partner that a slow node gets
 SLOW_CLAIMS_BYTES = 44  # per message on a slow link, for claims that are only forwarded
 _MAX_STREAM_BYTES = 1 << 16  # claims are added to a message over TCP only up to this size
@@ -343,7 +342,7 @@ class FailureDetection(Receiver):
         period = self.membership.period
 
         def factor_of(key: int) -> float:
-            return min(2 * congestion.answer_time(key, now) / period, MAX_SUSPICION_FACTOR)
+            return congestion.suspicion_factor(key, period, now)
 
         if self.membership.is_unsettled():
             congestion.note_trouble(now, True)  # an echo may show that a suspect is only slow

@@ -90,9 +90,9 @@ def is_bulk(message: Message) -> bool:
     """
     if message.probe:
         return False
-    return isinstance(message, Digest | Delta | Buckets | Selection) or getattr(
-        message, "is_bulk", False
-    )
+    if isinstance(message, Delta):
+        return not message.introductions  # a node that cannot join would keep asking
+    return isinstance(message, Digest | Buckets | Selection) or getattr(message, "is_bulk", False)
 
 
 class LineMonitor(Receiver):
@@ -290,7 +290,9 @@ class LineMonitor(Receiver):
             peer = self._directory.peer_of(key)
             if peer is not None and self._key_if_echoing(peer) is not None:
                 self._notified[key] = share, now
-                self._send(peer, key, self._next_number(), False)
+                # Only a neighbour without a limit has something to answer: how long its updates
+                # wait for this line.
+                self._send(peer, key, self._next_number(), is_answer=congestion.rate_of(key) > 0)
 
     def _send(self, peer: Peer, key: int, number: int, is_answer: bool) -> None:
         """Send an echo with the reports that are news.
@@ -302,7 +304,7 @@ class LineMonitor(Receiver):
         reports = {report.key: report for report in congestion.reports.take_news(count)}
         # The asker may have missed the spreading.
         if is_answer and not congestion.rate and congestion.are_slow_lines_rare():
-            for report in congestion.reports.take_in_turn(count - len(reports)):
+            for report in congestion.reports.take_in_turn(count - len(reports), reports):
                 reports[report.key] = report
         if self._report is not None and (self._report.rate or key in self._notified):
             reports[self._report.key] = self._report

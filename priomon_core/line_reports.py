@@ -8,6 +8,7 @@ slow lines has no reports, and spends nothing on them.
 
 from __future__ import annotations
 
+from collections.abc import Container
 from itertools import islice
 from typing import NamedTuple
 
@@ -134,6 +135,10 @@ class LineReports:
         """Whether any report still has to be passed on."""
         return bool(self._forwards_left)
 
+    def has_hearsay(self) -> bool:
+        """Return whether any node is thought to be slow but has not confirmed it yet."""
+        return any(report.number == HEARSAY for report in self.limited.values())
+
     def add(self, report: LineReport, now: int) -> bool:
         """Store a report, and return whether it is newer than the known one.
 
@@ -168,12 +173,13 @@ class LineReports:
                 del self._forwards_left[key]
         return [self._entries[key].newest for key in keys]
 
-    def take_in_turn(self, count: int) -> list[LineReport]:
-        """Return up to `count` reports of nodes that have a limit.
+    def take_in_turn(self, count: int, exclude: Container[int]) -> list[LineReport]:
+        """Return up to `count` reports of nodes that have a limit and whose key is not excluded.
 
         The next call continues with the others.
         """
-        reports = list(islice(self.limited.values(), count))
+        others = (report for key, report in self.limited.items() if key not in exclude)
+        reports = list(islice(others, count))
         for report in reports:
             self.limited[report.key] = self.limited.pop(report.key)
         return reports

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Container
 
 from priomon_core import update_log
-from priomon_core.config import SECOND, AutomaticBurst, GossipSettings
+from priomon_core.config import NEVER, SECOND, AutomaticBurst, GossipSettings
 from priomon_core.data_budget import LINK_ALARM_BURST, Backoff, TokenBucket
 from priomon_core.identity import KEY_BYTES
 from priomon_core.messages import (
@@ -31,7 +31,7 @@ from priomon_core.messages import (
 from priomon_core.metrics import Priority
 from priomon_core.replica import Replica
 from priomon_core.strategy import Peer
-from priomon_core.table import varint_size, zero_row
+from priomon_core.table import REQUEST_FLAG, varint_size, zero_row
 from priomon_core.throttle import Throttle
 from priomon_core.update_log import Entries, PeerGroup, new_entries
 
@@ -215,6 +215,21 @@ class Flow:
             self.parent.mark_all_known()
         else:
             self.parent.split_from(self.children, link)
+
+    def requeue_critical(self, delta: Delta, audience: PeerGroup | None, now: int) -> None:
+        """Queue the critical updates of an outgoing delta for a push to its recipient."""
+        if audience is None:
+            return
+        values = self.replica.values
+        time = values.time(now)
+        for offset in range(delta.count):
+            slot = delta.start + offset
+            version = delta.row[offset]
+            base = delta.since[offset] & ~REQUEST_FLAG
+            is_update = 0 < base < version < REQUEST_FLAG
+            if is_update and values.weigh(slot, base, version, time, NEVER)[0] == Priority.CRITICAL:
+                audience.vacate(slot, 0)  # a queued update would assume that the delta has arrived
+                audience.log_published(slot, base)
 
     def set_source(self, delta: Delta, link: int, teller: PeerGroup | None) -> None:
         """Note over which link the news of a delta came, and from which audience of one."""

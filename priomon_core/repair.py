@@ -152,6 +152,8 @@ class Scuttlebutt(Strategy):
         Nodes of all strategies understand digests and deltas, so any message of another strategy is
         answered with a digest.
         """
+        if self.replica.roster_size == 1:
+            self.congestion.note_joining(now)
         if isinstance(message, Digest):
             self._answer(message, source, now)
         elif isinstance(message, Delta):
@@ -268,7 +270,8 @@ class Scuttlebutt(Strategy):
         if not delta.requests:
             return
         # This answers the digest of an earlier round.
-        if self._partners and source not in self._partners:
+        # While the roster changes, it may also answer a digest that was itself an answer.
+        if self._partners and source not in self._partners and self.is_stable():
             self.congestion.note_trouble(now)
         start, count = delta.start, delta.count
         row = uninitialized_row(count)

@@ -1,19 +1,18 @@
-"""Spends the rate of one slow link of the tree by priority.
+"""Priority scheduling for a tree link that crosses a slow line.
 
-A link is throttled while the node at either end has a limit (see congestion.py). It then leaves the
-rhythm of the tree and follows a token bucket. Headers take about 90 bytes of every datagram, so the
-bucket also decides how updates are batched:
+A link is throttled while the node at either end has a rate limit (see congestion.py). A
+throttled link does not follow the rhythm of the pulses. It sends only while the node's line is
+idle, so updates wait in the replica, where they can be batched, and not in a network queue.
 
-- A critical update leaves as soon as the bucket holds enough for one worthwhile datagram. Whatever
-  has become critical meanwhile shares that datagram. Nothing else may spend this reserve, so an
-  occasional critical update does not wait at all.
-- Other updates ride along with critical ones and with pulses, or leave by themselves once the
-  bucket is full.
+- Critical updates leave as soon as the line is idle, and may use the whole line. The link whose
+  critical updates have waited longest goes first. Headers take about 90 bytes per datagram, so
+  batching matters, and it needs no timer: the busier the line, the more each datagram carries.
+- Ordinary (non-critical) updates are limited by a token bucket that fills at the link's share of
+  the rate. Critical updates drain the same bucket, so ordinary ones get only what is left.
 
-Critical updates always come first, and may overdraw the bucket. The others are ordered by their
-class, which improves by one for every `ageing` that they have waited for this link, but never
-reaches critical. They keep a small part of every datagram, so that they do not starve even if
-critical updates never end.
+Ordinary updates are ordered by priority class. The class improves by one for every `ageing`
+that an update has waited for this link, but never reaches critical. A small part of every
+datagram is reserved for ordinary updates, so critical traffic cannot starve them.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from collections.abc import Container
 
 from priomon_core import update_log
 from priomon_core.config import NEVER, SECOND, GossipSettings
-from priomon_core.congestion import DATAGRAM_OVERHEAD, MAX_BACKLOG_NS, Congestion
+from priomon_core.congestion import DATAGRAM_OVERHEAD, Congestion
 from priomon_core.identity import KEY_BYTES
 from priomon_core.messages import Pulse
 from priomon_core.metrics import Priority
@@ -30,22 +29,23 @@ from priomon_core.replica import Replica
 from priomon_core.table import varint_size
 from priomon_core.update_log import Entries, PeerGroup, new_entries
 
-PUSH_OVERHEAD = DATAGRAM_OVERHEAD + 26  # bytes of a push without entries, on the line
-MIN_PAYLOAD = 60  # bytes of entries that make a datagram worthwhile
-RESERVED_PAYLOAD = 24  # bytes of every datagram for updates that are not critical
-MAX_CRITICAL_PAYLOAD = 400  # bytes up to which critical updates may overdraw the bucket
-MAX_PUSHES_PER_PERIOD = 4
-MAX_ORDINARY_BACKLOG_NS = SECOND // 10
+PUSH_OVERHEAD = DATAGRAM_OVERHEAD + 26  # bytes on the line of a push without entries
+MIN_BATCH = PUSH_OVERHEAD + 120  # bytes; smaller pushes of ordinary updates would be mostly headers
+MAX_CRITICAL_PAYLOAD = 400  # bytes per push, unless the bucket holds more
+RESERVED_NS = SECOND // 50  # line time in every push that is reserved for ordinary updates
+IDLE_BACKLOG_NS = SECOND // 30  # a line with less than this left to send counts as idle
+PEER_BURST_NS = SECOND // 2  # unused time of the peer's line that critical updates may catch up on
 MIN_RETRY_NS = 2 * SECOND
 
 
 class Throttle:
-    """The token bucket of the link with the number `link`, which leads to the node `key`. All times
-    are in ns.
+    """The send schedule of link number `link`, which leads to the node `key`. Times are in ns.
 
-    `rate` is in bytes per second; the tree keeps it up to date. `pulse` is the last one that went
-    over the link. `lost` is the range of pushes that the peer has reported missing, and
-    `owes_answer` says that the peer waits for an acknowledgement.
+    Attributes:
+        critical_since: When the oldest unsent critical update was noticed, or `NEVER`.
+        pulse: The last pulse that was sent over the link.
+        lost: The range of pushes that the peer has reported missing.
+        owes_answer: Whether the peer is waiting for an acknowledgement.
     """
 
     def __init__(
@@ -57,7 +57,7 @@ class Throttle:
         key: int,
         now: int,
     ) -> None:
-        self.rate = 1
+        self.critical_since = NEVER
         self.pulse: Pulse | None = None
         self.lost: tuple[int, int] | None = None
         self.owes_answer = False
@@ -67,50 +67,52 @@ class Throttle:
         self._ageing = settings.ageing
         self._link = link
         self._key = key
-        self._tokens = 0.0  # bytes; below 0 after an overdraft
+        self._rate = 1  # bytes per second
+        self._batch = MIN_BATCH  # bytes that the bucket saves up for a push of ordinary updates
+        self._tokens = 0.0  # bytes; negative after critical updates have overdrawn the bucket
         self._filled_at = now
+        self._peer_busy_until = now  # when the peer has room for more critical updates
         self._tried_at: dict[str, int] = {}
         self._waiting_since: dict[int, int] = {}  # by the key of the origin
         self._critical_since: dict[int, int] = {}
         self._told: set[int] = set()  # the keys of the origins that have gone over this link
-        # The length of the audience's log when it was last found to hold nothing critical.
-        self._examined = -1
+        # The length of the audience's log at the last search for critical updates.
+        self._scanned = 0
 
-    def _batch(self) -> float:
-        """Return the bytes that the link saves up for ordinary updates."""
-        return max(self.rate * self._period / SECOND, PUSH_OVERHEAD + 2 * MIN_PAYLOAD)
+    def set_rate(self, rate: int) -> None:
+        """Set the link's share of the slower line, in bytes per second."""
+        self._rate = rate
+        self._batch = max(rate * self._period // SECOND, MIN_BATCH)
 
-    def _reserve(self) -> float:
-        """Return the bytes of one worthwhile datagram, which only critical updates may spend."""
-        return max(PUSH_OVERHEAD + MIN_PAYLOAD, self._batch() / MAX_PUSHES_PER_PERIOD)
-
-    def _capacity(self) -> float:
-        return self._batch() + self._reserve()
-
-    def has_spare(self, now: int) -> bool:
-        """Return whether a worthwhile datagram would leave the reserve untouched."""
-        return self._tokens >= 2 * self._reserve() and not self._is_crowded(now)
-
-    def _is_crowded(self, now: int) -> bool:
-        """Return whether other datagrams are still on the line.
-
-        Ordinary updates would build a queue in front of the next critical one.
-        """
-        return self._congestion.backlog(now) > MAX_ORDINARY_BACKLOG_NS
-
-    def is_ready(self, now: int) -> bool:
-        """Return whether the link, and the line that it shares with others, have room for a
-        worthwhile datagram.
-        """
+    def poll(self, audience: PeerGroup, now: int) -> None:
+        """Refill the bucket, and look for critical updates if the audience's log has changed."""
         self._tokens = min(
-            self._tokens + self.rate * (now - self._filled_at) / SECOND, self._capacity()
+            self._tokens + self._rate * (now - self._filled_at) / SECOND, self._batch
         )
         self._filled_at = now
-        return self._tokens >= self._reserve() and self._congestion.backlog(now) <= MAX_BACKLOG_NS
+        if self.critical_since != NEVER or audience.unsent.count == self._scanned:
+            return
+        critical = audience.pending(self._replica.withheld, Priority.CRITICAL, now, NEVER, False)
+        self._scanned = audience.unsent.count
+        if any(base > 0 and source != self._link for _, _, _, base, _, source in critical):
+            self.critical_since = now
 
-    def spend(self, size: int) -> None:
-        """Take a message of `size` bytes out of the bucket."""
-        self._tokens = max(self._tokens - size - DATAGRAM_OVERHEAD, -2 * self._batch())
+    def is_line_idle(self, now: int) -> bool:
+        """Return whether the node's line has sent, or nearly sent, all earlier datagrams."""
+        return self._congestion.backlog(now) <= IDLE_BACKLOG_NS
+
+    def has_tokens(self) -> bool:
+        """Return whether the link is within its share, so that it can afford a control message."""
+        return self._tokens >= 0
+
+    def has_spare(self) -> bool:
+        """Return whether the bucket holds enough for a worthwhile push of ordinary updates."""
+        return self._tokens >= max(MIN_BATCH, self._batch // 2)
+
+    def spend(self, size: int, now: int) -> None:
+        """Charge a message of `size` bytes to the bucket and to the node's line."""
+        self._tokens = max(self._tokens - size - DATAGRAM_OVERHEAD, -self._batch)
+        self._congestion.reserve_line(size, now)
 
     def may_retry(self, what: str, now: int) -> bool:
         """Return whether the answer to the last attempt at something is overdue.
@@ -126,12 +128,14 @@ class Throttle:
     def select(self, audience: PeerGroup, keyed: bool, is_due: bool, now: int) -> Entries | None:
         """Return the updates for the next push, or None if they should wait.
 
-        If a push `is_due` anyway, they never wait.
+        They never wait if a push `is_due` for another reason.
         """
-        needs_critical = not is_due and (self._tokens < self._capacity() or self._is_crowded(now))
-        if not audience.unsent.count or (
-            needs_critical and audience.unsent.count == self._examined
-        ):
+        sends_critical = self.critical_since != NEVER and now >= self._peer_busy_until
+        if not (is_due or sends_critical or self._tokens >= self._batch):
+            return None
+        noticed_at = min(self.critical_since, now)
+        self.critical_since, self._scanned = NEVER, 0
+        if not audience.unsent.count:
             return None
         values = self._replica.values
         listed = audience.pending(self._replica.withheld, Priority.LOW, now, NEVER, keyed)
@@ -145,22 +149,25 @@ class Throttle:
             key = values.keys[slot]
             since = waiting_since[key] = self._waiting_since.get(key, now)
             if classes[index] == Priority.CRITICAL and base > 0:
-                critical.append((self._critical_since.setdefault(key, now), index, key, size))
+                critical.append(
+                    (self._critical_since.setdefault(key, noticed_at), index, key, size)
+                )
             else:  # an introduction is large and its origin may have nothing urgent to say
                 ordinary.append(
                     (max(classes[index], Priority.HIGH) + since / self._ageing, index, key, size)
                 )
-        self._waiting_since = waiting_since
-        if needs_critical and not critical:
-            self._examined = audience.unsent.count
-            return None
-        self._examined = -1
 
         room = int(self._tokens) - PUSH_OVERHEAD
         left_out, used = _fill(critical, max(room, MAX_CRITICAL_PAYLOAD))
         self._critical_since = {key: self._critical_since[key] for key in left_out.values()}
-        spare = 0 if self._is_crowded(now) else room - used - int(self._reserve())
-        left_out |= _fill(ordinary, max(spare, RESERVED_PAYLOAD))[0]
+        self.critical_since = min(self._critical_since.values(), default=NEVER)
+        if used and (peer_rate := self._congestion.critical_rate_to(self._key)):
+            self._peer_busy_until = (
+                max(self._peer_busy_until, now - PEER_BURST_NS)
+                + (PUSH_OVERHEAD + used) * SECOND // peer_rate
+            )
+        reserved = self._congestion.line_rate(self._key) * RESERVED_NS // SECOND
+        left_out |= _fill(ordinary, reserved if used else max(room, reserved))[0]
         self._waiting_since = {key: waiting_since[key] for key in left_out.values()}
         self._report_backlog(now)
         return self._without(listed, left_out)
@@ -196,9 +203,7 @@ class Throttle:
     def _report_backlog(self, now: int) -> None:
         waited = 0
         if self._waiting_since:  # what is left out now waits for at least one more push
-            waited = (
-                now - min(self._waiting_since.values()) + int(self._batch() * SECOND / self.rate)
-            )
+            waited = now - min(self._waiting_since.values()) + self._batch * SECOND // self._rate
         critical_waited = now - min(self._critical_since.values(), default=now)
         self._congestion.note_backlog(self._key, waited, now, critical_waited)
 

@@ -47,7 +47,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from priomon_core.config import NEVER, NO_LIMIT, SECOND, GossipSettings
+from priomon_core.config import NEVER, NO_LIMIT, GossipSettings
 from priomon_core.data_budget import OWN_ALARM_BURST, Backoff, RateLimit, TokenBucket
 from priomon_core.links import (
     IDLE_PULSE_PERIODS,
@@ -89,8 +89,6 @@ MAX_PULSE_PAUSE = 3
 SLOW_LINKS = 4  # that a node has room for if more would each get less than
 MIN_LINK_RATE = 400  # bytes per second
 SLOW_REPAIR = 4  # near a slow line, comparisons are so many times rarer
-# After its first limit, when a node has found its rate and heard of other slow lines.
-STEP_DOWN_NS = 15 * SECOND
 _LOW, _CRITICAL = Priority.LOW, Priority.CRITICAL  # C integers, once compiled
 
 
@@ -190,11 +188,9 @@ class Tree(Strategy):
     def flush(self, now: int) -> None:
         """Push what is new to the parent, and retransmit what was not acknowledged in time."""
         if self._has_throttles:
-            for link in self.links.values():
-                if link.throttle is not None:
-                    self._push_throttled(link, now)
+            self._serve_throttled_links(now)
             if now < self._flush_at:
-                self.deadline = min(self._flush_at, now + self._period // THROTTLE_TICKS)
+                self.deadline = min(self._flush_at, self._next_throttle_tick(now))
                 return
         self._flushed_at = now
         self._push_to_parent(_LOW, now)
@@ -244,7 +240,7 @@ class Tree(Strategy):
             self.deadline = min(self.deadline, now + self._timeout)
         self._flush_at = self.deadline
         if self._has_throttles:
-            self.deadline = min(self.deadline, now + period // THROTTLE_TICKS)
+            self.deadline = min(self.deadline, self._next_throttle_tick(now))
 
     def gathers(self) -> bool:
         """See `Strategy.gathers`. It counts the news since the last call."""
@@ -271,6 +267,8 @@ class Tree(Strategy):
         """
         link = self.links.get(source)
         known = self.replica.roster_size
+        if known == 1:
+            self.congestion.note_joining(now)
         if isinstance(message, Push):
             self._receive_push(message, source, link, now)
         else:
@@ -319,7 +317,7 @@ class Tree(Strategy):
         self._repair.is_shared = nearest is not None and self._shares_roster(nearest)
         self._repair.receive(message, source, now)
         self._repair.is_shared = False
-        if link is not None and link.pace:
+        if link is not None:
             link.digested |= _has_digest([(source, message), *self.outbox])
         if isinstance(message, Summary):
             if (
@@ -331,16 +329,38 @@ class Tree(Strategy):
             self._weigh_offer(message, source, now)
         elif isinstance(message, Delta) and message.recipient == self.replica.key:
             self._flow.set_source(message, link.index if link else 0, self._sole_audience(link))
-            if link is not None and (
-                not link.pace or (link.digested and self.replica.names_present(message))
+            if (
+                link is not None
+                and link.digested
+                and (not link.pace or self.replica.names_present(message))
             ):
                 # Else there may be more, or some were lost.
                 link.compared = not message.introductions
         elif link is not None and link.pace and isinstance(message, Digest | Selection):
             # Else what it asked for may be lost, and the next push is far off.
             link.compared = not _requests(self.outbox)
-        if link is not None and link.pace and _is_split(self.outbox):
-            # The peer cannot tell whether it got every part, so this side compares again.
+        if link is not None and link.pace:
+            self._secure_answer(link, now)
+        elif (
+            link is not None
+            and link.throttle is None
+            and sum(isinstance(m, Digest | Delta) for _, m in self.outbox) > 1
+        ):
+            link.compared = link.digested = False
+
+    def _secure_answer(self, link: Link, now: int) -> None:
+        """Make sure that the loss of a comparison message in the outbox cannot delay an alarm.
+
+        Deltas are not acknowledged, but pushes are. So the critical updates in a delta are also
+        queued as a push, which is retransmitted until the peer acknowledges it.
+        """
+        deltas = [message for _, message in self.outbox if isinstance(message, Delta)]
+        for delta in deltas:
+            self._flow.requeue_critical(delta, link.audience, now)
+        if sum(delta.requests > 0 for delta in deltas) > 1:
+            # The answer to one part would hide the loss of another, so compare again.
+            link.compared = link.digested = False
+        elif sum(isinstance(message, Digest) for _, message in self.outbox) > 1:
             link.compared = False
 
     # Slow lines
@@ -350,10 +370,11 @@ class Tree(Strategy):
         this node's work.
         """
         congestion = self.congestion
-        is_settled = congestion.rate > 0 and now - congestion.limited_at >= STEP_DOWN_NS
-        # A node does not change its mind about that.
-        is_minority = self._heartbeat.declines or congestion.are_slow_lines_rare()
-        self._is_slow_minority = is_settled and is_minority and not self.guests
+        # Stepping up again would reshape the tree, so a node waits until its limit ends.
+        is_minority = self._heartbeat.declines and congestion.rate > 0
+        if not is_minority:
+            is_minority = congestion.is_slower_than_peers(now) and congestion.are_slow_lines_rare()
+        self._is_slow_minority = is_minority and not self.guests
         if not self._is_slow_minority:
             self._heartbeat.decline(False)
         elif self._falls_behind(now):
@@ -381,7 +402,9 @@ class Tree(Strategy):
         )
 
     def _falls_behind(self, now: int) -> bool:
-        """Return whether updates wait for this node's line for more than two periods."""
+        """Return whether this node's line is too slow to forward updates for others."""
+        if self.congestion.rate < MIN_LINKS * MIN_LINK_RATE:
+            return True
         return self.congestion.status(now).behind > 2 * self._period
 
     def _set_throttle(self, link: Link, now: int) -> None:
@@ -403,7 +426,7 @@ class Tree(Strategy):
                 self.replica, self.congestion, self.settings, link.index, link.key, now
             )
             link.lossy_until, link.wants_ack = 0, False
-        link.throttle.rate = rate
+        link.throttle.set_rate(rate)
         self._has_throttles = True
 
     def _maintain_throttled(self, link: Link, throttle: Throttle, now: int) -> None:
@@ -426,20 +449,39 @@ class Tree(Strategy):
             elif link.is_new() and throttle.may_retry("comparison", now):
                 self._repair.compare(link.peer, firm=True)
 
+    def _next_throttle_tick(self, now: int) -> int:
+        """Return when to serve the throttled links again: when the line becomes idle, or after a
+        fraction of a period.
+        """
+        tick = self._period // THROTTLE_TICKS
+        return now + min(self.congestion.backlog(now) or tick, tick)
+
+    def _serve_throttled_links(self, now: int) -> None:
+        """Give each throttled link a chance to push, starting with the one whose critical updates
+        have waited longest.
+        """
+        queue = []
+        for link in self.links.values():
+            if link.throttle is not None and link.audience is not None and link.got:
+                link.throttle.poll(link.audience, now)
+                queue.append((link.throttle.critical_since, link.sent_at, link.index, link))
+        queue.sort()
+        for _, _, _, link in queue:
+            self._push_throttled(link, now)
+
     def _push_throttled(self, link: Link, now: int) -> None:
         """Push over a throttled link if it has room and there is a reason to.
 
         Lost pushes come before new ones.
         """
         throttle, audience, flow = link.throttle, link.audience, self._flow
-        if throttle is None or audience is None or not link.got:
-            return
+        assert throttle is not None and audience is not None
         is_child = link is not self._parent
         has_pulse = is_child and throttle.pulse is not self._heartbeat.pulse
         is_overdue = (
             has_pulse or not is_child
         ) and now - link.sent_at >= MAX_PULSE_PAUSE * self._period
-        if not throttle.is_ready(now) and not is_overdue:
+        if not throttle.is_line_idle(now) and not is_overdue:
             return
         start = len(self.outbox)
         audience.acknowledge(link.acked)
@@ -448,8 +490,9 @@ class Tree(Strategy):
             throttle.lost = None
             self._retransmit(link, after, upto, now)
         else:
-            is_due = (has_pulse and throttle.has_spare(now)) or is_overdue or throttle.owes_answer
-            is_due = is_due or (link.has_gap and throttle.may_retry("gap", now))
+            is_due = (has_pulse and throttle.has_spare()) or is_overdue
+            if not is_due and throttle.has_tokens():
+                is_due = throttle.owes_answer or (link.has_gap and throttle.may_retry("gap", now))
             listed = throttle.select(audience, not self._shares_roster(link), is_due, now)
             if listed is None and not is_due:
                 return
@@ -458,7 +501,7 @@ class Tree(Strategy):
             flow.mark_sent(parts, audience)
         throttle.pulse, throttle.owes_answer = self._heartbeat.pulse, False
         for _, message in self.outbox[start:]:
-            throttle.spend(message.size)
+            throttle.spend(message.size, now)
 
     def _acknowledge_throttled(self, push: Push, link: Link, throttle: Throttle) -> None:
         """`_acknowledge` for a throttled link: note what to do when there is room.
@@ -896,12 +939,12 @@ class Tree(Strategy):
                     now,
                     always and self._paces.own > 0,
                 )
-            elif link.throttle is not None:
-                self._push_throttled(link, now)
-            elif link is not self._parent and link.got:
-                # Else nobody has answered yet, and both sides will compare.
+            elif link.throttle is None and link is not self._parent and link.got:
+                # Else nobody has answered yet, and both will compare.
                 self._push(link, flow.build_pushes(parts, link.index, link.sent), always, now)
         flow.mark_sent(parts, flow.children)
+        if self._has_throttles:
+            self._serve_throttled_links(now)
 
     def _push_to_parent(self, worst: Priority, now: int) -> None:
         """Push what is new, of class `worst` or more urgent, to the parent.
@@ -909,10 +952,7 @@ class Tree(Strategy):
         Without news, send a keepalive now and then.
         """
         flow, link = self._flow, self._parent
-        if link is None:
-            return
-        if link.throttle is not None:
-            self._push_throttled(link, now)
+        if link is None or link.throttle is not None:  # see `_serve_throttled_links`
             return
         if link.pace or flow.parent is None:
             self._push_paced(link, worst == _LOW, now)
@@ -1051,11 +1091,6 @@ def _has_digest(messages: Outbox) -> bool:
 def _requests(outbox: Outbox) -> bool:
     """Whether any of these messages asks for news."""
     return any(isinstance(message, Delta) and message.requests for _, message in outbox)
-
-
-def _is_split(outbox: Outbox) -> bool:
-    """Return whether these messages hold a digest or a delta that takes several datagrams."""
-    return sum(isinstance(message, Digest | Delta) for _, message in outbox) > 1
 
 
 def _only_introduces(push: Push) -> bool:

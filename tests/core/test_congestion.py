@@ -113,8 +113,15 @@ def test_rate_falls_with_a_queue_and_rises_without():
 
 def test_rate_does_not_grow_far_beyond_what_is_used():
     line = limited()
+    line.congestion.count_received(1000, line.now + SECOND // 100)  # the line can do 100 kB/s
     line.echo(FAST, 100)
     assert 1000 < line.congestion.rate < 3000
+
+
+def test_rate_stays_below_the_measured_capacity():
+    line = limited()
+    line.echo(FAST, 100)
+    assert line.congestion.rate == 950
 
 
 def test_delay_that_does_not_follow_the_rate_is_distance():

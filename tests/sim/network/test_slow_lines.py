@@ -22,7 +22,9 @@ def cluster(**settings):
 
 
 def deaths(driver):
-    return [event for _, _, event in driver.noticed() if type(event).__name__ == "Died"]
+    return [
+        event for _, _, event in driver.take_membership_events() if type(event).__name__ == "Died"
+    ]
 
 
 @pytest.mark.verify
@@ -45,7 +47,7 @@ def test_slow_nodes_become_leaves_and_are_known_to_be_slow():
     links = [{"from": a, "to": b, **SLOW} for name in names for a, b in ((name, "*"), ("*", name))]
     driver = cluster(nodes=40, network={"latency": "20 ms", "links": links})
     driver.clock.run_to(100 * SECOND)
-    slow = [driver.nodes[driver.lives.names.index(name)] for name in names]
+    slow = [driver.nodes[driver.generations.names.index(name)] for name in names]
     assert not deaths(driver)
     assert [len(node.strategy.links) for node in slow] == [1, 1]
     assert [node for node in driver.nodes if node.congestion.rate] == sorted(

@@ -262,7 +262,7 @@ def run_with_flapping_alarms(folder: Path, nodes: int, loss: str) -> dict[str, A
     path.write_text(
         f"""
 nodes: {nodes}
-duration: 45 s
+duration: 50 s
 start: known
 network: {{loss: {loss}, latency: {{kind: uniform, low: 10 ms, high: 100 ms}}}}
 metrics: {{cpu: {{alarm: 70}}}}
