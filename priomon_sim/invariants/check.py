@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import traceback
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +17,7 @@ from priomon_core.messages import Detour
 from priomon_core.wire import Codec
 from priomon_sim.engine.driver import Driver
 from priomon_sim.engine.generations import Generations
+from priomon_sim.faults.actions import DegradeLinks, RestoreLinks, StartNode, StopNode
 from priomon_sim.invariants.history import (
     UNKNOWN,
     Checker,
@@ -36,6 +37,7 @@ from priomon_sim.invariants.rules import (
     MemoryBounded,
     NobodyBuriedAlive,
     NoResurrection,
+    SlowIsNotDead,
     VersionsGrow,
 )
 from priomon_sim.network.links import UNREACHABLE
@@ -47,11 +49,13 @@ CHECKERS = (
     HeldWasPublished,
     NoResurrection,
     DeathsRefuted,
+    SlowIsNotDead,
     NobodyBuriedAlive,
     BytesCounted,
     DatagramsFit,
     MemoryBounded,
 )
+ADAPTIVE_STRATEGIES = ("tree", "scuttlebutt")  # the ones with congestion control
 PERIODS_AFTER_CONVERGENCE = 20  # periods for which a cluster is watched once it has converged
 MAX_LOSS = 0.99  # where more is lost nobody can promise anything, and waiting longer would not help
 
@@ -143,9 +147,25 @@ def cluster_info(
     plan: ClusterPlan, lives: Generations, detection: DetectionSettings
 ) -> ClusterInfo:
     """What stays as it is in a run of `plan`."""
-    return ClusterInfo(
-        lives, plan.peers, plan.gossip, detection, baseline_loss(plan), plan.overhead
-    )
+    loss = baseline_loss(plan)
+    is_only_slow = not loss and detection.detector == "swim" and _has_only_slow_lines(plan)
+    return ClusterInfo(lives, plan.peers, plan.gossip, detection, loss, plan.overhead, is_only_slow)
+
+
+def _has_only_slow_lines(plan: ClusterPlan) -> bool:
+    """Return whether bandwidth is limited at some time, and crashes are the only other faults."""
+    if plan.gossip.strategy not in ADAPTIVE_STRATEGIES or any(plan.nat_groups or ()):
+        return False
+    is_limited = plan.link.bandwidth is not None
+    for _, action in plan.timeline.actions:
+        if isinstance(action, DegradeLinks):
+            usual = replace(action.model, bandwidth=plan.link.bandwidth, queue=plan.link.queue)
+            if usual != plan.link:
+                return False
+            is_limited = True
+        elif not isinstance(action, RestoreLinks | StartNode | StopNode):
+            return False
+    return is_limited
 
 
 def baseline_loss(plan: ClusterPlan) -> float:

@@ -30,6 +30,8 @@ WARMUP_SECONDS = 5.0  # seconds before the first fault
 # Seconds for which the cable of one machine or of a switch is out, in some scenarios.
 UNPLUGGED_SECONDS = 90.0
 MARGIN_SECONDS = 10.0  # seconds of calm beyond the time in which a cluster must converge
+SLOW_LINE_SHARE = 0.1  # of the seeds
+SLOW_LINE_SECONDS = 60.0
 FAULT_KINDS = (
     "crash",
     "leave",
@@ -148,6 +150,8 @@ def runnable_scenario(data: Mapping[str, Any]) -> Scenario | None:
 
 def random_scenario(seed: int) -> ScenarioData:
     """The scenario of a seed, as plain values that can be written as YAML."""
+    if Random(f"{seed} kind").random() < SLOW_LINE_SHARE:
+        return _slow_line_scenario(seed)
     random = Random(f"{seed} fuzz")
     nodes = random.choice([*range(3, 13), *range(8, 25), 32])
     period = random.choice([0.2, 0.5, 1.0, 1.0, 2.0])
@@ -212,6 +216,47 @@ def random_scenario(seed: int) -> ScenarioData:
         ]
     data = _without_impossible(data)
     return {**data, "duration": _s(WARMUP_SECONDS + chaos + recovery_seconds(parse_scenario(data)))}
+
+
+def _slow_line_scenario(seed: int) -> ScenarioData:
+    """Return a scenario with default protocol settings and lines of 4 to 64 kbit/s.
+
+    The lines are slow for all nodes or for some, and from the start or for a while. A node may
+    crash meanwhile. No metric is critical, so the critical traffic always fits.
+    """
+    random = Random(f"{seed} slow lines")
+    line = {
+        "bandwidth": f"{random.choice([4, 4, 8, 8, 16, 32, 64])} kbit/s",
+        "queue": f"{random.choice([2, 4, 4, 8])} kB",
+    }
+    network = {"latency": random.choice(["2 ms", "20 ms", "100 ms"])}
+    faults = []
+    slow_nodes = random.choice(["always", "always", "all", "30 %", "1"])
+    if slow_nodes == "always":
+        network |= line
+    else:
+        at = _s(random.choice([0.0, WARMUP_SECONDS, 20.0]))
+        fault = {"kind": "degrade", "at": at, "lasts": _s(SLOW_LINE_SECONDS), "nodes": slow_nodes}
+        faults.append({**fault, "conditions": line})
+    if random.random() < 0.5:
+        at = _s(WARMUP_SECONDS + random.random() * SLOW_LINE_SECONDS)
+        faults.append({"kind": "crash", "at": at, "nodes": "1"})
+    data: ScenarioData = {
+        "name": f"seed-{seed}",
+        "seed": seed,
+        "nodes": random.choice([3, 4, 5, 6, 8, 12, 16, 24, 32]),
+        "duration": _s(2 * SLOW_LINE_SECONDS),
+        "filter": random.choice(["bounded", "none"]),
+        "start": random.choice(["cold", "known"]),
+        "workload": {"kind": "synthetic"},
+        "topology": {"kind": "complete"},
+        "gossip": {"strategy": random.choice(["tree", "tree", "scuttlebutt"]), "sealed": True},
+        "network": network,
+        "detection": {"detector": "swim"},
+        "measure": {"every": "1 s"},
+        "faults": faults,
+    }
+    return {**data, "duration": _s(2 * SLOW_LINE_SECONDS + recovery_seconds(parse_scenario(data)))}
 
 
 def recovery_seconds(scenario: Scenario) -> float:

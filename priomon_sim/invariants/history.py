@@ -48,6 +48,7 @@ class ClusterInfo:
     detection: DetectionSettings
     loss: float
     overhead: int
+    is_only_slow: bool = False
 
     @property
     def nodes(self) -> int:

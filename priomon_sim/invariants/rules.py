@@ -215,6 +215,21 @@ class NobodyBuriedAlive(Checker):
             yield f"{name(observer)} holds {name(origin)} dead, and nothing was wrong between them"
 
 
+class SlowIsNotDead(Checker):
+    """No running node is ever declared dead if slow lines are the network's only problem.
+
+    Crashes may happen as well. Recovery is checked by `Converges`.
+    """
+
+    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
+        if not self.cluster.is_only_slow:
+            return
+        name = self.cluster.name
+        both_running = moment.running[:, None] & moment.running
+        for observer, origin in np.argwhere(both_running & (moment.states == State.DEAD)).tolist():
+            yield f"{name(observer)} declared {name(origin)} dead, although its line is only slow"
+
+
 class Converges(Checker):
     """After calm, the living that a path of living neighbours joins know and hold each other alive,
     and the dead are not held alive.
