@@ -1,22 +1,22 @@
 # yaml-language-server: $schema=schema.json
-# Critical updates overtake low-priority ones when bandwidth is short. Compare the rows "Latency, critical" and "Latency, low",
-# and see the plot "Latency by priority" in the report. The lines are so slow that critical updates take several seconds too.
-description: Twenty nodes on slow lines, where critical updates overtake low-priority ones.
+# Critical updates overtake low-priority ones when bandwidth is short. Compare the rows
+# "Latency, critical" and "Latency, low", and see the plot "Latency by priority" in the report.
+description: Fifty nodes on slow lines, where critical updates overtake low-priority ones.
 seed: 1
-nodes: 20
-duration: 300 s
+nodes: 50
+duration: 150 s
 start: known
 
 gossip:
-  datagram_limit: 256 B # a datagram of 1,200 B would occupy such a line for more than 2 s
+  sealed: true          # count the bytes that encryption adds, as agents have it
 
 detection:
   detector: swim
 
 network:
   latency: 20 ms
-  bandwidth: 4 kbit/s   # of each node, in each direction: too little for all updates
-  queue: 1 kB
+  bandwidth: 16 kbit/s  # per node and direction; about a quarter of what all updates would need
+  queue: 4 kB
 
 metrics:
   cpu: {enabled: false}
@@ -37,7 +37,7 @@ metrics:
 
 workload:
   kind: synthetic
-  memory: {model: random-walk, deviation: 0.06}  # leaves its bound now and then
+  memory: {model: random-walk, deviation: 0.1}   # leaves its bound now and then
   storage: &restless {model: random-walk, deviation: 3}   # leaves its bound in most seconds
   disk1: *restless
   disk2: *restless
@@ -53,4 +53,4 @@ workload:
 
 measure:
   every: 4.9 s
-  after: 100 s          # congestion control needs time to find the speed of the lines
+  after: 60 s           # congestion control needs time to find the speed of the lines
