@@ -18,8 +18,9 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).parent.parent))
 
 from priomon_core.config import DetectionSettings, GossipSettings
+from priomon_core.description import format_description
 from priomon_core.filter import Publisher
-from priomon_core.identity import Address, Identity, format_description
+from priomon_core.identity import Address, Identity
 from priomon_core.messages import Ask, Call, Claim, State, Update
 from priomon_core.metrics import BUILT_IN
 from priomon_node.alerts.service import Alerting

@@ -16,24 +16,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
 from hashlib import blake2b
-from ipaddress import IPv4Address, IPv6Address, ip_address
+from ipaddress import IPv6Address, ip_address
 from typing import NamedTuple
 
-from priomon_core.description import DESCRIBED_IN_FULL as DESCRIBED_IN_FULL
-from priomon_core.description import MAX_BUDGET_BYTES as MAX_BUDGET_BYTES
-from priomon_core.description import MAX_DESCRIPTION_BYTES as MAX_DESCRIPTION_BYTES
-from priomon_core.description import STANDARD_BY_NAME as STANDARD_BY_NAME
-from priomon_core.description import STORAGE_PREFIX as STORAGE_PREFIX
-from priomon_core.description import TAG_NAME as TAG_NAME
-from priomon_core.description import THIS_RELEASE as THIS_RELEASE
-from priomon_core.description import UNKNOWN_RELEASE as UNKNOWN_RELEASE
-from priomon_core.description import Description as Description
-from priomon_core.description import Release as Release
-from priomon_core.description import abbreviate_metric as abbreviate_metric
-from priomon_core.description import format_description as format_description
-from priomon_core.description import parse_description as parse_description
-from priomon_core.description import standard_metric as standard_metric
-from priomon_core.description import validate_tag as validate_tag
+from priomon_core.description import Release, parse_description
 from priomon_core.errors import SettingError
 from priomon_core.metrics import Metric
 
@@ -171,58 +157,3 @@ def pack_host(host: str) -> bytes:
     if isinstance(address, IPv6Address) and address.scope_id is not None:
         raise SettingError(f"host {host!r}: a scoped address means nothing to other nodes")
     return address.packed
-
-
-DISCARD_PREFIX = IPv6Address("100::").packed[:8]
-_IPV4_BYTES = 4
-
-
-def nat_address(router: str, machine: Address) -> Address | None:
-    """Return the placeholder for a machine behind a router, or None unless both use IPv4."""
-    router_ip = ip_address(router)
-    machine_ip = ip_address(machine.host)
-    if router_ip.version == 6 or machine_ip.version == 6:
-        return None
-    host = IPv6Address(DISCARD_PREFIX + router_ip.packed + machine_ip.packed)
-    return Address(str(host), machine.port)
-
-
-def hashed_address(name: str, port: int) -> Address:
-    """Return a placeholder that is derived from a node's name."""
-    digest = blake2b(name.encode(), digest_size=7).digest()
-    return Address(str(IPv6Address(DISCARD_PREFIX + b"\0" + digest)), port)
-
-
-@lru_cache(maxsize=1 << 15)
-def nat_group_of(host: str) -> bytes | None:
-    """Return the NAT group of a placeholder, or None for an ordinary address."""
-    if not host.startswith("100:"):  # avoids parsing most addresses
-        return None
-    packed = ip_address(host).packed
-    if not packed.startswith(DISCARD_PREFIX):
-        return None
-    suffix = packed[len(DISCARD_PREFIX) :]
-    if suffix[0] == 0:  # a hashed address is a group of its own
-        return suffix
-    return suffix[:_IPV4_BYTES]
-
-
-def local_address_of(address: Address) -> Address:
-    """Return the private address in a placeholder. Any other address is returned unchanged."""
-    group = nat_group_of(address.host)
-    if group is None or len(group) > _IPV4_BYTES:
-        return address
-    machine = IPv4Address(ip_address(address.host).packed[-_IPV4_BYTES:])
-    return Address(str(machine), address.port)
-
-
-def describe_router(address: Address) -> str | None:
-    """Return the router's address or "a firewall" for a placeholder, and None for other ones."""
-    group = nat_group_of(address.host)
-    if group is None:
-        return None
-    if len(group) == _IPV4_BYTES:
-        router = str(IPv4Address(group))
-        if router != local_address_of(address).host:  # equal if nothing is translated
-            return router
-    return "a firewall"

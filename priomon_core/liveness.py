@@ -33,22 +33,20 @@ from itertools import islice
 from math import log10
 from typing import NamedTuple
 
-from priomon_core.claims import MAX_CLAIMS as MAX_CLAIMS
 from priomon_core.claims import ClaimQueue
 from priomon_core.config import NEVER, SECOND, DetectionSettings
-from priomon_core.events import Died as Died
-from priomon_core.events import Event as Event
-from priomon_core.events import Flapping as Flapping
-from priomon_core.events import Forgotten as Forgotten
-from priomon_core.events import Joined as Joined
-from priomon_core.events import Left as Left
-from priomon_core.events import Refuted as Refuted
-from priomon_core.events import Restarted as Restarted
-from priomon_core.events import Stalled as Stalled
-from priomon_core.events import Suspected as Suspected
+from priomon_core.events import (
+    Died,
+    Event,
+    Flapping,
+    Forgotten,
+    Left,
+    Refuted,
+    Restarted,
+    Suspected,
+)
 from priomon_core.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
 from priomon_core.replica import Replica
-from priomon_core.suspicion import MAX_CONFIRMATIONS as MAX_CONFIRMATIONS
 from priomon_core.suspicion import Suspicion
 
 UNKNOWN_NAME = "another machine"

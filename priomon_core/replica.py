@@ -21,9 +21,10 @@ from priomon_core.data_budget import send_interval
 from priomon_core.description import UNKNOWN_RELEASE, format_description
 from priomon_core.errors import VersionOverflowError
 from priomon_core.filter import Change
-from priomon_core.identity import KEY_BITS, Address, Identity, nat_group_of
+from priomon_core.identity import KEY_BITS, Address, Identity
 from priomon_core.messages import Delta, Push, decode_age, introduction_overhead
 from priomon_core.metrics import Metric, Priority
+from priomon_core.nat_addresses import nat_group_of
 from priomon_core.table import (
     MAX_VERSION,
     LongRow,

@@ -24,11 +24,12 @@ from priomon_core.cluster.members import MemberRegistry
 from priomon_core.config import SECOND, STRATEGIES, DetectionSettings, GossipSettings
 from priomon_core.conflicts import ConflictResolver
 from priomon_core.errors import QueryError, VersionOverflowError, WireError
+from priomon_core.events import Event, Forgotten, Joined, Refuted, Restarted, Stalled
 from priomon_core.filter import Publisher
-from priomon_core.identity import Address, Identity, local_address_of
-from priomon_core.liveness import Event, Forgotten, Joined, Refuted, Restarted, Stalled
+from priomon_core.identity import Address, Identity
 from priomon_core.messages import DETOUR_BYTES, Ask, Call, Message
 from priomon_core.metrics import Metric
+from priomon_core.nat_addresses import local_address_of
 from priomon_core.node import GossipNode
 from priomon_core.reads import Level, Outcome
 from priomon_core.replica import AgentReplica

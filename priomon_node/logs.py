@@ -20,9 +20,7 @@ from typing import Any, NamedTuple, TextIO
 
 from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.config import SECOND
-from priomon_core.formatting import escape_terminal, format_names
-from priomon_core.identity import Identity, describe_router, local_address_of, origin_key
-from priomon_core.liveness import (
+from priomon_core.events import (
     Died,
     Event,
     Flapping,
@@ -34,6 +32,9 @@ from priomon_core.liveness import (
     Stalled,
     Suspected,
 )
+from priomon_core.formatting import escape_terminal, format_names
+from priomon_core.identity import Identity, origin_key
+from priomon_core.nat_addresses import describe_router, local_address_of
 from priomon_node.bounded_dict import BoundedDict
 
 NAME_CONFLICT = "another node has this node's name"

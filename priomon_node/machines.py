@@ -22,17 +22,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from priomon_core import __version__
 from priomon_core.cluster.incidents import CUT_OFF, is_missed
 from priomon_core.config import SECOND
+from priomon_core.description import parse_description, standard_metric
 from priomon_core.explain import Explanation, name_of
 from priomon_core.explain import explain_state as reasons
-from priomon_core.identity import (
-    Address,
-    describe_router,
-    local_address_of,
-    parse_description,
-    standard_metric,
-)
+from priomon_core.identity import Address
 from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STEPS_PER_BOUND, Metric
+from priomon_core.nat_addresses import describe_router, local_address_of
 from priomon_core.reads import Outcome
 from priomon_core.shared.filesystems import FileSystem, read_filesystems
 from priomon_node.health import find_problems

@@ -30,8 +30,10 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from priomon_core.cluster.members import Member
 from priomon_core.compat.notes import Note
+from priomon_core.description import STORAGE_PREFIX
 from priomon_core.errors import PriomonError
-from priomon_core.identity import MAX_GENERATION, STORAGE_PREFIX, Address, nat_group_of
+from priomon_core.identity import MAX_GENERATION, Address
+from priomon_core.nat_addresses import nat_group_of
 from priomon_core.shared.entry import Entry
 from priomon_node.concurrency import DiskWorker, sleep_until_tick
 from priomon_node.logs import Log

@@ -114,10 +114,10 @@ class MemberRegistry:
 
     # Updating
 
-    def update(self, now: int, clock: int, tells: bool = True) -> bool:
+    def update(self, now: int, clock: int, may_share: bool = True) -> bool:
         """Update the registry, and return whether it has changed. Call this about once a second.
 
-        Pass `tells=False` while the node sees no majority: it cannot know who is missing.
+        Pass `may_share=False` while the node sees no majority: it cannot know who is missing.
         """
         if self._started_at is None:
             self._started_at = now
@@ -131,7 +131,7 @@ class MemberRegistry:
             self._inputs = inputs
             self._refresh(now, clock)
         with stores.replicator.batch():  # one message after a mass failure, not one per member
-            self._handle_missing(now, clock, tells)
+            self._handle_missing(now, clock, may_share)
         stores.status.table.retain({*self.members, stores.status.own_name()})
         return self.members != before
 
@@ -221,7 +221,7 @@ class MemberRegistry:
                 obsolete.append(entry.key)
         store.remove(obsolete, now)
 
-    def _handle_missing(self, now: int, clock: int, tells: bool) -> None:
+    def _handle_missing(self, now: int, clock: int, may_share: bool) -> None:
         """Drop the guests that are gone, and write the entries that are due."""
         for name, due in list(self._share_at.items()):
             member = self.members.get(name)
@@ -232,7 +232,7 @@ class MemberRegistry:
             if GUEST_TAG in member.tags and (member.away or has_timed_out):
                 del self.members[name]
                 del self._share_at[name]
-            elif clock >= due and tells:
+            elif clock >= due and may_share:
                 self._share(member, now, clock)
 
     def _share(self, member: Member, now: int, clock: int) -> None:

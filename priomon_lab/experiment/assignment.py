@@ -11,8 +11,9 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
+from priomon_core.description import format_description
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity, format_description
+from priomon_core.identity import Address, Identity
 from priomon_core.metrics import MAX_METRICS, Metric
 from priomon_core.strategy import needs_streams
 from priomon_lab.experiment.json_fields import from_json, reject_value

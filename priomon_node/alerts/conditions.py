@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from priomon_core.cluster.incidents import DOWN, MACHINE, Incident, Subject
 from priomon_core.config import SECOND
-from priomon_core.identity import abbreviate_metric
+from priomon_core.description import abbreviate_metric
 from priomon_core.messages import State
 from priomon_core.metrics import (
     ABSENT,

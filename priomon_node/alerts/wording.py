@@ -10,8 +10,8 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from priomon_core.cluster.incidents import CUT_OFF, DOWN, MACHINE, Subject
+from priomon_core.description import abbreviate_metric
 from priomon_core.formatting import format_duration, format_names, format_quantity
-from priomon_core.identity import abbreviate_metric
 from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, CHECK_UNIT, MEMORY, STORAGE, Metric
 from priomon_core.shared.filesystems import FileSystem

@@ -29,7 +29,8 @@ import click
 import priomon_core
 import priomon_node
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address, local_address_of
+from priomon_core.identity import Address
+from priomon_core.nat_addresses import local_address_of
 from priomon_node.cli import examples
 from priomon_node.cli.passwords import admin_password_rows
 from priomon_node.cli.run import (

@@ -22,7 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from priomon_core.identity import STORAGE_PREFIX
+from priomon_core.description import STORAGE_PREFIX
 from priomon_core.metrics import DISK, STORAGE, Metric
 from priomon_node.concurrency import TimedWorker
 from priomon_node.measure import (

@@ -34,8 +34,9 @@ from ipaddress import ip_address
 from typing import Protocol
 
 from priomon_core.config import SECOND
-from priomon_core.identity import KEY_BYTES, Address, local_address_of, nat_group_of
+from priomon_core.identity import KEY_BYTES, Address
 from priomon_core.messages import DETOUR_BYTES
+from priomon_core.nat_addresses import local_address_of, nat_group_of
 from priomon_core.replica import AgentReplica
 from priomon_node.bounded_dict import BoundedDict
 from priomon_node.concurrency import now_ns

@@ -18,14 +18,9 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from priomon_core.config import DETECTORS, SECOND, DetectionSettings, GossipSettings
+from priomon_core.description import format_description, standard_metric
 from priomon_core.errors import SettingError
-from priomon_core.identity import (
-    Address,
-    format_description,
-    is_plain_name,
-    shorten_name,
-    standard_metric,
-)
+from priomon_core.identity import Address, is_plain_name, shorten_name
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_node.settings import deprecated, values
 from priomon_node.settings.channels import Channel, read_channels

@@ -22,8 +22,8 @@ from typing import Any, Literal, get_args
 from urllib.parse import urlsplit
 
 from priomon_core.config import FILTERS
+from priomon_core.description import standard_metric
 from priomon_core.errors import SettingError
-from priomon_core.identity import standard_metric
 from priomon_core.metrics import (
     BUILT_IN,
     CHECK_UNIT,

@@ -19,8 +19,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from priomon_core.config import STRATEGIES, PluginKind
+from priomon_core.description import validate_tag
 from priomon_core.errors import PriomonError, SettingError
-from priomon_core.identity import Address, Identity, shorten_name, validate_tag
+from priomon_core.identity import Address, Identity, shorten_name
 
 if TYPE_CHECKING:
     import yaml

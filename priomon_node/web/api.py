@@ -23,12 +23,12 @@ from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import BaseRoute, Route
 
 from priomon_core import __version__
-from priomon_core.compat.notes import MAX_NOTE_LIFE_SECONDS
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError, QueryError, SettingError
 from priomon_core.explain import format_explanation
-from priomon_core.identity import nat_group_of
+from priomon_core.nat_addresses import nat_group_of
 from priomon_core.reads import parse_level
+from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_core.shared.store import StoreFullError
 from priomon_node import machines as view
 from priomon_node.alerts import views
@@ -485,10 +485,8 @@ class Api:
             raise HTTPException(
                 400, 'expected {"nodes": pattern, "seconds": number, "reason": text}'
             )
-        if not 0 <= seconds <= MAX_NOTE_LIFE_SECONDS:
-            raise HTTPException(
-                400, f"seconds: expected 0 to {MAX_NOTE_LIFE_SECONDS}, found {seconds}"
-            )
+        if not 0 <= seconds <= MAX_LIFE_SECONDS:
+            raise HTTPException(400, f"seconds: expected 0 to {MAX_LIFE_SECONDS}, found {seconds}")
         subject, rule = (
             normalize_mount_point(str(asked.get("subject") or "")),
             str(asked.get("rule") or ""),

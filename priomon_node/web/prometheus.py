@@ -23,8 +23,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from priomon_core import __version__
+from priomon_core.description import standard_metric
 from priomon_core.errors import SettingError
-from priomon_core.identity import standard_metric
 from priomon_core.metrics import Metric
 from priomon_node import machines
 from priomon_node.data_usage import process_memory

@@ -17,8 +17,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from priomon_core.config import UDP_IPV4_HEADERS, DetectionSettings, GossipSettings
-from priomon_core.identity import THIS_RELEASE, UNKNOWN_RELEASE, format_description
-from priomon_core.liveness import Event
+from priomon_core.description import THIS_RELEASE, UNKNOWN_RELEASE, format_description
+from priomon_core.events import Event
 from priomon_core.messages import Detour, Message
 from priomon_core.metrics import Metric
 from priomon_core.node import GossipNode, StrategyFactory

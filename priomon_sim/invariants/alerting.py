@@ -28,7 +28,7 @@ from priomon_core.cluster.notifier import RESOLVE_DELAY_NS, Change, Notifier
 from priomon_core.cluster.outages import Outages
 from priomon_core.compat.notes import STARTUP_ROUNDS
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.liveness import Died
+from priomon_core.events import Died
 from priomon_core.metrics import BUILT_IN
 from priomon_core.node import GossipNode
 from priomon_core.shared.entry import Entry

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from math import log10
 
 from priomon_core.config import DetectionSettings
-from priomon_core.liveness import Died, Event, Left, Refuted, Restarted, Suspected
+from priomon_core.events import Died, Event, Left, Refuted, Restarted, Suspected
 from priomon_results.measure.detection import DetectionTracker
 from priomon_results.recording import Recorder
 from priomon_sim.engine.driver import MembershipEvent

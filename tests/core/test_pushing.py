@@ -71,7 +71,7 @@ def test_nodes_that_vanish_and_join_late_break_nothing(
 ) -> None:
     flock = LossyNetwork(count, strategy, gossip, seed, loss)
     flock.run(before)
-    next(iter(flock.birds.values())).alive = False
+    next(iter(flock.nodes.values())).alive = False
     flock.publish_some()
     flock.run(before)
     flock.start(f"n{count}")
@@ -92,7 +92,7 @@ def test_a_node_that_restarts_is_a_new_origin(
 ) -> None:
     flock = LossyNetwork(count, strategy, gossip, seed)
     flock.run(before)
-    next(iter(flock.birds.values())).alive = False
+    next(iter(flock.nodes.values())).alive = False
     flock.start("n0", 2)
     flock.publish_some()
     flock.seconds_to_converge(200)
@@ -358,7 +358,7 @@ def test_a_newcomer_asks_on_as_soon_as_an_answer_has_come() -> None:
 
 def test_links_are_shared_out_after_trees_have_merged() -> None:
     flock = LossyNetwork(1, Tree, GossipSettings())
-    (seed,) = flock.birds
+    (seed,) = flock.nodes
     for number in range(1, 20):
         flock.start(f"n{number}").node.peers = [seed]
     flock.run(30)

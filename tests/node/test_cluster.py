@@ -14,7 +14,8 @@ import pytest
 
 import priomon
 from priomon_core.config import SECOND
-from priomon_core.identity import Address, Identity, format_description
+from priomon_core.description import format_description
+from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_node.cluster import UnknownMetricError, choose_node
 from priomon_node.machines import build_overview

@@ -12,9 +12,10 @@ from typing import Any
 import pytest
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
+from priomon_core.description import format_description
 from priomon_core.explain import explain_state as reasons
 from priomon_core.explain import format_explanation
-from priomon_core.identity import Address, format_description
+from priomon_core.identity import Address
 from priomon_core.messages import Claim, State
 from priomon_core.metrics import Metric, Priority
 from priomon_node import machines
@@ -380,7 +381,7 @@ def test_a_start_after_one_with_the_clock_ahead_is_seen(cluster: VirtualCluster)
     assert fields == {
         "name": "n3",
         "generation": 1001,
-        "reason": "others knew a younger generation of it",
+        "reason": "other nodes knew a newer generation of it",
     }
 
 
@@ -460,10 +461,10 @@ def test_events_never_name_an_accuser_by_its_key(
         )
     agent.flush()
     assert cluster.find_reports("node suspected") == [
-        ("n0", {"name": "n3", "accuser": called, "rule": f"told by {called}"})
+        ("n0", {"name": "n3", "accuser": called, "rule": f"reported by {called}"})
     ]
     assert cluster.find_reports("node died") == [
-        ("n0", {"name": "n3", "rule": f"told by {called}"})
+        ("n0", {"name": "n3", "rule": f"reported by {called}"})
     ]
 
 

@@ -62,7 +62,9 @@ class Onlooker:
         """Do once what these do again and again."""
         agent = self._agent
         agent.registry.update(
-            agent.now_ns(), agent.now_ns() // SECOND, tells=not self._alerts.outages.lacks_majority
+            agent.now_ns(),
+            agent.now_ns() // SECOND,
+            may_share=not self._alerts.outages.lacks_majority,
         )
         self._shared.apply()
         self._alerts.evaluate()

@@ -11,7 +11,7 @@ import pytest
 
 import priomon_node
 from priomon_core import liveness
-from priomon_core.liveness import (
+from priomon_core.events import (
     Died,
     Event,
     Flapping,

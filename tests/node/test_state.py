@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
+from priomon_core.events import Restarted
 from priomon_core.identity import Address, Identity
-from priomon_core.liveness import Restarted
 from priomon_node.default_paths import AgentPaths
 from priomon_node.logs import logged_event_name
 from priomon_node.settings.values import SettingWarning

@@ -19,8 +19,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import click
 
 from priomon_core.config import SECOND
+from priomon_core.description import format_description
 from priomon_core.filter import Change, Publisher
-from priomon_core.identity import Address, Identity, format_description
+from priomon_core.identity import Address, Identity
 from priomon_core.messages import Claim, State, Update
 from priomon_core.metrics import (
     BUILT_IN,

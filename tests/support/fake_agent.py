@@ -13,9 +13,10 @@ from priomon_core.cluster.members import MemberRegistry
 from priomon_core.compat.notes_bridge import NotesBridge
 from priomon_core.compat.notes_view import NotesView
 from priomon_core.config import SECOND, GossipSettings
+from priomon_core.description import format_description
 from priomon_core.detection import FailureDetection
 from priomon_core.filter import Change, Publisher
-from priomon_core.identity import Address, Identity, format_description
+from priomon_core.identity import Address, Identity
 from priomon_core.messages import Update
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.replica import AgentReplica

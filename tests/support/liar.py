@@ -13,6 +13,7 @@ from random import Random
 from typing import Any
 
 from priomon_core.compat.notes import MAX_COUNTER, MAX_NOTE_LIFE_SECONDS, Note, note_error
+from priomon_core.description import MAX_DESCRIPTION_BYTES, Release, format_description
 from priomon_core.encoding import (
     CLAIMS_FLAG,
     put_bits,
@@ -26,13 +27,10 @@ from priomon_core.encoding import (
 from priomon_core.errors import SettingError
 from priomon_core.identity import (
     KEY_BYTES,
-    MAX_DESCRIPTION_BYTES,
     MAX_GENERATION,
     MAX_NAME_BYTES,
     Address,
     Identity,
-    Release,
-    format_description,
     truncate_utf8,
 )
 from priomon_core.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State

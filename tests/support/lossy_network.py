@@ -61,7 +61,7 @@ class LossyNetwork:
         self.loss = loss
         self.rough = rough
         self.now = 0
-        self.birds: dict[Address, LossyNode] = {}
+        self.nodes: dict[Address, LossyNode] = {}
         self.history: dict[int, list[dict[int, int]]] = {}
         self.sent: list[tuple[str, int]] = []
         self._due: list[tuple[int, int, Callable[[], None]]] = []
@@ -74,9 +74,9 @@ class LossyNetwork:
     ) -> LossyNode:
         """Start a node whose address all others know. It replaces any node with its name."""
         for address in [
-            address for address, member in self.birds.items() if member.identity.name == name
+            address for address, member in self.nodes.items() if member.identity.name == name
         ]:
-            self.birds.pop(address).alive = False
+            self.nodes.pop(address).alive = False
         identity = Identity(
             name, generation, Address(f"10.0.{generation}.{int(name[1:]) + 1}", 7946)
         )
@@ -94,10 +94,10 @@ class LossyNetwork:
             self.strategy,
             reads=False,
         )
-        member = self.birds[identity.address] = LossyNode(identity, replica, node)
+        member = self.nodes[identity.address] = LossyNode(identity, replica, node)
         self.history[identity.key] = []
-        for address, other in self.birds.items():
-            other.node.peers = [peer for peer in self.birds if peer != address]
+        for address, other in self.nodes.items():
+            other.node.peers = [peer for peer in self.nodes if peer != address]
         self.publish(member, range(len(metrics)))
         self._at(node.deadline, lambda: self._wake(member))
         return member
@@ -127,7 +127,7 @@ class LossyNetwork:
 
     def living(self) -> list[LossyNode]:
         """Return the running nodes."""
-        return [member for member in self.birds.values() if member.alive]
+        return [member for member in self.nodes.values() if member.alive]
 
     def run(self, seconds: float) -> None:
         """Advance the time."""
@@ -180,7 +180,7 @@ class LossyNetwork:
         member.node.outbox.clear()
 
     def _arrive(self, target: Address, source: Address, payload: bytes) -> None:
-        member = self.birds.get(target)
+        member = self.nodes.get(target)
         if member is not None and member.alive:
             message = CODEC.decode(payload, member.replica)
             member.node.receive(message, source, self.now)

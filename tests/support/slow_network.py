@@ -12,7 +12,8 @@ from itertools import count
 from random import Random
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import Address, Identity, format_description
+from priomon_core.description import format_description
+from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
 from priomon_core.node import GossipNode
 from priomon_core.replica import AgentReplica

@@ -25,7 +25,7 @@ from numpy.typing import NDArray
 
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.detection import FailureDetection
-from priomon_core.liveness import Suspected
+from priomon_core.events import Suspected
 from priomon_core.messages import Claim, State
 from priomon_core.metrics import Metric
 from priomon_core.repair import Scuttlebutt

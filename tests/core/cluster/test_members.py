@@ -197,8 +197,8 @@ def test_node_without_a_majority_writes_no_missing_members() -> None:
     harness.run(20)
     harness.cluster.crash("n1")
     registry, notes = harness.registries["n0"], harness.cluster.members["n0"].node.notes
-    for tells in (False, True):
+    for may_share in (False, True):
         for _ in range(SHARE_DELAY_SECONDS + SHARE_JITTER_SECONDS + 20):
             harness.cluster.run(1)
-            registry.update(harness.cluster.now, harness.clock, tells)
-        assert bool(notes.find("missing", harness.cluster.now)) == tells
+            registry.update(harness.cluster.now, harness.clock, may_share)
+        assert bool(notes.find("missing", harness.cluster.now)) == may_share

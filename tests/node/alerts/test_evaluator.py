@@ -18,9 +18,10 @@ from priomon_core.cluster.incidents import CUT_OFF
 from priomon_core.cluster.members import RETURN_TIMEOUT_SECONDS, Member
 from priomon_core.compat.notes import Note, note_error
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
+from priomon_core.description import format_description
 from priomon_core.detection import FailureDetection
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity, format_description, origin_key
+from priomon_core.identity import Address, Identity, origin_key
 from priomon_core.messages import Claim, State
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STORAGE, SWAP, Metric
 from priomon_core.repair import Scuttlebutt

@@ -13,7 +13,7 @@ import pytest
 
 from priomon_core.cluster.incidents import FILESYSTEM, Incident, Subject
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
-from priomon_core.identity import THIS_RELEASE
+from priomon_core.description import THIS_RELEASE
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts import ChannelError

@@ -17,8 +17,9 @@ from prometheus_client.parser import text_string_to_metric_families
 import priomon_node
 from priomon_core import __version__
 from priomon_core.config import SECOND
+from priomon_core.description import format_description
 from priomon_core.errors import SettingError
-from priomon_core.identity import Address, Identity, format_description
+from priomon_core.identity import Address, Identity
 from priomon_core.metrics import ABSENT, BUILT_IN, Metric
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage

@@ -26,7 +26,7 @@ def test_a_crashed_node_is_dead_for_a_reason(small: Path) -> None:
     assert state.startswith("node3 has been down for ")
     assert "could not reach it" in evidence
     assert protocol.startswith(
-        ("protocol: dead, suspicion timed out after ", "protocol: dead, told by ")
+        ("protocol: dead, suspicion timed out after ", "protocol: dead, reported by ")
     )
 
 

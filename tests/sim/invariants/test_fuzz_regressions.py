@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.events import Died
 from priomon_core.links import Flow
-from priomon_core.liveness import Died
 from priomon_core.messages import Ask, Call, Delta, Digest, Message
 from priomon_core.metrics import BUILT_IN, Priority
 from priomon_core.replica import Replica

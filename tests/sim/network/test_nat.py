@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from priomon_core.config import SECOND
-from priomon_core.liveness import Died
+from priomon_core.events import Died
 from priomon_core.messages import DETOUR_BYTES
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.links import NAT_TIMEOUT_NS, LinkModel, Links

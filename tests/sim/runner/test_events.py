@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import pytest
 
 from priomon_core.config import DetectionSettings
-from priomon_core.liveness import Died, Event, Forgotten, Left, Refuted, Restarted, Suspected
+from priomon_core.events import Died, Event, Forgotten, Left, Refuted, Restarted, Suspected
 from priomon_sim.engine.generations import Generations
 from priomon_sim.faults.actions import (
     CutLinks,

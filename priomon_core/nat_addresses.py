@@ -1,0 +1,74 @@
+"""Placeholder addresses for nodes behind NAT or a firewall.
+
+Such a node has no address at which all others can reach it, and its private address may exist in
+any number of networks. So it announces a placeholder in 100::/64, the discard-only prefix of RFC
+6666. The lower 8 bytes are one of:
+
+    router (4 bytes), machine (4 bytes)    the router's public and the machine's private address
+    0, hash of the name (7 bytes)          if either is not IPv4, or another node has the same pair
+
+Nodes behind the same router form a *NAT group*, and reach each other at their private addresses.
+relays.py carries the traffic of all other nodes.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from hashlib import blake2b
+from ipaddress import IPv4Address, IPv6Address, ip_address
+
+from priomon_core.identity import Address
+
+DISCARD_PREFIX = IPv6Address("100::").packed[:8]
+_IPV4_BYTES = 4
+
+
+def nat_address(router: str, machine: Address) -> Address | None:
+    """Return the placeholder for a machine behind a router, or None unless both use IPv4."""
+    router_ip = ip_address(router)
+    machine_ip = ip_address(machine.host)
+    if router_ip.version == 6 or machine_ip.version == 6:
+        return None
+    host = IPv6Address(DISCARD_PREFIX + router_ip.packed + machine_ip.packed)
+    return Address(str(host), machine.port)
+
+
+def hashed_address(name: str, port: int) -> Address:
+    """Return a placeholder that is derived from a node's name."""
+    digest = blake2b(name.encode(), digest_size=7).digest()
+    return Address(str(IPv6Address(DISCARD_PREFIX + b"\0" + digest)), port)
+
+
+@lru_cache(maxsize=1 << 15)
+def nat_group_of(host: str) -> bytes | None:
+    """Return the NAT group of a placeholder, or None for an ordinary address."""
+    if not host.startswith("100:"):  # avoids parsing most addresses
+        return None
+    packed = ip_address(host).packed
+    if not packed.startswith(DISCARD_PREFIX):
+        return None
+    suffix = packed[len(DISCARD_PREFIX) :]
+    if suffix[0] == 0:  # a hashed address is a group of its own
+        return suffix
+    return suffix[:_IPV4_BYTES]
+
+
+def local_address_of(address: Address) -> Address:
+    """Return the private address in a placeholder. Any other address is returned unchanged."""
+    group = nat_group_of(address.host)
+    if group is None or len(group) > _IPV4_BYTES:
+        return address
+    machine = IPv4Address(ip_address(address.host).packed[-_IPV4_BYTES:])
+    return Address(str(machine), address.port)
+
+
+def describe_router(address: Address) -> str | None:
+    """Return the router's address or "a firewall" for a placeholder, and None for other ones."""
+    group = nat_group_of(address.host)
+    if group is None:
+        return None
+    if len(group) == _IPV4_BYTES:
+        router = str(IPv4Address(group))
+        if router != local_address_of(address).host:  # equal if nothing is translated
+            return router
+    return "a firewall"
