@@ -2,7 +2,7 @@
 
 One real agent runs in virtual time among members that only answer its pings. 49% of them die at
 once, and later return at once. The script prints the number of messages each way and the longest
-step of the event loop, in processor time.
+step of the event loop, in CPU time.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ import asyncio
 import io
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -26,42 +26,37 @@ from priomon_core.metrics import BUILT_IN
 from priomon_node.alerts.service import Alerting
 from priomon_node.logs import Log
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
+from tests.support.alerting import FakeChannel, FakeTransport
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop, call_each_second
 
 DYING_PERCENT = 49
 
 
-class Inbox:
-    """A channel that counts the alerts in each message."""
-
-    name = target = "inbox"
-
-    def __init__(self) -> None:
-        self.sizes: list[int] = []
-
-    async def send(self, message: Any, holds: Callable[[], bool]) -> str:
-        self.sizes.append(len(message["alerts"]) if holds() else 0)
-        return "ok"
-
-
-class Crowd(VirtualCluster):
-    """The agent n0, and members that exist only in its replica."""
+class SimulatedCluster(VirtualCluster):
+    """One real agent, n0, and members that exist only in its replica."""
 
     def __init__(self, loop: VirtualLoop, count: int) -> None:
         super().__init__(loop, DetectionSettings(), GossipSettings())
         self.answering: dict[Address, Identity] = {}
-        self.inbox: Any = Inbox()
+        self.channel: Any = FakeChannel()
         self.start("n0")
         self.agent = agent = self.agents["n0"]
+        log = Log("text", "info", io.StringIO())
         alerting = Alerting(
-            agent, RULES, [self.inbox], Log("text", "info", io.StringIO()), lambda: None, str
+            agent, RULES, [self.channel], log, lambda: None, str, transport=FakeTransport()
         )
-        looks = call_each_second(
+        each_second = call_each_second(
             lambda: agent.registry.update(agent.now_ns(), int(time.time())),
             alerting.evaluator.evaluate,
         )
-        self.tasks = [loop.create_task(looks), loop.create_task(alerting.dispatcher.run())]
+        self.tasks = [loop.create_task(each_second), loop.create_task(alerting.dispatcher.run())]
         self.addresses = [Address(f"10.1.{i // 250}.{1 + i % 250}", 7946) for i in range(count - 1)]
+
+    def take_message_sizes(self) -> list[int]:
+        """Return the number of alerts in each message since the last call."""
+        sizes = [len(message["alerts"]) for message in self.channel.messages]
+        self.channel.messages.clear()
+        return sizes
 
     def deliver(self, data: bytes, source: Address, target: Address) -> None:
         if target in self.answering:
@@ -72,10 +67,9 @@ class Crowd(VirtualCluster):
         self.agent.flush()
 
     async def boot(self, addresses: Sequence[Address], generation: int) -> None:
-        replica, levels = (
-            self.agent.replica,
-            tuple(Publisher(BUILT_IN).select([20.0, 40.0, 2e5, 30.0], 0)),
-        )
+        """Add members to the agent's replica, as if it had received their first updates."""
+        replica = self.agent.replica
+        levels = tuple(Publisher(BUILT_IN).select([20.0, 40.0, 2e5, 30.0], 0))
         for address in addresses:
             member = self.answering[address] = Identity(
                 f"host-{address.host}", generation, address, format_description(BUILT_IN)
@@ -88,19 +82,21 @@ class Crowd(VirtualCluster):
         self.agent._update_known_peers()
 
     async def crash_all(self, addresses: Sequence[Address]) -> None:
-        assert self.agent.watch is not None
-        witness = self.answering[self.addresses[-1]].key
+        """Stop answering for some members, and let another member report them as dead."""
+        assert self.agent.detection is not None
+        accuser = self.answering[self.addresses[-1]].key
         for address in addresses:
             victim = self.answering.pop(address)
             for state in (State.SUSPECT, State.DEAD):
-                self.agent.watch.membership.apply_claim(
-                    Claim(victim.key, state, 0, witness), self.agent.now_ns()
+                self.agent.detection.membership.apply_claim(
+                    Claim(victim.key, state, 0, accuser), self.agent.now_ns()
                 )
 
 
-def longest_step(crowd: Crowd, seconds: float) -> float:
-    """Let time pass, and return the processor time of the event loop's longest step."""
-    longest, run = 0.0, asyncio.Handle._run
+def longest_step(cluster: SimulatedCluster, seconds: float) -> float:
+    """Let time pass, and return the CPU time of the event loop's longest step."""
+    longest = 0.0
+    run = asyncio.Handle._run
 
     def timed(handle: asyncio.Handle) -> None:
         nonlocal longest
@@ -110,28 +106,28 @@ def longest_step(crowd: Crowd, seconds: float) -> float:
 
     asyncio.Handle._run = timed  # type: ignore[method-assign,assignment]
     try:
-        crowd.wait(seconds)
+        cluster.wait(seconds)
     finally:
         asyncio.Handle._run = run  # type: ignore[method-assign]
     return longest
 
 
 def measure(count: int) -> tuple[list[int], list[int], float]:
-    """Return the sizes of the messages about the deaths and about the returns, and the longest
-    step.
-    """
+    """Return the message sizes for the deaths and for the returns, and the longest step."""
     loop = VirtualLoop()
     try:
-        crowd = Crowd(loop, count)
-        crowd.run(crowd.boot(crowd.addresses, 1))
-        crowd.wait(12)
-        victims = crowd.addresses[: count * DYING_PERCENT // 100]
-        crowd.run(crowd.crash_all(victims))
-        longest = longest_step(crowd, 28)  # the agent first waits for the members of a higher rank
-        deaths, crowd.inbox.sizes = crowd.inbox.sizes, []
-        crowd.run(crowd.boot(victims, 2))
-        longest = max(longest, longest_step(crowd, 80))
-        return deaths, crowd.inbox.sizes, longest
+        cluster = SimulatedCluster(loop, count)
+        cluster.run(cluster.boot(cluster.addresses, 1))
+        cluster.wait(12)
+        victims = cluster.addresses[: count * DYING_PERCENT // 100]
+        cluster.run(cluster.crash_all(victims))
+        longest = longest_step(
+            cluster, 28
+        )  # the agent first waits for the members of a higher rank
+        deaths = cluster.take_message_sizes()
+        cluster.run(cluster.boot(victims, 2))
+        longest = max(longest, longest_step(cluster, 80))
+        return deaths, cluster.take_message_sizes(), longest
     finally:
         loop.close()
 

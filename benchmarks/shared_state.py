@@ -1,5 +1,4 @@
-"""Measure the traffic for shared state with whole agents in virtual time. Run it from the
-repository:
+"""Measures the traffic for shared state, with whole agents in virtual time.
 
     PYTHONPATH=. python benchmarks/shared_state.py
 
@@ -16,7 +15,7 @@ from priomon_core.data_budget import PACKET_OVERHEAD_BYTES
 from priomon_core.encoding import CLAIMS_FLAG
 from priomon_core.identity import Address
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
-from tests.node.alerts.test_dispatcher import Phone, Watched
+from tests.support.alerting import AlertingCluster, FakeChannel
 from tests.support.virtual_cluster import VirtualCluster, VirtualLoop, call_each_second
 
 SHARED_STATE_KINDS = (0x55, 0x56)
@@ -25,18 +24,18 @@ START = 1_800_000_000  # Unix seconds
 
 
 class Traffic:
-    """Counts the bytes that the agents of a cluster send from now on."""
+    """A counter for the bytes that the agents of a cluster send from now on."""
 
     def __init__(self, cluster: VirtualCluster) -> None:
         self.total = 0
         self.shared_state: Counter[Address] = Counter()  # by recipient
-        carry = cluster.deliver
+        deliver = cluster.deliver
 
         def count(data: bytes, source: Address, target: Address) -> None:
             self.total += len(data) + PACKET_OVERHEAD_BYTES
             if data[0] & ~CLAIMS_FLAG in SHARED_STATE_KINDS:
                 self.shared_state[target] += len(data) + PACKET_OVERHEAD_BYTES
-            carry(data, source, target)
+            deliver(data, source, target)
 
         cluster.deliver = count  # type: ignore[method-assign]
 
@@ -64,15 +63,12 @@ def start_agents(cluster: VirtualCluster, count: int) -> None:
 
 
 def measure_steady_state() -> None:
-    """Print by how much shared state raises the traffic of 20 agents whose CPU load changes all the
-    time.
-    """
-    cluster, random = (
-        VirtualCluster(VirtualLoop(), DetectionSettings(), GossipSettings()),
-        Random(1),
-    )
+    """Print how much shared state adds to the traffic of 20 agents with a varying CPU load."""
+    cluster = VirtualCluster(VirtualLoop(), DetectionSettings(), GossipSettings())
+    random = Random(1)
     start_agents(cluster, 20)
-    traffic, seconds = Traffic(cluster), 300
+    traffic = Traffic(cluster)
+    seconds = 300
     for _ in range(seconds):
         for name in cluster.agents:
             cluster.values[name] = (random.gauss(20, 3), 40.0, 2e5, 40.0)
@@ -88,8 +84,8 @@ def measure_steady_state() -> None:
 
 def measure_mass_failure() -> None:
     """Print how many bytes of shared state the survivors receive when 49 of 100 agents die."""
-    phone = Phone()
-    cluster = Watched(VirtualLoop(), phone)
+    channel = FakeChannel()
+    cluster = AlertingCluster(VirtualLoop(), channel)
     start_agents(cluster, 100)
     traffic = Traffic(cluster)
     for number in range(51, 100):
@@ -102,7 +98,7 @@ def measure_mass_failure() -> None:
         f"49 of 100 agents die: in 150 s a survivor receives {received[25] / 1000:.0f} kB, "
         f"at most {received[-1] / 1000:.0f} kB"
     )
-    print(f"  notifications: {phone.titles}")
+    print(f"  notifications: {channel.titles}")
     cluster.loop.close()
 
 

@@ -85,7 +85,8 @@ class Dispatcher:
         unused = self._senders
         self._senders = {}
         for channel in dict.fromkeys([*self._channels[MACHINES], *self._channels[CLUSTER]]):
-            self._senders[channel] = unused.pop(channel, None) or self._create_sender(channel)
+            existing = unused.pop(channel, None)
+            self._senders[channel] = existing or self._create_sender(channel)
         for sender in unused.values():
             if sender.backlog:
                 sender.log_lost(list(sender.backlog.values()))

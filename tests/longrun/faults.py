@@ -1,4 +1,4 @@
-"""Faults that can be put into the agent, to show that the judge finds them.
+"""Faults that can be injected into the agent, to show that the judge finds them.
 
 Release 0.2.0 had all three.
 """
@@ -14,9 +14,7 @@ SHARED_TABLE_ENTRIES = 24  # 1,024 in release 0.2.0; smaller here, so that a sho
 
 
 def shared_table():
-    """All stores share one limit, and the lease for sending a notification is dropped silently once
-    it is reached.
-    """
+    """Make all stores share one limit, at which the lease for sending is silently dropped."""
     create = Stores.__init__
 
     def create_with_shared_limit(stores, *args, **kwargs):
@@ -24,10 +22,8 @@ def shared_table():
         put = stores.leases.put
 
         def put_if_room(*args, **kwargs):
-            if (
-                len(stores.config) + len(stores.members) + len(stores.incidents)
-                < SHARED_TABLE_ENTRIES
-            ):
+            entries = len(stores.config) + len(stores.members) + len(stores.incidents)
+            if entries < SHARED_TABLE_ENTRIES:
                 put(*args, **kwargs)
 
         stores.leases.put = put_if_room
@@ -36,24 +32,24 @@ def shared_table():
 
 
 def forgotten_on_restart():
-    """An agent resolves only the alerts that it has seen fire since it started."""
-    opinions = AlertEvaluator.opinions
+    """Make an agent resolve only the alerts that it has seen fire since it started."""
+    incident_states = AlertEvaluator.incident_states
 
-    def opinions_of_seen_alerts(alerts):
+    def states_of_seen_alerts(evaluator):
         return {
-            key: opinion
-            for key, opinion in opinions(alerts).items()
-            if key in alerts.alerts or key.startswith("down ")
+            key: state
+            for key, state in incident_states(evaluator).items()
+            if key in evaluator.alerts or key.startswith("down ")
         }
 
     return [
-        patch.object(AlertEvaluator, "opinions", opinions_of_seen_alerts),
+        patch.object(AlertEvaluator, "incident_states", states_of_seen_alerts),
         patch.object(Alerting, "restore", lambda *_: None),
     ]
 
 
 def fullest_disk_only():
-    """The fullest file system of a machine hides the others."""
+    """Make the fullest file system of a machine hide the others."""
     read = machines.read_filesystems
 
     def read_fullest(status, machine):

@@ -22,7 +22,7 @@ from unittest.mock import patch
 from priomon_core.identity import Address
 from priomon_node import agent, run
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import Channel
+from priomon_node.alerts.channel import SubprocessTransport
 from priomon_node.concurrency import Worker
 from priomon_node.logs import Log
 from priomon_node.measure import samples
@@ -32,6 +32,7 @@ from priomon_node.network.tokens import Tokens
 from priomon_node.settings.agent import load
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
+from tests.support.app_client import call_app
 
 START_TIME = 1_800_000_000  # Unix seconds
 PORT = 7946
@@ -60,7 +61,7 @@ class World:
         self.receiver_is_up = True
         self.on_message = lambda message: None
         self.errors = []  # unexpected exceptions in agents
-        # Of all datagrams and notifications, to compare runs.
+        # A hash of all datagrams and notifications, to compare two runs.
         self.trace = hashlib.blake2b(digest_size=8)
         self.token_file = folder / "admin.token"
         self.token_file.write_text(ADMIN_TOKEN)
@@ -71,9 +72,7 @@ class World:
         return self.loop.time() + self.skipped_seconds
 
     def skip(self, seconds):
-        """Move every clock forward without running anything, as if all hosts were suspended
-        together.
-        """
+        """Move every clock forward, as if all hosts had been suspended together."""
         self.skipped_seconds += seconds
 
     def deliver(self, data, sender, target):
@@ -90,9 +89,9 @@ class World:
                 context=receiver.host.context,
             )
 
-    async def send_notification(self, message, still_holds):
+    async def send_notification(self, message, is_current):
         await asyncio.sleep(SEND_SECONDS)
-        if not still_holds():
+        if not is_current():
             raise ChannelError("the alert changed", is_outdated=True)
         if not self.receiver_is_up:
             raise ChannelError("connection refused")
@@ -119,10 +118,10 @@ class World:
                 outcome.set_exception(error)
             return outcome
 
-        async def send(_channel, message, holds=lambda: True):
-            return await self.send_notification(message, holds)
+        async def send(_transport, _channel, message, is_current):
+            return await self.send_notification(message, is_current)
 
-        async def listens(_channel):
+        async def is_reachable(_transport, _channel):
             return self.receiver_is_up
 
         # Nonces must come from the seed too. A channel is stored encrypted, and the hash of the
@@ -138,8 +137,8 @@ class World:
             (os, "fsync", lambda descriptor: None),
             (os, "statvfs", lambda path: current_host.get().statvfs(path)),
             (Worker, "submit", call_inline),
-            (Channel, "send", send),
-            (Channel, "is_reachable", listens),
+            (SubprocessTransport, "send", send),
+            (SubprocessTransport, "is_reachable", is_reachable),
             (samples, "collector_classes", lambda: [Memory, Storage]),
             (samples, "this_machine", lambda *_: current_host.get().kernel),
             (run, "SystemRandom", lambda: Random(self.random.random())),
@@ -256,7 +255,7 @@ class Host:
         await self._on_host(self._stop())
 
     async def crash(self):
-        """Cut the power: the agent neither says goodbye nor saves anything."""
+        """Cut the power: the agent neither announces that it leaves nor saves anything."""
         await self._on_host(self._crash())
 
     async def request(self, method, path, body=None):
@@ -306,32 +305,5 @@ class Host:
         app = create_app(
             self.program, Tokens(None, self.world.token_file), EventSource(), lambda: None
         )
-        headers = {
-            "host": "localhost",
-            "authorization": f"Bearer {ADMIN_TOKEN}",
-            "content-type": "application/json",
-        }
-        scope = {
-            "type": "http",
-            "method": method,
-            "path": path,
-            "query_string": b"",
-            "headers": [(name.encode(), value.encode()) for name, value in headers.items()],
-        }
-        sent = []
-
-        async def receive():
-            return {
-                "type": "http.request",
-                "body": json.dumps(body or {}).encode(),
-                "more_body": False,
-            }
-
-        async def send(message):
-            sent.append(message)
-
-        await app(scope, receive, send)
-        status, answer = sent[0]["status"], sent[1]["body"].decode()
-        assert status == 200, (
-            f"{method} {path} {body} on {self.name} at {self.world.time():.0f} s: {status} {answer}"
-        )
+        status, response = await call_app(app, method, path, body or {}, ADMIN_TOKEN)
+        assert status == 200, f"{method} {path} on {self.name} at {self.world.time()}: {response}"

@@ -140,9 +140,7 @@ class Truth:
                 raise ValueError(f"unknown fact {fact}")
 
     def conditions(self):
-        """Return the alerts whose condition holds, each with the seconds for which it must hold
-        before it fires.
-        """
+        """Return the alerts whose condition holds, each with its rule's wait in seconds."""
         holding = {}
         for name, machine in self.machines.items():
             if machine.state != "up":
@@ -156,9 +154,7 @@ class Truth:
         return holding
 
     def is_silenced(self, alert, time, margin=0):
-        """Return whether a silence covers an alert, ignoring the first and last `margin` seconds of
-        each silence.
-        """
+        """Return whether a silence covers an alert, apart from `margin` seconds at each end."""
         periods = [
             self.silences[key]
             for key in ((alert.machine, ""), (alert.machine, alert.subject))
@@ -167,9 +163,7 @@ class Truth:
         return any(start + margin <= time < end - margin for start, end in periods)
 
     def first_seen(self, changed):
-        """Return when an agent could first see a change: at once, or at the end of the pause in
-        which it happened.
-        """
+        """Return when an agent could first see a change, which is later during a pause."""
         start, end = self.last_pause
         return end if start <= changed <= end else changed
 
@@ -188,7 +182,7 @@ class Truth:
 
 @dataclass
 class Track:
-    """What the judge knows about one alert."""
+    """The judge's state for one alert."""
 
     holds: bool = False
     changed: float = -math.inf  # when `holds` last changed
@@ -330,9 +324,7 @@ class Judge:
 
 
 def is_expected_repeat(notification, previous):
-    """Return whether a repeated alert is the daily reminder of a machine that is down, or says that
-    things got worse.
-    """
+    """Return whether a repeated alert is a daily reminder or an escalation."""
     if previous is None or not notification.firing:
         return False
     is_reminder = (

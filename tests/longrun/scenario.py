@@ -200,9 +200,7 @@ class Scenario:
                 self.change_random_level(self.random.choice(servers))
 
     async def run_wave(self, workers=WORKERS_PER_WAVE):
-        """Start some workers and guests, end them, and remove the workers that died in earlier
-        waves.
-        """
+        """Start and stop some workers and guests, and remove workers that died earlier."""
         new_workers = [await self.add_host("worker") for _ in range(workers)]
         guests = [await self.add_host("guest") for _ in range(GUESTS_PER_WAVE)]
         await asyncio.sleep(VISIT_SECONDS)

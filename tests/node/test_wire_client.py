@@ -26,7 +26,7 @@ def test_a_digest_of_nothing_is_answered_with_everything(virtual_loop: Any) -> N
     there: Any = SimpleNamespace(
         datagram_received=lambda data, source: answers.append(layout.read(data))
     )
-    cluster._there[OUTSIDER] = there
+    cluster._agents_by_address[OUTSIDER] = there
     no_versions = b"\0"
     cluster.deliver(
         b"\x41" + TAG + KEY + bytes([PROBE]) + no_versions, OUTSIDER, cluster.address_of("n1")

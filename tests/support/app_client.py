@@ -1,4 +1,4 @@
-"""Asks an agent's HTTP interface without a socket."""
+"""Calls an agent's HTTP API without a socket."""
 
 from __future__ import annotations
 
@@ -13,47 +13,51 @@ from priomon_node.web.server import App
 from priomon_node.web.streams import EventSource
 
 
-def get(app: App, path: str, query: str) -> tuple[int, Any]:
-    """Status and answer of a GET, without a socket."""
-    sent: list[Any] = []
+async def call_app(app: App, method: str, path: str, body=None, token=None) -> tuple[int, Any]:
+    """Send one request to an ASGI app. Return the status and the parsed JSON body."""
+    path, _, query = path.partition("?")
+    headers = {"host": "localhost"}
+    if token is not None:
+        headers["authorization"] = f"Bearer {token}"
+    if body is not None:
+        headers["content-type"] = "application/json"
+    scope = {
+        "type": "http",
+        "method": method,
+        "path": path,
+        "query_string": query.encode(),
+        "headers": [(name.encode(), value.encode()) for name, value in headers.items()],
+    }
+    sent = []
 
-    async def receive() -> dict[str, Any]:
-        return {"type": "http.request", "body": b"", "more_body": False}
+    async def receive():
+        content = b"" if body is None else json.dumps(body).encode()
+        return {"type": "http.request", "body": content, "more_body": False}
 
-    async def send(message: Any) -> None:
+    async def send(message):
         sent.append(message)
 
-    headers = [(b"host", b"localhost")]
-    asyncio.run(
-        app(
-            {
-                "type": "http",
-                "method": "GET",
-                "path": path,
-                "query_string": query.encode(),
-                "headers": headers,
-            },
-            receive,
-            send,
-        )
-    )
+    await app(scope, receive, send)
     return sent[0]["status"], json.loads(sent[1]["body"])
 
 
+def get(app: App, path: str, query: str) -> tuple[int, Any]:
+    """Send a GET request from synchronous code. Return the status and the parsed JSON body."""
+    return asyncio.run(call_app(app, "GET", f"{path}?{query}"))
+
+
 class AppClient:
-    """The `Client` of an agent's program; `url` is where it was asked."""
+    """A stand-in for `Client` that calls the API of `program` directly."""
 
     def __init__(self, program: Any, url: str) -> None:
         self.url = url
         self._app = create_app(program, Tokens(), EventSource(), lambda: None)
 
-    def ask(self, method: str, path: str, field: str, **limits: Any) -> Any:
-        """See `Client.request`."""
-        place, _, query = path.partition("?")
-        status, answer = get(self._app, place, query)
+    def request(self, method: str, path: str, *_: Any, **__: Any) -> Any:
+        status, response = asyncio.run(call_app(self._app, method, path))
         if status != 200:
-            raise ClientError(answer["error"])
-        return answer
+            raise ClientError(response["error"])
+        return response
 
     def close(self) -> None:
-        """See `Client.close`."""
+        pass

@@ -1,9 +1,8 @@
-"""Agents joined in memory, in virtual time: an hour of a cluster passes in seconds."""
+"""Runs real agents on an in-memory network in virtual time, where an hour takes seconds."""
 
 from __future__ import annotations
 
 import asyncio
-import json
 import selectors
 from collections import defaultdict
 from collections.abc import Callable, Sequence
@@ -20,19 +19,18 @@ from priomon_node.agent import Agent
 from priomon_node.concurrency import align_ticks, sleep_until_tick
 from priomon_node.network.peers import Peers
 from priomon_node.network.udp import BROADCAST_HOST
+from tests.support.app_client import call_app
 
 PERIOD = SECOND // 5
 DETECTION = DetectionSettings(probe_timeout=PERIOD // 2, reconnect=SECOND // 2)
 GOSSIP = GossipSettings(period=PERIOD)
-LATENCY_SECONDS = 0.005  # seconds
+LATENCY_SECONDS = 0.005
 NEW_PORT = 50_000
 PERIOD_SECONDS = PERIOD / SECOND
 
 
 class VirtualLoop(asyncio.SelectorEventLoop):
-    """An event loop whose time stands still while there is something to do, and else jumps to the
-    next timer.
-    """
+    """An event loop whose clock jumps to the next timer whenever no callback is ready."""
 
     def __init__(self) -> None:
         self.now = 0.0
@@ -40,19 +38,19 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         select = selector.select
 
         def jump(timeout: float | None = None) -> Any:
-            assert timeout is not None, "everybody waits, and nothing will ever happen"
+            assert timeout is not None, "deadlock: all tasks are waiting, and no timer is set"
             self.now += timeout
             return select(0)
 
         selector.select = jump  # type: ignore[method-assign]
         super().__init__(selector)
-        align_ticks(0.0)  # not with an agent of an earlier loop
+        align_ticks(0.0)  # forget the alignment from an earlier loop
 
     def time(self) -> float:
         return self.now
 
     def close(self) -> None:
-        """End all that still runs, and the loop."""
+        """Cancel all remaining tasks, and close the loop."""
         if not self.is_closed() and (tasks := asyncio.all_tasks(self)):
             for task in tasks:
                 task.cancel()
@@ -60,20 +58,20 @@ class VirtualLoop(asyncio.SelectorEventLoop):
         super().close()
 
     def nanoseconds(self) -> int:
-        """The time as an agent's clock."""
+        """Return the time in ns, for use as an agent's clock."""
         return round(self.now * 1e9)
 
 
-async def call_each_second(*looks: Callable[[], object]) -> None:
-    """What a supervisor does with what looks once a second."""
+async def call_each_second(*functions: Callable[[], object]) -> None:
+    """Call the functions once a second, as the agent's supervisor does."""
     while True:
-        for look in looks:
-            look()
+        for function in functions:
+            function()
         await sleep_until_tick(1.0)
 
 
 class MemoryTransport(asyncio.DatagramTransport):
-    """Where one agent is joined to the others."""
+    """One agent's connection to the in-memory network."""
 
     def __init__(self, cluster: VirtualCluster, own: Address) -> None:
         super().__init__()
@@ -86,21 +84,22 @@ class MemoryTransport(asyncio.DatagramTransport):
         self._cluster.deliver(bytes(data), self.own, Address(*addr))
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
-        raise AssertionError("nobody takes the place of an agent here")
+        raise AssertionError("a virtual cluster does not support replacing the protocol")
 
 
 class NatRouter:
-    """Lets machines whose addresses begin with `inside` call out, each call from another port of
-    its own `host`, and only answers in.
+    """A symmetric NAT at the address `host`, for machines whose addresses start with `inside`.
+
+    Each (source, target) pair gets its own port, and only replies from that target are let in.
     """
 
     def __init__(self, host: str, inside: str) -> None:
         self.host = host
         self.inside = inside
-        self._calls: dict[int, tuple[Address, Address]] = {}  # by port: from whom, to whom
+        self._calls: dict[int, tuple[Address, Address]] = {}  # (source, target) by outside port
 
     def translate_outbound(self, source: Address, target: Address) -> Address:
-        """Where a datagram seems to come from."""
+        """Return the source address of an outgoing datagram after translation."""
         call = source, target
         port = next(
             (port for port, known in self._calls.items() if known == call),
@@ -110,16 +109,17 @@ class NatRouter:
         return Address(self.host, port)
 
     def translate_inbound(self, source: Address, port: int) -> Address | None:
-        """For whom a datagram is, None if it is no answer."""
+        """Return the inside recipient of a datagram, or None if it is not a reply."""
         inside, called = self._calls.get(port, (None, None))
         return inside if called == source else None
 
 
 class VirtualCluster:
-    """Agents in one loop; the first is the seed of all.
+    """Agents called n0, n1, ... in one event loop. n0 is the seed of all others.
 
-    `cut` says which pairs of addresses cannot reach each other, `unroutable` to which nobody can
-    even send, and `values` what the machine of each node would be measured to do.
+    `values` has the measurements of each machine. Datagrams for which `cut(source, target)` is true
+    are dropped. Sending to an address in `unroutable` raises an error, and an address in `closed`
+    replies with "port unreachable".
     """
 
     def __init__(
@@ -140,8 +140,8 @@ class VirtualCluster:
         self.closed: set[Address] = set()
         self.unroutable: set[Address] = set()
         self.routers: list[NatRouter] = []
-        self._there: dict[Address, Agent] = {}
-        self._plugs: dict[str, MemoryTransport] = {}
+        self._agents_by_address: dict[Address, Agent] = {}
+        self._transports: dict[str, MemoryTransport] = {}
 
     def start(
         self,
@@ -183,26 +183,28 @@ class VirtualCluster:
                 Random(f"{name} {generation} watch"),
                 self.loop.nanoseconds,
             )
-            self.agents[name] = self._there[address] = agent
-            self.run(self._plug_in(agent, peers))
+            self.agents[name] = self._agents_by_address[address] = agent
+            self.run(self._connect(agent, peers))
 
-    async def _plug_in(self, agent: Agent, peers: Peers) -> None:
-        async def itself(seed: Address) -> list[Address]:
+    async def _connect(self, agent: Agent, peers: Peers) -> None:
+        async def resolve_to_itself(seed: Address) -> list[Address]:
             return [seed]
 
-        await peers.resolve(itself)
+        await peers.resolve(resolve_to_itself)
         agent.refresh_peers()
-        self._plugs[agent.identity.name] = plug = MemoryTransport(self, agent.identity.address)
+        self._transports[agent.identity.name] = transport = MemoryTransport(
+            self, agent.identity.address
+        )
         agent.send_from_new_port = lambda data, target: self.deliver(
-            data, Address(plug.own.host, NEW_PORT), target
+            data, Address(transport.own.host, NEW_PORT), target
         )
         agent.start_deferred = True
-        agent.connection_made(plug)
+        agent.connection_made(transport)
         await self.prepare(agent)
         agent.start()
 
     async def prepare(self, agent: Agent) -> None:
-        """Called before an agent takes part."""
+        """Do nothing. A subclass can override this to set up an agent before it starts."""
 
     def deliver(self, data: bytes, source: Address, target: Address) -> None:
         for router in self.routers:
@@ -210,7 +212,7 @@ class VirtualCluster:
                 if source.host.startswith(router.inside):
                     source = router.translate_outbound(source, target)
                 else:
-                    return  # nobody outside knows the way to an address inside
+                    return  # an inside address cannot be reached from outside
         for router in self.routers:
             if target.host == router.host:
                 inside = router.translate_inbound(source, target.port)
@@ -218,83 +220,65 @@ class VirtualCluster:
                     return
                 target = inside
         if target.host == BROADCAST_HOST:
-            for place in [place for place in self._there if place != source]:
-                self.deliver(data, source, place)
+            for address in [each for each in self._agents_by_address if each != source]:
+                self.deliver(data, source, address)
             return
-        agent = self._there.get(target)
+        agent = self._agents_by_address.get(target)
         if self.cut(source, target):
             return
         if agent is not None:
             self.loop.call_later(LATENCY_SECONDS, agent.datagram_received, data, source)
-        elif target in self.closed and source in self._there:
+        elif target in self.closed and source in self._agents_by_address:
             self.loop.call_later(
                 LATENCY_SECONDS,
-                self._there[source].error_received,
+                self._agents_by_address[source].error_received,
                 ConnectionRefusedError(ECONNREFUSED, "", target),
             )
 
     def kill(self, name: str) -> None:
-        """End an agent, not its machine, which then answers that nobody listens."""
+        """Kill an agent but not its machine, which then replies with "port unreachable"."""
         self.closed.add(self.agents[name].identity.address)
         self.crash(name)
 
     def move(self, **hosts: str) -> None:
         """Give machines other addresses, all at once."""
-        places = {name: Address(host, self._plugs[name].own.port) for name, host in hosts.items()}
-        for name in places:
-            del self._there[self._plugs[name].own]
-        for name, place in places.items():
-            self._plugs[name].own = place
-            self._there[place] = self.agents[name]
+        addresses = {
+            name: Address(host, self._transports[name].own.port) for name, host in hosts.items()
+        }
+        for name in addresses:
+            del self._agents_by_address[self._transports[name].own]
+        for name, address in addresses.items():
+            self._transports[name].own = address
+            self._agents_by_address[address] = self.agents[name]
 
     def address_of(self, name: str) -> Address:
-        """The address of a machine, whatever its agent says."""
-        return self._plugs[name].own
+        """Return a machine's actual address, which may differ from the advertised one."""
+        return self._transports[name].own
 
     def crash(self, name: str) -> None:
-        del self._there[self._plugs[name].own]
+        del self._agents_by_address[self._transports[name].own]
         self.agents.pop(name).connection_lost(None)
 
     async def leave(self, name: str) -> None:
         self.agents[name].leave()
 
-    def run(self, story: Any) -> None:
-        self.loop.run_until_complete(story)
+    def run(self, coroutine: Any) -> None:
+        self.loop.run_until_complete(coroutine)
 
     def wait(self, seconds: float) -> None:
         self.run(asyncio.sleep(seconds))
 
-    def until(self, true: Callable[[], bool], seconds: float) -> float:
-        """Let time pass until something holds; returns the seconds that it took."""
+    def until(self, condition: Callable[[], bool], seconds: float) -> float:
+        """Let time pass until `condition` holds, for at most `seconds`. Return the time taken."""
         began = self.loop.now
-        while not true():
-            assert self.loop.now - began <= seconds, f"it does not hold after {seconds:g} s"
+        while not condition():
+            assert self.loop.now - began <= seconds, f"the condition is false after {seconds:g} s"
             self.wait(PERIOD_SECONDS / 10)
         return float(self.loop.now - began)
 
     def ask(self, app: Any, path: str) -> tuple[int, Any]:
-        """Status and answer of a GET."""
-        sent: list[Any] = []
-
-        async def receive() -> dict[str, Any]:
-            return {"type": "http.request", "body": b"", "more_body": False}
-
-        async def send(message: Any) -> None:
-            sent.append(message)
-
-        self.run(
-            app(
-                {
-                    "type": "http",
-                    "method": "GET",
-                    "path": path,
-                    "headers": [(b"host", b"localhost")],
-                },
-                receive,
-                send,
-            )
-        )
-        return sent[0]["status"], json.loads(sent[1]["body"])
+        """Send a GET request to an agent's API. Return the status and the parsed JSON body."""
+        return self.loop.run_until_complete(call_app(app, "GET", path))
 
     def state(self, observer: str, name: str) -> Any:
         found = [

@@ -1,6 +1,4 @@
-"""Predictions of full disks: growth that goes on is seen in good time, steps and noise are not
-taken for it.
-"""
+"""Tests that disk forecasts detect steady growth, and ignore steps, noise and backups."""
 
 from __future__ import annotations
 
@@ -15,10 +13,8 @@ NOW = 1_800_000_000.0
 HOUR = 3600.0
 
 
-def past(value: Callable[[float], float], hours: float = 7) -> list[tuple[float, float]]:
-    """What a disk looked like in the last hours, every five minutes and rounded as published;
-    `value` takes hours from now.
-    """
+def history_of(value: Callable[[float], float], hours: float = 7) -> list[tuple[float, float]]:
+    """Return a series with a point every five minutes. `value` takes the hours from now."""
     steps = range(-round(hours * 12), 1)
     return [(NOW + 300 * step, round(value(step / 12), 1)) for step in steps]
 
@@ -33,8 +29,8 @@ def past(value: Callable[[float], float], hours: float = 7) -> list[tuple[float,
     ],
     ids=["steady", "fast", "with a peak", "noisy"],
 )
-def test_growth_that_goes_on_is_continued(value: Callable[[float], float], hours: float) -> None:
-    found = find_trend(past(value), 100, NOW)
+def test_steady_growth_is_extrapolated(value: Callable[[float], float], hours: float) -> None:
+    found = find_trend(history_of(value), 100, NOW)
     assert found is not None
     assert found.seconds / HOUR == pytest.approx(hours, rel=0.25)
 
@@ -60,24 +56,22 @@ def test_growth_that_goes_on_is_continued(value: Callable[[float], float], hours
         "full in four days",
     ],
 )
-def test_nothing_else_is(value: Callable[[float], float]) -> None:
-    assert find_trend(past(value), 100, NOW) is None
+def test_steps_noise_and_slow_growth_have_no_trend(value: Callable[[float], float]) -> None:
+    assert find_trend(history_of(value), 100, NOW) is None
 
 
-def test_a_trend_needs_a_past() -> None:
+def test_trend_needs_half_an_hour_of_history() -> None:
     assert find_trend([], 100, NOW) is None
-    assert find_trend(past(lambda t: 95 + 5 * t, hours=0.4), 100, NOW) is None
-    assert find_trend(past(lambda t: 95 + 5 * t, hours=0.6), 100, NOW) is not None
+    assert find_trend(history_of(lambda t: 95 + 5 * t, hours=0.4), 100, NOW) is None
+    assert find_trend(history_of(lambda t: 95 + 5 * t, hours=0.6), 100, NOW) is not None
 
 
-Disk = Callable[[float], float]  # % in use, by hours from now
+Disk = Callable[[float], float]  # percent used, as a function of the hours from now
 DAY, WEEK = 24, 7 * 24  # hours
 
 
 def dump(at: float, size: float = 15, kept: float = 0.75) -> Disk:
-    """A file that grows to `size` in the 45 minutes from the hour `at` on, and is deleted `kept`
-    hours after it began.
-    """
+    """Return a file that grows to `size` in 45 minutes from hour `at`, and lasts `kept` hours."""
     return lambda t: size * min((t - at) / 0.75, 1) if at < t < at + kept else 0
 
 
@@ -86,11 +80,11 @@ def disk(base: float, *files: Disk) -> Disk:
 
 
 def warns(value: Disk) -> bool:
-    """Whether a disk with a month of history is predicted to fill.
+    """Return whether a disk with a month of history is predicted to fill up.
 
-    It must be one whose last hours alone say so.
+    The last hours alone must show a trend, so that only the older history makes the difference.
     """
-    history = past(value, hours=30 * DAY)
+    history = history_of(value, hours=30 * DAY)
     assert find_trend(history, 100, NOW) is not None
 
     async def read(since: float, until: float) -> Series:
@@ -125,7 +119,7 @@ TONIGHT = dump(-0.7)
         "daily logs",
     ],
 )
-def test_a_rise_that_was_undone_last_time_is_no_reason_to_warn(value: Disk) -> None:
+def test_repeat_of_an_earlier_temporary_rise_does_not_warn(value: Disk) -> None:
     assert not warns(value)
 
 
@@ -150,5 +144,5 @@ def test_a_rise_that_was_undone_last_time_is_no_reason_to_warn(value: Disk) -> N
         "steady growth",
     ],
 )
-def test_any_other_rise_is(value: Disk) -> None:
+def test_rise_without_a_matching_earlier_one_warns(value: Disk) -> None:
     assert warns(value)

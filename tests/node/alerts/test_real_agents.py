@@ -1,4 +1,4 @@
-"""Three real agents, one of which is killed: people hear of it once, and once that it is back."""
+"""Tests alerting with real agent processes."""
 
 from __future__ import annotations
 
@@ -6,39 +6,38 @@ import asyncio
 import io
 import json
 import signal
-from typing import Any
 
 import pytest
 
-from priomon_node.logs import Log
+from priomon_node.logs import NO_AGENT, Log
 from priomon_node.network.keys import Key, write_key
 from priomon_node.shared_state import SharedState
 from priomon_node.state import StateDirectory
 from tests.node import test_run
 from tests.node.cli.test_client_commands import run
-from tests.node.conftest import FakeAgent
+from tests.support.fake_agent import FakeAgent
 from tests.until import until
 
 start = test_run.start  # a fixture
 
 
-@pytest.mark.verify  # an alert counts as over after a minute
-def test_a_killed_agent_costs_one_message_and_its_return_another(
-    start: test_run.Start, hook: str, heard: list[Any]
+@pytest.mark.verify  # a resolution takes a minute
+def test_killed_agent_and_its_return_send_one_notification_each(
+    start: test_run.Start, hook
 ) -> None:
-    usual = ("--period", "0.5", "--notify", f"http://{hook}/")
-    first = start("first", *usual)
+    options = ("--period", "0.5", "--notify", f"http://{hook.address}/")
+    first = start("first", *options)
     seeds = ("--seeds", first.address)
-    others = [start(name, *usual, *seeds) for name in ("second", "third")]
+    others = [start(name, *options, *seeds) for name in ("second", "third")]
     first.complete("first", "second", "third")
-    # Until then it does not know what people were told.
+    # An agent sends nothing in its first 10 s.
     until(lambda: first.get("/v1/status")["uptime_seconds"] > 12)
     others[1].process.kill()
-    until(lambda: heard)
-    start("third", *usual, *seeds)
-    until(lambda: len(heard) > 1)
-    titles = [message["title"] for _, _, message in heard]
-    assert titles[0] == "third answers, but PrioMon does not run there"
+    until(lambda: hook.requests)
+    start("third", *options, *seeds)
+    until(lambda: len(hook.requests) > 1)
+    titles = [message["title"] for message in hook.bodies]
+    assert titles[0] == f"third {NO_AGENT}"
     assert titles[1].startswith("Resolved: third is back after")
     assert len(titles) == 2
 
@@ -56,7 +55,7 @@ def test_confirmed_configuration_survives_sigkill(start, hook, tmp_path):
         return result.stdout
 
     agent = start("nas", *options, environment=environment)
-    alerts(agent, "notify", f"http://{hook}/")
+    alerts(agent, "notify", f"http://{hook.address}/")
     alerts(agent, "rule", "memory_full", "--above", "91")
     alerts(agent, "silence", "nas", "--reason", "upgrade")
     agent.process.kill()

@@ -1,7 +1,4 @@
-"""Notifications follow the current state, whatever happened to the agents in between.
-
-Clusters run in virtual time.
-"""
+"""Tests that notifications follow the current state across restarts and rule changes."""
 
 from __future__ import annotations
 
@@ -18,48 +15,50 @@ from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.channel_sender import BACKOFF_NS
-from priomon_node.alerts.message import make_test_part as trial_part
+from priomon_node.alerts.message import make_test_part
 from priomon_node.alerts.service import ALERTS_FILE, Alerting
 from priomon_node.alerts.silences import start_silence
 from priomon_node.logs import Log
 from priomon_node.machines import build_overview
 from priomon_node.settings.rules import read_rules
 from priomon_node.settings.values import RawValue
-from tests.node.alerts.test_dispatcher import Phone
+from tests.support.alerting import FakeChannel, FakeTransport
 from tests.support.virtual_cluster import VirtualCluster, call_each_second
 
 NAMES = ("n0", "n1", "n2")
 QUICK = {"disk_full": {"for": "5s"}, "memory_full": {"for": "5s"}}
 
 
-def written(value):
+def raw_value(value):
     if isinstance(value, dict):
-        return RawValue({key: written(each) for key, each in value.items()}, "test")
-    return RawValue([written(each) for each in value] if isinstance(value, list) else value, "test")
+        return RawValue({key: raw_value(each) for key, each in value.items()}, "test")
+    return RawValue(
+        [raw_value(each) for each in value] if isinstance(value, list) else value, "test"
+    )
 
 
 class Site(VirtualCluster):
-    """Agents with alerting, whose saved state survives a restart."""
+    """A virtual cluster with complete alerting, whose saved state survives a restart."""
 
     def __init__(self, loop):
         super().__init__(loop, DetectionSettings(), GossipSettings())
-        self.phones = [Phone()]
-        self.phones[0].target = "first"
+        self.channels = [FakeChannel()]
         self.rules = dict.fromkeys((*NAMES, "n3"), QUICK)
         self.alerting, self.log = {}, io.StringIO()
         self._tasks, self._saved, self._generation = {}, {}, 0
 
     @property
     def titles(self):
-        return self.phones[0].titles
+        return self.channels[0].titles
 
-    def start(self, *names, **more):
+    def start(self, *names, **options):
         self._generation += 1
-        super().start(*names, generation=self._generation, **more)
+        super().start(*names, generation=self._generation, **options)
         for name in names:
             agent, log = self.agents[name], Log("text", "error", self.log)
+            rules = read_rules(raw_value(self.rules[name]))
             self.alerting[name] = alerting = Alerting(
-                agent, read_rules(written(self.rules[name])), self.phones, log, lambda: None, str
+                agent, rules, self.channels, log, lambda: None, str, transport=FakeTransport()
             )
             if name in self._saved:
                 text, stores, members = self._saved[name]
@@ -67,11 +66,11 @@ class Site(VirtualCluster):
                 agent.registry.members |= members
                 alerting.restore(ALERTS_FILE.read(text.encode()))
 
-            def see_members(agent=agent):
+            def update_members(agent=agent):
                 agent.registry.update(agent.now_ns(), int(time.time()))
 
             work = (
-                call_each_second(see_members, alerting.evaluator.poll),
+                call_each_second(update_members, alerting.evaluator.poll),
                 alerting.dispatcher.run(),
             )
             self._tasks[name] = [self.loop.create_task(each) for each in work]
@@ -113,7 +112,7 @@ class Site(VirtualCluster):
     def use_rules(self, rules):
         for name, alerting in self.alerting.items():
             self.rules[name] = rules
-            alerting.evaluator.set_local_rules(read_rules(written(rules)))
+            alerting.evaluator.set_local_rules(read_rules(raw_value(rules)))
 
 
 @pytest.fixture
@@ -125,11 +124,11 @@ def site(virtual_loop, monkeypatch):
     return site
 
 
-FULL, FREED = "memory on n1 is 99 % full", "Resolved: memory on n1 is no longer full"
+FULL, FREED = "memory on n1 is 99% full", "Resolved: memory on n1 is no longer full"
 
 
 @pytest.mark.parametrize(("forget_alerts", "seconds"), [(False, 90), (True, 330)])
-def test_an_incident_that_clears_while_all_agents_restart_is_resolved_and_can_fire_again(
+def test_incident_that_clears_during_a_full_restart_resolves_and_can_fire_again(
     site, forget_alerts, seconds
 ):
     site.set_memory(99)
@@ -179,14 +178,14 @@ def test_pending_and_firing_alerts_survive_a_restart(site):
     assert site.titles == [FULL]
 
 
-def test_a_rule_that_only_one_machine_has_is_not_resolved_by_the_others_when_it_restarts(site):
+def test_alert_from_a_local_rule_stays_open_while_its_agent_restarts(site):
     site.rules["n2"] = {"memory_full": {"for": "5s", "above": "80"}}
     site.set_memory(85)
     for seconds in (40, 400):
         site.crash("n2")
         site.start("n2")
         site.wait(seconds)
-    assert site.titles == ["memory on n1 is 85 % full"]
+    assert site.titles == ["memory on n1 is 85% full"]
 
 
 def test_switching_a_rule_off_resolves_its_incidents(site):
@@ -194,7 +193,7 @@ def test_switching_a_rule_off_resolves_its_incidents(site):
     site.wait(20)
     site.use_rules({"memory_full": "off"})
     site.wait(80)
-    assert site.titles == [FULL, "Resolved: n1 is no longer watched by the rule memory_full"]
+    assert site.titles == [FULL, "Resolved: n1 is no longer monitored by the rule memory_full"]
 
 
 def test_removing_a_machine_resolves_all_its_incidents(site):
@@ -206,13 +205,13 @@ def test_removing_a_machine_resolves_all_its_incidents(site):
     site.agents["n0"].registry.remove("n1", site.agents["n0"].now_ns())
     site.wait(90)
     assert site.titles[2:] == ["Resolved: n1 was removed from the cluster (and 1 more)"]
-    assert {(part["rule"], part["reason"]) for part in site.phones[0].alerts} == {
+    assert {(part["rule"], part["reason"]) for part in site.channels[0].last_alerts} == {
         ("down", "removed"),
         ("memory_full", "removed"),
     }
 
 
-def test_a_value_that_is_missing_while_a_metric_is_discovered_resolves_nothing(site):
+def test_value_that_is_missing_while_a_metric_is_discovered_resolves_nothing(site):
     site.set_memory(99)
     site.wait(20)
     site.crash("n1")
@@ -233,12 +232,12 @@ def test_each_file_system_is_its_own_incident(site):
         site.set_disks(**disks)
         site.wait(90)
     assert site.titles == [
-        "/films on n1 is 96 % full",
-        "/photos on n1 is 99 % full",
+        "/films on n1 is 96% full",
+        "/photos on n1 is 99% full",
         "Resolved: /photos on n1 is no longer full",
         "Resolved: /films on n1 is no longer mounted or monitored",
     ]
-    assert site.phones[0].alerts[0]["subject"] == {"kind": "filesystem", "name": "/films"}
+    assert site.channels[0].last_alerts[0]["subject"] == {"kind": "filesystem", "name": "/films"}
 
 
 def test_one_file_system_can_be_excluded_or_silenced(site):
@@ -247,7 +246,7 @@ def test_one_file_system_can_be_excluded_or_silenced(site):
     start_silence(agent.node, "n1", 3600, "", agent.now_ns(), subject="/films")
     site.set_disks(boot=100, films=99, photos=96)
     site.wait(30)
-    assert site.titles == ["/photos on n1 is 96 % full"]
+    assert site.titles == ["/photos on n1 is 96% full"]
 
 
 def test_with_an_older_agent_the_first_full_disk_uses_the_incident_of_the_machine(site):
@@ -264,13 +263,13 @@ def test_with_an_older_agent_the_first_full_disk_uses_the_incident_of_the_machin
     site.crash("n3")
     site.start("n3")
     site.wait(100)
-    assert site.titles == ["/films on n1 is 96 % full", "/photos on n1 is 99 % full"]
+    assert site.titles == ["/films on n1 is 96% full", "/photos on n1 is 99% full"]
     site.set_disks(films=50, photos=99)
     site.wait(100)
     assert site.titles[2:] == ["Resolved: /films on n1 is no longer full"]
 
 
-def test_a_sleeping_laptop_is_neither_reported_nor_counted(site):
+def test_sleeping_laptop_is_neither_reported_nor_counted(site):
     site.use_rules({"down": [{"nodes": "n2", "severity": "off"}], "away": {"for": "5s"}})
     site.run(site.leave("n2"))
     site.wait(40)
@@ -282,37 +281,39 @@ def test_a_sleeping_laptop_is_neither_reported_nor_counted(site):
     )
 
 
-def test_a_written_severity_also_applies_when_only_the_agent_died(site):
+def test_explicit_severity_also_applies_when_only_the_agent_died(site):
     site.use_rules({"down": [{"nodes": "n2", "severity": "critical"}]})
     site.kill("n2")
     site.wait(30)
-    assert [(part["reason"], part["severity"]) for part in site.phones[0].alerts] == [
+    assert [(part["reason"], part["severity"]) for part in site.channels[0].last_alerts] == [
         ("agent_dead", "critical")
     ]
 
 
-def test_a_rule_of_your_own_may_be_called_away(site):
+def test_custom_rule_may_be_called_away(site):
     site.use_rules({"away": {"metric": "memory", "above": "90"}})
     site.set_memory(99)
     site.wait(20)
-    assert [(part["rule"], part["node"]) for part in site.phones[0].alerts] == [("away", "n1")]
+    assert [(part["rule"], part["node"]) for part in site.channels[0].last_alerts] == [
+        ("away", "n1")
+    ]
 
 
-def test_a_failed_channel_still_retries_after_a_restart(site):
-    second = Phone("second")
-    second.target, second.broken = "second", set(NAMES)
-    site.phones.append(second)
+def test_failed_channel_still_retries_after_a_restart(site):
+    second = FakeChannel("second")
+    second.failing_senders = set(NAMES)
+    site.channels.append(second)
     site.restart_all()
     site.set_memory(99)
     site.wait(30)
     site.restart_all()
-    second.broken = set()
+    second.failing_senders = set()
     site.wait(30)
     assert site.titles == second.titles == [FULL]
 
 
-def test_a_notification_that_was_never_delivered_is_logged_as_lost(site):
-    site.phones[0].broken = set(NAMES)
+def test_notification_that_was_never_delivered_is_logged_as_lost(site):
+    site.channels[0].failing_senders = set(NAMES)
     site.set_memory(99)
     site.wait(30)
     assert "message lost" not in site.log.getvalue()
@@ -321,24 +322,25 @@ def test_a_notification_that_was_never_delivered_is_logged_as_lost(site):
     assert "message lost" in site.log.getvalue()
 
 
-def test_a_success_resets_the_backoff(site):
-    (phone,), messenger = site.phones, site.alerting["n0"].dispatcher
-    outlet = messenger._outlets[phone]
+def test_success_resets_the_backoff(site):
+    (phone,) = site.channels
+    dispatcher = site.alerting["n0"].dispatcher
+    sender = dispatcher._senders[phone]
     for task in site._tasks["n0"]:
         task.cancel()
     for works in (False, False, False, True, False):
-        phone.broken = set() if works else {"n0"}
+        phone.failing_senders = set() if works else {"n0"}
         try:
-            site.run(outlet.send([trial_part("n0")]))
+            site.run(sender.send([make_test_part("n0")]))
         except ChannelError:
             assert not works
-    assert not outlet.start_retry()
+    assert not sender.start_retry()
     site.wait(BACKOFF_NS[0] / SECOND + 1)
-    assert outlet.start_retry()
+    assert sender.start_retry()
 
 
 @pytest.mark.parametrize("mount", ["/srv", "/my disk: 100%20", "/tab\there", "/ é" * 100])
-def test_an_incident_can_be_read_back_from_its_key(mount):
+def test_incident_can_be_read_back_from_its_key(mount):
     incident = Incident("disk_full", Subject.part("old name", FILESYSTEM, mount))
     assert Incident.parse(incident.key) == incident
     assert incident.key.isprintable() and len(incident.key.encode()) < 120

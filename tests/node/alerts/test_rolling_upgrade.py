@@ -1,19 +1,15 @@
-"""Upgrade a cluster of real agents from release 0.2.0, one machine at a time, while incidents are
-open.
-"""
+"""Upgrades real agents from release 0.2.0 one at a time, while incidents are open."""
 
-import json
 import socket
 import subprocess
 import sys
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
 from priomon_core import __version__
 from priomon_node.network.keys import Key
-from tests.node.test_run import UNCOMMON, Running
+from tests.support.agent_process import UNCOMMON, Running
+from tests.support.webhook_server import WebhookServer, serving
 from tests.until import until
 
 SURVIVORS = ("db-1", "db-2", "web-1")
@@ -36,7 +32,8 @@ def statvfs(path):
         with open(os.environ["DISK_PERCENT_FILE"]) as file:
             percent = int(file.read())
     free = (100 - percent) * 100_000
-    return os.statvfs_result((4096, 4096, 10_000_000, free, free, 1000, 900, 900, *real_statvfs(path)[8:]))
+    block_counts = (10_000_000, free, free)
+    return os.statvfs_result((4096, 4096, *block_counts, 1000, 900, 900, *real_statvfs(path)[8:]))
 
 
 os.statvfs = statvfs
@@ -44,31 +41,25 @@ os.statvfs = statvfs
 
 
 class Cluster:
-    """Real agents, and a webhook that records (rule, machine, state) for each alert that it
-    receives.
-    """
+    """Real agents, each of which can run the old or the current release."""
 
-    def __init__(self, folder, old_source):
+    def __init__(self, folder, old_source, webhook):
         self.folder = folder
         self.old_source = old_source
+        self.webhook = webhook
         self.agents = {}
-        self.received = []
         self.key = Key.generate().text
         (folder / "hooks").mkdir()
         (folder / "hooks/sitecustomize.py").write_text(SITECUSTOMIZE)
-        received = self.received
 
-        class Webhook(BaseHTTPRequestHandler):
-            def do_POST(self):
-                message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                received.extend(
-                    (alert["rule"], alert["node"], alert["state"]) for alert in message["alerts"]
-                )
-                self.send_response(204)
-                self.end_headers()
-
-        self.webhook = ThreadingHTTPServer(("127.0.0.1", 0), Webhook)
-        threading.Thread(target=self.webhook.serve_forever, daemon=True).start()
+    @property
+    def received(self):
+        """The (rule, machine, state) of each alert that the webhook has received."""
+        return [
+            (alert["rule"], alert["node"], alert["state"])
+            for message in self.webhook.bodies
+            for alert in message["alerts"]
+        ]
 
     def environment(self, name, old):
         paths = [self.folder / "hooks", self.old_source] if old else [self.folder / "hooks"]
@@ -111,9 +102,7 @@ class Cluster:
         subprocess.run(command, env=UNCOMMON | self.environment(name, old=True), check=True)
 
     def shared_state(self, name):
-        """Return what one agent knows of the cluster's rules, channels, silences, members and open
-        incidents.
-        """
+        """Return one agent's view of the rules, channels, silences, members and incidents."""
         agent = self.agents[name]
         answer = agent.get("/v1/alerts")
         firing = [
@@ -155,13 +144,13 @@ class Cluster:
 def cluster(tmp_path, last_source, monkeypatch):
     # Polling faster would keep the agents busy for minutes.
     monkeypatch.setattr("tests.until.PAUSE", 0.3)
-    cluster = Cluster(tmp_path, last_source)
-    yield cluster
-    for agent in cluster.agents.values():
-        agent.process.kill()
-        agent.process.wait()
-    cluster.webhook.shutdown()
-    cluster.webhook.server_close()
+    webhook = WebhookServer()
+    cluster = Cluster(tmp_path, last_source, webhook)
+    with serving(webhook):
+        yield cluster
+        for agent in cluster.agents.values():
+            agent.process.kill()
+            agent.process.wait()
 
 
 @pytest.mark.verify

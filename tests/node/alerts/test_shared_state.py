@@ -1,6 +1,4 @@
-"""Shared state in whole agents: years of use do not stop alerts, files survive, and the traffic
-stays small.
-"""
+"""Tests shared state in whole agents: limits, persistence, migration and traffic."""
 
 from __future__ import annotations
 
@@ -33,9 +31,9 @@ from priomon_node.shared_state import SharedState
 from priomon_node.state import StateDirectory
 from priomon_node.web.api import create_app
 from priomon_node.web.streams import EventSource
-from tests.node.alerts.test_dispatcher import Phone, Watched
-from tests.node.conftest import FakeAgent, fake_program
-from tests.node.web.test_api import ask
+from tests.support.alerting import AlertingCluster, FakeChannel
+from tests.support.app_client import call_app
+from tests.support.fake_agent import FakeAgent, fake_program
 from tests.support.member_cluster import NOON, MemberCluster
 from tests.support.virtual_cluster import NatRouter, VirtualCluster
 
@@ -68,14 +66,13 @@ def post_silence(agent, folder):
     program.shared_state = SharedState(agent, StateDirectory(folder, LOG))
     tokens.permissions = {"t": Permission.COMMAND}
     app = create_app(program, tokens, EventSource(), lambda: None)
-    status, _, body = ask(
-        app, "/v1/silences", "POST", '{"nodes": "db-*", "seconds": 600}', authorization="Bearer t"
-    )
-    return status, body
+    body = {"nodes": "db-*", "seconds": 600}
+    return asyncio.run(call_app(app, "POST", "/v1/silences", body, token="t"))
 
 
 def test_alert_is_sent_after_many_removals_reboots_and_incidents(virtual_loop):
-    cluster = Watched(virtual_loop, phone := Phone())
+    phone = FakeChannel()
+    cluster = AlertingCluster(virtual_loop, phone)
     cluster.start("n0", "n1", "n2", "n3")
     cluster.wait(15)
     first = cluster.agents["n0"]
@@ -153,7 +150,7 @@ def test_missing_members_are_announced_in_one_message():
     assert [len(message.entries) for _, message in node.outbox] == [15] * 3
 
 
-def test_file_systems_cross_nat_outlive_their_machine_and_go_with_it(virtual_loop):
+def test_file_systems_cross_nat_survive_a_crash_and_are_deleted_with_their_machine(virtual_loop):
     cluster = VirtualCluster(virtual_loop)
     cluster.routers.append(NatRouter("10.0.0.200", "192.168.1."))
     cluster.start("n0", "n1")
@@ -193,7 +190,7 @@ def test_metered_agent_sends_a_busy_disk_only_within_its_budget(virtual_loop):
         publish(metered, 10.0 + step % 50)
         cluster.wait(2)
     assert read_filesystems(cluster.agents["n0"].node.stores.status, "n2")
-    # Three days' worth of its shares; without a limit it would be 28 kB.
+    # The limit is three days of the budget's share for status. Unthrottled, it would be 28 kB.
     assert counter.bytes < 2_000_000 * 0.08 / 10
 
 

@@ -1,4 +1,4 @@
-"""Webhook bodies for common services, and secrets in what channels and metrics report."""
+"""Tests the webhook formats of common services, and that responses reveal no secrets."""
 
 import asyncio
 from unittest.mock import MagicMock
@@ -6,12 +6,17 @@ from unittest.mock import MagicMock
 import pytest
 
 from priomon_node.alerts import ChannelError
-from priomon_node.alerts.channel import Channel
+from priomon_node.alerts.channel import SubprocessTransport
 from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
 from priomon_node.redaction import redact
+from priomon_node.settings.channels import Channel
 from priomon_node.settings.metrics import read_metrics
 from priomon_node.settings.values import RawValue, SettingsError
-from tests.node.alerts.conftest import Hook
+from tests.support.webhook_server import WebhookHandler
+
+
+def send(url, message):
+    return asyncio.run(SubprocessTransport().send(Channel.parse(url), message))
 
 
 def message_about(count):
@@ -58,34 +63,34 @@ def card_text(body):
     ],
     ids=["Discord", "Google Chat", "Gotify", "Teams", "Slack", "Mattermost", "Telegram"],
 )
-def test_service_gets_its_format_within_its_limit(hook, heard, path, shown, limit):
-    webhook(f"http://{hook}{path}", message_about(40))
-    ((_, _, body),) = heard
+def test_service_gets_its_format_within_its_limit(hook, path, shown, limit):
+    webhook(f"http://{hook.address}{path}", message_about(40))
+    ((_, _, body),) = hook.requests
 
     text = shown(body)
     assert text.startswith("größe-0 is down.")
     assert len(text.encode()) <= limit
 
 
-def test_channel_chooses_the_format_and_other_urls_get_the_whole_message(hook, heard):
+def test_channel_chooses_the_format_and_other_urls_get_the_whole_message(hook):
     for path in ("/api/webhook/abc", "/api/webhooks/1/abc"):
-        asyncio.run(Channel.parse(f"http://{hook}{path}").send(message_about(40)))
-    assert heard[0][2] == message_about(40)
-    assert "content" in heard[1][2]
+        send(f"http://{hook.address}{path}", message_about(40))
+    assert hook.requests[0][2] == message_about(40)
+    assert "content" in hook.requests[1][2]
 
 
-def test_alertmanager_gets_a_subject_label_for_file_systems_only(hook, heard):
+def test_alertmanager_gets_a_subject_label_for_file_systems_only(hook):
     message = message_about(2)
     message["alerts"][0]["subject"] = {"kind": "machine", "name": "m"}
     message["alerts"][1]["subject"] = {"kind": "filesystem", "name": "/srv"}
-    alertmanager(f"http://{hook}", message)
-    assert [alert["labels"].get("subject") for alert in heard[0][2]] == [None, "/srv"]
+    alertmanager(f"http://{hook.address}", message)
+    assert [alert["labels"].get("subject") for alert in hook.requests[0][2]] == [None, "/srv"]
 
 
 def test_mail_has_no_escape_codes(monkeypatch):
     server = MagicMock()
     server.return_value.send_message.return_value = {}
-    monkeypatch.setattr("priomon_node.alerts.send._SecureServer", server)
+    monkeypatch.setattr("priomon_node.alerts.send._SecureSmtpClient", server)
     mail(
         "smtps://mail.example/?to=a@example.org",
         message_about(1) | {"text": "\x1b[31mred\x1b[0m\x07\nnext", "url": ""},
@@ -95,9 +100,7 @@ def test_mail_has_no_escape_codes(monkeypatch):
 
 @pytest.fixture
 def echoing(monkeypatch):
-    """Make the test server repeat the request: in a redirect for webhooks, and in JSON as ntfy
-    does.
-    """
+    """Make the server echo each request: as JSON like ntfy, or else in a redirect."""
 
     def echo(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
@@ -106,14 +109,14 @@ def echoing(monkeypatch):
         self.end_headers()
         self.wfile.write(body if self.path == "/" else f"Cannot POST {self.path}".encode())
 
-    monkeypatch.setattr(Hook, "do_POST", echo)
+    monkeypatch.setattr(WebhookHandler, "do_POST", echo)
 
 
 def test_responses_do_not_reveal_a_topic_or_a_path(hook, echoing):
-    assert ntfy(f"http://{hook}/SECRET", message_about(1)) == "200 OK"
+    assert ntfy(f"http://{hook.address}/SECRET", message_about(1)) == "200 OK"
     for path in ("/hooks/SECRET", "/hook?token=SECRET", "/hooks/SECRET/ä"):
         with pytest.raises(ChannelError) as caught:
-            asyncio.run(Channel.parse(f"http://{hook}{path}").send(message_about(1)))
+            send(f"http://{hook.address}{path}", message_about(1))
         assert "SECRET" not in str(caught.value)
 
 
@@ -123,7 +126,7 @@ def test_failing_metric_does_not_reveal_its_url(hook, url, monkeypatch):
         raise ValueError(f"cannot open {url.partition('//')[2]}")
 
     monkeypatch.setattr("priomon_node.measure.custom._answer", refuse)
-    keys = {"unit": "jobs", "bound": "1", "field": "length", "http": url.format(hook)}
+    keys = {"unit": "jobs", "bound": "1", "field": "length", "http": url.format(hook.address)}
     source = read_metrics(
         RawValue(
             {"queue": RawValue({key: RawValue(value, "x") for key, value in keys.items()}, "x")},
@@ -131,7 +134,7 @@ def test_failing_metric_does_not_reveal_its_url(hook, url, monkeypatch):
         )
     )[-1]
     shown = f"{source} {asyncio.run(source.read())}"
-    assert hook in shown
+    assert hook.address in shown
     assert "SECRET" not in shown
 
 

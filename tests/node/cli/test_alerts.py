@@ -1,4 +1,4 @@
-"""The verb `alerts`, against a real server: what fires, silences, rules, and tests of channels."""
+"""Tests the subcommand `alerts` against a real HTTP server."""
 
 from __future__ import annotations
 
@@ -23,8 +23,9 @@ STORAGE = BUILT_IN[3]
 
 @pytest.fixture
 def alerts(still_agent: Callable[..., Any], tmp_path: Path) -> Iterator[Callable[..., Result]]:
-    """Runs the verb. Its agent knows a machine with a full disk, and has one channel that works and
-    one that does not.
+    """Return a function that runs the subcommand.
+
+    The agent knows a machine with a full disk, and has one working and one failing channel.
     """
     agent, token = still_agent(), tmp_path / "token"
     agent.add_node(
@@ -48,10 +49,10 @@ def alerts(still_agent: Callable[..., Any], tmp_path: Path) -> Iterator[Callable
         )
 
 
-def test_what_fires_is_listed_with_its_silences(alerts: Callable[..., Result]) -> None:
+def test_list_shows_alerts_silences_and_channels(alerts: Callable[..., Result]) -> None:
     assert alerts().stdout.splitlines() == [
         "no alerts are firing",
-        "pending for 0 s: storage on db-1 is 96 % full.",
+        "pending for 0 s: storage on db-1 is 96% full.",
         "command echo, on this machine",
         "command false, on this machine",
     ]
@@ -70,7 +71,7 @@ def test_what_fires_is_listed_with_its_silences(alerts: Callable[..., Result]) -
     assert "expected a time such as" in alerts("silence", "db-*", "--for", "soon").output
 
 
-def test_a_typing_error_silences_nobody(alerts: Callable[..., Result]) -> None:
+def test_silence_rejects_a_mistyped_machine(alerts: Callable[..., Result]) -> None:
     assert "no machine is called bd-1; did you mean db-1?" in alerts("silence", "bd-1").output
     assert (
         "no machine is called web; for a machine that will join later, use a pattern such as 'web*'"
@@ -79,7 +80,7 @@ def test_a_typing_error_silences_nobody(alerts: Callable[..., Result]) -> None:
     assert alerts("silence", "db-1").exit_code == alerts("silence", "web*").exit_code == 0
 
 
-def test_a_silence_can_name_a_tag_or_a_rule(alerts: Callable[..., Result]) -> None:
+def test_silence_can_name_a_tag_or_a_rule(alerts: Callable[..., Result]) -> None:
     def is_silenced() -> bool:
         return json.loads(alerts("--json").stdout)["alerts"][0]["silenced"]
 
@@ -94,7 +95,7 @@ def test_a_silence_can_name_a_tag_or_a_rule(alerts: Callable[..., Result]) -> No
     assert is_silenced()
 
 
-def test_channels_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
+def test_notify_adds_and_removes_cluster_channels(alerts: Callable[..., Result]) -> None:
     done = alerts(
         "notify", "-", given="ntfy:http://127.0.0.1/secret-topic\nhttps://hooks.example.org/T0/B0\n"
     )
@@ -104,20 +105,14 @@ def test_channels_are_set_for_all_machines(alerts: Callable[..., Result]) -> Non
         "https hooks.example.org, on all machines",
         "ntfy 127.0.0.1, on all machines",
     ]
-    assert (
-        len(
-            alerts(
-                "notify", "--remove", "ntfy 127.0.0.1", "https://hooks.example.org/T0/B0"
-            ).stdout.splitlines()
-        )
-        == 2
-    )
+    remaining = alerts("notify", "--remove", "ntfy 127.0.0.1", "https://hooks.example.org/T0/B0")
+    assert len(remaining.stdout.splitlines()) == 2
     refused = alerts("notify", "command:siren")
     assert refused.exit_code == 1
-    assert "command runs code, so it stays in the settings file of a machine" in refused.output
+    assert "command runs code, so it can only be set in a machine's settings" in refused.output
 
 
-def test_rules_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
+def test_rule_adds_and_removes_cluster_rules(alerts: Callable[..., Result]) -> None:
     done = alerts(
         "rule",
         "memory_full",
@@ -131,19 +126,13 @@ def test_rules_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
     )
     assert done.stdout.splitlines() == [
         (
-            "memory_full  critical  memory is 90 % or above, for 10 min (db-*, role=db), "
+            "memory_full  critical  memory is 90% or above, for 10 min (db-*, role=db), "
             "set for the cluster; no machine matches role=db"
         ),
-        "memory_full  warning   memory is 95 % or above, for 5 min",
+        "memory_full  warning   memory is 95% or above, for 5 min",
     ]
-    assert (
-        len(
-            alerts(
-                "rule", "memory_full", "--remove", "--nodes", "db-*, role=db"
-            ).stdout.splitlines()
-        )
-        == 1
-    )
+    remaining = alerts("rule", "memory_full", "--remove", "--nodes", "db-*, role=db")
+    assert len(remaining.stdout.splitlines()) == 1
     assert (
         "no machine measures cup; did you mean cpu?"
         in alerts("rule", "busy", "--metric", "cup", "--above", "9").output
@@ -157,7 +146,7 @@ def test_rules_are_set_for_all_machines(alerts: Callable[..., Result]) -> None:
     )
 
 
-def test_channels_are_tested(alerts: Callable[..., Result]) -> None:
+def test_test_subcommand_reports_each_channels_result(alerts: Callable[..., Result]) -> None:
     done = alerts("test", "command echo")
     assert (done.exit_code, done.stdout) == (
         0,
@@ -165,22 +154,19 @@ def test_channels_are_tested(alerts: Callable[..., Result]) -> None:
     )
     done = alerts("test")
     assert done.exit_code == 1
-    assert (
-        "command false, on this machine: failed 0 s ago: false ended with exit code 1"
-        in done.stdout
-    )
+    assert "command false, on this machine: failed 0 s ago: false exited with code 1" in done.stdout
     assert (
         "no channel 'ntfy' here; there is command echo, command false"
         in alerts("test", "ntfy").output
     )
 
 
-def test_the_verb_waits_longer_than_the_agent_waits_for_a_channel() -> None:
+def test_command_waits_longer_than_the_agent_waits_for_a_channel() -> None:
     """Otherwise a channel that hangs is reported as an agent that does not answer."""
     assert TEST_TIMEOUT_SECONDS > SEND_TIMEOUT_SECONDS
 
 
-def test_rules_are_shown_in_words(alerts: Callable[..., Result]) -> None:
+def test_rules_lists_conditions_in_words(alerts: Callable[..., Result]) -> None:
     lines = alerts("rules").stdout.splitlines()
     assert lines[0].split() == ["down", "critical", "a", "machine", "is", "unreachable"]
-    assert "storage will be 100 % or above within 12 h at its current rate, for 10 min" in lines[3]
+    assert "storage will be 100% or above within 12 h at its current rate, for 10 min" in lines[3]

@@ -1,4 +1,4 @@
-"""What `doctor` says about the history."""
+"""Tests the findings of `priomon doctor` about the history."""
 
 import pytest
 
@@ -29,7 +29,7 @@ GAP = {"since_unix_seconds": NOW - DAY, "awaited_upgrades": [], "error": "db: ti
         ),
     ],
 )
-def test_history_findings(changes, fine, text):
+def test_doctor_reports_retention_a_full_history_and_gaps(changes, fine, text):
     *_, (found_fine, found_text, _) = history_findings(STATUS | changes, NOW)
     assert found_fine is fine
     assert text in found_text

@@ -1,6 +1,4 @@
-"""The verb `history`: times as people write them, what it shows, and a recording that the simulator
-replays.
-"""
+"""Tests the subcommand `history`: its time arguments, its output, and CSV export."""
 
 from __future__ import annotations
 
@@ -50,14 +48,14 @@ RETENTION = "The history reaches back 24 h, to 2024-12-17 00:00."
         ("2026-12-01 08:15:30", datetime(2026, 12, 1, 8, 15, 30)),
     ],
 )
-def test_times(text: str, found: datetime) -> None:
+def test_parse_time_accepts_clock_times_and_iso_dates(text: str, found: datetime) -> None:
     assert parse_time(text, NOW) == found
 
 
 @pytest.mark.parametrize(
     ("text", "minutes"), [("02:05", 5), ("02:30", 40), ("01:30", 100), ("02:10", 0)]
 )
-def test_the_hour_that_comes_twice(
+def test_parse_time_picks_the_latest_occurrence_when_daylight_saving_ends(
     monkeypatch: pytest.MonkeyPatch, text: str, minutes: int
 ) -> None:
     with monkeypatch.context() as patch:
@@ -70,10 +68,10 @@ def test_the_hour_that_comes_twice(
 
 
 @pytest.fixture
-def asked(
+def run_history(
     still_agent: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Callable[..., Result]]:
-    """Runs the verb against an agent that knows ten minutes of web-3, in UTC."""
+    """Return a function that runs the subcommand against ten minutes of history, in UTC."""
     monkeypatch.setenv("TZ", "UTC")
     time.tzset()
     log: Any = SimpleNamespace(info=print, warning=print, listeners=[])
@@ -105,41 +103,48 @@ def asked(
         alerts=SimpleNamespace(notices=list, exempt=frozenset()),
     )
     monkeypatch.setattr(client, "Client", lambda url, *_, **__: AppClient(program, url))
-    ask = AppClient.ask
+    request = AppClient.request
 
-    def ask_a_day_later(*arguments: Any, **limits: Any) -> Any:
-        answer = ask(*arguments, **limits)
-        return answer | {"unix_seconds": BEGIN + 86_400} if "headline" in answer else answer
+    def request_a_day_later(*arguments: Any, **options: Any) -> Any:
+        response = request(*arguments, **options)
+        if "headline" in response:
+            response["unix_seconds"] = BEGIN + 86_400
+        return response
 
-    monkeypatch.setattr(AppClient, "ask", ask_a_day_later)
+    monkeypatch.setattr(AppClient, "request", request_a_day_later)
     yield lambda *arguments: CliRunner().invoke(main, ["history", *arguments])
     monkeypatch.undo()
     time.tzset()
 
 
-def test_what_a_machine_did_and_what_happened_to_it(asked: Callable[..., Result]) -> None:
-    result = asked("web-3", "--at", "2024-12-17 00:10", "--last", "15m")
+def test_history_of_one_machine_shows_metrics_and_events(
+    run_history: Callable[..., Result],
+) -> None:
+    result = run_history("web-3", "--at", "2024-12-17 00:10", "--last", "15m")
     assert result.output.splitlines() == [
         "web-3 from 2024-12-16 23:55 to 2024-12-17 00:10",
         "",
         "metric   at 00:10   lowest  mean       highest",
-        "cpu      90 %       10 %    50.7 %     90 %                 ▁▁▁▁▁▁▁▁▁▁▇▇▇▇▇▇▇▇▇▇",
-        "memory   20 %       20 %    20 %       20 %                 ▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂",
+        "cpu      90%        10%     50.7%      90%                  ▁▁▁▁▁▁▁▁▁▁▇▇▇▇▇▇▇▇▇▇",
+        "memory   20%        20%     20%        20%                  ▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂▂",
         "network  10.2 MB/s  0 B/s   5.21 MB/s  10.2 MB/s            ▁▁▁▁▁▁▁▁▁▁██████████",
-        "storage  3 %        3 %     3 %        3 %                  ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
+        "storage  3%         3%      3%         3%                   ▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁▁",
         "",
         "00:06  died: no answer",
         "",
         RETENTION,
     ]
     assert (
-        len(asked("web-3", "--at", "2024-12-17 00:10", "--metric", "cpu").output.splitlines()) == 8
+        len(run_history("web-3", "--at", "2024-12-17 00:10", "--metric", "cpu").output.splitlines())
+        == 8
     )
 
 
-def test_the_simulator_replays_the_past(asked: Callable[..., Result], tmp_path: Path) -> None:
+def test_csv_export_is_a_valid_simulator_trace(
+    run_history: Callable[..., Result], tmp_path: Path
+) -> None:
     file = tmp_path / "past.csv"
-    file.write_text(asked("web-3", "--at", "2024-12-17 00:10", "--csv").output)
+    file.write_text(run_history("web-3", "--at", "2024-12-17 00:10", "--csv").output)
     trace = read_trace(
         file,
         {"cpu": Columns(columns=("cpu",)), "storage": Columns(columns=("storage",))},
@@ -150,9 +155,9 @@ def test_the_simulator_replays_the_past(asked: Callable[..., Result], tmp_path: 
     assert trace.series[0][[0, -1]].tolist() == [[10, 3], [90, 3]]
 
 
-def test_what_happened_to_all_machines_last_night(asked: Callable[..., Result]) -> None:
-    assert asked("--at", "2024-12-17 00:10").output.splitlines() == [
-        "Nothing is known of the time before 16 December, 23:00.",
+def test_history_without_a_machine_lists_events_by_day(run_history: Callable[..., Result]) -> None:
+    assert run_history("--at", "2024-12-17 00:10").output.splitlines() == [
+        "There is no history before 16 December, 23:00.",
         "Monday, 16 December",
         "  23:00  db-1     uses 96 % of its disk.",
         "Tuesday, 17 December",
@@ -164,21 +169,21 @@ def test_what_happened_to_all_machines_last_night(asked: Callable[..., Result]) 
         RETENTION,
     ]
     assert (
-        asked("--at", "2024-12-17 00:19", "--last", "5m").output
-        == f"Nothing happened within 5 min.\n\n{RETENTION}\n"
+        run_history("--at", "2024-12-17 00:19", "--last", "5m").output
+        == f"No events in 5 min.\n\n{RETENTION}\n"
     )
     assert (
-        asked("--at", "2024-12-15").output
-        == f"Nothing is known of the time before 16 December, 23:00.\n\n{RETENTION}\n"
+        run_history("--at", "2024-12-15").output
+        == f"There is no history before 16 December, 23:00.\n\n{RETENTION}\n"
     )
 
 
-def test_all_is_told_though_an_answer_has_only_the_newest(
-    asked: Callable[..., Result], monkeypatch: pytest.MonkeyPatch
+def test_events_are_fetched_in_several_requests_if_needed(
+    run_history: Callable[..., Result], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    whole = asked("--at", "2024-12-17 02:00", "--last", "2d").output
+    whole = run_history("--at", "2024-12-17 02:00", "--last", "2d").output
     monkeypatch.setattr(service, "MAX_EVENTS_PER_ANSWER", 3)
-    assert asked("--at", "2024-12-17 02:00", "--last", "2d").output == whole
+    assert run_history("--at", "2024-12-17 02:00", "--last", "2d").output == whole
 
 
 @pytest.mark.parametrize(
@@ -186,18 +191,20 @@ def test_all_is_told_though_an_answer_has_only_the_newest(
     [
         (
             ["web-3", "--at", "25:00"],
-            "expected something like 03:00, 'yesterday 14:30' or 2026-12-17T14:30, found '25:00'",
+            "expected a time such as 03:00, 'yesterday 14:30' or 2026-12-17T14:30, found '25:00'",
         ),
         (["web-3", "--at", "2999-01-01"], "2999-01-01 is in the future"),
         (["web-3", "--last", "six"], "expected a time such as 90s, 10m, 2h or 1d, found 'six'"),
         (["web-3", "--metric", "x"], "--metric x: expected one of cpu, memory, network, storage"),
         (
             ["--metric", "cpu"],
-            "--metric is for a machine, such as me; name one, or add --csv for all",
+            "--metric needs a machine, such as me, or --csv for all machines",
         ),
         (["web-4"], "no node 'web-4' is known here"),
     ],
 )
-def test_mistakes(asked: Callable[..., Result], arguments: list[str], why: str) -> None:
-    result = asked(*arguments)
+def test_invalid_arguments_give_a_clear_error(
+    run_history: Callable[..., Result], arguments: list[str], why: str
+) -> None:
+    result = run_history(*arguments)
     assert result.exit_code and why in result.output

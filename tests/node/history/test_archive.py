@@ -1,6 +1,4 @@
-"""The file: how long it keeps what, its size, and what becomes of it if it is damaged, foreign or
-in use.
-"""
+"""Tests the history file: retention, size limit, and damaged, foreign or locked files."""
 
 from __future__ import annotations
 
@@ -29,13 +27,13 @@ from priomon_node.history.blocks import (
 METRICS = encode_metrics(BUILT_IN)
 DAY = 86_400
 BEGIN = 20_000 * DAY
-SOUND = 4 * 4096  # bytes that `spoil` leaves alone
+INTACT_BYTES = 4 * 4096  # `corrupt` leaves these unchanged
 
 
 def block(
     start: int, node: str = "a", since: float = 0, level: int = 100, until: float = 300
 ) -> Block:
-    """A block in which the cpu has a level for some seconds."""
+    """Return a block in which the CPU has one level from `since` to `until` (seconds)."""
     track = TrackWriter(len(BUILT_IN))
     track.put(round(since * TICKS_PER_SECOND), 0, level)
     if until < EXACT.span:
@@ -44,7 +42,7 @@ def block(
 
 
 def busy(start: int, node: str, random: Random) -> Block:
-    """A block as large as that of a busy node."""
+    """Return a block with the size that a busy node produces."""
     return Block(EXACT, start, node, METRICS, random.randbytes(400))
 
 
@@ -61,19 +59,19 @@ def cpu(archive: Archive, since: int, until: int, step: int) -> list[float | Non
     return found["cpu"]["mean"] if found else []
 
 
-def test_a_block_is_filled_where_it_knows_nothing(archive: Archive) -> None:
+def test_saving_a_block_again_fills_only_its_gaps(archive: Archive) -> None:
     archive.save([block(BEGIN, until=100), block(BEGIN, "b")], [], BEGIN)
     archive.save([block(BEGIN, since=50, level=20, until=200)], [], BEGIN)
     assert cpu(archive, BEGIN, BEGIN + 300, 50) == [50, 50, 10, 10, None, None]
 
 
-def test_a_spoilt_block_is_replaced(archive: Archive) -> None:
+def test_corrupt_block_is_replaced(archive: Archive) -> None:
     archive.save([block(BEGIN)._replace(track=b"\xff")], [], BEGIN)
     archive.save([block(BEGIN)], [], BEGIN)
     assert cpu(archive, BEGIN, BEGIN + 300, 300) == [50]
 
 
-def test_a_block_whose_time_the_disk_spoilt_hides_no_other_and_goes_with_them(
+def test_block_with_a_corrupt_start_is_ignored_and_later_deleted(
     archive: Archive,
 ) -> None:
     archive.save([block(BEGIN - 301), *(block(BEGIN + i * 300) for i in range(12))], [], BEGIN)
@@ -83,7 +81,7 @@ def test_a_block_whose_time_the_disk_spoilt_hides_no_other_and_goes_with_them(
     assert archive.newest(BEGIN + DAY) is None
 
 
-def test_a_day_is_exact_and_older_data_is_in_steps(archive: Archive) -> None:
+def test_data_older_than_a_day_is_downsampled(archive: Archive) -> None:
     for start in range(BEGIN, BEGIN + 33 * DAY, 3600):
         archive.save([block(start, level=start // 3600 % 24 * 10)], [], start + 3600)
     now = BEGIN + 33 * DAY
@@ -96,7 +94,7 @@ def test_a_day_is_exact_and_older_data_is_in_steps(archive: Archive) -> None:
     assert cpu(archive, now - 2 * DAY, now - 2 * DAY + 3600, 300) == [0] + [None] * 11
 
 
-def test_the_oldest_goes_if_there_is_no_room(tmp_path: Path) -> None:
+def test_oldest_data_is_deleted_at_the_size_limit(tmp_path: Path) -> None:
     random, file = Random(1), tmp_path / "history.db"
     archive = Archive(file, 1_000_000)
     starts = [*range(BEGIN, BEGIN + 8 * 3600, 300)]
@@ -123,7 +121,7 @@ def test_the_oldest_goes_if_there_is_no_room(tmp_path: Path) -> None:
     assert file.stat().st_size < 350_000
 
 
-def test_events_alone_also_make_room(tmp_path: Path) -> None:
+def test_size_limit_also_holds_with_only_events(tmp_path: Path) -> None:
     archive = Archive(tmp_path / "history.db", 100_000)
     for at in range(20):
         archive.save(
@@ -132,45 +130,45 @@ def test_events_alone_also_make_room(tmp_path: Path) -> None:
         assert archive.size <= 100_000
 
 
-def spoil(file: Path) -> None:
-    """Damage all but the first pages, as a disk may."""
+def corrupt(file: Path) -> None:
+    """Overwrite all but the first pages of a file with random bytes."""
     data = file.read_bytes()
-    file.write_bytes(data[:SOUND] + Random(3).randbytes(len(data) - SOUND))
+    file.write_bytes(data[:INTACT_BYTES] + Random(3).randbytes(len(data) - INTACT_BYTES))
 
 
-def test_what_was_put_aside_is_never_overwritten(
+def test_damaged_files_are_never_overwritten(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("priomon_node.history.archive.MAX_DAMAGED_FILES", 3)
-    file, spoilt = tmp_path / "history.db", []
+    file, corrupted = tmp_path / "history.db", []
     for day in range(4):
         archive = Archive(file, 10_000_000)
         archive.save([busy(BEGIN, f"node-{i}", Random(day)) for i in range(100)], [], BEGIN)
         archive.close()
-        spoil(file)
-        spoilt.append(file.read_bytes()[SOUND:])
-        with pytest.raises(ArchiveError, match="it was damaged") as raised:
+        corrupt(file)
+        corrupted.append(file.read_bytes()[INTACT_BYTES:])
+        with pytest.raises(ArchiveError, match="the file was damaged") as raised:
             archive.span(EXACT, BEGIN + 1)
         assert isinstance(raised.value, RepairedError) is (day < 3)
     archive.close()
-    files = {each.name: each.read_bytes()[SOUND:] for each in tmp_path.iterdir()}
+    files = {each.name: each.read_bytes()[INTACT_BYTES:] for each in tmp_path.iterdir()}
     names = ["history.db.damaged", "history.db.damaged-2", "history.db.damaged-3", "history.db"]
-    assert files == dict(zip(names, spoilt, strict=True))
+    assert files == dict(zip(names, corrupted, strict=True))
 
 
-def test_a_foreign_file_is_put_aside(tmp_path: Path) -> None:
+def test_file_of_another_program_is_renamed(tmp_path: Path) -> None:
     file = tmp_path / "history.db"
     with sqlite3.connect(file) as other:
         other.execute("CREATE TABLE precious (x)")
     other.close()
     before, archive = file.read_bytes(), Archive(file, 10_000_000)
-    with pytest.raises(RepairedError, match="another program wrote it"):
+    with pytest.raises(RepairedError, match="belongs to another program"):
         archive.newest(BEGIN)
     assert archive.newest(BEGIN) is None
     assert Path(f"{file}.damaged").read_bytes() == before
 
 
-def test_an_earlier_version_is_migrated_and_a_later_one_left_alone(
+def test_older_schema_is_migrated_and_newer_schema_is_left_unchanged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = tmp_path / "history.db"
@@ -189,16 +187,14 @@ def test_an_earlier_version_is_migrated_and_a_later_one_left_alone(
     for _ in range(2):
         with pytest.raises(
             ArchiveError,
-            match="a later release of PrioMon wrote it: version 2, and this one knows 1",
+            match="it has version 2, and this release supports version 1",
         ):
             archive.save([block(BEGIN)], [], BEGIN)
     assert [(each, each.read_bytes()) for each in tmp_path.iterdir()] == [(file, before)]
 
 
 @pytest.mark.parametrize("instead", ["nothing", "a backup"])
-def test_a_file_that_is_deleted_or_replaced_while_open_loses_nothing(
-    tmp_path: Path, instead: str
-) -> None:
+def test_file_deleted_or_replaced_while_open_loses_nothing(tmp_path: Path, instead: str) -> None:
     file, backup = tmp_path / "state" / "history.db", tmp_path / "backup.db"
     archive = Archive(file, 10_000_000)
     archive.save([block(BEGIN, level=20)], [HistoryEvent(BEGIN, "a", "joined", "")], BEGIN)
@@ -218,12 +214,14 @@ def test_a_file_that_is_deleted_or_replaced_while_open_loses_nothing(
     assert len(archive.read("a", BEGIN, BEGIN + 900)[1]) == 1
 
 
-def test_a_clock_that_was_ahead_does_not_hide_the_newest_block(archive: Archive) -> None:
+def test_newest_ignores_blocks_in_the_future(archive: Archive) -> None:
     archive.save([block(BEGIN), block(BEGIN + 3000 * DAY)], [], BEGIN)
     assert archive.newest(BEGIN + 1000) == BEGIN
 
 
-def test_two_agents_do_not_write_one_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_second_agent_cannot_write_to_an_open_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("priomon_node.history.archive.LOCK_TIMEOUT_SECONDS", 0.01)
     first, second = (Archive(tmp_path / "history.db", 10_000_000) for _ in range(2))
     first.save([block(BEGIN)], [], BEGIN)

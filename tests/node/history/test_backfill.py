@@ -1,4 +1,4 @@
-"""What an agent lacks it takes from a peer, after it has looked at every part of it."""
+"""Tests how an agent validates history from a peer and uses it to fill gaps."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ PEER = Identity("peer", 1, Address("10.0.0.2", 7946))
 
 
 def block(start: int, level: int, node: str = "b") -> Block:
-    """A block in which the cpu had one level."""
+    """Return a block in which the CPU has one constant level."""
     track = TrackWriter(len(BUILT_IN))
     track.put(0, 0, level)
     return Block(EXACT, start, node, encode_metrics(BUILT_IN), bytes(track.data))
 
 
-def answer(**changed: Any) -> Any:
+def response(**changed: Any) -> Any:
     start = EXACT.span_start(NOW) - 300
     span = Span(
         start,
@@ -56,10 +56,10 @@ def answer(**changed: Any) -> Any:
     return json.loads(json.dumps(encode_span(span, NOW))) | changed
 
 
-def test_a_span_arrives_as_it_was_sent() -> None:
-    span = decode_span(answer(), EXACT, NOW, NOW)
+def test_span_survives_encoding_and_decoding() -> None:
+    span = decode_span(response(), EXACT, NOW, NOW)
     assert span is not None
-    assert encode_span(span, NOW) == encode_span(decode_span(answer(), EXACT, NOW, NOW), NOW) | {
+    assert encode_span(span, NOW) == encode_span(decode_span(response(), EXACT, NOW, NOW), NOW) | {
         "events": span.events
     }
     assert [(each.node, each.start) for each in span.blocks] == [
@@ -79,9 +79,9 @@ def test_a_span_arrives_as_it_was_sent() -> None:
         {"start": NOW - 10 + 300},
     ],
 )
-def test_what_is_wrong_is_refused(wrong: Any) -> None:
+def test_response_with_a_wrong_clock_or_start_is_rejected(wrong: Any) -> None:
     with pytest.raises(TrackError):
-        decode_span(answer(**wrong), EXACT, NOW, NOW)
+        decode_span(response(**wrong), EXACT, NOW, NOW)
 
 
 @pytest.mark.parametrize(
@@ -95,16 +95,16 @@ def test_what_is_wrong_is_refused(wrong: Any) -> None:
     ],
 )
 def test_invalid_entry_is_skipped_and_the_rest_is_used(part: str, row: Any) -> None:
-    assert decode_span(answer(**{part: [row, *answer()[part]]}), EXACT, NOW, NOW) == decode_span(
-        answer(), EXACT, NOW, NOW
-    )
+    assert decode_span(
+        response(**{part: [row, *response()[part]]}), EXACT, NOW, NOW
+    ) == decode_span(response(), EXACT, NOW, NOW)
 
 
 @pytest.mark.parametrize(("stored", "sent"), [("x" * 204, "x" * 199 + "…"), ("\x1b[2J", " [2J")])
 def test_long_or_unprintable_event_is_cleaned_by_sender_and_receiver(
     stored: str, sent: str
 ) -> None:
-    received = decode_span(answer(events=[[NOW - 300, "b", "alert", stored]]), EXACT, NOW, NOW)
+    received = decode_span(response(events=[[NOW - 300, "b", "alert", stored]]), EXACT, NOW, NOW)
     assert received is not None
     assert [event.text for event in received.events] == [sent]
     assert (
@@ -113,58 +113,46 @@ def test_long_or_unprintable_event_is_cleaned_by_sender_and_receiver(
     )
 
 
-ODD: Any = [
-    None,
-    True,
-    1,
-    -1,
-    1 << 2000,
-    1.5,
-    float("inf"),
-    "",
-    "x",
-    [],
-    {},
-    {"x": 1},
-    [[]],
-    [[1, 2, 3]],
-    [["b", 0, None]],
-    [["b"] * 4],
+ODD_VALUES: Any = [
+    *(None, True, 1, -1, 1 << 2000, 1.5, float("inf"), "", "x"),
+    *([], {}, {"x": 1}, [[]], [[1, 2, 3]], [["b", 0, None]], [["b"] * 4]),
 ]
 
 
-@pytest.mark.parametrize("part", [*answer()])
-def test_nothing_else_can_be_raised(part: str) -> None:
-    for odd in ODD:
+@pytest.mark.parametrize("part", [*response()])
+def test_malformed_response_raises_only_track_error(part: str) -> None:
+    for odd in ODD_VALUES:
         with suppress(TrackError):
-            decode_span(answer(**{part: odd}), EXACT, NOW, NOW)
+            decode_span(response(**{part: odd}), EXACT, NOW, NOW)
 
 
 @pytest.mark.parametrize("behind", [0, 50_000])
-def test_an_agent_takes_what_it_lacks(
+def test_backfill_fills_the_gap_from_a_peer_after_retries(
     still_agent: Callable[..., Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch, behind: int
 ) -> None:
-    """Its clock may be `behind` at first, as that of a small machine is after a weekend."""
+    """The agent's clock is `behind` at first, as on a machine without a hardware clock."""
 
     def history(name: str, behind: Callable[[], int] = lambda: 0) -> tuple[Any, History]:
         agent: Any = still_agent()
         agent.is_alone = False
         agent.add_node(PEER, 1, ((0, 100),))
-        said: Any = SimpleNamespace(
+        quiet_log: Any = SimpleNamespace(
             **dict.fromkeys(("info", "debug", "warning"), lambda *_, **__: None), listeners=[]
         )
-        kept = History(tmp_path / name, 10, said, lambda: (NOW - behind()) * SECOND)
-        kept.start(agent)
-        return SimpleNamespace(agent=agent, tokens=Tokens(), log=said, history=kept), kept
+        node_history = History(tmp_path / name, 10, quiet_log, lambda: (NOW - behind()) * SECOND)
+        node_history.start(agent)
+        return SimpleNamespace(
+            agent=agent, tokens=Tokens(), log=quiet_log, history=node_history
+        ), node_history
 
     (program, ours), (theirs, their_history) = history("ours", lambda: behind), history("theirs")
-    neighbours = PeerClient(program.agent, Tokens(), lambda: Address("10.0.0.1", 7947), False)
+    peer_client = PeerClient(program.agent, Tokens(), lambda: Address("10.0.0.1", 7947), False)
     urls: list[str] = []
 
     def peer(url: str, token: str | None) -> AppClient:
         urls.append(url)
         if len(urls) < 3:
-            raise client.UnreachableError("it restarts as well")
+            raise client.UnreachableError("the peer is restarting too")
         return AppClient(theirs, url)
 
     monkeypatch.setattr(client, "Client", peer)
@@ -173,7 +161,7 @@ def test_an_agent_takes_what_it_lacks(
     monkeypatch.setattr(backfill, "RETRY_SECONDS", (0, 0, 0))
     begun = EXACT.span_start(NOW)
 
-    async def story() -> None:
+    async def scenario() -> None:
         nonlocal behind
         await ours.add([block(begun - 3600, 10)], [])
         await their_history.add(
@@ -181,7 +169,7 @@ def test_an_agent_takes_what_it_lacks(
             [HistoryEvent(begun - 1000, "b", "died", "died")],
         )
         filling = asyncio.ensure_future(
-            Backfill(program.agent, ours, neighbours, program.log).run()
+            Backfill(program.agent, ours, peer_client, program.log).run()
         )
         async with asyncio.timeout(PATIENCE):
             while behind and len(urls) < 3:
@@ -195,7 +183,7 @@ def test_an_agent_takes_what_it_lacks(
         filling.cancel()
         assert [event["kind"] for event in found["events"]] == ["died"]
 
-    asyncio.run(story())
+    asyncio.run(scenario())
     assert {*urls} == {"http://10.0.0.2:7947"}
 
 
@@ -226,15 +214,15 @@ def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
         has_span = url == "old" and path.endswith(
             f"exact&before={EXACT.span_start(NOW) + EXACT.span}"
         )
-        return answer() if has_span else encode_span(None, NOW)
+        return response() if has_span else encode_span(None, NOW)
 
-    neighbours: Any = SimpleNamespace(url_of=lambda peer: peer.name, ask=ask)
+    peer_client: Any = SimpleNamespace(url_of=lambda peer: peer.name, get=ask)
     monkeypatch.setattr(backfill, "live_peers", lambda _: [*peers.values()])
     monkeypatch.setattr(backfill, "REQUEST_PAUSE_SECONDS", 0)
     monkeypatch.setattr(backfill, "POLL_SECONDS", 0.01)
 
-    async def story() -> None:
-        filling = asyncio.ensure_future(Backfill(agent, history, neighbours, log).run())
+    async def scenario() -> None:
+        filling = asyncio.ensure_future(Backfill(agent, history, peer_client, log).run())
         # Less than the first retry, so only the upgrade can cause the second request.
         async with asyncio.timeout(30):
             while not history.awaited_upgrades:
@@ -248,4 +236,4 @@ def test_history_of_an_old_peer_is_fetched_after_its_upgrade(
             "mean"
         ] == [5]
 
-    asyncio.run(story())
+    asyncio.run(scenario())

@@ -1,4 +1,4 @@
-"""Values over time: what charts show of exact blocks, and what remains of these once they are old."""
+"""Tests charts and downsampling of history blocks."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ HOUR = 3600 * 400_000
 
 
 def block(start: int, *changes: tuple[float, int, int | None]) -> Block:
-    """An exact block in which channels have other levels from some seconds on."""
+    """Return an exact block with the given (seconds, channel, level) changes."""
     track = TrackWriter(2)
     for seconds, channel, level in changes:
         track.put(round(seconds * TICKS_PER_SECOND), channel, level)
     return Block(EXACT, start, "a", METRICS, bytes(track.data))
 
 
-def test_a_chart_has_the_mean_over_time_and_the_extremes() -> None:
+def test_chart_has_time_weighted_mean_minimum_and_maximum() -> None:
     found = build_chart(
         [block(HOUR, (10, 0, 20), (17.5, 0, 100), (30, 0, None))], HOUR, HOUR + 40, 4
     )
@@ -47,9 +47,7 @@ def test_a_chart_has_the_mean_over_time_and_the_extremes() -> None:
 
 @pytest.mark.parametrize("points", [1, 7, 300])
 @pytest.mark.parametrize("since", [HOUR, HOUR + 1.7])
-def test_a_chart_has_at_most_so_many_steps_which_stay_as_time_goes_on(
-    points: int, since: float
-) -> None:
+def test_chart_steps_are_limited_and_do_not_shift_over_time(points: int, since: float) -> None:
     times, later = (
         build_chart([], since + passed, since + passed + 3600, points)["times"]
         for passed in (0, 60)
@@ -58,7 +56,7 @@ def test_a_chart_has_at_most_so_many_steps_which_stay_as_time_goes_on(
     assert {time for time in later if time <= times[-1]} <= {*times} if times else True
 
 
-def test_an_old_block_has_the_steps_that_a_chart_has() -> None:
+def test_downsampled_block_gives_the_same_chart() -> None:
     exact = [
         block(HOUR, (0, 0, 4), (0, 1, 30), (60, 0, 104)),
         block(HOUR + 300, (0, 0, 104), (150, 0, None)),
@@ -78,7 +76,7 @@ def test_an_old_block_has_the_steps_that_a_chart_has() -> None:
     }
 
 
-def test_metrics_that_changed_meanwhile_keep_their_values() -> None:
+def test_downsample_keeps_values_when_a_metrics_bound_changes() -> None:
     coarse = Block(
         EXACT,
         HOUR + 300,
@@ -90,7 +88,7 @@ def test_metrics_that_changed_meanwhile_keep_their_values() -> None:
     assert build_chart([hours], HOUR, HOUR + 600, 2)["metrics"]["cpu"]["mean"] == [10, 10]
 
 
-def test_a_mean_is_a_number_whatever_others_measure() -> None:
+def test_mean_stays_finite_for_extreme_values() -> None:
     odd = encode_metrics((replace(CPU, bound=1e300, signed=True), NETWORK))
     wild = block(HOUR, (0, 0, MAX_LEVEL), (150, 0, -MAX_LEVEL))._replace(metrics=odd)
     for known in (wild, downsample([wild], TIERS[1])):
@@ -111,10 +109,10 @@ def test_a_mean_is_a_number_whatever_others_measure() -> None:
         '"abcdef"',
     ],
 )
-def test_what_declares_no_metrics_is_refused(text: str) -> None:
+def test_decode_metrics_rejects_malformed_text(text: str) -> None:
     with pytest.raises(TrackError):
         decode_metrics(text)
 
 
-def test_a_spoilt_block_has_no_values() -> None:
+def test_corrupt_block_has_no_values() -> None:
     assert build_chart([block(HOUR)._replace(track=b"\xff")], HOUR, HOUR + 60, 3)["metrics"] == {}

@@ -1,6 +1,4 @@
-"""What an agent notes of all nodes: publications at their times, in blocks of five minutes, and
-nothing of nodes that fell silent.
-"""
+"""Tests how published values become five-minute blocks."""
 
 from __future__ import annotations
 
@@ -22,139 +20,140 @@ START = 300 * 5_000_000
 OTHER = Identity("b", 1, Address("10.0.0.2", 7946))
 
 
-class Noting:
-    """An agent that knows `b`, and what is noted of it; `wait` lets time pass."""
+class Recording:
+    """A recorder on a fake agent that receives updates from the node b."""
 
     def __init__(self, agent: Any) -> None:
         self.agent = agent
-        self.ahead = START * SECOND  # of the clock on the wall
+        self.ahead = START * SECOND  # the wall clock's offset from the agent's clock
         self.recorder = Recorder(agent, lambda: agent.now + self.ahead)
         self._version = 0
 
-    def hear(self, *changes: tuple[int, int], age: int = 0) -> None:
+    def publish(self, *changes: tuple[int, int], age: int = 0) -> None:
         self._version += 1
-        self.agent.hear(OTHER, self._version, changes, age)
+        self.agent.add_node(OTHER, self._version, changes, age)
 
     def wait(self, seconds: float) -> None:
         self.agent.now += round(seconds * SECOND)
         self.recorder.rotate()
 
     def known(self, metric: str = "cpu") -> list[tuple[float, float, float]]:
-        """(begin, end, value) of what is noted of b, in seconds after the start."""
+        """Return b's recorded (begin, end, value) segments, in seconds since `START`."""
         blocks = [
             block for block in self.recorder.finished if block.node == "b"
         ] + self.recorder.open_blocks("b")
-        found = [stretch for block in blocks for stretch in read_segments(block).get(metric, ())]
+        found = [segment for block in blocks for segment in read_segments(block).get(metric, ())]
         return [(begin - START, end - START, mean) for begin, end, _, mean, _ in found]
 
 
 @pytest.fixture
-def noting(still_agent: Callable[..., Any]) -> Noting:
-    return Noting(still_agent())
+def recording(still_agent: Callable[..., Any]) -> Recording:
+    return Recording(still_agent())
 
 
-def test_values_hold_until_the_next_ones(noting: Noting) -> None:
-    noting.wait(10)
-    noting.hear((0, 10), (1, 20))
-    noting.wait(15)
-    noting.hear((0, 30))
-    noting.wait(265)
-    noting.hear((0, 30))
-    noting.wait(20)
-    assert noting.known() == [(10, 25, 5), (25, 300, 15), (300, 600, 15)]
-    assert noting.known("memory") == [(10, 300, 4), (300, 600, 4)]
+def test_value_lasts_until_the_next_one(recording: Recording) -> None:
+    recording.wait(10)
+    recording.publish((0, 10), (1, 20))
+    recording.wait(15)
+    recording.publish((0, 30))
+    recording.wait(265)
+    recording.publish((0, 30))
+    recording.wait(20)
+    assert recording.known() == [(10, 25, 5), (25, 300, 15), (300, 600, 15)]
+    assert recording.known("memory") == [(10, 300, 4), (300, 600, 4)]
 
 
-def test_a_value_counts_from_its_sample_on(noting: Noting) -> None:
-    noting.wait(60)
-    noting.hear((0, 10), age=100)
-    ((begin, _, _),) = noting.known()
+def test_value_is_recorded_at_its_sample_time(recording: Recording) -> None:
+    recording.wait(60)
+    recording.publish((0, 10), age=100)
+    ((begin, _, _),) = recording.known()
     assert 50 < begin < 58
 
 
-def test_nothing_is_known_of_a_metric_that_is_not_measured_and_of_nodes_that_ended(
-    noting: Noting,
+def test_values_end_when_a_metric_is_absent_or_its_node_ends(
+    recording: Recording,
 ) -> None:
-    noting.hear((0, 10), (1, 20))
-    noting.wait(10)
-    noting.hear((0, ABSENT + 5))
-    noting.wait(10)
-    noting.recorder.end("b")
-    noting.recorder.end("nobody")
-    noting.wait(300)
-    assert (noting.known(), noting.known("memory")) == ([(0, 10, 5)], [(0, 20, 4)])
+    recording.publish((0, 10), (1, 20))
+    recording.wait(10)
+    recording.publish((0, ABSENT + 5))
+    recording.wait(10)
+    recording.recorder.end("b")
+    recording.recorder.end("nobody")
+    recording.wait(300)
+    assert (recording.known(), recording.known("memory")) == ([(0, 10, 5)], [(0, 20, 4)])
 
 
-def declare_metric(noting: Noting, generation: int, name: str) -> None:
+def declare_metric(recording: Recording, generation: int, name: str) -> None:
     """Let b declare one more metric than the built-in ones, and publish cpu and that metric."""
     about = format_description((*BUILT_IN, Metric(name, "jobs", 1.0)))
-    noting.agent.hear(
+    recording.agent.add_node(
         Identity("b", generation, OTHER.address, about), 1, ((0, 10), (len(BUILT_IN), 3))
     )
 
 
-def test_metric_declared_during_a_block_is_recorded_at_once(noting: Noting) -> None:
-    noting.hear((0, 10))
-    noting.wait(20)
-    declare_metric(noting, 2, "queue")
-    noting.wait(20)
-    declare_metric(noting, 3, "backlog")
-    assert [(begin, end) for begin, end, _ in noting.known("queue")] == [(20, 40)]
-    assert [(begin, end) for begin, end, _ in noting.known("backlog")] == [(40, 300)]
-    assert noting.known() == [(0, 20, 5), (20, 40, 5), (40, 300, 5)]
-    older = read_segments(downsample(noting.recorder.open_blocks("b"), TIERS[1]))
+def test_metric_declared_during_a_block_is_recorded_at_once(recording: Recording) -> None:
+    recording.publish((0, 10))
+    recording.wait(20)
+    declare_metric(recording, 2, "queue")
+    recording.wait(20)
+    declare_metric(recording, 3, "backlog")
+    assert [(begin, end) for begin, end, _ in recording.known("queue")] == [(20, 40)]
+    assert [(begin, end) for begin, end, _ in recording.known("backlog")] == [(40, 300)]
+    assert recording.known() == [(0, 20, 5), (20, 40, 5), (40, 300, 5)]
+    older = read_segments(downsample(recording.recorder.open_blocks("b"), TIERS[1]))
     assert older["queue"] and older["backlog"]
 
 
-def test_node_that_keeps_declaring_metrics_gets_a_limited_number_of_tracks(noting: Noting) -> None:
+def test_node_that_keeps_declaring_metrics_gets_a_limited_number_of_tracks(
+    recording: Recording,
+) -> None:
     for generation in range(1, 20):
-        declare_metric(noting, generation, f"queue_{generation}")
-    assert len(noting.recorder.open_blocks("b")) == recorder.MAX_TRACKS_PER_NODE
+        declare_metric(recording, generation, f"queue_{generation}")
+    assert len(recording.recorder.open_blocks("b")) == recorder.MAX_TRACKS_PER_NODE
 
 
-def test_a_node_that_fell_silent_is_not_carried_on(noting: Noting) -> None:
-    noting.hear((0, 10))
-    noting.wait(300)
-    assert noting.known() == [(0, 300, 5)]
+def test_silent_node_is_not_carried_into_the_next_block(recording: Recording) -> None:
+    recording.publish((0, 10))
+    recording.wait(300)
+    assert recording.known() == [(0, 300, 5)]
 
 
-def test_the_end_of_the_agent_is_the_end_of_what_it_knows(noting: Noting) -> None:
-    noting.hear((0, 10))
-    noting.wait(100)
-    noting.recorder.close()
-    assert noting.known() == [(0, 100, 5)]
+def test_close_ends_all_values(recording: Recording) -> None:
+    recording.publish((0, 10))
+    recording.wait(100)
+    recording.recorder.close()
+    assert recording.known() == [(0, 100, 5)]
 
 
 @pytest.mark.parametrize("jump", [86_400, -86_400])
-def test_a_clock_that_is_set_begins_another_block(noting: Noting, jump: int) -> None:
-    """What was noted by the wrong clock moves to its true time."""
-    noting.hear((0, 10))
-    noting.wait(20)
-    noting.ahead += jump * SECOND
-    noting.hear((0, 30))
-    assert noting.known() == [(jump, jump + 20, 5), (jump + 20, jump + 300, 15)]
-
-
-def test_what_moves_with_the_clock_may_fall_into_two_blocks(noting: Noting) -> None:
-    noting.wait(5)
-    noting.hear((0, 10))
-    noting.wait(15)
-    noting.ahead += 3590 * SECOND
-    noting.hear((0, 30))
-    assert noting.known() == [(3595, 3600, 5), (3600, 3610, 5), (3610, 3900, 15)]
-
-
-def test_what_a_node_can_make_an_agent_keep_is_limited(
-    noting: Noting, monkeypatch: pytest.MonkeyPatch
+def test_clock_jump_moves_recorded_values_to_the_correct_time(
+    recording: Recording, jump: int
 ) -> None:
+    recording.publish((0, 10))
+    recording.wait(20)
+    recording.ahead += jump * SECOND
+    recording.publish((0, 30))
+    assert recording.known() == [(jump, jump + 20, 5), (jump + 20, jump + 300, 15)]
+
+
+def test_clock_jump_can_split_a_track_into_two_blocks(recording: Recording) -> None:
+    recording.wait(5)
+    recording.publish((0, 10))
+    recording.wait(15)
+    recording.ahead += 3590 * SECOND
+    recording.publish((0, 30))
+    assert recording.known() == [(3595, 3600, 5), (3600, 3610, 5), (3610, 3900, 15)]
+
+
+def test_track_size_is_limited(recording: Recording, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(recorder, "MAX_TRACK_BYTES", 100)
     for i in range(100):
-        noting.hear((0, i % 2 * 1000))
-    (block,) = noting.recorder.open_blocks("b")
+        recording.publish((0, i % 2 * 1000))
+    (block,) = recording.recorder.open_blocks("b")
     assert 100 <= len(block.track) < 120
 
 
-def test_all_of_a_cluster_is_noted_by_each(virtual_loop: VirtualLoop) -> None:
+def test_every_agent_records_the_values_of_its_peers(virtual_loop: VirtualLoop) -> None:
     cluster = VirtualCluster(virtual_loop)
     cluster.values["n1"] = [10.0, 50.0, 0.0, 20.0]
     cluster.start("n0", "n1", "n2")

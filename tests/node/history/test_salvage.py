@@ -1,4 +1,4 @@
-"""What is left of a damaged history."""
+"""Tests the recovery of rows from a damaged history file."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ Rows = dict[str, set[tuple[Any, ...]]]
 
 
 @pytest.fixture(scope="module")
-def past(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A history with blocks of all tiers and free pages between them."""
+def history_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a history file with blocks of all tiers, and free pages between them."""
     file, random = tmp_path_factory.mktemp("past") / "history.db", Random(1)
     archive = Archive(file, 1_500_000)
     many = encode_metrics([*BUILT_IN, *(Metric(f"metric_{i}", "jobs", 5.0) for i in range(50))])
@@ -55,15 +55,15 @@ def past(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def rows(file: Path) -> Rows:
-    """All rows, with the metrics by name."""
+    """Return all rows by table, with each metrics id replaced by its text."""
     with closing(sqlite3.connect(file)) as database:
         query = "SELECT start, node, declared, track FROM {} JOIN metrics ON id = metrics"
         found = {tier.name: {*database.execute(query.format(tier.name))} for tier in TIERS}
         return found | {"event": {*database.execute("SELECT * FROM event")}}
 
 
-def stood_on(page: bytes, row: tuple[Any, ...]) -> bool:
-    """Whether a part of a row was on a page."""
+def was_on_page(page: bytes, row: tuple[Any, ...]) -> bool:
+    """Return whether any part of a row is in the bytes of a page."""
     at, node, *_, content = row
     if isinstance(content, bytes) and any(
         content[begin : begin + 9] in page for begin in range(0, len(content), 300)
@@ -74,11 +74,11 @@ def stood_on(page: bytes, row: tuple[Any, ...]) -> bool:
     )
 
 
-def test_every_row_of_a_sound_file_is_found(past: Path) -> None:
-    with closing(sqlite3.connect(past)) as database:
+def test_page_reader_finds_every_row_of_an_intact_file(history_file: Path) -> None:
+    with closing(sqlite3.connect(history_file)) as database:
         trees = dict(database.execute("SELECT rootpage, name FROM sqlite_master"))
         for table in ("exact", "minutes", "hours", "event"):
-            with PageReader(past, trees) as pages:
+            with PageReader(history_file, trees) as pages:
                 assert sorted(pages.rows(table)) == sorted(
                     database.execute(f"SELECT * FROM {table}")
                 ), table
@@ -88,25 +88,26 @@ def test_every_row_of_a_sound_file_is_found(past: Path) -> None:
     ("first", "length"),
     [*((number, 1) for number in range(1, 10)), (3, 4), ("some", 1), ("some", 4)],
 )
-def test_bad_pages_cost_what_stood_on_them(
-    past: Path, tmp_path: Path, first: int | str, length: int
+def test_damaged_pages_lose_only_their_own_rows(
+    history_file: Path, tmp_path: Path, first: int | str, length: int
 ) -> None:
-    """Whichever they are: the first, one of the pointer map, a root, or any other."""
-    random, sound, everything = Random(2), past.read_bytes(), rows(past)
-    for page in (
-        random.sample(range(10, len(sound) // PAGE_BYTES + 1), 10) if first == "some" else [first]
-    ):
-        file, begin, end = (
-            tmp_path / f"{page}" / "history.db",
-            (page - 1) * PAGE_BYTES,
-            (page - 1 + length) * PAGE_BYTES,
-        )
+    """This holds for the first page, the pointer map, root pages and all others."""
+    random = Random(2)
+    intact = history_file.read_bytes()
+    everything = rows(history_file)
+    pages = [first]
+    if first == "some":
+        pages = random.sample(range(10, len(intact) // PAGE_BYTES + 1), 10)
+    for page in pages:
+        file = tmp_path / f"{page}" / "history.db"
+        begin = (page - 1) * PAGE_BYTES
+        end = begin + length * PAGE_BYTES
         file.parent.mkdir()
-        file.write_bytes(sound[:begin] + random.randbytes(end - begin) + sound[end:])
+        file.write_bytes(intact[:begin] + random.randbytes(end - begin) + intact[end:])
         archive = Archive(file, 10_000_000)
         for i in range(12):
             with suppress(RepairedError):
                 archive.read(f"node-{i}", 0, BEGIN + 100 * DAY)
         archive.close()
         lost = {row for table, found in rows(file).items() for row in everything[table] - found}
-        assert [row for row in lost if not stood_on(sound[begin:end], row)] == [], page
+        assert [row for row in lost if not was_on_page(intact[begin:end], row)] == [], page

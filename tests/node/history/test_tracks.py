@@ -1,6 +1,4 @@
-"""Tracks: what is written is read, hostile bytes are refused, and what one lacks is taken from
-another.
-"""
+"""Property tests for encoding, decoding and merging tracks."""
 
 from __future__ import annotations
 
@@ -18,7 +16,7 @@ CHANGES = st.lists(
 ).map(lambda found: sorted(found, key=lambda change: change[0]))
 
 
-def written(track: Track) -> bytes:
+def encode(track: Track) -> bytes:
     writer = TrackWriter(CHANNELS)
     for change in track:
         writer.put(*change)
@@ -26,7 +24,7 @@ def written(track: Track) -> bytes:
 
 
 def levels(track: Track, at: int) -> list[int | None]:
-    """The levels at a time."""
+    """Return the level of each channel at tick `at`."""
     found: list[int | None] = [None] * CHANNELS
     for time, channel, level in track:
         if time <= at:
@@ -35,15 +33,15 @@ def levels(track: Track, at: int) -> list[int | None]:
 
 
 @given(CHANGES)
-def test_what_is_written_is_read(changes: Track) -> None:
-    track = read_track(written(changes), CHANNELS, TICKS)
+def test_track_survives_encoding_and_decoding(changes: Track) -> None:
+    track = read_track(encode(changes), CHANNELS, TICKS)
     assert len(track) <= len(changes)
     for at, *_ in changes:
         assert levels(track, at) == levels(changes, at)
 
 
 @given(CHANGES, CHANGES)
-def test_what_one_lacks_is_taken_from_the_other(ours: Track, theirs: Track) -> None:
+def test_merge_prefers_our_track_and_fills_its_gaps(ours: Track, theirs: Track) -> None:
     filled = read_track(merge_tracks(ours, theirs, CHANNELS), CHANNELS, TICKS)
     for at in {0, TICKS, *(at for at, *_ in ours + theirs)}:
         expected = [
@@ -57,7 +55,7 @@ def test_what_one_lacks_is_taken_from_the_other(ours: Track, theirs: Track) -> N
     st.binary(max_size=60)
     | st.lists(st.sampled_from([0, 1, 127, 128, 255]), max_size=60).map(bytes)
 )
-def test_any_bytes_are_a_track_or_refused(data: bytes) -> None:
+def test_arbitrary_bytes_decode_to_a_valid_track_or_raise(data: bytes) -> None:
     try:
         track = read_track(data, CHANNELS, TICKS)
     except TrackError:
@@ -69,13 +67,13 @@ def test_any_bytes_are_a_track_or_refused(data: bytes) -> None:
 @pytest.mark.parametrize(
     ("data", "why"),
     [
-        (b"\x00", "ends early"),
-        (b"\x80", "ends within a number"),
+        (b"\x00", "is truncated"),
+        (b"\x80", "ends inside a varint"),
         (b"\xff" * 10, "more than 9 bytes"),
         (b"\xff\xff\x03\x01", "expected a time up to 3000"),
         (b"\x00" + b"\xff" * 8 + b"\x7f", "expected a level up to"),
     ],
 )
-def test_why_bytes_are_refused(data: bytes, why: str) -> None:
+def test_malformed_track_error_names_the_cause(data: bytes, why: str) -> None:
     with pytest.raises(TrackError, match=why):
         read_track(data, CHANNELS, TICKS)

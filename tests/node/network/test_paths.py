@@ -126,7 +126,7 @@ def test_machine_leaves_a_working_address_only_for_its_successor(
     machines = MovingCluster(virtual_loop, 3)
     old = machines.address_of("n2")
     machines.move(n2="10.0.0.77")
-    machines._there[old] = machines.agents["n2"]  # the old address still works
+    machines._agents_by_address[old] = machines.agents["n2"]  # the old address still works
     machines.wait(30)
     assert machines.known_at("n2", machines.address_of("n2") if is_successor else old)
     assert not machines.find_reports("node suspected")

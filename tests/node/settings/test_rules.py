@@ -1,4 +1,4 @@
-"""The key `alerts` of a settings file: what it changes, and what is refused."""
+"""Tests the key `alerts` of a settings file."""
 
 from __future__ import annotations
 
@@ -51,15 +51,15 @@ def test_rules_are_changed_switched_off_and_added(tmp_path: Path) -> None:
         ("down: {fro: 1m}", "alerts.down.fro: there is no such key; did you mean for?"),
         (
             "down: {above: 1}",
-            "alerts.down: above: this rule has no limit; expected for, nodes, severity or advice",
+            "alerts.down: above: this rule has no threshold; expected for, nodes, severity or advice",
         ),
         ("down: maybe", "alerts.down: expected critical, warning or off, found 'maybe'"),
         ("dwon: off", "alerts.dwon: there is no such rule; did you mean down?"),
-        ("hot: {metric: cpu}", "alerts.hot: a rule of your own needs a metric, and above or below"),
+        ("hot: {metric: cpu}", "alerts.hot: a custom rule needs `metric`, and `above` or `below`"),
         ("hot: {metric: cpu, below: 5, within: 1h}", "alerts.hot: `within` predicts"),
         (
             "Hot day: {metric: cpu, above: 5}",
-            "alerts.Hot day: expected a name of up to 40 small letters",
+            "alerts.Hot day: expected a name of up to 40 lowercase letters",
         ),
         (
             "hot: {metric: cpux, above: 5}",
@@ -67,27 +67,27 @@ def test_rules_are_changed_switched_off_and_added(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_a_wrong_rule_is_told_with_its_place(tmp_path: Path, line: str, what: str) -> None:
+def test_invalid_rule_is_reported_with_its_location(tmp_path: Path, line: str, what: str) -> None:
     with pytest.raises(SettingsError) as caught:
         rules(tmp_path, f"alerts:\n  {line}\n")
-    (told,) = caught.value.problems
-    place, _, reason = told.partition(": ")
-    assert place in (f"{tmp_path}/agent.yaml:1", f"{tmp_path}/agent.yaml:2")
+    (problem,) = caught.value.problems
+    location, _, reason = problem.partition(": ")
+    assert location in (f"{tmp_path}/agent.yaml:1", f"{tmp_path}/agent.yaml:2")
     assert reason.startswith(what)
 
 
-def test_a_rule_that_can_never_fire_is_a_warning(tmp_path: Path) -> None:
-    told: list[str] = []
+def test_rule_that_can_never_fire_causes_a_warning(tmp_path: Path) -> None:
+    warnings: list[str] = []
     found = collect_warnings(
         lambda: rules(
             tmp_path, "alerts: {disk_full: {above: 950}, busy: {metric: queue, above: 950}}"
         ),
-        told.append,
+        warnings.append,
     )
     assert [rule.above for rule in found[:2]] == [950, 950]
-    assert told == [
+    assert warnings == [
         (
-            f"{tmp_path}/agent.yaml:1: alerts.disk_full.above: storage is never above 100 %, "
+            f"{tmp_path}/agent.yaml:1: alerts.disk_full.above: storage is never above 100%, "
             "so this rule never fires; use off to disable it"
         )
     ]

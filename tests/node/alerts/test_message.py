@@ -1,0 +1,70 @@
+"""Tests the titles and texts of notifications."""
+
+import time
+
+import pytest
+
+from priomon_core.cluster.incidents import FILESYSTEM, AlertDetails, Incident, Subject
+from priomon_core.config import SECOND
+from priomon_node.alerts.lifecycle import Alert
+from priomon_node.alerts.message import compose_message, describe_incident
+from priomon_node.alerts.older_agents import describe_fullest_disk
+from priomon_node.settings.rules import Rule
+
+
+@pytest.mark.parametrize(
+    ("reason", "title"),
+    [
+        ("unreachable", "2 machines are down"),
+        ("stopped", "2 machines were stopped and have not come back"),
+        ("agent_dead", "2 machines respond, but PrioMon is not running on them"),
+    ],
+)
+def test_title_for_several_machines_depends_on_their_reason(reason, title):
+    part = {"rule": "down", "severity": "warning", "state": "firing", "text": "", "reason": reason}
+    parts = [part | {"node": name} for name in "ab"]
+    assert compose_message(parts, "lab", "web-1", "")["title"] == title
+
+
+def test_title_keeps_a_mount_point_that_contains_a_period():
+    incident = Incident("disk_full", Subject.part("nas", FILESYSTEM, "/mnt/Dr. Who"))
+    part = describe_incident(incident.key, False, {}, 0)
+    title = compose_message([part], "lab", "web-1", "")["title"]
+    assert title == "Resolved: /mnt/Dr. Who on nas is back to normal"
+
+
+@pytest.mark.parametrize(
+    ("removed", "text"),
+    [({"n1"}, "Resolved: n2 is back."), ({"n2"}, "Resolved: n2 was removed from the cluster.")],
+)
+def test_resolution_distinguishes_a_removed_machine_from_one_that_is_back(removed, text):
+    assert describe_incident("down n2", False, {}, 0, removed=removed)["text"] == text
+
+
+def test_outage_duration_counts_from_the_first_notification():
+    """The agent that sends the resolution may have seen only the end of the outage."""
+    now = 7200 * SECOND
+    since, last_held = now - 60 * SECOND, now - 10 * SECOND
+    alerts = {"down n2": Alert(Rule("down"), "n2", "n2 is down.", since, last_held, "resolved")}
+    part = describe_incident("down n2", False, alerts, now)
+    assert part["text"] == "Resolved: n2 is back after 50 s."
+    first_sent = AlertDetails("critical", int(time.time()) - 3610)
+    part = describe_incident("down n2", False, alerts, now, first_sent)
+    assert part["text"] == "Resolved: n2 is back after 60 min."
+
+
+def disk(path, used, size, percent):
+    return {"path": path, "used_bytes": used, "size_bytes": size, "percent": percent}
+
+
+@pytest.mark.parametrize(
+    ("disks", "sentence"),
+    [
+        ([disk("/", 10, 100, 10), disk("/var", 384e9, 400e9, 96)], "/var is 96% full: 16 GB free."),
+        ([disk("/var", 384e9, 400e9, 99)], "/var is 99% full: it is running out of inodes."),
+        ([disk("/", 0, 0, 100)], ""),
+        ([], ""),
+    ],
+)
+def test_describe_fullest_disk_names_the_disk_and_its_free_space(disks, sentence):
+    assert describe_fullest_disk(disks) == sentence
