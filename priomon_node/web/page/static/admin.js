@@ -1,29 +1,39 @@
-// Inviting a machine, and the footer's link for logging in or out.
+// The "Add a machine" section, and the footer's link for logging in or out.
 
-import { at } from "./agent.js";
-import { make, say } from "./elements.js";
-import { button, command, forReaders, get, loginLink, send } from "./orders.js";
+import { agentUrl, get, send } from "./api.js";
+import { button, copyableCommand, loginLink, readOnlyAlternative } from "./controls.js";
+import { make, setText } from "./elements.js";
 
 const INVITATION = { seconds: 3600, uses: 1 };
+const INVITATION_HELP =
+  "Install PrioMon on the new machine and run this there within an hour. " +
+  "It works once; keep it secret until then.";
 
-export async function setUpAdmin(invitePlace, sessionPlace) {
+export async function setUpAdmin(inviteSection, sessionSection) {
   const isAdmin = (await get("v1/silences"))?.may_change;
   const actions = make("p", { role: "group", ariaLabel: "Invitation" });
-  const errorPlace = make("p", { role: "alert" });
-  invitePlace.append(make("summary", { textContent: "Add a machine" }), actions, errorPlace);
+  const errorLine = make("p", { role: "alert" });
+  inviteSection.append(make("summary", { textContent: "Add a machine" }), actions, errorLine);
   if (!isAdmin) {
-    actions.append(...forReaders("priomon invite"));
-    sessionPlace.append(loginLink());
+    actions.append(...readOnlyAlternative("priomon invite"));
+    sessionSection.append(loginLink());
     return;
   }
-  const invite = async () => {
+
+  async function invite() {
     const { result, error } = await send("v1/invitations", INVITATION);
-    say(errorPlace, error ?? "");
+    setText(errorLine, error ?? "");
     if (error) return;
-    const help = "Install PrioMon on the new machine and run this there within an hour. It works once; keep it secret until then.";
-    actions.replaceChildren(make("span", { textContent: help }), ...command(result.invitation.line), button("Create another", invite));
-  };
+    actions.replaceChildren(
+      make("span", { textContent: INVITATION_HELP }),
+      ...copyableCommand(result.invitation.line),
+      button("Create another", invite),
+    );
+  }
   actions.append(button("Create invitation", invite));
+
   const logOut = make("button", { name: "logout", value: "1", textContent: "Log out" });
-  sessionPlace.append(make("form", { method: "post", action: at("login") }, "Logged in as admin. ", logOut));
+  const form = make("form", { method: "post", action: agentUrl("login") });
+  form.append("Logged in as admin. ", logOut);
+  sessionSection.append(form);
 }

@@ -1,65 +1,93 @@
-// The cluster's notification channels and alert rules. Admins get forms, and readers get the equivalent commands.
+// The cluster's notification channels and alert rules. Admins get forms, and read-only users get
+// the equivalent commands.
 
-import { make, say } from "./elements.js";
-import { button, forReaders, get, order } from "./orders.js";
+import { get, send } from "./api.js";
+import { button, readOnlyAlternative } from "./controls.js";
+import { make, setText } from "./elements.js";
+import { formatDuration } from "./format.js";
 import { RuleForm } from "./ruleform.js";
-import { duration } from "./words.js";
 
 const REFRESH_MS = 5000; // while the section is open
-const CHANNEL_HELP = "Paste a webhook URL of Slack, Discord, Teams, Google Chat, Gotify or Mattermost, or enter ntfy:TOPIC or "
-  + "smtps://USER:PASSWORD@SERVER/?to=ADDRESS.";
+const CHANNEL_HELP =
+  "Paste a webhook URL from Slack, Discord, Teams, Google Chat, Gotify or Mattermost, " +
+  "or enter ntfy:TOPIC or smtps://USER:PASSWORD@SERVER/?to=ADDRESS.";
+const NO_CHANNELS = "No channels yet, so alerts are not sent anywhere.";
+const ADD_CHANNEL_COMMAND = "priomon alerts notify ntfy:my-secret-topic";
+const EDIT_RULE_COMMAND = "priomon alerts rule memory_full --above 90 --for 10m";
 
-function describeRule({ severity, condition, for_seconds: wait, nodes, subjects = [] }) {
+function describeRule({ severity, condition, for_seconds: delay, nodes, subjects = [] }) {
   const scope = [...nodes, ...subjects].join(", ");
-  return `${severity}: ${condition}${wait ? `, for ${duration(wait)}` : ""}${scope ? ` (${scope})` : ""}`;
+  let text = `${severity}: ${condition}`;
+  if (delay) text += `, for ${formatDuration(delay)}`;
+  if (scope) text += ` (${scope})`;
+  return text;
 }
 
-// `arrived` is null if this machine has not used the channel, which says nothing about other machines.
+// `arrived` is null if this machine has not used the channel, although other machines may have.
 function describeChannel({ id, arrived, answer, seconds }) {
-  const result = arrived === null ? "" : `${arrived ? "worked" : "failed"} ${duration(seconds)} ago: ${answer}`;
-  return id ? result : `${result} (from this machine's settings)`;
+  let text = "";
+  if (arrived !== null) {
+    text = `${arrived ? "worked" : "failed"} ${formatDuration(seconds)} ago: ${answer}`;
+  }
+  return id ? text : `${text} (from this machine's settings)`;
 }
 
-const item = (name, text, buttons) => make("li", {}, make("b", { textContent: name }), make("span", { textContent: text }), ...buttons);
+function listItem(name, text, buttons) {
+  const label = make("b", { textContent: name });
+  return make("li", {}, label, make("span", { textContent: text }), ...buttons);
+}
 
-export class Alerting {
-  #due = 0;
+export class AlertingSection {
+  #nextRefresh = 0;
   #isAdmin = null;
 
-  constructor(place) {
-    this.place = place;
-    [this.channels, this.rules] = [make("ul"), make("ul")];
-    [this.channelError, this.ruleError] = [make("p", { role: "alert" }), make("p", { role: "alert" })];
-    [this.channelForm, this.ruleActions] = [make("form"), make("form")];
-    this.ruleForm = new RuleForm((rule) => this.#change("v1/alerts/rules", rule, this.ruleError));
-    place.append(
+  constructor(element) {
+    this.element = element;
+    this.channels = make("ul");
+    this.channelForm = make("form");
+    this.channelError = make("p", { role: "alert" });
+    this.rules = make("ul");
+    this.ruleActions = make("form");
+    this.ruleError = make("p", { role: "alert" });
+    this.ruleForm = new RuleForm((rule) => this.#changeRules(rule));
+    element.append(
       make("summary", { textContent: "Notifications and alert rules" }),
-      make("h2", { textContent: "Notifications" }), this.channels, this.channelForm, this.channelError,
-      make("h2", { textContent: "Alert rules" }), this.rules, this.ruleActions, this.ruleForm.element, this.ruleError,
+      make("h2", { textContent: "Notifications" }),
+      this.channels,
+      this.channelForm,
+      this.channelError,
+      make("h2", { textContent: "Alert rules" }),
+      this.rules,
+      this.ruleActions,
+      this.ruleForm.element,
+      this.ruleError,
     );
-    place.addEventListener("toggle", () => this.show());
+    element.addEventListener("toggle", () => this.show());
   }
 
   // Refresh the lists if the section is open.
   async show() {
-    if (!this.place.open || performance.now() < this.#due) return;
-    this.#due = performance.now() + REFRESH_MS;
+    if (!this.element.open || performance.now() < this.#nextRefresh) return;
+    this.#nextRefresh = performance.now() + REFRESH_MS;
     const response = await get("v1/alerts");
     if (!response) return;
-    if (response.may_change !== this.#isAdmin) this.#drawForms(response.may_change);
-    this.channels.replaceChildren(...response.channels.map((channel) => this.#channelItem(channel)));
-    if (!response.channels.length) this.channels.append(make("li", { textContent: "No channels yet, so alerts are not sent anywhere." }));
-    this.rules.replaceChildren(...response.rules.map((rule) => this.#ruleItem(rule)));
+    const { channels, rules, may_change: isAdmin } = response;
+    if (isAdmin !== this.#isAdmin) this.#drawForms(isAdmin);
+    this.channels.replaceChildren(...channels.map((channel) => this.#channelItem(channel)));
+    if (!channels.length) this.channels.append(make("li", { textContent: NO_CHANNELS }));
+    this.rules.replaceChildren(...rules.map((rule) => this.#ruleItem(rule)));
   }
 
   #channelItem(channel) {
     const label = channel.label ?? channel.channel;
     const buttons = [];
     if (this.#isAdmin) {
-      buttons.push(button("Test", () => this.#change("v1/alerts/test", { channel: label }, this.channelError)));
-      if (channel.id) buttons.push(button("Remove", () => this.#change("v1/alerts/channels", { remove: channel.id }, this.channelError)));
+      const test = () => this.#change("v1/alerts/test", { channel: label }, this.channelError);
+      const remove = () => this.#changeChannels({ remove: channel.id });
+      buttons.push(button("Test", test));
+      if (channel.id) buttons.push(button("Remove", remove));
     }
-    return item(label, describeChannel(channel), buttons);
+    return listItem(label, describeChannel(channel), buttons);
   }
 
   #ruleItem(rule) {
@@ -67,33 +95,52 @@ export class Alerting {
     const buttons = [];
     if (this.#isAdmin) {
       buttons.push(button("Edit", () => this.ruleForm.open(rule)));
-      if (rule.shared) buttons.push(button("Remove", () => this.#change("v1/alerts/rules", removal, this.ruleError)));
+      if (rule.shared) buttons.push(button("Remove", () => this.#changeRules(removal)));
     }
-    return item(rule.rule, describeRule(rule), buttons);
+    return listItem(rule.rule, describeRule(rule), buttons);
   }
 
   #drawForms(isAdmin) {
     this.#isAdmin = isAdmin;
     if (!isAdmin) {
-      this.channelForm.replaceChildren(...forReaders("priomon alerts notify ntfy:my-secret-topic"));
-      this.ruleActions.replaceChildren(...forReaders("priomon alerts rule memory_full --above 90 --for 10m"));
+      this.channelForm.replaceChildren(...readOnlyAlternative(ADD_CHANNEL_COMMAND));
+      this.ruleActions.replaceChildren(...readOnlyAlternative(EDIT_RULE_COMMAND));
       return;
     }
-    const address = make("input", { name: "add", placeholder: "ntfy:my-secret-topic", ariaLabel: "Channel", required: true });
-    Object.assign(address, { autocomplete: "off", autocapitalize: "off", spellcheck: false });
-    this.channelForm.replaceChildren(address, make("button", { textContent: "Add channel" }), make("small", { textContent: CHANNEL_HELP }));
+    const address = make("input", {
+      name: "add",
+      placeholder: "ntfy:my-secret-topic",
+      ariaLabel: "Channel",
+      required: true,
+      autocomplete: "off",
+      autocapitalize: "off",
+      spellcheck: false,
+    });
+    this.channelForm.replaceChildren(
+      address,
+      make("button", { textContent: "Add channel" }),
+      make("small", { textContent: CHANNEL_HELP }),
+    );
     this.channelForm.onsubmit = async (event) => {
       event.preventDefault();
-      if (await this.#change("v1/alerts/channels", { add: address.value.trim() }, this.channelError)) this.channelForm.reset();
+      if (await this.#changeChannels({ add: address.value.trim() })) this.channelForm.reset();
     };
     this.ruleActions.replaceChildren(button("Add rule", () => this.ruleForm.open()));
   }
 
-  // Send a change, show any error in `errorPlace`, and return whether it succeeded.
-  async #change(path, body, errorPlace) {
-    const error = await order(path, body);
-    say(errorPlace, error);
-    this.#due = 0;
+  #changeChannels(body) {
+    return this.#change("v1/alerts/channels", body, this.channelError);
+  }
+
+  #changeRules(body) {
+    return this.#change("v1/alerts/rules", body, this.ruleError);
+  }
+
+  // Send a change, show any error in `errorLine`, and return whether the change succeeded.
+  async #change(path, body, errorLine) {
+    const { error } = await send(path, body);
+    setText(errorLine, error ?? "");
+    this.#nextRefresh = 0;
     await this.show();
     return !error;
   }

@@ -1,59 +1,76 @@
-// A metric of the machine that is open: its value, how exact and how old that is, and its course.
+// One metric of the open machine: its value, error bound, age and chart.
 
 import { Chart } from "./charts.js";
-import { fill, make, say } from "./elements.js";
-import { between, percentage, quantity, reading, title, usage } from "./words.js";
+import { fillBar, make, setText } from "./elements.js";
+import {
+  formatInterval,
+  formatPercent,
+  formatQuantity,
+  formatReading,
+  formatUsage,
+  metricTitle,
+} from "./format.js";
 
-export class Card {
+export class MetricCard {
   #chart = null;
-  #pointed = false; // at a time in the past
+  #showsPastValue = false; // while the pointer is on the chart
 
   constructor(metric) {
     this.metric = metric;
+    this.heading = make("h2", { textContent: metricTitle(metric.name) });
     this.value = make("b");
-    this.about = make("span");
+    this.caption = make("span");
     this.bar = make("i", { className: "bar" });
-    this.course = make("div", { className: "course", hidden: true });
-    this.heading = make("h2", { textContent: title(metric.name) });
-    this.element = make("section", { className: "card" }, this.heading, this.value, this.about, this.bar, this.course);
+    this.chartArea = make("div", { className: "chart", hidden: true });
+    this.element = make("section", { className: "card" });
+    this.element.append(this.heading, this.value, this.caption, this.bar, this.chartArea);
   }
 
-  // Show the newest [value, low, high], null if it is not measured; `concern` is the severity of a notice about it, or "".
-  // If the metric measures a file system, its mount point and exact usage are shown, so that the card agrees with the list.
-  show(value, age, concern, filesystem) {
-    if (filesystem) say(this.heading, `Storage: ${filesystem.path}`);
-    if (this.element.dataset.concern !== concern) {
-      this.element.dataset.concern = concern;
-      this.#chart?.draw(); // in another colour
+  // Show the latest reading, which is [value, low, high] or null if the metric is not measured.
+  // `severity` is that of an alert on this metric, or "". If the metric measures a `filesystem`, the
+  // card shows its mount point and exact usage, so that it agrees with the list of file systems.
+  show(reading, age, severity, filesystem) {
+    if (filesystem) setText(this.heading, `Storage: ${filesystem.path}`);
+    if (this.element.dataset.severity !== severity) {
+      this.element.dataset.severity = severity;
+      this.#chart?.draw(); // in the new colour
     }
-    this.bar.hidden = value === null || this.metric.unit !== "%" || this.#chart !== null;
-    if (!this.bar.hidden) fill(this.bar, value);
-    if (this.#pointed) return;
-    if (filesystem && value !== null) {
-      say(this.value, percentage(filesystem.percent));
-      say(this.about, usage(filesystem));
-      return;
+    this.bar.hidden = reading === null || this.metric.unit !== "%" || this.#chart !== null;
+    if (!this.bar.hidden) fillBar(this.bar, reading);
+
+    if (this.#showsPastValue) return;
+    if (reading === null) {
+      this.#setTexts("not measured", age);
+    } else if (filesystem) {
+      this.#setTexts(formatPercent(filesystem.percent), formatUsage(filesystem));
+    } else {
+      const [value, low] = reading;
+      const hasBound = low !== null && this.metric.unit !== "failing";
+      const caption = hasBound ? `${formatInterval(reading, this.metric)}, ${age}` : age;
+      this.#setTexts(formatReading(value, this.metric), caption);
     }
-    say(this.value, value === null ? "not measured" : reading(value[0], this.metric));
-    const isExact = value !== null && value[1] !== null && this.metric.unit !== "failing";
-    say(this.about, isExact ? `${between(value, this.metric)}, ${age}` : age);
   }
 
-  // Draw its course, {mean, low, high}, and show the value at the time that somebody points at. `tell` makes text of a time.
-  draw(times, course, tell) {
-    this.course.hidden = false;
-    this.#chart ??= new Chart(this.course, this.metric.unit, (value) => quantity(value, this.metric, true));
-    this.#chart.point = (index) => {
-      const value = index === null ? null : (course.mean[index] ?? null);
-      this.#pointed = value !== null;
-      if (!this.#pointed) return;
-      say(this.value, reading(value, this.metric));
-      say(this.about, `at ${tell(times[index])}`);
+  // Draw the metric's history, { mean, low, high }. Pointing at the chart shows a past value.
+  drawHistory(times, history, formatTime) {
+    const formatValue = (value) => formatQuantity(value, this.metric, true);
+    this.chartArea.hidden = false;
+    this.#chart ??= new Chart(this.chartArea, this.metric.unit, formatValue);
+    this.#chart.onHover = (index) => {
+      const value = index === null ? null : (history.mean[index] ?? null);
+      this.#showsPastValue = value !== null;
+      if (value === null) return;
+      this.#setTexts(formatReading(value, this.metric), `at ${formatTime(times[index])}`);
     };
-    this.#chart.set(times, course, tell);
+    this.#chart.setData(times, history, formatTime);
   }
 
   close() {
     this.#chart?.close();
+  }
+
+  #setTexts(value, caption) {
+    setText(this.value, value);
+    setText(this.caption, caption);
   }
 }

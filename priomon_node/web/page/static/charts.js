@@ -1,54 +1,55 @@
-// The course of a metric: a line for the mean, in a band from the lowest to the highest value.
-// uPlot draws it, and is fetched when it is needed first.
+// A metric's history as a chart: a line for the mean, inside a band from minimum to maximum.
+// uPlot draws it, and is loaded on first use.
 
-import { at } from "./agent.js";
+import { agentUrl } from "./api.js";
+import { make } from "./elements.js";
 
-const HEIGHT = 9; // rem
-const IDLE = 1e5; // B/s: less does not fill a chart, or a quiet machine would look busy
-const dark = matchMedia("(prefers-color-scheme: dark)");
-let library = null;
+const HEIGHT_REM = 9;
+const MIN_TRAFFIC_SCALE = 1e5; // B/s; on a smaller scale an idle machine would look busy
 
-export function load() {
-  library ??= new Promise((resolve, reject) => {
-    const script = document.createElement("script");
-    document.head.append(Object.assign(document.createElement("link"), { rel: "stylesheet", href: at("static/vendor/uPlot.min.css") }));
-    document.head.append(Object.assign(script, { src: at("static/vendor/uPlot.iife.min.js"), onload: resolve, onerror: reject }));
+const darkMode = matchMedia("(prefers-color-scheme: dark)");
+let libraryLoaded = null;
+
+export function loadChartLibrary() {
+  libraryLoaded ??= new Promise((onload, onerror) => {
+    document.head.append(
+      make("link", { rel: "stylesheet", href: agentUrl("static/vendor/uPlot.min.css") }),
+      make("script", { src: agentUrl("static/vendor/uPlot.iife.min.js"), onload, onerror }),
+    );
   });
-  return library;
+  return libraryLoaded;
 }
 
 export class Chart {
   #plot = null;
   #data = [[], [], [], []];
+  #redraw = () => this.draw();
 
-  point = () => {}; // is called with the index of the time that the pointer is at, or null
+  onHover = () => {}; // gets the index of the time under the pointer, or null
 
-  // `write` makes text of a value.
-  constructor(place, unit, write) {
-    Object.assign(this, { place, unit, write });
-    dark.addEventListener("change", this);
-    this.sizes = new ResizeObserver(() => this.#plot?.setSize(this.#size()));
-    this.sizes.observe(place);
-  }
-
-  handleEvent() {
-    this.draw();
+  constructor(element, unit, formatValue) {
+    this.element = element;
+    this.unit = unit;
+    this.formatValue = formatValue;
+    darkMode.addEventListener("change", this.#redraw);
+    this.resizeObserver = new ResizeObserver(() => this.#plot?.setSize(this.#size()));
+    this.resizeObserver.observe(element);
   }
 
   #size() {
     const rem = parseFloat(getComputedStyle(document.documentElement).fontSize);
-    return { width: Math.max(this.place.clientWidth, 100), height: HEIGHT * rem };
+    return { width: Math.max(this.element.clientWidth, 100), height: HEIGHT_REM * rem };
   }
 
-  // The value at the upper end of the scale.
-  #top(highest) {
+  #axisMaximum(highestValue) {
     if (this.unit === "%") return 100;
-    return Math.max(highest * 1.1, this.unit === "B/s" ? IDLE : 0) || 1;
+    const minimum = this.unit === "B/s" ? MIN_TRAFFIC_SCALE : 0;
+    return Math.max(highestValue * 1.1, minimum) || 1;
   }
 
-  // `tell` makes text of a time, given how far it is from the next one.
-  set(times, { low, high, mean }, tell) {
-    this.tell = tell;
+  // `formatTime` gets a time and the distance between the axis labels, both in seconds.
+  setData(times, { low, high, mean }, formatTime) {
+    this.formatTime = formatTime;
     this.#data = [times, low, high, mean];
     if (this.#plot) this.#plot.setData(this.#data);
     else this.draw();
@@ -56,32 +57,54 @@ export class Chart {
 
   draw() {
     this.#plot?.destroy();
-    const style = getComputedStyle(this.place);
-    const [ink, line, mark] = ["--soft", "--line", "--fill"].map((name) => style.getPropertyValue(name).trim());
-    const font = `${Math.round(parseFloat(style.fontSize))}px ${style.fontFamily}`;
-    const axis = { stroke: ink, font, ticks: { show: false }, grid: { stroke: line, width: 1 } };
-    const edge = { stroke: "transparent", points: { show: false } };
-    const shade = (percent) => `color-mix(in srgb, ${mark} ${percent}%, transparent)`;
+    const style = getComputedStyle(this.element);
+    const cssColour = (name) => style.getPropertyValue(name).trim();
+    const colour = cssColour("--fill");
+    const shade = (percent) => `color-mix(in srgb, ${colour} ${percent}%, transparent)`;
+
+    const axis = {
+      stroke: cssColour("--soft"),
+      font: `${Math.round(parseFloat(style.fontSize))}px ${style.fontFamily}`,
+      ticks: { show: false },
+      grid: { stroke: cssColour("--line"), width: 1 },
+    };
+    const timeAxis = {
+      ...axis,
+      grid: { show: false },
+      size: 24,
+      space: 70,
+      values: (_plot, times, _axis, _space, step) => times.map((time) => this.formatTime(time, step)),
+    };
+    const valueAxis = {
+      ...axis,
+      size: this.unit === "%" ? 46 : 64,
+      space: 34,
+      values: (_plot, ticks) => ticks.map(this.formatValue),
+    };
+    const bandEdge = { stroke: "transparent", points: { show: false } };
+    const meanLine = { stroke: colour, width: 1.75, fill: shade(12), points: { show: false } };
     const options = {
       ...this.#size(),
       padding: [8, 28, 0, 0],
       legend: { show: false },
-      cursor: { y: false, drag: { x: false }, sync: { key: "machine" }, points: { fill: mark, size: 7 } },
-      scales: { y: { range: (_, low, high) => [0, this.#top(high)] } },
-      axes: [
-        { ...axis, grid: { show: false }, size: 24, space: 70, values: (_, times, axis, space, step) => times.map((time) => this.tell(time, step)) },
-        { ...axis, size: this.unit === "%" ? 46 : 64, space: 34, values: (_, splits) => splits.map(this.write) },
-      ],
-      series: [{}, edge, edge, { stroke: mark, width: 1.75, fill: shade(12), points: { show: false } }],
+      cursor: {
+        y: false,
+        drag: { x: false },
+        sync: { key: "machine" },
+        points: { fill: colour, size: 7 },
+      },
+      scales: { y: { range: (_plot, _low, high) => [0, this.#axisMaximum(high)] } },
+      axes: [timeAxis, valueAxis],
+      series: [{}, bandEdge, bandEdge, meanLine],
       bands: [{ series: [2, 1], fill: shade(28) }],
-      hooks: { setCursor: [({ cursor }) => this.point(cursor.idx ?? null)] },
+      hooks: { setCursor: [({ cursor }) => this.onHover(cursor.idx ?? null)] },
     };
-    this.#plot = new uPlot(options, this.#data, this.place);
+    this.#plot = new uPlot(options, this.#data, this.element);
   }
 
   close() {
-    dark.removeEventListener("change", this);
-    this.sizes.disconnect();
+    darkMode.removeEventListener("change", this.#redraw);
+    this.resizeObserver.disconnect();
     this.#plot?.destroy();
   }
 }

@@ -1,4 +1,4 @@
-// Making and changing elements.
+// Helpers that create and update DOM elements.
 
 export function make(tag, properties = {}, ...children) {
   const element = Object.assign(document.createElement(tag), properties);
@@ -6,18 +6,18 @@ export function make(tag, properties = {}, ...children) {
   return element;
 }
 
-// Sets the text of an element, which costs the browser something only if it is another.
-export function say(element, text) {
+// Set an element's text. Unchanged text is left alone, which saves the browser a layout.
+export function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
-// The bar of a value in %: full up to where it surely is, and fading out to where it may be.
-export function fill(bar, [value, low, high]) {
-  const place = (at) => `${Math.min(Math.max(at ?? value, 0), 100).toFixed(1)}%`;
-  const ends = `${place(low)} ${place(high)}`;
-  if (bar.dataset.ends === ends) return;
-  bar.dataset.ends = ends;
-  const [from, to] = ends.split(" ");
+// Draw a percentage as a bar that is solid up to `low` and fades out at `high`.
+export function fillBar(bar, [value, low, high]) {
+  const position = (percent) => `${Math.min(Math.max(percent ?? value, 0), 100).toFixed(1)}%`;
+  const from = position(low);
+  const to = position(high);
+  if (bar.dataset.ends === `${from} ${to}`) return;
+  bar.dataset.ends = `${from} ${to}`;
   bar.style.setProperty("--low", from);
   bar.style.setProperty("--high", to);
 }

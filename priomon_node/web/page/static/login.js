@@ -1,10 +1,11 @@
-// Whoever followed a link to a machine gets there after the password: the form would lose that part of the address.
+// Keep the URL fragment across the login, so that a link to a machine still opens that machine.
 const form = document.querySelector("form");
 form.action += location.hash;
 
-document.cookie = "kept=1; max-age=9; samesite=lax";
-if (!document.cookie.includes("kept=1")) {
-  const trouble = document.getElementById("wrong");
-  trouble.textContent = "This page needs a cookie, and this browser keeps none. Allow cookies for this address.";
-  trouble.hidden = false;
+// Without cookies, a correct password would lead straight back to this form.
+document.cookie = "probe=1; max-age=9; samesite=lax";
+if (!document.cookie.includes("probe=1")) {
+  const error = document.getElementById("wrong");
+  error.textContent = "This page needs a cookie to log you in. Allow cookies for this address.";
+  error.hidden = false;
 }

@@ -1,136 +1,175 @@
-// One machine opened: the course of its metrics, what happened to it, its file systems, and who reached it last.
+// The view of one machine: its metrics with their history, its file systems, its events, and the
+// last contacts with it.
 
-import { segment } from "./agent.js";
-import { Card } from "./card.js";
-import { load } from "./charts.js";
-import { fill, make } from "./elements.js";
-import { get } from "./orders.js";
-import { duration, moment, percentage, usage } from "./words.js";
+import { get, pathSegment } from "./api.js";
+import { MetricCard } from "./card.js";
+import { loadChartLibrary } from "./charts.js";
+import { fillBar, make } from "./elements.js";
+import { formatDuration, formatPercent, formatTime, formatUsage } from "./format.js";
 
-const AGAIN = 10000; // ms until all this is asked for again
-const POINTS = 240;
-const SPANS = { Hour: 3600, Day: 86400, Week: 604800, Month: 2592000 }; // seconds
+const REFRESH_MS = 10000;
+const CHART_POINTS = 240;
+const SPAN_SECONDS = { Hour: 3600, Day: 86400, Week: 604800, Month: 2592000 };
 
-// Return the file system that a metric measures, if any. The built-in metric "storage" follows the fullest one.
-function measuredBy(name, filesystems) {
-  if (name === "storage") return [...filesystems].sort((a, b) => b.percent - a.percent)[0];
-  return filesystems.find(({ metric }) => metric === name);
+// Return the file system that a metric measures, if any. "storage" follows the fullest one.
+function filesystemOf(metricName, filesystems) {
+  if (metricName === "storage") return [...filesystems].sort((a, b) => b.percent - a.percent)[0];
+  return filesystems.find(({ metric }) => metric === metricName);
 }
 
-// Why a machine counts as alive or down, in sentences; see why.py.
-function reasons({ state, accusers = [], contacts = [], returns, answers }) {
-  const ago = (seconds) => `${duration(seconds)} ago`;
-  const by = (path) => (path === "direct" ? "It answered this machine" : `${path} reached it`);
-  const lines = contacts.map(({ path, seconds_ago: seconds }) => `${by(path)} ${ago(seconds)}.`);
+// Turn a response of /v1/why into sentences that explain the machine's state.
+function explainState({ state, accusers = [], contacts = [], returns, answers }) {
+  const ago = (seconds) => `${formatDuration(seconds)} ago`;
+  const lines = [];
   if (answers) {
-    lines.unshift("It answers, but PrioMon does not run there.");
+    lines.push("The machine responds, but PrioMon is not running on it.");
   } else if (accusers.length) {
-    const who = new Intl.ListFormat("en").format(accusers.map(({ name }) => name));
-    const since = state === "alive" ? ", but it has answered since" : "";
-    lines.unshift(`${who} could not reach it ${ago(accusers[0].seconds_ago)}${since}.`);
+    const names = new Intl.ListFormat("en").format(accusers.map(({ name }) => name));
+    const recovery = state === "alive" ? ", but it has responded since" : "";
+    lines.push(`${names} could not reach it ${ago(accusers[0].seconds_ago)}${recovery}.`);
   }
-  if (returns) lines.push(`It was down and came back ${returns} ${returns === 1 ? "time" : "times"} lately.`);
+  for (const { path, seconds_ago: seconds } of contacts) {
+    lines.push(`${path === "direct" ? "This machine" : path} reached it ${ago(seconds)}.`);
+  }
+  if (returns) {
+    const times = returns === 1 ? "once" : `${returns} times`;
+    lines.push(`It recently went down and came back ${times}.`);
+  }
   return lines;
 }
 
-// Lines of text, each with a label and a bar if it has them.
-function list(place, heading, lines) {
-  place.hidden = lines.length === 0;
-  const items = lines.map(({ label, text, percent }) => {
-    const item = make("li", {}, ...(label ? [make("b", { textContent: label })] : []), text);
+// Fill a card with a list, or hide it if there are no entries. `label` and `percent` are optional.
+function drawList(card, heading, entries) {
+  const list = make("ul");
+  for (const { label, text, percent } of entries) {
+    const item = make("li");
+    if (label) item.append(make("b", { textContent: label }));
+    item.append(text);
     if (percent !== undefined) {
-      item.append(make("i", { className: "bar" }));
-      fill(item.lastChild, [percent, percent, percent]);
+      const bar = make("i", { className: "bar" });
+      fillBar(bar, [percent, percent, percent]);
+      item.append(bar);
     }
-    return item;
-  });
-  place.replaceChildren(make("h2", { textContent: heading }), make("ul", {}, ...items));
+    list.append(item);
+  }
+  card.hidden = entries.length === 0;
+  card.replaceChildren(make("h2", { textContent: heading }), list);
 }
 
-export class Machine {
-  #shown = ""; // the name, and the span of its history
-  #asked = 0;
-  #known = 0; // seconds of history that there are
+export class MachineView {
+  #key = ""; // the machine's name and the time span
+  #lastRefresh = 0;
+  #historySeconds = 0; // how much history exists; Infinity until that is known
   #cards = [];
   #filesystems = [];
-  #past = new Set(); // the metrics that it has a history of
+  #metricsWithHistory = new Set();
 
-  constructor(place) {
-    const button = ([textContent, value]) => make("button", { type: "button", textContent, value, name: "span" });
-    this.spans = make("div", { className: "choice", role: "group", ariaLabel: "Time" }, ...Object.entries(SPANS).map(button));
-    this.cards = make("div", { className: "cards" });
-    [this.disks, this.events, this.why] = [0, 1, 2].map(() => make("section", { className: "card", hidden: true }));
-    place.append(this.spans, this.cards, make("div", { className: "cards" }, this.disks, this.events, this.why));
+  constructor(element) {
+    this.spanButtons = make("div", { className: "choice", role: "group", ariaLabel: "Time" });
+    for (const [textContent, value] of Object.entries(SPAN_SECONDS)) {
+      this.spanButtons.append(make("button", { type: "button", name: "span", textContent, value }));
+    }
+    const listCard = () => make("section", { className: "card", hidden: true });
+    this.filesystemCard = listCard();
+    this.eventCard = listCard();
+    this.contactCard = listCard();
+    this.metricCards = make("div", { className: "cards" });
+    this.listCards = make("div", { className: "cards" });
+    this.listCards.append(this.filesystemCard, this.eventCard, this.contactCard);
+    element.append(this.spanButtons, this.metricCards, this.listCards);
   }
 
   close() {
     for (const card of this.#cards) card.close();
     this.#cards = [];
-    this.#shown = "";
+    this.#key = "";
   }
 
-  // Bring it up to date, with the last `span` seconds.
-  show(node, { metrics, notices, has_history: past }, span) {
+  // Show `node`, with the last `span` seconds of its history.
+  show(node, { metrics, notices, has_history: hasHistory }, span) {
+    const key = `${node.name} ${span}`;
+    if (key !== this.#key) this.#open(key, metrics, hasHistory);
+
     const now = performance.now();
-    if (this.#shown !== `${node.name} ${span}`) {
-      this.close();
-      this.#shown = `${node.name} ${span}`;
-      this.#asked = -Infinity;
-      this.#known = Infinity;
-      this.#filesystems = [];
-      this.#past = new Set();
-      this.#cards = metrics.map((metric) => new Card(metric));
-      this.cards.replaceChildren(...this.#cards.map(({ element }) => element));
-      this.spans.hidden = !past;
-      for (const part of [this.disks, this.events, this.why]) part.hidden = true;
+    const age = node.sampledAt === null ? "" : `${formatDuration((now - node.sampledAt) / 1000)} ago`;
+    const severities = new Map();
+    for (const notice of notices) {
+      if (notice.node === node.name) severities.set(notice.metric, notice.severity);
     }
-    const age = node.sampled === null ? "" : `${duration((now - node.sampled) / 1000)} ago`;
-    const concerns = new Map(notices.filter((notice) => notice.node === node.name).map(({ metric, severity }) => [metric, severity]));
     this.#cards.forEach((card, index) => {
-      card.element.hidden = node.values[index] === null && !this.#past.has(card.metric.name); // it never measured this
-      card.show(node.values[index], age, concerns.get(card.metric.name) ?? "", measuredBy(card.metric.name, this.#filesystems));
+      const { name } = card.metric;
+      const reading = node.values[index];
+      card.element.hidden = reading === null && !this.#metricsWithHistory.has(name);
+      card.show(reading, age, severities.get(name) ?? "", filesystemOf(name, this.#filesystems));
     });
-    if (now - this.#asked < AGAIN) return;
-    this.#asked = now;
-    this.#refresh(node, past, span);
+
+    if (now - this.#lastRefresh < REFRESH_MS) return;
+    this.#lastRefresh = now;
+    this.#refresh(node.name, hasHistory, span);
   }
 
-  async #refresh({ name }, past, span) {
-    const [shown, path] = [this.#shown, segment(name)];
-    const seconds = Math.ceil(Math.min(this.#known, span));
+  #open(key, metrics, hasHistory) {
+    this.close();
+    this.#key = key;
+    this.#lastRefresh = -Infinity;
+    this.#historySeconds = Infinity;
+    this.#filesystems = [];
+    this.#metricsWithHistory = new Set();
+    this.#cards = metrics.map((metric) => new MetricCard(metric));
+    this.metricCards.replaceChildren(...this.#cards.map(({ element }) => element));
+    this.spanButtons.hidden = !hasHistory;
+    for (const card of this.listCards.children) card.hidden = true;
+  }
+
+  async #refresh(name, hasHistory, span) {
+    const key = this.#key;
+    const segment = pathSegment(name);
+    const seconds = Math.ceil(Math.min(this.#historySeconds, span));
     const [history, why, details] = await Promise.all([
-      past ? get(`v1/history/${path}?seconds=${seconds}&points=${POINTS}`) : null,
-      get(`v1/why/${path}`),
-      get(`v1/nodes/${path}`),
-      past ? load() : null,
+      hasHistory ? get(`v1/history/${segment}?seconds=${seconds}&points=${CHART_POINTS}`) : null,
+      get(`v1/why/${segment}`),
+      get(`v1/nodes/${segment}`),
+      hasHistory ? loadChartLibrary() : null,
     ]);
-    if (shown !== this.#shown) return; // something else was opened meanwhile
-    const tell = (time, step) => moment(time, seconds, step);
-    if (history) this.#draw(history, tell);
-    const events = history?.events.map(({ unix_seconds: at, text }) => ({ label: tell(at), text })) ?? [];
-    list(this.events, "What happened", events.reverse());
-    list(this.why, "Who reached it", why ? reasons(why.why).map((text) => ({ text })) : []);
-    this.#filesystems = details?.nodes.at(-1)?.filesystems ?? [];
-    const disks = this.#filesystems.map((disk) => ({
-      label: disk.path,
-      text: `${usage(disk)} (${percentage(disk.percent)})`,
-      percent: disk.percent,
+    if (key !== this.#key) return; // the user has opened something else meanwhile
+
+    const timeLabel = (time, step) => formatTime(time, seconds, step);
+    if (history) this.#drawCharts(history, timeLabel);
+
+    const events = (history?.events ?? []).map(({ unix_seconds: time, text }) => ({
+      label: timeLabel(time),
+      text,
     }));
-    list(this.disks, "File systems", disks);
+    drawList(this.eventCard, "Events", events.reverse());
+
+    const explanation = why ? explainState(why.why) : [];
+    drawList(this.contactCard, "Last contact", explanation.map((text) => ({ text })));
+
+    this.#filesystems = details?.nodes.at(-1)?.filesystems ?? [];
+    const filesystems = this.#filesystems.map((filesystem) => ({
+      label: filesystem.path,
+      text: `${formatUsage(filesystem)} (${formatPercent(filesystem.percent)})`,
+      percent: filesystem.percent,
+    }));
+    drawList(this.filesystemCard, "File systems", filesystems);
   }
 
-  // Draw what is known: a young history gets all the room.
-  #draw({ times, metrics }, tell) {
-    this.#past = new Set(Object.keys(metrics));
-    const begins = Object.values(metrics).map(({ mean }) => mean.findIndex((value) => value !== null));
-    const first = Math.min(...begins.filter((index) => index >= 0));
+  // Draw the charts from the first value on, so that a short history fills their width.
+  #drawCharts({ times, metrics }, timeLabel) {
+    this.#metricsWithHistory = new Set(Object.keys(metrics));
+    const starts = Object.values(metrics).map(({ mean }) => mean.findIndex((value) => value !== null));
+    const first = Math.min(...starts.filter((index) => index >= 0));
     if (first === Infinity) return;
-    const isYoung = this.#known === Infinity && first > times.length / 2;
-    this.#known = Date.now() / 1000 - times[first] + (2 * AGAIN) / 1000;
-    if (isYoung) this.#asked = -Infinity; // for more detail
+
+    // If most of the first response was empty, fetch the shorter span at once for more detail.
+    if (this.#historySeconds === Infinity && first > times.length / 2) this.#lastRefresh = -Infinity;
+    this.#historySeconds = Date.now() / 1000 - times[first] + (2 * REFRESH_MS) / 1000;
+
     for (const card of this.#cards) {
       const { mean, low, high } = metrics[card.metric.name] ?? {};
-      if (mean) card.draw(times.slice(first), { mean: mean.slice(first), low: low.slice(first), high: high.slice(first) }, tell);
+      if (!mean) continue;
+      const history = { mean: mean.slice(first), low: low.slice(first), high: high.slice(first) };
+      card.drawHistory(times.slice(first), history, timeLabel);
     }
   }
 }

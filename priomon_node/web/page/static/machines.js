@@ -1,106 +1,148 @@
-// All machines in a table; as tiles they are the same rows in another style. Only what is on the screen is brought up to date.
+// The table of all machines. The tile view shows the same rows with different CSS. Only rows on or
+// near the screen are updated, which keeps the page fast with a thousand machines.
 
 import { make } from "./elements.js";
+import { formatTags, metricTitle } from "./format.js";
 import { Row } from "./row.js";
 import { Trends } from "./trends.js";
-import { tagsOf, title } from "./words.js";
 
-const RESORT = 5000; // ms until a table that is sorted by a value is sorted again
-const MOST_METRICS = 6; // in the table; a machine that is opened has all
+const RESORT_MS = 5000; // while the table is sorted by a changing value
+const BUILT_IN_METRICS = 4;
+const MAX_COLUMNS = 6; // of metrics; the view of one machine shows all
 const SEVERITIES = ["bad", "warn", "fine", "gone"];
 
-const byName = new Intl.Collator(undefined, { numeric: true }).compare;
+const SORT_KEYS = {
+  worst: (node) => SEVERITIES.indexOf(node.severity),
+  name: () => 0, // every order falls back to the name
+  age: (node) => node.sampledAt ?? 0,
+};
 
-export class Machines {
+const compareNames = new Intl.Collator(undefined, { numeric: true }).compare;
+
+function sortHeading(text, sort, className = "") {
+  const button = make("button", { type: "button", textContent: text, name: "sort", value: sort });
+  return make("th", { scope: "col", role: "columnheader", className }, button);
+}
+
+export class MachineTable {
   #rows = new Map();
   #metrics = [];
-  #listed = []; // those that have a column
-  #look = {}; // see `Row.show`
+  #columns = []; // the metrics that have a column
+  #context = {}; // the argument of `Row.show`
   #sort = "worst";
-  find = "";
-  #sorted = 0;
-  #screen = new IntersectionObserver((entries) => {
-    for (const { target, isIntersecting } of entries) {
-      target.row.visible = isIntersecting;
-      if (isIntersecting) target.row.show(this.#look);
-    }
-  }, { rootMargin: "200px" });
+  #lastSorted = 0;
+  #viewport = new IntersectionObserver((entries) => this.#onScroll(entries), { rootMargin: "200px" });
+
+  search = "";
+  matchCount = 0;
 
   constructor(table) {
     this.table = table;
     this.body = table.tBodies[0];
-    table.addEventListener("pointerover", ({ target }) => target.closest("tbody tr")?.row.explain(target.closest("td")));
     this.headings = table.tHead.rows[0];
+    table.addEventListener("pointerover", ({ target }) => {
+      target.closest("tbody tr")?.row.setTooltip(target.closest("td"));
+    });
   }
 
-  // Bring the table up to date. `nodes` is a Map by name.
-  show({ nodes, metrics, notices, has_history: past }) {
-    if (metrics !== this.#metrics) this.#begin(metrics, past);
+  // Update the table. `nodes` is a Map by name.
+  show({ nodes, metrics, notices, has_history: hasHistory }) {
+    if (metrics !== this.#metrics) this.#setColumns(metrics, hasHistory);
     const now = performance.now();
-    const concerns = new Map(notices.map(({ metric, node, severity }) => [`${metric} ${node}`, severity]));
-    Object.assign(this.#look, { now, concerns });
-    let moved = false;
+    this.#context.now = now;
+    this.#context.severities = new Map(
+      notices.map(({ metric, node, severity }) => [`${metric} ${node}`, severity]),
+    );
+
     for (const [name, { element }] of this.#rows) {
       if (nodes.has(name)) continue;
-      this.#screen.unobserve(element);
+      this.#viewport.unobserve(element);
       element.remove();
       this.#rows.delete(name);
     }
+    let hasNewOrder = false;
     for (const [name, node] of nodes) {
-      const row = this.#rows.get(name) ?? new Row(node, this.#listed);
-      moved ||= !this.#rows.has(name) || row.node.severity !== node.severity;
-      this.#rows.set(name, row);
-      row.node = node;
+      const row = this.#rows.get(name);
+      if (row?.node.severity !== node.severity) hasNewOrder = true;
+      if (row) row.node = node;
+      else this.#rows.set(name, new Row(node, this.#columns));
     }
-    const moving = !["worst", "name"].includes(this.#sort) && now - this.#sorted > RESORT;
-    if (moved || (moving && !this.body.matches(":hover, :focus-within"))) this.arrange(this.#sort, this.find);
-    for (const row of this.#rows.values()) if (row.visible) row.show(this.#look);
+
+    // Rows that are sorted by a value stay in place while the user points at them.
+    const isSortedByValue = this.#sort !== "worst" && this.#sort !== "name";
+    const isResortDue = isSortedByValue && now - this.#lastSorted > RESORT_MS;
+    if (hasNewOrder || (isResortDue && !this.body.matches(":hover, :focus-within"))) {
+      this.arrange(this.#sort, this.search);
+    }
+    for (const row of this.#rows.values()) {
+      if (row.visible) row.show(this.#context);
+    }
   }
 
-  #begin(metrics, past) {
+  #onScroll(entries) {
+    for (const { target, isIntersecting } of entries) {
+      target.row.visible = isIntersecting;
+      if (isIntersecting) target.row.show(this.#context);
+    }
+  }
+
+  #setColumns(metrics, hasHistory) {
     this.#metrics = metrics;
     metrics.forEach((metric, index) => (metric.index = index));
-    this.#listed = metrics.filter(({ listed }) => listed);
-    const builtIn = this.#listed.slice(0, 4).sort((a, b) => (b.unit === "%") - (a.unit === "%"));
-    const ranked = [...builtIn, ...this.#listed.slice(4)]; // narrow screens show the first of these
-    for (const metric of this.#listed) metric.rank = Math.min(ranked.indexOf(metric), MOST_METRICS);
-    const [first] = ranked;
-    this.#look.trends = past && first.unit === "%" ? new Trends(first.name) : null;
-    this.table.classList.toggle("pastless", !this.#look.trends);
+    this.#columns = metrics.filter(({ listed }) => listed);
+
+    // On narrow screens the style sheet hides the columns with the highest ranks.
+    const builtIn = this.#columns.slice(0, BUILT_IN_METRICS);
+    builtIn.sort((a, b) => (b.unit === "%") - (a.unit === "%"));
+    const ranked = [...builtIn, ...this.#columns.slice(BUILT_IN_METRICS)];
+    ranked.forEach((metric, rank) => (metric.rank = Math.min(rank, MAX_COLUMNS)));
+
+    const trendMetric = ranked[0];
+    const hasTrend = hasHistory && trendMetric.unit === "%";
+    this.#context.trends = hasTrend ? new Trends(trendMetric.name) : null;
+    this.table.classList.toggle("no-trend", !hasTrend);
+
     for (const { element } of this.#rows.values()) element.remove();
     this.#rows.clear();
-    const heading = (text, sort, className = "") => {
-      const button = make("button", { type: "button", textContent: text, name: "sort", value: sort });
-      return make("th", { scope: "col", role: "columnheader", className }, button);
-    };
-    const headings = this.#listed.map(({ name, rank, index }) => {
-      const cell = heading(title(name), `${index}`);
-      cell.dataset.rank = rank;
-      return cell;
-    });
-    const trend = make("th", { className: "trend", ariaHidden: "true", textContent: `${title(first.name)}, last hour` });
-    this.headings.replaceChildren(heading("Machine", "name"), ...headings, trend, heading("Age", "age", "age"));
+    this.headings.replaceChildren(sortHeading("Machine", "name"));
+    for (const { name, rank, index } of this.#columns) {
+      const heading = sortHeading(metricTitle(name), `${index}`);
+      heading.dataset.rank = rank;
+      this.headings.append(heading);
+    }
+    const trendTitle = `${metricTitle(trendMetric.name)}, last hour`;
+    this.headings.append(
+      make("th", { className: "trend", ariaHidden: "true", textContent: trendTitle }),
+      sortHeading("Age", "age", "age"),
+    );
   }
 
-  // Sort by "worst", "name", "age" or the number of a metric, and show only the machines that match `find`. `found` says how many do.
-  arrange(sort, find) {
-    [this.#sort, this.find, this.#sorted] = [sort, find, performance.now()];
-    const place = { worst: ({ severity }) => SEVERITIES.indexOf(severity), name: () => 0, age: ({ sampled }) => sampled ?? 0 };
-    const order = place[sort] ?? (({ values }) => -(values[sort]?.[0] ?? -1));
-    const rows = [...this.#rows.values()].sort((a, b) => order(a.node) - order(b.node) || byName(a.node.name, b.node.name));
-    const sought = find.toLowerCase();
+  // Sort by "worst", "name", "age" or a metric's index, and hide rows that do not match `search`.
+  arrange(sort, search) {
+    this.#sort = sort;
+    this.#lastSorted = performance.now();
+    this.search = search;
+    this.matchCount = 0;
+
+    const key = SORT_KEYS[sort] ?? ((node) => -(node.values[sort]?.[0] ?? -1));
+    const rows = [...this.#rows.values()];
+    rows.sort((a, b) => key(a.node) - key(b.node) || compareNames(a.node.name, b.node.name));
+
+    const needle = search.toLowerCase();
     let next = this.body.firstChild;
-    this.found = 0;
     for (const { node, element } of rows) {
-      element.hidden = ![node.name, node.address, ...tagsOf(node)].join(" ").toLowerCase().includes(sought);
-      this.found += !element.hidden;
-      if (!element.parentNode) this.#screen.observe(element);
+      const text = [node.name, node.address, ...formatTags(node)].join(" ");
+      element.hidden = !text.toLowerCase().includes(needle);
+      if (!element.hidden) this.matchCount += 1;
+      if (!element.parentNode) this.#viewport.observe(element);
+      // Move only the rows that are out of place, because a moved row loses the focus.
       if (element === next) next = next.nextSibling;
       else this.body.insertBefore(element, next);
     }
+
+    const direction = sort === "name" ? "ascending" : "descending";
     for (const cell of this.headings.cells) {
-      const chosen = cell.firstElementChild?.value === sort;
-      cell.ariaSort = chosen ? (sort === "name" ? "ascending" : "descending") : null;
+      cell.ariaSort = cell.firstElementChild?.value === sort ? direction : null;
     }
   }
 }

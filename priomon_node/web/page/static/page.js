@@ -1,214 +1,233 @@
-// The page of all machines. What is looked at is in its address: the machine that is open, or how the list is sorted and searched.
+// The entry point of the page. It keeps the state of the cluster and passes it to the sections.
+//
+// The URL fragment holds the view: the open machine, or the table's order and search. So every view
+// can be bookmarked.
 
 import { setUpAdmin } from "./admin.js";
-import { Agent } from "./agent.js";
-import { Alerting } from "./alerting.js";
-import { Day } from "./day.js";
-import { say } from "./elements.js";
-import { Forget } from "./forget.js";
-import { Machine } from "./machine.js";
-import { Machines } from "./machines.js";
-import { button } from "./orders.js";
-import { Silence, subjectOf } from "./silence.js";
-import { duration, moment, quantity, tagsOf } from "./words.js";
+import { AlertingSection } from "./alerting.js";
+import { Connection } from "./connection.js";
+import { machineHash } from "./controls.js";
+import { setText } from "./elements.js";
+import { formatBytes, formatDuration, formatTags } from "./format.js";
+import { MachineView } from "./machine.js";
+import { MachineTable } from "./machines.js";
+import { NoticeList, showIcon } from "./notices.js";
+import { RemoveSection } from "./remove.js";
+import { SilenceSection, subjectOf } from "./silence.js";
+import { Timeline } from "./timeline.js";
+
+const DEFAULT_OPTIONS = { sort: "worst", view: "rows", find: "", span: "3600" };
+const MAX_MACHINES_WITHOUT_TOOLBAR = 5;
+const MAX_FALLBACK_AGENTS = 8;
+const STATE_LABELS = { alive: "Alive", suspect: "Not responding", dead: "Down", left: "Away" };
 
 const $ = (id) => document.getElementById(id);
-const ICONS = { // of the browser's tab, by the worst severity
-  bad: '<circle cx="8" cy="8" r="5.5" fill="none" stroke="#d3405a" stroke-width="4"/>',
-  warn: '<path d="M8 1l7 7-7 7-7-7z" fill="#d98300"/>',
-  fine: '<circle cx="8" cy="8" r="5" fill="#8a97a5"/>',
-};
-
-const USUAL = { sort: "worst", view: "rows", find: "", span: "3600" }; // what is in the address only if it is something else
-const NOT_ALERTS = ["agent", "slow_line"]; // notices that send no notifications, so there is nothing to silence
-const FEW = 5; // machines, of which nobody has to search or sort any
-const MOST_ELSEWHERE = 8; // other machines that are asked to go on with the page
-const MOST_NOTICES = 8; // that are shown above the list, which has the others at its beginning
+const viewParameters = () => new URLSearchParams(location.hash.slice(1));
+const option = (name) => viewParameters().get(name) ?? DEFAULT_OPTIONS[name];
+const hostOf = (address) => address.slice(0, address.lastIndexOf(":"));
+const isDown = (node) => node.state === "dead" || node.state === "left";
 
 const cluster = { nodes: new Map(), metrics: [], notices: [] };
-const machines = new Machines($("machines"));
-const machine = new Machine($("one"));
-const silence = new Silence($("silence"));
-const forget = new Forget($("forget"), () => (location.hash = list));
-const day = new Day($("day"));
-const alerting = new Alerting($("alerting"));
-let list = ""; // the address of the list that was seen last
-let left = [document.body, 0]; // what had the focus there, and how far it was scrolled
+let tableHash = ""; // the fragment of the last table view, to which the back link leads
+let tablePosition = { focused: document.body, scroll: 0 };
 
-const host = (address) => address.slice(0, address.lastIndexOf(":"));
-const place = () => new URLSearchParams(location.hash.slice(1));
-const chosen = (name) => place().get(name) ?? USUAL[name];
+const table = new MachineTable($("machines"));
+const machineView = new MachineView($("one"));
+const timeline = new Timeline($("day"));
+const alerting = new AlertingSection($("alerting"));
+const silence = new SilenceSection($("silence"));
+const removal = new RemoveSection($("forget"), () => (location.hash = tableHash));
+const noticeList = new NoticeList($("notices"), $("more"), (notice) => {
+  silence.request(notice.node, subjectOf(notice));
+  location.hash = machineHash(notice.node);
+  render();
+});
 
-const names = (metrics) => metrics.map(({ name, unit, listed }) => `${name} ${unit} ${listed}`).join();
+function metricsKey(metrics) {
+  return metrics.map(({ name, unit, listed }) => `${name} ${unit} ${listed}`).join();
+}
 
-function take({ nodes, ...news }) {
+// Merge an update from /v1/live into `cluster`.
+function onUpdate({ nodes, ...update }) {
+  if (cluster.version && cluster.version !== update.version) location.reload(); // after an upgrade
+  if (update.metrics) {
+    cluster.nodes.clear(); // only a full snapshot has metrics
+    // The table rebuilds its rows when it gets another array of metrics.
+    if (metricsKey(update.metrics) === metricsKey(cluster.metrics)) delete update.metrics;
+  }
+  Object.assign(cluster, update);
+
+  // Turn ages into times, so that they keep growing for nodes that are not sent again.
   const now = performance.now();
-  if ((cluster.version ?? news.version) !== news.version) location.reload(); // the agent was updated, and so was this page
-  if (news.metrics) cluster.nodes.clear(); // these are the whole news
-  if (news.metrics && names(news.metrics) === names(cluster.metrics)) delete news.metrics; // so that the rows stay
-  Object.assign(cluster, news);
+  const toTime = (secondsAgo) => (secondsAgo === null ? null : now - secondsAgo * 1000);
   for (const node of nodes) {
-    node.sampled = node.age_seconds === null ? null : now - node.age_seconds * 1000;
-    node.since = node.state_seconds === null ? null : now - node.state_seconds * 1000;
+    node.sampledAt = toTime(node.age_seconds);
+    node.stateChangedAt = toTime(node.state_seconds);
     cluster.nodes.set(node.name, node);
   }
-  for (const notice of news.notices ?? []) notice.since = now - notice.since_seconds * 1000;
+  for (const notice of update.notices ?? []) notice.startedAt = now - notice.since_seconds * 1000;
+
   $("connection").hidden = true;
   document.body.classList.remove("lost");
-  document.body.dataset.elsewhere = elsewhere().join(" ");
-  show();
+  connection.fallbackOrigins = fallbackOrigins();
+  render();
 }
 
-// The other machines that run.
-const others = () => [...cluster.nodes.values()].filter(({ self, state }) => !self && state !== "dead" && state !== "left");
+function onConnectionLost(seconds, reason) {
+  const age = cluster.headline ? ` The values shown are ${formatDuration(seconds)} old.` : "";
+  document.body.classList.add("lost");
+  $("connection").hidden = false;
+  setText($("connection"), `${reason}.${age}`);
+}
 
-// Where the page can go on if this agent dies. By convention all serve HTTP at the same port.
-function elsewhere() {
+function otherRunningNodes() {
+  return [...cluster.nodes.values()].filter((node) => !node.self && !isDown(node));
+}
+
+// Return the origins of agents that could take over the page. They are assumed to use the same HTTP
+// port as this one. Machines behind a different NAT router are left out.
+function fallbackOrigins() {
   const own = cluster.nodes.get(cluster.self);
-  const reached = others().filter(({ behind }) => !behind || behind === own.behind);
-  return reached.slice(0, MOST_ELSEWHERE).map(({ address }) => `${location.protocol}//${host(address)}:${cluster.port}`);
+  return otherRunningNodes()
+    .filter(({ behind }) => !behind || behind === own.behind)
+    .slice(0, MAX_FALLBACK_AGENTS)
+    .map(({ address }) => `${location.protocol}//${hostOf(address)}:${cluster.port}`);
 }
 
-function showIcon() {
-  const worst = ["bad", "warn"].find((severity) => cluster.notices.some((notice) => notice.severity === severity)) ?? "fine";
-  const drawing = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">${ICONS[worst]}</svg>`;
-  const icon = `data:image/svg+xml,${encodeURIComponent(drawing)}`;
-  if ($("icon").href !== icon) $("icon").href = icon;
-}
+function render() {
+  // A cluster of one has no table: its only machine is always open.
+  const isAlone = cluster.nodes.size === 1;
+  const selected = isAlone ? undefined : cluster.nodes.get(viewParameters().get("machine"));
+  const opened = isAlone ? [...cluster.nodes.values()][0] : selected;
 
-function show() {
-  const alone = cluster.nodes.size === 1;
-  const opened = alone ? [...cluster.nodes.values()][0] : cluster.nodes.get(place().get("machine"));
-  document.title = opened && !alone ? `${cluster.headline} · ${opened.name}` : cluster.headline;
-  showIcon();
-  say($("headline"), opened && !alone ? opened.name : cluster.headline);
-  say($("back"), cluster.headline);
-  $("back").hidden = !opened || alone;
-  $("back").href = list || "#";
-  $("lead").hidden = !opened;
-  $("exact").hidden = Boolean(opened);
-  $("all").hidden = Boolean(opened);
-  $("tools").hidden = cluster.nodes.size <= FEW && !list;
-  $("one").hidden = !opened;
-  $("alone").hidden = !alone;
+  document.title = selected ? `${cluster.headline} · ${selected.name}` : cluster.headline;
+  showIcon($("icon"), cluster.notices);
+  setText($("headline"), selected ? selected.name : cluster.headline);
+  setText($("back"), cluster.headline);
+  $("back").href = tableHash || "#";
+
+  $("back").hidden = !selected;
+  $("alone").hidden = !isAlone;
+  $("tools").hidden = cluster.nodes.size <= MAX_MACHINES_WITHOUT_TOOLBAR && !tableHash;
+  for (const id of ["lead", "one"]) $(id).hidden = !opened;
+  for (const id of ["all", "exact"]) $(id).hidden = Boolean(opened);
+  for (const id of ["alerting", "invite"]) $(id).hidden = Boolean(selected);
+
   const notices = cluster.notices.filter(({ node }) => !opened || node === opened.name);
-  showNotices(notices);
+  noticeList.show(notices);
   silence.show(opened?.name ?? "", notices);
-  $("alerting").hidden = $("invite").hidden = Boolean(opened) && !alone;
-  if (!$("alerting").hidden) alerting.show();
-  forget.show(["dead", "left"].includes(opened?.state) ? opened.name : "");
+  removal.show(opened && isDown(opened) ? opened.name : "");
+  if (!selected) alerting.show();
   if (opened) {
-    say($("lead"), lead(opened));
-    machine.show(opened, cluster, Number(chosen("span")));
+    setText($("lead"), describeMachine(opened));
+    machineView.show(opened, cluster, Number(option("span")));
   } else {
-    machine.close();
-    if (cluster.has_history) day.show();
-    machines.show(cluster);
-    say($("found"), machines.find && (machines.found ? `${machines.found} found` : "No machine has this in its name, address or tags"));
+    machineView.close();
+    if (cluster.has_history) timeline.show();
+    table.show(cluster);
+    setText($("found"), describeSearchResult());
   }
-  showFooter();
+  renderFooter();
 }
 
-function lead(node) {
-  const { name, address, release, state, since, self } = node;
-  const states = { alive: "Alive", suspect: "Does not answer", dead: "Down", left: "Away" };
-  const lasting = state !== "alive" && since !== null ? ` for ${duration((performance.now() - since) / 1000)}` : "";
-  const tags = tagsOf(node).length ? ` Its tags are ${tagsOf(node).join(", ")}.` : "";
-  const verb = state === "dead" || state === "left" ? "ran" : "runs";
-  let runs = ""; // the release is unknown if the machine has sent nothing since this agent started
-  if (release) runs = ` It ${verb} PrioMon ${release}.`;
-  else if (node.sampled !== null) runs = ` It ${verb} an older PrioMon.`;
-  if (self) return `${name} at ${host(address)} serves this page.${runs}${tags}`;
-  return `${states[state] ?? "Known"}${lasting}, ${state === "alive" || !state ? "at" : "was at"} ${host(address)}.${runs}${tags}`;
+function describeSearchResult() {
+  if (!table.search) return "";
+  return table.matchCount ? `${table.matchCount} found` : "No name, address or tag matches";
 }
 
-function showNotices(all) {
-  const notices = all.slice(0, MOST_NOTICES);
-  $("more").hidden = notices.length === all.length;
-  say($("more"), `and ${all.length - notices.length} more`);
-  const place = $("notices");
-  const now = performance.now();
-  while (place.children.length > notices.length) place.lastChild.remove();
-  notices.forEach((notice, index) => {
-    let line = place.children[index];
-    if (!line) {
-      place.append((line = document.createElement("li")));
-      line.append(document.createElement("a"), document.createElement("span"), document.createElement("time"), button("Silence"));
+function describeMachine(node) {
+  const host = hostOf(node.address);
+  const sentences = [];
+  if (node.self) {
+    sentences.push(`${node.name} at ${host} serves this page.`);
+  } else if (node.state === "alive" || !node.state) {
+    sentences.push(`${STATE_LABELS[node.state] ?? "Known"}, at ${host}.`);
+  } else {
+    let state = STATE_LABELS[node.state];
+    if (node.stateChangedAt !== null) {
+      state += ` for ${formatDuration((performance.now() - node.stateChangedAt) / 1000)}`;
     }
-    const [text, more, time, silenceButton] = line.children;
-    silenceButton.hidden = NOT_ALERTS.includes(notice.rule);
-    say(silenceButton, notice.silenced ? "Silenced" : "Silence");
-    silenceButton.onclick = () => {
-      silence.request(notice.node, subjectOf(notice));
-      location.hash = text.hash;
-      show();
-    };
-    const [first, ...rest] = notice.text.replaceAll(" %", "\u00a0%").split(/(?<=[.]) /);
-    line.className = notice.severity;
-    text.href = `#${new URLSearchParams({ machine: notice.node })}`;
-    say(text, first);
-    say(more, rest.join(" "));
-    say(time, `for ${duration((now - notice.since) / 1000)}`);
-    const age = (now - notice.since) / 1000;
-    time.title = `since ${moment(Date.now() / 1000 - age, age)}`;
-  });
-}
-
-function showFooter() {
-  const { cost, data } = cluster;
-  const bytes = (value, unit) => quantity(value, { unit, scale: "log" });
-  const [sent, received] = [cost.sent_bytes_per_second, cost.received_bytes_per_second].map((rate) => bytes(rate, "B/s"));
-  const [core, memory] = [cost.cpu_percent.toFixed(1), bytes(cost.memory_bytes, "B")];
-  const spent = data.budget_bytes ? ` It has used ${bytes(data.spent_bytes, "B")} of its ${bytes(data.budget_bytes, "B")} this month.` : "";
-  $("footer").hidden = false;
-  say($("served"), `Served by ${cluster.self}.${others().length ? " Every other machine shows the same." : ""}`);
-  say($("cost"), `This agent sends ${sent}, receives ${received}, and uses ${core}% of a core and ${memory} of memory.${spent}`);
-}
-
-// Bring the page to where its address says.
-function go() {
-  for (const choice of document.querySelectorAll(".choice button")) choice.ariaPressed = chosen(choice.name) === choice.value;
-  if (!place().has("machine")) {
-    list = location.hash;
-    if ($("find").value !== chosen("find")) $("find").value = chosen("find");
-    $("machines").classList.toggle("tiles", chosen("view") === "tiles");
-    machines.arrange(chosen("sort"), chosen("find"));
+    sentences.push(`${state}, last seen at ${host}.`);
   }
-  if (cluster.headline) show();
+
+  // The release is unknown if the machine has sent nothing since this agent started.
+  const runs = isDown(node) ? "ran" : "runs";
+  if (node.release) sentences.push(`It ${runs} PrioMon ${node.release}.`);
+  else if (node.sampledAt !== null) sentences.push(`It ${runs} an older PrioMon.`);
+
+  const tags = formatTags(node);
+  if (tags.length) sentences.push(`Tags: ${tags.join(", ")}.`);
+  return sentences.join(" ");
 }
 
-function choose({ name, value }) {
-  const at = place();
-  if (value === USUAL[name]) at.delete(name);
-  else at.set(name, value);
-  history.replaceState(null, "", `#${at}`);
-  go();
+function renderFooter() {
+  const { cost, data } = cluster;
+  let served = `Served by ${cluster.self}.`;
+  if (otherRunningNodes().length) served += " Every other machine serves the same page.";
+
+  let usage =
+    `This agent sends ${formatBytes(cost.sent_bytes_per_second)}/s, ` +
+    `receives ${formatBytes(cost.received_bytes_per_second)}/s, ` +
+    `and uses ${cost.cpu_percent.toFixed(1)}% of a core ` +
+    `and ${formatBytes(cost.memory_bytes)} of memory.`;
+  if (data.budget_bytes) {
+    const spent = formatBytes(data.spent_bytes);
+    usage += ` It has used ${spent} of its ${formatBytes(data.budget_bytes)} this month.`;
+  }
+  $("footer").hidden = false;
+  setText($("served"), served);
+  setText($("cost"), usage);
 }
 
-document.addEventListener("click", ({ target }) => target.name in USUAL && target.value && choose(target));
-$("find").addEventListener("input", ({ target }) => choose({ name: "find", value: target.value.trim() }));
+// Show the view that the URL fragment describes.
+function applyHash() {
+  for (const choice of document.querySelectorAll(".choice button")) {
+    choice.ariaPressed = option(choice.name) === choice.value;
+  }
+  if (!viewParameters().has("machine")) {
+    tableHash = location.hash;
+    if ($("find").value !== option("find")) $("find").value = option("find");
+    $("machines").classList.toggle("tiles", option("view") === "tiles");
+    table.arrange(option("sort"), option("find"));
+  }
+  if (cluster.headline) render();
+}
+
+function setOption(name, value) {
+  const parameters = viewParameters();
+  if (value === DEFAULT_OPTIONS[name]) parameters.delete(name);
+  else parameters.set(name, value);
+  history.replaceState(null, "", `#${parameters}`);
+  applyHash();
+}
+
+document.addEventListener("click", ({ target }) => {
+  if (target.name in DEFAULT_OPTIONS && target.value) setOption(target.name, target.value);
+});
+
+$("find").addEventListener("input", ({ target }) => setOption("find", target.value.trim()));
+
 addEventListener("keydown", (event) => {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   if (event.key === "/" && !$("all").hidden && !event.target.matches("input")) {
     event.preventDefault();
     $("find").focus();
   }
-  if (event.key === "Escape" && place().has("machine")) location.hash = list;
+  if (event.key === "Escape" && viewParameters().has("machine")) location.hash = tableHash;
 });
+
+// Opening a machine starts at the top. Going back restores the table's focus and scroll position.
 addEventListener("hashchange", () => {
-  const opens = place().has("machine");
-  if (opens && !$("all").hidden) left = [document.activeElement, scrollY];
-  go();
-  const [focused, scroll] = opens ? [$("headline"), 0] : left;
+  const opensMachine = viewParameters().has("machine");
+  if (opensMachine && !$("all").hidden) {
+    tablePosition = { focused: document.activeElement, scroll: scrollY };
+  }
+  applyHash();
+  const { focused, scroll } = opensMachine ? { focused: $("headline"), scroll: 0 } : tablePosition;
   scrollTo(0, scroll);
   focused.focus({ preventScroll: true });
 });
 
-go();
-const lost = (seconds, reason) => {
-  document.body.classList.add("lost");
-  $("connection").hidden = false;
-  say($("connection"), `${reason}.${cluster.headline ? ` What you see is ${duration(seconds)} old.` : ""}`);
-};
-new Agent(take, lost);
+applyHash();
+const connection = new Connection(onUpdate, onConnectionLost);
 setUpAdmin($("invite"), $("session"));

@@ -1,9 +1,10 @@
 // The form that adds or edits an alert rule.
 
+import { button } from "./controls.js";
 import { make } from "./elements.js";
-import { button } from "./orders.js";
 
-const FIELDS = [ // key in the API, label, placeholder
+// The key in the API, the label and the placeholder of each field.
+const FIELDS = [
   ["rule", "Name", "high_cpu"],
   ["metric", "Metric", "cpu"],
   ["above", "Alert above", ""],
@@ -19,8 +20,9 @@ const SCOPE = ["nodes", "subjects"]; // with the name, these identify a rule
 // Return the form's values for a rule as the API lists it.
 function valuesOf(rule) {
   const seconds = rule.for_seconds;
-  const wait = seconds && seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
-  return { ...rule, for: wait, nodes: rule.nodes.join(", "), subjects: rule.subjects?.join(", ") };
+  const delay = seconds && seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
+  const nodes = rule.nodes.join(", ");
+  return { ...rule, for: delay, nodes, subjects: rule.subjects?.join(", ") };
 }
 
 export class RuleForm {
@@ -36,8 +38,9 @@ export class RuleForm {
     });
     const options = SEVERITIES.map((severity) => new Option(severity));
     const severity = make("label", {}, "Severity", make("select", { name: "severity" }, ...options));
-    const buttons = [make("button", { textContent: "Save rule" }), button("Cancel", () => (this.element.hidden = true))];
-    this.element = make("form", { hidden: true }, name, severity, ...others, ...buttons);
+    const submit = make("button", { textContent: "Save rule" });
+    const cancel = button("Cancel", () => (this.element.hidden = true));
+    this.element = make("form", { hidden: true }, name, severity, ...others, submit, cancel);
     this.element.onsubmit = async (event) => {
       event.preventDefault();
       if (await save(this.#body())) this.element.hidden = true;

@@ -1,57 +1,69 @@
-// The last hour of a metric as a small line. One machine is asked for at a time, so that the agent never has much to do.
+// Sparklines of one metric's last hour. They are fetched one at a time, to keep the agent's load low.
 
-import { at, segment } from "./agent.js";
+import { get, pathSegment } from "./api.js";
 
-const AGAIN = 60000; // ms until the same machine is asked for again, which then has another point
+const REFRESH_MS = 60000; // by then there is one more point
 const POINTS = 60;
 
-// Paths through values in %, 1 wide for each and 100 high, with gaps where nothing is known: a line and the area below it. The area makes
-// a chart of the first few minutes, which would be a speck without it.
-function paths(values) {
-  const known = (at) => values[at] !== null && values[at] !== undefined;
-  let [line, area] = ["", ""];
+// Return SVG paths for percentages: a line, and the area under it, which keeps a history of a few
+// minutes visible. Each value is 1 unit wide and the chart 100 high. Missing values leave gaps.
+function sparkline(values) {
+  const exists = (index) => (values[index] ?? null) !== null;
+  let line = "";
+  let area = "";
   values.forEach((value, x) => {
-    if (!known(x)) return;
-    const [begins, ends, point] = [!known(x - 1), !known(x + 1), `${x} ${100 - value}`];
-    line += `${begins ? "M" : "L"}${point}${ends ? "h1" : ""}`;
-    area += `${begins ? `M${x} 100` : ""}L${point}${ends ? "h1V100" : ""}`;
+    if (!exists(x)) return;
+    const point = `${x} ${100 - value}`;
+    if (exists(x - 1)) {
+      line += `L${point}`;
+      area += `L${point}`;
+    } else {
+      line += `M${point}`;
+      area += `M${x} 100L${point}`;
+    }
+    if (!exists(x + 1)) {
+      line += "h1";
+      area += "h1V100";
+    }
   });
   return `<path class="area" d="${area}"/><path d="${line}"/>`;
 }
 
 export class Trends {
-  #waiting = new Map(); // names by the place to draw in
-  #due = new WeakMap();
-  #busy = false;
+  #queue = new Map(); // SVG element -> machine name
+  #nextRefresh = new WeakMap(); // by SVG element
+  #isFetching = false;
 
   constructor(metric) {
     this.metric = metric;
   }
 
-  // Draw the trend of the machine `name` into `place`, an SVG element, if it is time for that.
-  draw(name, place) {
-    if (performance.now() < (this.#due.get(place) ?? 0)) return;
-    this.#due.set(place, performance.now() + AGAIN);
-    this.#waiting.set(place, name);
-    if (!this.#busy) this.#work();
+  // Draw the sparkline of the machine `name` into `svg` if a refresh is due.
+  draw(name, svg) {
+    if (performance.now() < (this.#nextRefresh.get(svg) ?? 0)) return;
+    this.#nextRefresh.set(svg, performance.now() + REFRESH_MS);
+    this.#queue.set(svg, name);
+    if (!this.#isFetching) this.#drainQueue();
   }
 
-  async #work() {
-    this.#busy = true;
-    for (const [place, name] of this.#waiting) {
-      this.#waiting.delete(place);
-      if (!place.closest("tr").row.visible || !place.clientWidth) {
-        this.#due.delete(place); // the row is off screen, or the layout has no room for the curve
+  async #drainQueue() {
+    this.#isFetching = true;
+    for (const [svg, name] of this.#queue) {
+      this.#queue.delete(svg);
+      if (!svg.closest("tr").row.visible || !svg.clientWidth) {
+        this.#nextRefresh.delete(svg); // the row is off screen, or the layout hides sparklines
         continue;
       }
-      const answer = await fetch(at(`v1/history/${segment(name)}?points=${POINTS}&metric=${this.metric}`)).catch(() => null);
-      const course = answer?.ok && (await answer.json()).metrics[this.metric];
-      if (!course) continue;
-      const first = Math.max(course.mean.findIndex((value) => value !== null), 0); // a young history gets all the room
-      place.setAttribute("viewBox", `${first} -4 ${POINTS - first} 108`);
-      place.setAttribute("preserveAspectRatio", "none");
-      place.innerHTML = paths(course.mean);
+      const query = `points=${POINTS}&metric=${this.metric}`;
+      const response = await get(`v1/history/${pathSegment(name)}?${query}`);
+      const values = response?.metrics[this.metric]?.mean;
+      if (!values) continue;
+      // Start at the first value, so that a short history fills the width.
+      const first = Math.max(values.findIndex((value) => value !== null), 0);
+      svg.setAttribute("viewBox", `${first} -4 ${POINTS - first} 108`);
+      svg.setAttribute("preserveAspectRatio", "none");
+      svg.innerHTML = sparkline(values);
     }
-    this.#busy = false;
+    this.#isFetching = false;
   }
 }

@@ -1,0 +1,96 @@
+// Formatting of numbers, times and names.
+
+const BYTE_PREFIXES = [[1e12, "T"], [1e9, "G"], [1e6, "M"], [1e3, "k"], [1, ""]];
+const MAX_SYMBOL_LENGTH = 3; // a longer unit is a word, such as "jobs"
+const DAY_SECONDS = 86400;
+const WEEK_SECONDS = 7 * DAY_SECONDS;
+
+export function formatBytes(bytes, unit = "B") {
+  const [factor, prefix] = BYTE_PREFIXES.find(([factor]) => bytes >= factor) ?? [1, ""];
+  const scaled = bytes / factor;
+  const rounded = scaled < 10 ? Math.round(scaled * 10) / 10 : Math.round(scaled);
+  return `${rounded} ${prefix}${unit}`;
+}
+
+// Return as many decimal places as the metric's error bound justifies.
+function decimalPlaces(value, { bound, scale }) {
+  if (scale === "log") return value < 10 ? 1 : 0;
+  return Math.min(Math.max(-Math.floor(Math.log10(bound)), 0), 6);
+}
+
+// Format a value with its unit. The `compact` form omits a unit that is a word.
+export function formatQuantity(value, metric, compact = false) {
+  const { unit } = metric;
+  if (unit.startsWith("B")) return formatBytes(value, unit);
+  const number = value.toFixed(decimalPlaces(value, metric));
+  if (unit === "%") return `${number}%`;
+  if (compact && unit.length > MAX_SYMBOL_LENGTH) return number;
+  return `${number} ${unit}`;
+}
+
+// Format a percentage with the same precision as alerts do.
+export const formatPercent = (percent) => `${Math.round(percent * 10) / 10}%`;
+
+// Format the space used on a file system, such as "1.2 TB of 4 TB".
+export function formatUsage({ used_bytes: used, size_bytes: size }) {
+  return `${formatBytes(used)} of ${formatBytes(size)}`;
+}
+
+// Format a value like `formatQuantity`, but the result of a check as a word.
+export function formatReading(value, metric) {
+  if (metric.unit === "failing") return value ? "failing" : "ok";
+  return formatQuantity(value, metric);
+}
+
+// Format the error bound of a [value, low, high], such as "between 1.2 and 1.8 MB/s".
+export function formatInterval([, low, high], metric) {
+  const from = formatQuantity(low, metric);
+  const to = formatQuantity(high, metric);
+  const [fromNumber, fromUnit] = from.split(" ");
+  const hasSameUnit = fromUnit === to.split(" ")[1];
+  return `between ${hasSameUnit ? fromNumber : from} and ${to}`;
+}
+
+// Return a node's tags as strings such as "role=db".
+export const formatTags = ({ tags }) => Object.entries(tags).map((pair) => pair.join("="));
+
+export function formatDuration(seconds) {
+  if (seconds < 90) return `${Math.max(Math.floor(seconds), 0)} s`;
+  if (seconds < 90 * 60) return `${Math.floor(seconds / 60)} min`;
+  if (seconds < 2 * DAY_SECONDS) return `${Math.floor(seconds / 3600)} h`;
+  return `${Math.floor(seconds / DAY_SECONDS)} days`;
+}
+
+function timeFormat(options) {
+  const clock = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
+  return new Intl.DateTimeFormat([], { ...clock, ...options });
+}
+
+const TIME_ONLY = timeFormat({});
+const WITH_SECONDS = timeFormat({ second: "2-digit" });
+const WITH_WEEKDAY = timeFormat({ weekday: "short" });
+const WITH_DATE = timeFormat({ day: "numeric", month: "short" });
+
+// Format a Unix time within the last `span` seconds, for labels that are `step` seconds apart.
+export function formatTime(time, span, step = span / 10) {
+  let format = TIME_ONLY;
+  if (step < 60) format = WITH_SECONDS;
+  else if (span > WEEK_SECONDS) format = WITH_DATE;
+  else if (span > DAY_SECONDS) format = WITH_WEEKDAY;
+  return format.format(time * 1000);
+}
+
+// Format a Unix time within the last day, with its weekday unless that is today.
+export function formatRecentTime(time) {
+  const isToday = new Date(time * 1000).getDay() === new Date().getDay();
+  return (isToday ? TIME_ONLY : WITH_WEEKDAY).format(time * 1000);
+}
+
+// Turn a metric's name into a title: "cpu" becomes "CPU", and "disk_read" "Disk read".
+export function metricTitle(name) {
+  if (name === "disk") return "Disk I/O"; // "Disk" could be mistaken for storage
+  const words = name
+    .replaceAll("_", " ")
+    .replace(/\b(cpu|gpu|io|ram)\b/g, (acronym) => acronym.toUpperCase());
+  return words[0].toUpperCase() + words.slice(1);
+}

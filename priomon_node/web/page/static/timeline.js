@@ -1,0 +1,56 @@
+// The cluster's events of the last 24 hours, newest first, below the table of machines.
+
+import { get } from "./api.js";
+import { button, machineLink } from "./controls.js";
+import { make } from "./elements.js";
+import { formatRecentTime } from "./format.js";
+
+const REFRESH_MS = 15000;
+const COLLAPSED_EVENTS = 8;
+const MAX_NAMES = 3; // per event
+
+function eventItem({ unix_seconds: time, nodes, text }) {
+  const description = make("span");
+  nodes.slice(0, MAX_NAMES).forEach((name, index) => {
+    if (index > 0) description.append(index === nodes.length - 1 ? " and " : ", ");
+    description.append(machineLink(name));
+  });
+  if (nodes.length > MAX_NAMES) description.append(` and ${nodes.length - MAX_NAMES} more`);
+  description.append(` ${text}`);
+  return make("li", {}, make("time", { textContent: formatRecentTime(time) }), description);
+}
+
+export class Timeline {
+  #nextRefresh = 0;
+  #events = [];
+  #isExpanded = false;
+
+  constructor(element) {
+    this.element = element;
+    this.list = make("ul");
+    this.toggle = button("", () => {
+      this.#isExpanded = !this.#isExpanded;
+      this.#draw();
+    });
+    element.append(make("h2", { textContent: "Last 24 hours" }), this.list, this.toggle);
+  }
+
+  // Fetch and draw the events if a refresh is due.
+  async show() {
+    if (performance.now() < this.#nextRefresh) return;
+    this.#nextRefresh = performance.now() + REFRESH_MS;
+    const response = await get("v1/happened");
+    if (!response) return;
+    this.#events = response.events.reverse();
+    this.#draw();
+  }
+
+  #draw() {
+    const shown = this.#isExpanded ? this.#events : this.#events.slice(0, COLLAPSED_EVENTS);
+    this.list.replaceChildren(...shown.map(eventItem));
+    if (!shown.length) this.list.append(make("li", { textContent: "No events." }));
+    this.toggle.hidden = this.#events.length <= COLLAPSED_EVENTS;
+    this.toggle.textContent = this.#isExpanded ? "Show less" : `Show all ${this.#events.length}`;
+    this.element.hidden = false;
+  }
+}
