@@ -1,4 +1,4 @@
-"""Every machine of a cluster, seen from any of them.
+"""Query a running PrioMon cluster from Python.
 
     import priomon
 
@@ -7,8 +7,7 @@
 
     print(priomon.pick("memory < 80", by="cpu").name)
 
-Programs ask the agent on their machine, which knows all others. The command `priomon` does the same
-for people.
+The functions connect to the agent on this machine, which knows the state of all the others.
 """
 
 TYPE_CHECKING = False  # importing `typing` would delay the moment from which commands handle Ctrl-C
@@ -20,7 +19,7 @@ __all__ = ["Event", "NoMatchError", "Node", "PriomonError", "events", "nodes", "
 
 
 def __getattr__(name: str) -> object:
-    """Load the library when it is first used: commands start without it."""
+    """Import the library on first use, so that the command line starts without it."""
     if name in __all__:
         from priomon_node import cluster
 

@@ -4,14 +4,14 @@ from priomon_node.__main__ import quiet_interrupt
 
 
 def main() -> None:
-    """The command `priomon`."""
+    """Run the `priomon` command."""
     with quiet_interrupt():
         from priomon.command import main as command
     command(prog_name="priomon")
 
 
 def sim() -> None:
-    """The command `priomon-sim` of the first release."""
+    """Run `priomon-sim`, the old name of `priomon sim`."""
     with quiet_interrupt():
         import priomon_sim.cli.main
     priomon_sim.cli.main.main()

@@ -1,7 +1,7 @@
-"""A client for the HTTP interface of an agent, with nothing but the standard library.
+"""A client for an agent's HTTP API.
 
-So verbs start fast. It follows no redirects and uses no proxies, which could carry the token
-elsewhere.
+It uses only the standard library, so that commands start quickly. It ignores redirects and proxies,
+either of which could send the token to another server.
 """
 
 from __future__ import annotations
@@ -21,23 +21,19 @@ from urllib.parse import urlsplit
 from priomon_core import __version__
 from priomon_core.errors import PriomonError
 from priomon_core.formatting import escape_terminal, escape_terminal_json
-from priomon_node.network.tokens import LOCAL_TOKEN_HEADER
-from priomon_node.web import ERROR_CODE_HEADER, NO_SUCH_ROUTE
+from priomon_node.http_headers import ERROR_CODE_HEADER, LOCAL_TOKEN_HEADER, NO_SUCH_ROUTE
 
 Json = dict[str, Any]
 
-REQUEST_TIMEOUT_SECONDS = 5.0  # seconds for an answer
-STREAM_TIMEOUT_SECONDS = 40.0  # seconds without a heartbeat until a stream counts as dead
-NODE_DEFAULTS: Json = {"tags": {}, "release": None}  # of a node, by agents of older releases
-# Seconds that an idle connection is reused; agents close theirs after five.
+REQUEST_TIMEOUT_SECONDS = 5.0
+STREAM_TIMEOUT_SECONDS = 40.0  # agents send a heartbeat every 15 s
+NODE_DEFAULTS: Json = {"tags": {}, "release": None}  # older agents omit these keys
+# An idle connection is reused for this long. Agents close it after 5 s.
 KEEP_ALIVE_SECONDS = 3.0
 
 
 class ClientError(PriomonError):
-    """The agent refused, or something else answered.
-
-    `advice` says what to do; a traceback shows it too.
-    """
+    """The request failed. `advice` says what to do, and also appears in tracebacks."""
 
     def __init__(self, problem: str, advice: str = "") -> None:
         super().__init__(problem)
@@ -47,50 +43,49 @@ class ClientError(PriomonError):
 
 
 class UnreachableError(ClientError):
-    """The agent does not answer: it is stopped, gone, or not there yet."""
+    """The agent does not respond, for example because it is stopped or still starting."""
 
 
 class ReleaseError(ClientError):
-    """The agent runs a release that does not know `missing`, a path or a part of its answer that
-    this one asks for.
-    """
+    """The agent runs a release that lacks `missing`, which is an endpoint or a response field."""
 
     def __init__(self, missing: str) -> None:
-        advice = f"install {__version__} there too, or type this on that machine"
+        advice = f"install {__version__} there too, or run this command on that machine"
         super().__init__(
             f"that agent runs another release of PrioMon, which has no {missing}", advice
         )
 
 
 class ResponseObject(dict[str, Any]):
-    """An object in the answer of an agent. Asking for what it lacks raises `ReleaseError`."""
+    """A JSON object from an agent. Reading a missing key raises `ReleaseError`."""
 
     def __missing__(self, name: str) -> Any:
         raise ReleaseError(repr(name))
 
 
 class Client:
-    """The agent at `url`; `authority` is a file of certificates to trust. Threads take turns.
-    Methods raise `ClientError`.
+    """A thread-safe connection to the agent at `url`. Its methods raise `ClientError`.
 
-    With `any_name`, the certificate need not name the host of `url`: that of a machine rarely names
-    its loopback address. `local_token` is sent beside `token`; an agent on this machine accepts it
-    even if it has token files (see network/tokens.py).
+    `ca_file` holds the certificates to trust.
+
+    With `any_name`, the certificate need not match the host in `url`; a machine's certificate
+    rarely includes its loopback address. `local_token` is sent in addition to `token`, and an agent
+    on this machine accepts it even if it has token files (see network/tokens.py).
     """
 
     def __init__(
         self,
         url: str,
         token: str | None = None,
-        authority: Path | None = None,
+        ca_file: Path | None = None,
         any_name: bool = False,
         local_token: str | None = None,
     ) -> None:
         self.url = url.rstrip("/")
-        self.ca_file = authority
+        self.ca_file = ca_file
         parts = urlsplit(self.url)
         self._path, host = parts.path, parts.hostname or ""
-        context = _trusting(authority, any_name) if parts.scheme == "https" else None
+        context = _tls_context(ca_file, any_name) if parts.scheme == "https" else None
         self._connection = (
             HTTPSConnection(host, parts.port, context=context)
             if context
@@ -102,11 +97,12 @@ class Client:
         if local_token:
             self._headers[LOCAL_TOKEN_HEADER] = local_token
         self.clock_offset: float | None = None
-        """Seconds by which our clock was ahead of the other side's at the last answer, roughly;
-        None if that told no time.
+        """Roughly how many seconds our clock was ahead of the server's at the last response.
+
+        It is None if that response had no Date header.
         """
-        self._answered = 0.0  # when, by the monotonic clock
-        self._turn = Lock()
+        self._last_response_at = 0.0  # by the monotonic clock
+        self._lock = Lock()
 
     def request(
         self,
@@ -114,31 +110,27 @@ class Client:
         path: str,
         field: str,
         document: Json | None = None,
-        patience: float | None = None,
-        largest: int | None = None,
+        timeout: float | None = None,
+        max_bytes: int | None = None,
     ) -> Json:
-        """The JSON object that answers a request.
+        """Send a request with the JSON body `document`, and return the JSON object in the response.
 
-        One without `field`, or of more than `largest` bytes, is not from a PrioMon agent.
+        A response that lacks `field` or is longer than `max_bytes` is taken to be from another
+        program.
         """
-        with (
-            self._turn,
-            self._open(method, path, patience or REQUEST_TIMEOUT_SECONDS, document) as response,
-        ):
-            # The beginning of a longer one is no JSON.
-            answer = escape_terminal_json(
-                json.loads(response.read(largest), object_hook=ResponseObject)
-            )
-            if not isinstance(answer, dict) or field not in answer:
-                raise ValueError("an answer of another program")
-            if isinstance(nodes := answer.get("nodes"), list):
-                answer["nodes"] = [ResponseObject(NODE_DEFAULTS | node) for node in nodes]
-            return answer
+        timeout = timeout or REQUEST_TIMEOUT_SECONDS
+        with self._lock, self._open(method, path, timeout, document) as response:
+            # A truncated response is not valid JSON, so it raises a ValueError too.
+            result = json.loads(response.read(max_bytes), object_hook=ResponseObject)
+            result = escape_terminal_json(result)
+            if not isinstance(result, dict) or field not in result:
+                raise ValueError("the response is not from a PrioMon agent")
+            if isinstance(result.get("nodes"), list):
+                result["nodes"] = [ResponseObject(NODE_DEFAULTS | node) for node in result["nodes"]]
+            return result
 
     def events(self) -> Iterator[Json]:
-        """The agent's events as {event, ...fields}. Raises `UnreachableError` when the agent ends
-        the stream.
-        """
+        """Yield the agent's events as {event, ...fields}. Raises `UnreachableError` at the end."""
         with self._open("GET", "/v1/events", STREAM_TIMEOUT_SECONDS) as response:
             kind = ""
             for line in response:
@@ -153,24 +145,21 @@ class Client:
         )
 
     def close(self) -> None:
-        """Close the connection; the next request opens another.
-
-        A request that another thread waits for goes on.
-        """
-        if self._turn.acquire(blocking=False):
+        """Close the connection, unless another thread is using it. The next request reopens it."""
+        if self._lock.acquire(blocking=False):
             self._connection.close()
-            self._turn.release()
+            self._lock.release()
 
     @contextmanager
     def _open(
-        self, method: str, path: str, patience: float, document: Json | None = None
+        self, method: str, path: str, timeout: float, document: Json | None = None
     ) -> Iterator[HTTPResponse]:
         connection = self._connection
-        if time.monotonic() - self._answered > KEEP_ALIVE_SECONDS:
+        if time.monotonic() - self._last_response_at > KEEP_ALIVE_SECONDS:
             connection.close()
-        connection.timeout = patience
+        connection.timeout = timeout
         if connection.sock is not None:
-            connection.sock.settimeout(patience)
+            connection.sock.settimeout(timeout)
         try:
             connection.request(
                 method,
@@ -179,61 +168,60 @@ class Client:
                 self._headers,
             )
             response = connection.getresponse()
-            told = parsedate_tz(response.headers.get("Date"))
-            self.clock_offset = None if told is None else time.time() - mktime_tz(told)
+            server_time = parsedate_tz(response.headers.get("Date"))
+            self.clock_offset = (
+                None if server_time is None else time.time() - mktime_tz(server_time)
+            )
             if response.status >= 300:
-                raise self._refusal(
+                raise self._error_from_response(
                     path, response.status, response.read(), response.getheader(ERROR_CODE_HEADER)
                 )
             yield response
-            self._answered = time.monotonic()
+            self._last_response_at = time.monotonic()
         except BaseException as error:
-            connection.close()  # a half-read answer must not be taken for the next one
+            connection.close()  # the rest of this response must not be read as the next one
             if isinstance(error, OSError | ValueError | HTTPException):
-                raise self._explained(error) from error
+                raise self._error_from_exception(error) from error
             raise
 
-    def _refusal(self, path: str, status: int, body: bytes, code: str | None = None) -> ClientError:
+    def _error_from_response(
+        self, path: str, status: int, body: bytes, code: str | None = None
+    ) -> ClientError:
         try:
             reason = escape_terminal(str(json.loads(body)["error"]))
         except (ValueError, KeyError, TypeError):
-            return ClientError(
-                f"{self.url} answered {status}, but not as a PrioMon agent does", "is --url right?"
-            )
-        # Agents before 0.3.0 send no code.
+            problem = f"{self.url} responded with status {status}, but not like a PrioMon agent"
+            return ClientError(problem, "check --url")
+        # Agents before 0.3.0 send no error code, so their wording has to be recognized.
         is_old_wording = status == 404 and reason.startswith(("not found: ", "there is no /"))
         if code == NO_SUCH_ROUTE or is_old_wording:
             return ReleaseError(path)
         if status == 401:
-            return ClientError(
-                f"{self.url}: {reason}", "name the file that holds it with --token-file"
-            )
+            return ClientError(f"{self.url}: {reason}", "pass the token's file with --token-file")
         return ClientError(reason)
 
-    def _explained(self, error: Exception) -> ClientError:
+    def _error_from_exception(self, error: Exception) -> ClientError:
         if isinstance(error, TimeoutError):
-            return UnreachableError(
-                f"the agent at {self.url} does not answer in time", "is it stopped or overloaded?"
-            )
+            problem = f"the agent at {self.url} did not respond in time"
+            return UnreachableError(problem, "it may be suspended or overloaded")
         if isinstance(error, ssl.SSLCertVerificationError):
-            problem = f"the certificate of {self.url} cannot be trusted ({error.verify_message})"
-            return ClientError(problem, "name it, or its authority's, with --ca-file")
+            problem = f"the certificate of {self.url} is not trusted ({error.verify_message})"
+            return ClientError(problem, "pass it, or its CA's certificate, with --ca-file")
         if isinstance(error, OSError):
-            advice = "start one with `priomon up`, or say where it is with --url or PRIOMON_URL"
-            return UnreachableError(
-                f"no agent answers at {self.url} ({error.strerror or error})", advice
-            )
-        return ClientError(f"the server at {self.url} is not a PrioMon agent", "is --url right?")
+            problem = f"no agent is responding at {self.url} ({error.strerror or error})"
+            advice = "start one with `priomon up`, or give its address with --url or PRIOMON_URL"
+            return UnreachableError(problem, advice)
+        return ClientError(f"the server at {self.url} is not a PrioMon agent", "check --url")
 
 
-def _trusting(authority: Path | None, any_name: bool) -> ssl.SSLContext:
+def _tls_context(ca_file: Path | None, any_name: bool) -> ssl.SSLContext:
     try:
-        context = ssl.create_default_context(cafile=authority)
+        context = ssl.create_default_context(cafile=ca_file)
     except OSError as error:
         raise ClientError(
-            f"{authority}: expected a file of certificates in PEM ({error.strerror})"
+            f"{ca_file}: expected a file of certificates in PEM ({error.strerror})"
         ) from None
-    # So that the agent's own certificate will do.
+    # This lets the agent's own certificate serve as the trust anchor.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     context.check_hostname = not any_name
     return context

@@ -1,13 +1,11 @@
-"""The cluster for Python programs: what `import priomon` offers, and the choice of the least loaded
-machine.
+"""The implementation of `import priomon`: query the cluster, and pick the least loaded machine.
 
-Every question opens a connection of its own to the agent on this machine. So the functions keep no
-state: threads and forked processes may call them, and an agent may restart or get a new key in
-between.
+Every call opens its own connection to the agent. The functions keep no state, so threads and forked
+processes can use them, and the agent may restart or change its key between calls.
 
-What an agent knows of others is exact to the error bound of each metric. So machines whose values
-differ by less count as equal, and chance decides between them. This also spreads the work of many
-programs that ask at the same time.
+An agent knows other machines' values only to within each metric's error bound. Machines whose
+values differ by less count as equal, and one of them is picked at random. This also spreads the
+load when many programs pick at the same time.
 """
 
 from __future__ import annotations
@@ -42,125 +40,127 @@ UNIT_PREFIXES = {"": 1.0, "k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12}
 
 
 class NoMatchError(PriomonError, LookupError):
-    """No living machine meets the conditions."""
+    """No live machine meets the conditions."""
 
 
 class UnknownMetricError(PriomonError, KeyError):
     """The cluster has no metric of this name."""
 
-    __str__ = PriomonError.__str__  # that of a KeyError would add quotes
+    __str__ = PriomonError.__str__  # KeyError's would add quotes
 
 
 def unknown_metric_error(metric: str, known: Iterable[str]) -> UnknownMetricError:
-    """The error for a metric that is not among the known ones."""
+    """Return the error for a metric that is not among the `known` ones."""
     return UnknownMetricError(f"there is no metric {metric!r}; this cluster has {', '.join(known)}")
 
 
 def choose_node(overview: Json, conditions: Sequence[str], by: str, pattern: str) -> Json:
-    """The node of an overview with the least `by`, of those that live, meet all conditions and have
-    a name like `pattern`.
+    """Return the live node with the lowest `by` that meets all conditions and matches `pattern`.
 
-    Raises `NoMatchError`, `UnknownMetricError`, and `SettingError` for a condition that cannot be
-    read.
+    Raises `NoMatchError`, `UnknownMetricError`, or `SettingError` for an invalid condition.
     """
     from random import choice
 
     metrics = overview["metrics"]
-    fitting = [
+    candidates = [
         node
         for node in overview["nodes"]
         if node["state"] in ("alive", None) and fnmatchcase(node["name"], pattern)
     ]
-    if not fitting:
-        raise NoMatchError(f"no living machine has a name like {pattern}")
-    for holds in [_parsed(condition, metrics) for condition in conditions]:
-        fitting = [node for node in fitting if holds(node)]
-    if not fitting:
-        raise NoMatchError(f"no living machine has {' and '.join(conditions)}")
-    column = _column(by, metrics)
-    measured = [node for node in fitting if node["values"][column]]
-    if not measured:
-        raise NoMatchError(f"no machine that fits measures {by}")
-    # Other names may mean something else to a program.
-    measured = [node for node in measured if is_plain_name(node["name"])] or measured
-    least = min(node["values"][column][0] for node in measured)
-    return choice([node for node in measured if _lowest(node["values"][column]) <= least])
+    if not candidates:
+        raise NoMatchError(f"no live machine has a name like {pattern}")
+    predicates = [_parse_condition(condition, metrics) for condition in conditions]
+    candidates = [node for node in candidates if all(meets(node) for meets in predicates)]
+    if not candidates:
+        raise NoMatchError(f"no live machine has {' and '.join(conditions)}")
+    index = _metric_index(by, metrics)
+    candidates = [node for node in candidates if node["values"][index]]
+    if not candidates:
+        raise NoMatchError(f"no matching machine measures {by}")
+
+    # Prefer plain names: a shell or another program could misinterpret the others.
+    candidates = [node for node in candidates if is_plain_name(node["name"])] or candidates
+    lowest = min(node["values"][index][0] for node in candidates)
+    return choice([node for node in candidates if _lower_bound(node["values"][index]) <= lowest])
 
 
-def _lowest(reading: Sequence[float]) -> float:
-    """The least that the true value may be; the value itself if its metric promises no error bound."""
+def _lower_bound(reading: Sequence[float]) -> float:
+    """Return the lowest possible true value, or the value itself if it has no error bound."""
     value, low, _ = reading
     return value if low is None else low
 
 
 def host_of(node: Json) -> str:
-    """The address of a node without its port."""
+    """Return a node's address without the port."""
     host: str = node["address"].rpartition(":")[0]
     return host.strip("[]")
 
 
 def describe_address(node: Json) -> str:
-    """The address of a node, and the router or firewall that lets nobody in."""
-    behind = node.get("behind")  # older agents do not say that
+    """Return a node's address, and the NAT router or firewall that it is behind, if any."""
+    behind = node.get("behind")  # older agents do not report this
     return f"{node['address']} behind {behind}" if behind else str(node["address"])
 
 
-def _column(name: str, metrics: Sequence[Json]) -> int:
+def _metric_index(name: str, metrics: Sequence[Json]) -> int:
     names = [metric["name"] for metric in metrics]
     if name not in names:
         raise unknown_metric_error(name, names)
     return names.index(name)
 
 
-def _parsed(condition: str, metrics: Sequence[Json]) -> Callable[[Json], bool]:
-    """Whether a node meets a condition."""
-    if (tag := TAG_PATTERN.fullmatch(condition)) and tag[1] not in [
-        metric["name"] for metric in metrics
-    ]:
+def _parse_condition(condition: str, metrics: Sequence[Json]) -> Callable[[Json], bool]:
+    """Turn a condition such as "memory < 80" or "role=db" into a predicate on nodes."""
+    tag = TAG_PATTERN.fullmatch(condition)
+    if tag and tag[1] not in [metric["name"] for metric in metrics]:
         return lambda node: node["tags"].get(tag[1]) == tag[2]
+
     match = CONDITION_PATTERN.fullmatch(condition)
     if match is None:
-        raise SettingError(
-            f"condition {condition!r}: expected something like 'memory < 80' or 'role=db'"
-        )
+        expected = "something like 'memory < 80' or 'role=db'"
+        raise SettingError(f"condition {condition!r}: expected {expected}")
     name, comparison, number, unit = match.groups()
-    column = _column(name, metrics)
-    own = metrics[column]["unit"]
-    factors = {
-        prefix + own: factor
-        for prefix, factor in UNIT_PREFIXES.items()
-        if not prefix or own.startswith("B")
-    } | {"": 1.0}
+    index = _metric_index(name, metrics)
+    metric_unit = metrics[index]["unit"]
+    factors = {"": 1.0, metric_unit: 1.0}
+    if metric_unit.startswith("B"):
+        factors |= {prefix + metric_unit: factor for prefix, factor in UNIT_PREFIXES.items()}
     if unit not in factors:
-        raise SettingError(f"condition {condition!r}: {name} is measured in {own}, not in {unit}")
-    compare, limit = COMPARISONS[comparison], float(number) * factors[unit]
-    return lambda node: (
-        (reading := node["values"][column]) is not None and compare(reading[0], limit)
-    )
+        problem = f"{name} is measured in {metric_unit}, not in {unit}"
+        raise SettingError(f"condition {condition!r}: {problem}")
+    threshold = float(number) * factors[unit]
+
+    def meets_condition(node: Json) -> bool:
+        reading = node["values"][index]
+        return reading is not None and COMPARISONS[comparison](reading[0], threshold)
+
+    return meets_condition
 
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """A machine as the asked agent knows it. Its metrics are items, such as `node["load"]`; the
-    built-in ones are attributes too.
+    """A machine, as seen by the agent that was queried.
 
-    A value that is not measured is nan, with which every comparison is false.
+    Read a metric as an item, such as `node["load"]`.
+
+    The built-in metrics are also attributes. A value that is not measured is nan, so comparing it
+    with a threshold gives False.
     """
 
     name: str
     host: str
-    """The address at which other machines reach it."""
+    """The IP address at which other machines reach it."""
     state: str
     """"alive", "suspect", "dead" or "left". Without a failure detector every node counts as alive.
     """
     age: float
-    """Seconds since its newest sample."""
+    """Seconds since its latest sample."""
     metrics: Mapping[str, float]
     tags: Mapping[str, str]
-    """What its settings call it, such as {"role": "db"}."""
+    """The tags from its settings, such as {"role": "db"}."""
 
     def __getitem__(self, metric: str) -> float:
-        """The value of a metric. Raises `UnknownMetricError`."""
+        """Return the value of a metric. Raises `UnknownMetricError`."""
         try:
             return self.metrics[metric]
         except KeyError:
@@ -168,12 +168,12 @@ class Node:
 
     @property
     def cpu(self) -> float:
-        """Percent of all cores that are busy."""
+        """CPU usage over all cores, in percent."""
         return self["cpu"]
 
     @property
     def memory(self) -> float:
-        """Percent in use, without caches that can be dropped."""
+        """Memory usage in percent, excluding reclaimable caches."""
         return self["memory"]
 
     @property
@@ -183,15 +183,13 @@ class Node:
 
     @property
     def storage(self) -> float:
-        """Percent in use of the fullest file system."""
+        """Usage of the fullest file system, in percent."""
         return self["storage"]
 
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """Something that the agent noticed, such as "node died"; `node` is whom it is about, "" if
-    nobody in particular.
-    """
+    """An event such as "node died". `node` names the affected machine, if there is one."""
 
     kind: str
     node: str
@@ -199,73 +197,67 @@ class Event:
 
 
 def nodes(*, url: str | None = None) -> list[Node]:
-    """All machines of the cluster, those first that need somebody.
+    """Return all machines of the cluster, problems first.
 
-    The agent on this machine answers, or the one at `url` or PRIOMON_URL. Raises `PriomonError` if
-    it does not.
+    This queries the agent at `url` or PRIOMON_URL, by default the one on this machine.
+
+    Raises `PriomonError` if the request fails.
     """
-    overview = _overview(url)
-    return [_node(node, overview) for node in overview["nodes"]]
+    overview = _fetch_overview(url)
+    return [_to_node(node, overview) for node in overview["nodes"]]
 
 
 def pick(*conditions: str, by: str = "cpu", name: str = "*", url: str | None = None) -> Node:
-    """The living machine with the least `by`, of those that have a name like `name` and meet all
-    conditions, such as "role=db".
+    """Return the live machine with the lowest value of the metric `by`.
 
-    Machines whose values differ by less than the error bound count as equal. One of them is chosen
-    at random, so that programs that ask at the same time do not all get the same one. Raises
-    `NoMatchError` if no machine fits, and else as `nodes` does.
+    The machine must match the pattern `name` and meet all conditions, such as "memory < 80" or
+    "role=db". Machines whose values differ by less than the error bound count as equal. One of them
+    is chosen at random, so that concurrent callers do not all get the same one.
+
+    Raises `NoMatchError` if no machine matches, and `PriomonError` if the request fails.
     """
-    overview = _overview(url)
-    return _node(choose_node(overview, conditions, by, name), overview)
+    overview = _fetch_overview(url)
+    return _to_node(choose_node(overview, conditions, by, name), overview)
 
 
 def events(*, url: str | None = None) -> Iterator[Event]:
-    """What happens in the cluster, as it happens.
-
-    Raises `PriomonError` when the agent ends, and else as `nodes` does.
-    """
+    """Yield the cluster's events as they happen. Raises `PriomonError` if the connection ends."""
     with connect(url) as agent:
         for event in agent.events():
             yield Event(event.pop("event"), event.pop("name", ""), event)
 
 
-def _overview(url: str | None) -> Json:
+def _fetch_overview(url: str | None) -> Json:
     with connect(url) as agent:
         return agent.request("GET", "/v1/overview", "headline")
 
 
 @contextmanager
 def connect(url: str | None = None) -> Iterator[Client]:
-    """A client that may read from the agent at `url`, by default the one that the environment
-    names.
-    """
+    """Open a client with read access to the agent at `url`, PRIOMON_URL, or on this machine."""
     from priomon_node.client import Client
     from priomon_node.network.tokens import Permission, find_local_token, find_token
 
-    authority = os.environ.get("PRIOMON_CA_FILE")
-    address = url or default_paths.local_agent_url(os.environ)
-    token, local_token = find_token(os.environ, Permission.READ), find_local_token(os.environ)
-    with closing(
-        Client(address, token, Path(authority) if authority else None, local_token=local_token)
-    ) as client:
+    ca_file = os.environ.get("PRIOMON_CA_FILE")
+    client = Client(
+        url or default_paths.local_agent_url(os.environ),
+        find_token(os.environ, Permission.READ),
+        Path(ca_file) if ca_file else None,
+        local_token=find_local_token(os.environ),
+    )
+    with closing(client):
         yield client
 
 
-def _node(found: Json, overview: Json) -> Node:
-    readings = [
-        (metric["name"], reading)
-        for metric, reading in zip(overview["metrics"], found["values"], strict=True)
-    ]
-    metrics = dict.fromkeys((name for name, _ in readings), nan) | {
-        name: reading[0] for name, reading in readings if reading is not None
-    }
-    age = found["age_seconds"]
+def _to_node(entry: Json, overview: Json) -> Node:
+    values: dict[str, float] = {}
+    for metric, reading in zip(overview["metrics"], entry["values"], strict=True):
+        # A name appears twice if machines measure it in different units.
+        if reading is None:
+            values.setdefault(metric["name"], nan)
+        else:
+            values[metric["name"]] = reading[0]
+    age = nan if entry["age_seconds"] is None else entry["age_seconds"]
     return Node(
-        found["name"],
-        host_of(found),
-        found["state"] or "alive",
-        nan if age is None else age,
-        metrics,
-        found["tags"],
+        entry["name"], host_of(entry), entry["state"] or "alive", age, values, entry["tags"]
     )

@@ -1,30 +1,28 @@
-"""What an agent knows of the cluster and of itself, as plain values that JSON can hold.
+"""What an agent knows about each machine and about itself, as values that can be sent as JSON.
 
-Each member is described once, as a `Machine`, for the page, the terminal, programs, Prometheus and
-the alerts. That is made anew only when the machine has published something or its state has
-changed, and not because it aged. So watching a thousand costs little.
+The page, the terminal view, the API, Prometheus and the alerts all read the same `Machine` records.
+A record is rebuilt only when the machine publishes something or changes state, so following a
+thousand machines is cheap.
 
-Every value comes with the interval in which the true one lies: by the rules of the filter, an
-observer that lacks no publication is within one bound of the origin's newest sample. An observer
-cannot know whether it lacks one; the age of the value says how likely that is.
+Every value comes with an interval that contains the true value. The filter guarantees that an
+observer that has received every update is within one error bound of the origin's latest sample. An
+observer cannot know whether it has missed an update; the value's age indicates how likely that is.
 """
 
 from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Collection, Container, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from sys import float_info
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from priomon_core import __version__
+from priomon_core import __version__, explain
 from priomon_core.cluster.incidents import CUT_OFF, is_missed
 from priomon_core.config import SECOND
 from priomon_core.description import parse_description, standard_metric
-from priomon_core.explain import Explanation, name_of
-from priomon_core.explain import explain_state as reasons
 from priomon_core.identity import Address
 from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STEPS_PER_BOUND, Metric
@@ -36,17 +34,17 @@ from priomon_node.measure.system import MemoryUsage
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
-    from priomon_node.measure.samples import Machine as Measured
+    from priomon_node.measure.samples import Machine as LocalMachine
 
 Json = dict[str, Any]
 
-FULL_PERCENT = 100.0  # %
-SIGNIFICANT_DIGITS = 5  # of a value in the overview
-SEVERITIES = ("bad", "warn", "fine", "gone")
+FULL_PERCENT = 100.0
+SIGNIFICANT_DIGITS = 5  # of values in the overview
+SEVERITIES = ("bad", "warn", "fine", "gone")  # in the order in which machines are listed
 
 
 class Reading(NamedTuple):
-    """The newest level of a metric, from a sample taken at `at` (ns)."""
+    """The latest value of a metric, as the quantized level that was published."""
 
     metric: Metric
     level: int
@@ -54,13 +52,7 @@ class Reading(NamedTuple):
 
 
 class Machine(NamedTuple):
-    """A member of the cluster as an agent knows it.
-
-    `version` is 0 if it has published nothing since the agent started; else `sampled` is when its
-    newest sample was taken (ns). It has been in its `state` since `since` (ns), None if it was
-    never suspected. `witnesses` is how many nodes found a dead one silent. `answers` says that the
-    machine itself does, though no agent runs there. `filesystems` are those that it published last.
-    """
+    """A member of the cluster, as one agent sees it."""
 
     name: str
     generation: int
@@ -68,26 +60,30 @@ class Machine(NamedTuple):
     tags: Mapping[str, str] = MappingProxyType({})
     release: str | None = None
     version: int = 0
+    """The number of its latest update, or 0 if none has arrived since this agent started."""
     sampled_at_ns: int = 0
     readings: Mapping[str, Reading] = MappingProxyType({})
     state: State = State.ALIVE
     state_since_ns: int | None = None
+    """None if the machine has never been suspected."""
     accuser_count: int = 0
+    """For a dead machine, the number of nodes that could not reach it."""
     host_responds: bool = False
+    """Whether the host rejects datagrams, which means that it is up but its agent is not."""
     filesystems: tuple[FileSystem, ...] = ()
 
     @property
     def is_live(self) -> bool:
-        """Whether its values are of now."""
+        """Whether the machine is alive or merely suspected, so that its values are current."""
         return self.state < State.DEAD
 
     @property
     def labels(self) -> tuple[str, ...]:
-        """What patterns are compared with: its name, and its tags such as role=db."""
+        """The strings that patterns are matched against: the name, and tags such as role=db."""
         return (self.name, *(f"{tag}={value}" for tag, value in self.tags.items()))
 
 
-# Of a node, or the name of a member that was not heard since this agent started.
+# A node's key, or the name of a member that has not been heard from since this agent started.
 MachineKey = int | str
 Machines = Mapping[MachineKey, Machine]
 
@@ -95,141 +91,144 @@ Machines = Mapping[MachineKey, Machine]
 def collect_machines(
     agent: Agent, before: Machines = MappingProxyType({})
 ) -> dict[MachineKey, Machine]:
-    """All members. Those that are as they were `before` are the same objects."""
-    roll, now, found = agent.registry, agent.now_ns(), dict[MachineKey, Machine]()
-    values, own, status = agent.replica.values, agent.replica.own, agent.node.stores.status
-    beliefs = {} if agent.watch is None else agent.watch.membership.peer_states
-    for slot, version in enumerate(agent.replica.versions):
-        if not version and slot != own:
+    """Return all members of the cluster. Records that are unchanged since `before` are reused."""
+    machines: dict[MachineKey, Machine] = dict(_gossiped_machines(agent, before))
+    absent_members = agent.registry.absent()
+    if not absent_members:
+        return machines
+
+    now = agent.now_ns()
+    present_names = {machine.name for machine in machines.values()}
+    for member in absent_members:
+        if member.name in present_names:  # it returned after the registry was last updated
             continue
-        key = values.keys[slot]
-        standing: tuple[State, int | None, int, bool] = State.ALIVE, None, 0, False
-        if (belief := beliefs.get(key)) is not None:
-            standing = belief.state, belief.since, 0, False
-            if belief.state >= State.DEAD:
-                identity = values.identity(slot)
-                if roll.is_removed(identity.name, now):
-                    continue
-                witnesses = len(belief.suspicion.accusers) if belief.suspicion else 0
-                standing = (
-                    belief.state,
-                    belief.since,
-                    witnesses,
-                    agent.is_port_closed(str(identity.address)),
-                )
-        known = before.get(key)
-        filesystems = tuple(read_filesystems(status, values.identity(slot).name))
-        if known is None or known.version != version or known[-5:] != (*standing, filesystems):
-            identity = values.identity(slot)
-            about, times = parse_description(identity.about), values.sampled(slot, version)
-            metrics = about.metrics
-            found[key] = Machine(
-                identity.name,
-                identity.generation,
-                identity.address,
-                about.tags,
-                about.release.version or None,
-                version,
-                now - values.age(slot, version, now),
-                {
-                    metrics[i].name: Reading(metrics[i], level, times[i])
-                    for i, level in values.changes(slot, 0, version)
-                },
-                *standing,
-                filesystems,
-            )
-        else:
-            found[key] = known
-    absent = roll.absent()
-    there = {machine.name for machine in found.values()} if absent else set()
-    for member in absent:
-        if member.name in there:  # met since the roll was brought up to date
-            continue
-        tags = {name: value for name, _, value in (tag.partition("=") for tag in member.tags)}
         machine = Machine(
             member.name,
             member.generation,
             member.parsed_address,
-            tags,
-            state=roll.state(member, now),
-            state_since_ns=roll.last_seen(member),
-        )
-        machine = machine._replace(
+            tags={name: value for name, _, value in (tag.partition("=") for tag in member.tags)},
+            state=agent.registry.state(member, now),
+            state_since_ns=agent.registry.last_seen(member),
             host_responds=agent.is_port_closed(member.address),
-            filesystems=tuple(read_filesystems(status, member.name)),
+            filesystems=tuple(read_filesystems(agent.node.stores.status, member.name)),
         )
-        known = before.get(member.name, machine)
-        # That clock has whole seconds only.
-        found[member.name] = (
-            known if known._replace(state_since_ns=machine.state_since_ns) == machine else machine
+        # The registry stores whole seconds, so `state_since_ns` jitters. That is not a change.
+        previous = before.get(member.name, machine)
+        is_unchanged = previous._replace(state_since_ns=machine.state_since_ns) == machine
+        machines[member.name] = previous if is_unchanged else machine
+    return machines
+
+
+def _gossiped_machines(agent: Agent, before: Machines) -> Iterator[tuple[MachineKey, Machine]]:
+    """Yield this machine and those whose updates the agent has received, with their keys."""
+    now = agent.now_ns()
+    values = agent.replica.values
+    peer_states = {} if agent.watch is None else agent.watch.membership.peer_states
+    for slot, version in enumerate(agent.replica.versions):
+        if not version and slot != agent.replica.own:
+            continue
+        key = values.keys[slot]
+        identity = values.identity(slot)
+        peer = peer_states.get(key)
+        state = State.ALIVE if peer is None else peer.state
+        state_since_ns = None if peer is None else peer.since
+        accuser_count = 0
+        host_responds = False
+        if peer is not None and state >= State.DEAD:
+            if agent.registry.is_removed(identity.name, now):
+                continue
+            accuser_count = len(peer.suspicion.accusers) if peer.suspicion else 0
+            host_responds = agent.is_port_closed(str(identity.address))
+        filesystems = tuple(read_filesystems(agent.node.stores.status, identity.name))
+
+        # These are the last fields of `Machine`. All the others change only with the version.
+        status = (state, state_since_ns, accuser_count, host_responds, filesystems)
+        previous = before.get(key)
+        if previous and previous.version == version and previous[-len(status) :] == status:
+            yield key, previous
+            continue
+
+        description = parse_description(identity.about)
+        sample_times = values.sampled(slot, version)
+        readings = {}
+        for index, level in values.changes(slot, 0, version):
+            metric = description.metrics[index]
+            readings[metric.name] = Reading(metric, level, sample_times[index])
+        machine = Machine(
+            identity.name,
+            identity.generation,
+            identity.address,
+            description.tags,
+            description.release.version or None,
+            version,
+            now - values.age(slot, version, now),
+            readings,
+            *status,
         )
-    return found
+        yield key, machine
 
 
 def cluster_metrics(agent: Agent) -> tuple[Metric, ...]:
-    """What the nodes of the cluster measure: each metric once, the built-in ones first.
+    """Return every metric that any node measures, the built-in ones first.
 
-    Those of one name and unit are the same metric. If nodes declare it differently, one that has an
-    alarm stands for all.
+    Metrics with the same name and unit count as one. If nodes define it differently, a definition
+    with an alarm threshold is preferred.
     """
-    return _declared(frozenset(each.about for each in agent.replica.latest.identities()))
+    descriptions = frozenset(identity.about for identity in agent.replica.latest.identities())
+    return _merge_metrics(descriptions)
 
 
-@lru_cache(maxsize=2)  # it is asked every second, and descriptions rarely change
-def _declared(descriptions: Collection[str]) -> tuple[Metric, ...]:
-    found, order = (
-        dict[tuple[str, str], Metric](),
-        {metric.name: number for number, metric in enumerate(BUILT_IN)},
-    )
-    for about in sorted(descriptions):
-        for metric in parse_description(about).metrics:
-            other = found.get((metric.name, metric.unit))
+@lru_cache(maxsize=2)  # called every second, while descriptions rarely change
+def _merge_metrics(descriptions: Collection[str]) -> tuple[Metric, ...]:
+    merged: dict[tuple[str, str], Metric] = {}
+    for description in sorted(descriptions):
+        for metric in parse_description(description).metrics:
+            other = merged.get((metric.name, metric.unit))
             if other is None or other.alarm is None:
-                found[metric.name, metric.unit] = metric
-    return tuple(
-        sorted(
-            found.values(), key=lambda one: (order.get(one.name, len(order)), one.name, one.unit)
-        )
-    )
+                merged[metric.name, metric.unit] = metric
+
+    ranks = {metric.name: rank for rank, metric in enumerate(BUILT_IN)}
+
+    def order(metric: Metric) -> tuple[int, str, str]:
+        return ranks.get(metric.name, len(ranks)), metric.name, metric.unit
+
+    return tuple(sorted(merged.values(), key=order))
 
 
 def describe_nodes(agent: Agent, name: str | None = None) -> list[Json]:
-    """The members in the order of their names, or those of one `name`.
+    """Return the entries of /v1/nodes for all machines, or for those called `name`.
 
-    {name, generation, address, behind, tags, release, version, age_seconds, state, state_seconds,
-    self, metrics, filesystems, status_dropped}
+    Entries are sorted by name, and two machines with the same name are both listed. Each has the
+    keys of `describe_machine`, and:
 
-    `release` is that of PrioMon, None if the node is too old to say it. `age_seconds` is the age of
-    the newest sample, None if there is none. `state` is alive, suspect, dead or left, None without
-    failure detection, and `state_seconds` its age, None for a node that was never anything else.
-    Two nodes with one name are both listed.
-
-    `cluster_metrics` are {value, unit, bound, scale, low, high, age_seconds, missing_seconds} by
-    name. `low` and `high` are as in `error_interval`; `age_seconds` is the age of the sample that
-    the value comes from. A metric that is no longer measured has none of the first, and
-    `missing_seconds` says for how long; one that the node never measured is left out.
-
-    `filesystems` are {path, size_bytes, used_bytes, percent, inodes_percent, metric}.
-    `status_dropped` is the number of status entries, such as file systems, that the machine leaves
-    out because of its quota.
+    - `metrics`: the result of `describe_reading` for each metric that the machine has measured.
+    - `filesystems`: a list of {path, size_bytes, used_bytes, percent, inodes_percent, metric}.
+    - `status_dropped`: how many status entries, such as file systems, exceed the machine's quota.
     """
     now = agent.now_ns()
-    found = [
-        _described(agent, machine, now)
-        | {
-            "metrics": {of: _reading(each, now) for of, each in machine.readings.items()},
-            "filesystems": [_filesystem(each) for each in machine.filesystems],
-            "status_dropped": agent.node.stores.status.dropped(machine.name),
+    nodes = []
+    for machine in collect_machines(agent).values():
+        if name is not None and machine.name != name:
+            continue
+        node = describe_machine(agent, machine, now)
+        node["metrics"] = {
+            metric: describe_reading(reading, now) for metric, reading in machine.readings.items()
         }
-        for machine in collect_machines(agent).values()
-        if name in (None, machine.name)
-    ]
-    return sorted(found, key=lambda node: (node["name"], node["generation"]))
+        node["filesystems"] = [_describe_filesystem(each) for each in machine.filesystems]
+        node["status_dropped"] = agent.node.stores.status.dropped(machine.name)
+        nodes.append(node)
+    return sorted(nodes, key=lambda node: (node["name"], node["generation"]))
 
 
-def _described(agent: Agent, machine: Machine, now: int) -> Json:
-    """A machine without its values."""
-    is_judged = agent.watch is not None or machine.state_since_ns is not None
+def describe_machine(agent: Agent, machine: Machine, now: int) -> Json:
+    """Return a machine's identity and state, without its values.
+
+    These keys can be None: `release` if the node is too old to report it, `age_seconds` if it has
+    no sample, `state` if failure detection is off, and `state_seconds` if its state never changed.
+    """
+    since = machine.state_since_ns
+    has_state = agent.watch is not None or since is not None
+    own = agent.identity
     return {
         "name": machine.name,
         "generation": machine.generation,
@@ -239,16 +238,13 @@ def _described(agent: Agent, machine: Machine, now: int) -> Json:
         "release": machine.release,
         "version": machine.version,
         "age_seconds": (now - machine.sampled_at_ns) / SECOND if machine.version else None,
-        "state": machine.state.name.lower() if is_judged else None,
-        "state_seconds": None
-        if machine.state_since_ns is None
-        else (now - machine.state_since_ns) / SECOND,
-        "self": (machine.name, machine.generation)
-        == (agent.identity.name, agent.identity.generation),
+        "state": machine.state.name.lower() if has_state else None,
+        "state_seconds": None if since is None else (now - since) / SECOND,
+        "self": machine.name == own.name and machine.generation == own.generation,
     }
 
 
-def _filesystem(filesystem: FileSystem) -> Json:
+def _describe_filesystem(filesystem: FileSystem) -> Json:
     return {
         "path": filesystem.mount,
         "size_bytes": filesystem.size,
@@ -259,46 +255,57 @@ def _filesystem(filesystem: FileSystem) -> Json:
     }
 
 
-def _reading(reading: Reading, now: int) -> Json:
-    """A metric with its newest value, as in `describe_nodes`."""
-    metric, level, at = reading
-    absent, age = level >= ABSENT, (now - at) / SECOND
-    low, high = (None if absent else error_interval(metric, level)) or (None, None)
+def describe_reading(reading: Reading, now: int) -> Json:
+    """Return a metric's value with its error interval and age.
+
+    If the metric can no longer be measured, `value`, `low` and `high` are None.
+    """
+    metric, level, sampled_at_ns = reading
+    value = low = high = None
+    if level < ABSENT:
+        value = finite_value(metric, level)
+        low, high = error_interval(metric, level) or (None, None)
     return {
-        "value": None if absent else finite_value(metric, level),
+        "value": value,
         "unit": metric.unit,
         "bound": metric.bound,
         "scale": metric.scale,
         "low": low,
         "high": high,
-        "age_seconds": age,
-        "missing_seconds": level - ABSENT + age if absent else None,
+        "age_seconds": (now - sampled_at_ns) / SECOND,
+        "missing_seconds": missing_seconds(reading, now),
     }
 
 
-def error_interval(metric: Metric, level: int) -> tuple[float, float] | None:
-    """Where the true value of a published level lies if no publication is missed; None if its
-    filter promises no bound.
+def missing_seconds(reading: Reading, now: int) -> float | None:
+    """Return how long a metric has been unavailable, or None if it has a value."""
+    if reading.level < ABSENT:
+        return None
+    # Levels from ABSENT upwards encode how many seconds it had been missing when it was sampled.
+    return reading.level - ABSENT + (now - reading.sampled_at_ns) / SECOND
 
-    It ends at 100 %, unless the value itself is above that.
+
+def error_interval(metric: Metric, level: int) -> tuple[float, float] | None:
+    """Return the interval that contains the true value, provided that no update was missed.
+
+    The result is None if the metric's filter guarantees no bound. For a percentage the interval
+    ends at 100, unless the value itself is higher.
     """
     if not metric.keeps_bound:
         return None
-    low, high = (
-        finite_value(metric, level - STEPS_PER_BOUND),
-        finite_value(metric, level + STEPS_PER_BOUND),
-    )
+    low = finite_value(metric, level - STEPS_PER_BOUND)
+    high = finite_value(metric, level + STEPS_PER_BOUND)
     if metric.scale == "log" and level == STEPS_PER_BOUND:
-        low = metric.floor  # what is at most that is a bound away
+        low = metric.floor  # level 0 is shown as 0, but stands for everything up to the floor
     if metric.unit == "%" and finite_value(metric, level) <= FULL_PERCENT:
         high = min(high, FULL_PERCENT)
-    return low if metric.signed else max(low, 0.0), high
+    if not metric.signed:
+        low = max(low, 0.0)
+    return low, high
 
 
 def finite_value(metric: Metric, level: int) -> float:
-    """As `Metric.value`, but finite for every level that the wire can carry: JSON knows no
-    infinity.
-    """
+    """Return `Metric.value`, clamped to finite numbers because JSON has no infinity."""
     try:
         return max(-float_info.max, min(metric.value(level), float_info.max))
     except OverflowError:
@@ -306,20 +313,21 @@ def finite_value(metric: Metric, level: int) -> float:
 
 
 def describe_agent(agent: Agent) -> Json:
-    """The agent itself. `behind` is the router or firewall that lets nothing in to it but answers,
-    None if there is none.
+    """Return the part of /v1/status that describes gossip.
 
-    `namesake` is the address of another node with its name, or None; `unready_reason` what it still
-    waits for, or None; `find_problems` what keeps it from its peers. `opened_seconds` is the time
-    since a key decrypted a datagram, None if it never did; the first of the `keys` encrypts.
+    - `behind`: the NAT router or firewall that blocks incoming traffic, or None.
+    - `namesake`: the address of another node with the same name, or None.
+    - `keys`: the first one encrypts. `opened_seconds` is the time since a key last decrypted a
+      datagram, or None if it never has.
     """
     now = agent.now_ns()
+    conflict = agent.conflicting_node
     return {
         "name": agent.identity.name,
         "generation": agent.identity.generation,
         "address": str(local_address_of(agent.identity.address)),
         "behind": describe_router(agent.identity.address),
-        "namesake": None if agent.conflicting_node is None else str(agent.conflicting_node.address),
+        "namesake": None if conflict is None else str(conflict.address),
         "cluster": agent.cluster,
         "version": __version__,
         "uptime_seconds": (now - agent.started_ns) / SECOND,
@@ -329,87 +337,98 @@ def describe_agent(agent: Agent) -> Json:
         "unready": unready_reason(agent),
         "problems": [problem._asdict() for problem in find_problems(agent)],
         "keys": [
-            {"id": key, "opened_seconds": None if then is None else (now - then) / SECOND}
-            for key, then in agent.key_usage.items()
+            {"id": key, "opened_seconds": None if used_at is None else (now - used_at) / SECOND}
+            for key, used_at in agent.key_usage.items()
         ],
         "counters": dict(agent.counters),
     }
 
 
-def describe_capacity(measured: Measured) -> Json:
-    """A machine's memory, {used_bytes, size_bytes}, and `storage`, {path, used_bytes, size_bytes,
-    percent} for each file system.
+def describe_capacity(machine: LocalMachine) -> Json:
+    """Return the size and usage of this machine's memory and file systems, in bytes.
 
-    `percent` is the share in use of its bytes, or of its inodes if those are scarcer.
+    A file system's `percent` is its usage of bytes or of inodes, whichever is higher.
     """
-    disks = [
-        {"path": one.path, "used_bytes": one.used, "size_bytes": one.size, "percent": one.percent}
-        for one in measured.disks
+    memory = machine.memory or MemoryUsage(0, 0)
+    storage = [
+        {
+            "path": disk.path,
+            "used_bytes": disk.used,
+            "size_bytes": disk.size,
+            "percent": disk.percent,
+        }
+        for disk in machine.disks
     ]
-    room = measured.memory or MemoryUsage(0, 0)
-    return {"memory": {"used_bytes": room.used, "size_bytes": room.size}, "storage": disks}
+    return {"memory": {"used_bytes": memory.used, "size_bytes": memory.size}, "storage": storage}
 
 
 def unready_reason(agent: Agent) -> str | None:
-    """What the agent still waits for, None if it is ready.
+    """Return why the agent is not ready, or None if it is.
 
-    Peers do not matter: the first node of a cluster has none.
+    Readiness does not depend on peers, because the first node of a cluster has none.
     """
     return None if agent.replica.versions[agent.replica.own] else "no local sample yet"
 
 
-def explain_state(agent: Agent, name: str) -> Explanation | None:
-    """Why a node is in its state, see why.py of the core; None without failure detection.
+def explain_state(agent: Agent, name: str) -> explain.Explanation | None:
+    """Return the evidence for a node's state, or None if failure detection is off.
 
-    It also has `answers` if the machine says that no agent runs there. Of a member that has not
-    come back since this agent started there is little to tell.
+    This extends `priomon_core.explain.explain_state`. It adds the key `answers` if the host is up
+    but its agent is not, and it covers members that have been absent since this agent started.
     """
     if agent.watch is None:
         return None
-    now, absent = agent.now_ns(), {member.name: member for member in agent.registry.absent()}
-    if (member := absent.get(name)) is None:
-        found, known = (
-            reasons(agent.watch, name, now, agent.former_names),
-            agent.replica.latest.current(name),
-        )
-        answers = (
-            found["state"] == "dead"
-            and known is not None
-            and agent.is_port_closed(str(known.address))
-        )
-        return found | {"answers": True} if answers else found
-    state, rule = (
-        agent.registry.state(member, now),
-        "it said goodbye" if member.away else "it has not come back",
-    )
-    return {
-        "name": name,
-        "generation": member.generation,
-        "state": state.name.lower(),
-        "incarnation": 0,
-        "contacts": [],
-        "rule": rule,
-        "for_seconds": (now - agent.registry.last_seen(member)) / SECOND,
-    }
+    now = agent.now_ns()
+    member = {member.name: member for member in agent.registry.absent()}.get(name)
+    if member is not None:
+        return {
+            "name": name,
+            "generation": member.generation,
+            "state": agent.registry.state(member, now).name.lower(),
+            "incarnation": 0,
+            "contacts": [],
+            "rule": "it said goodbye" if member.away else "it has not come back",
+            "for_seconds": (now - agent.registry.last_seen(member)) / SECOND,
+        }
+
+    explanation = explain.explain_state(agent.watch, name, now, agent.former_names)
+    identity = agent.replica.latest.current(name)
+    is_dead = explanation["state"] == "dead"
+    if is_dead and identity is not None and agent.is_port_closed(str(identity.address)):
+        return explanation | {"answers": True}
+    return explanation
 
 
 def describe_query(agent: Agent, name: str, outcome: Outcome) -> Json:
-    """How a read ended: {name, level, met, partial, latency_seconds, messages, version,
-    age_seconds, from, metrics, responders}.
+    """Return the result of a quorum read, for /v1/query.
 
-    `from` names the node that had these values, and `cluster_metrics` are as in `describe_nodes`.
-    `responders` are the nodes that answered, in that order, as {name, version, age_seconds}.
+    `from` is the node that had the newest values. `responders` are listed in the order in which
+    they replied.
     """
-    replica, result, target = agent.replica, outcome.result, agent.replica.known(outcome.target)
-    own = () if target is None else replica.values.identity(target).metrics
-    held = [Reading(own[i], level, result.times[i]) for i, level in result.levels if i < len(own)]
+    replica = agent.replica
+    result = outcome.result
+    slot = replica.known(outcome.target)
+    metrics = () if slot is None else replica.values.identity(slot).metrics
+    readings = [
+        Reading(metrics[index], level, result.times[index])
+        for index, level in result.levels
+        if index < len(metrics)
+    ]
 
-    def called(key: int) -> str:
-        return name_of(replica, key, agent.former_names)
+    def node_name(key: int) -> str:
+        return explain.name_of(replica, key, agent.former_names)
 
     def age(sampled_at: int) -> float:
         return (outcome.ended - sampled_at) / SECOND
 
+    responders = [
+        {
+            "name": node_name(reply.key),
+            "version": reply.version,
+            "age_seconds": age(reply.sampled_at),
+        }
+        for reply in outcome.answers
+    ]
     return {
         "name": name,
         "level": str(outcome.level),
@@ -419,114 +438,129 @@ def describe_query(agent: Agent, name: str, outcome: Outcome) -> Json:
         "messages": outcome.messages,
         "version": result.version,
         "age_seconds": age(result.sampled_at),
-        "from": called(result.key),
-        "metrics": {each.metric.name: _reading(each, outcome.ended) for each in held},
-        "responders": [
-            {"name": called(one.key), "version": one.version, "age_seconds": age(one.sampled_at)}
-            for one in outcome.answers
-        ],
+        "from": node_name(result.key),
+        "metrics": {each.metric.name: describe_reading(each, outcome.ended) for each in readings},
+        "responders": responders,
     }
 
 
 def build_overview(agent: Agent, notices: Sequence[Json], exempt: Container[str] = ()) -> Json:
-    """The cluster at a glance: {cluster, self, unix_seconds, headline, notices, metrics, nodes}.
+    """Return the summary of the cluster that the page and `priomon top` show.
 
-    `headline` says in a sentence whether all is well. `notices` say what needs somebody, see
-    `Alerts.notices`; their `severity` is "bad" or "warn". `cluster_metrics` are {name, unit, bound,
-    scale, listed}, those of all nodes; a list of machines has room for the `listed` ones.
-    `describe_nodes` are as in `describe_nodes` without generation and version, those first that
-    need somebody. Their `severity` is also "fine", or "gone" for a node that is silent while this
-    agent is cut off. A member that is missing is "warn" until its alert fires. `values` are [value,
-    low, high] in the order of the metrics, or null for one that is not measured.
+    - `headline`: one sentence on the cluster's health.
+    - `notices`: the current problems, each with the `severity` "bad" or "warn".
+    - `metrics`: {name, unit, bound, scale, listed}. Tables have a column for the `listed` ones.
+    - `nodes`: as in `describe_machine` but without generation and version, problems first. `values`
+      has [value, low, high] or None for each metric. `severity` is one of `SEVERITIES`.
+
+    `exempt` names the machines that are down but that no alert rule covers.
     """
-    return OverviewTracker().changes_since(0, agent, notices, exempt)[1]
+    _, overview = OverviewTracker().changes_since(0, agent, notices, exempt)
+    return overview
+
+
+class _TrackedMachine(NamedTuple):
+    machine: Machine
+    severity: str
+    changed_in: int  # the revision
 
 
 class OverviewTracker:
-    """What has changed in the overview since a reader looked last. All readers share one memory, at
-    whatever pace each of them reads.
+    """Tracks changes to the overview, so that live pages get only what is new.
 
-    It counts its looks at the cluster as turns, and remembers in which one each node, the notices
-    and the metrics changed last.
+    Each call starts a new revision. The tracker records the revision in which each machine and the
+    notices last changed, so one tracker serves any number of readers, each at its own pace.
     """
 
     def __init__(self) -> None:
-        self._turn = 0
+        self._revision = 0
         self._machines: Machines = {}
-        self._nodes: dict[MachineKey, tuple[Machine, str, int]] = {}  # with the severity
-        self._notices: tuple[Sequence[Json], int] = (), 0
-        self._metrics: tuple[Sequence[Json], int] = (), 0
+        self._tracked: dict[MachineKey, _TrackedMachine] = {}
+        self._notices: Sequence[Json] = ()
+        self._notices_changed_in = 0
+        self._metrics: Sequence[Json] = ()
+        self._layout_changed_in = 0  # a machine disappeared, or the list of metrics changed
 
     def changes_since(
-        self, turn: int, agent: Agent, notices: Sequence[Json], exempt: Container[str] = ()
+        self, revision: int, agent: Agent, notices: Sequence[Json], exempt: Container[str] = ()
     ) -> tuple[int, Json]:
-        """What has changed since `turn`, and the turn to ask with next.
+        """Return the current revision, and the parts of the overview that changed after `revision`.
 
-        That is the overview without its `cluster_metrics`, with `describe_nodes` and `notices` only
-        if they are news. If `turn` is 0, a node has vanished or a metric has come or gone, it is
-        all of the overview.
+        A partial overview has only the changed `nodes`, no `metrics`, and `notices` only if they
+        changed. The overview is complete if `revision` is 0, if a machine has disappeared since, or
+        if the list of metrics has changed.
         """
-        self._turn += 1
-        self._machines, declared = collect_machines(agent, self._machines), cluster_metrics(agent)
+        self._revision += 1
+        self._machines = collect_machines(agent, self._machines)
+        metrics = cluster_metrics(agent)
         severities = _severities(agent, self._machines, notices, exempt)
-        before, nodes = self._nodes, dict[MachineKey, tuple[Machine, str, int]]()
-        for key, machine in self._machines.items():
-            known = before.get(key)
-            is_known = known is not None and known[0] is machine and known[1] == severities[key]
-            nodes[key] = (
-                known if known is not None and is_known else (machine, severities[key], self._turn)
-            )
-        self._nodes = nodes
-        listed = _listed(agent, declared)
-        shown = [
-            {
-                "name": one.name,
-                "unit": one.unit,
-                "bound": one.bound,
-                "scale": one.scale,
-                "listed": one.name in listed,
-            }
-            for one in declared
-        ]
-        if not before.keys() <= nodes.keys() or shown != self._metrics[0]:
-            self._metrics = shown, self._turn
-        ageless = [
-            {name: content for name, content in notice.items() if name != "since_seconds"}
-            for notice in notices
-        ]
-        if ageless != self._notices[0]:
-            self._notices = ageless, self._turn
-        turn = 0 if turn < self._metrics[1] else turn
-        news = {
+        self._track_machines(severities)
+        self._track_metrics(_describe_metrics(agent, metrics))
+        self._track_notices(notices)
+
+        if revision < self._layout_changed_in:
+            revision = 0
+        is_complete = revision == 0
+        changed = [each for each in self._tracked.values() if each.changed_in > revision]
+        overview = {
             "cluster": agent.cluster,
             "self": agent.identity.name,
             "unix_seconds": time.time(),
             "headline": _headline(agent, self._machines.values(), [*severities.values()], notices),
-            "nodes": _rows(agent, [each for each in nodes.values() if each[2] > turn], declared),
+            "nodes": _rows(agent, changed, metrics),
         }
-        news |= {"notices": [*notices]} if self._notices[1] > turn or not turn else {}
-        return self._turn, news | ({} if turn else {"metrics": shown})
+        if is_complete or self._notices_changed_in > revision:
+            overview["notices"] = [*notices]
+        if is_complete:
+            overview["metrics"] = self._metrics
+        return self._revision, overview
+
+    def _track_machines(self, severities: Mapping[MachineKey, str]) -> None:
+        if not self._tracked.keys() <= self._machines.keys():
+            self._layout_changed_in = self._revision
+        tracked = {}
+        for key, machine in self._machines.items():
+            entry = self._tracked.get(key)
+            if entry is None or entry.machine is not machine or entry.severity != severities[key]:
+                entry = _TrackedMachine(machine, severities[key], self._revision)
+            tracked[key] = entry
+        self._tracked = tracked
+
+    def _track_metrics(self, metrics: Sequence[Json]) -> None:
+        if metrics != self._metrics:
+            self._metrics = metrics
+            self._layout_changed_in = self._revision
+
+    def _track_notices(self, notices: Sequence[Json]) -> None:
+        # A notice that has only grown older is not a change.
+        without_ages = [notice | {"since_seconds": None} for notice in notices]
+        if without_ages != self._notices:
+            self._notices = without_ages
+            self._notices_changed_in = self._revision
 
 
 def _severities(
-    agent: Agent, found: Machines, notices: Sequence[Json], exempt: Container[str]
+    agent: Agent, machines: Machines, notices: Sequence[Json], exempt: Container[str]
 ) -> dict[MachineKey, str]:
-    """Return the severity of each machine.
+    """Return the severity of each machine. The headline does not count those that are "gone"."""
+    now = agent.now_ns()
+    is_cut_off = _is_cut_off(notices)
+    worst_notice: dict[str, str] = {}
+    for notice in notices:
+        if worst_notice.get(notice["node"]) != "bad":
+            worst_notice[notice["node"]] = notice["severity"]
 
-    The `exempt` ones are off, but no rule minds that, so they are "gone" and not counted.
-    """
-    now, is_cut_off, severities = agent.now_ns(), _is_cut_off(notices), dict[MachineKey, str]()
-    worst = {
-        notice["node"]: notice["severity"]
-        for notice in sorted(notices, key=lambda notice: notice["severity"], reverse=True)
-    }
-    for key, machine in found.items():
-        state, since = machine.state, machine.state_since_ns or 0
-        severities[key] = worst.get(
-            machine.name, "warn" if is_missed(state, since, now) else "fine"
-        )
-        if machine.name in exempt or (is_cut_off and state != State.ALIVE):
+    severities = {}
+    for key, machine in machines.items():
+        # While this agent is cut off, another machine's silence says nothing about that machine.
+        if machine.name in exempt or (is_cut_off and machine.state != State.ALIVE):
             severities[key] = "gone"
+        elif machine.name in worst_notice:
+            severities[key] = worst_notice[machine.name]
+        elif is_missed(machine.state, machine.state_since_ns or 0, now):
+            severities[key] = "warn"  # its alert has not fired yet
+        else:
+            severities[key] = "fine"
     return severities
 
 
@@ -535,82 +569,100 @@ def _is_cut_off(notices: Iterable[Json]) -> bool:
 
 
 def _headline(
-    agent: Agent, found: Iterable[Machine], severities: Sequence[str], notices: Iterable[Json]
+    agent: Agent, machines: Iterable[Machine], severities: Sequence[str], notices: Iterable[Json]
 ) -> str:
-    """Whether all is well, in a sentence.
+    """Summarize the cluster's health in one sentence.
 
-    If most others are silent, it says only that, because then nobody knows how they are.
+    If most other machines are unreachable, their health is unknown, so it reports only that.
     """
     own = agent.identity.name, agent.identity.generation
-    others = [
+    other_states = [
         machine.state
-        for machine in found
+        for machine in machines
         if (machine.name, machine.generation) != own and machine.state != State.LEFT
     ]
-    alive, silent = others.count(State.ALIVE), others.count(State.SUSPECT)
-    if len(others) > 1 and (silent > alive or _is_cut_off(notices)):
-        return f"{agent.identity.name} reaches {alive or 'none'} of {len(others)} other machines"
-    fine, count = severities.count("fine"), len(severities) - severities.count("gone")
-    if count == 1:
-        return "This machine is fine" if fine else "This machine needs you"
-    if fine == count:
+    others = len(other_states)
+    alive = other_states.count(State.ALIVE)
+    if others > 1 and (other_states.count(State.SUSPECT) > alive or _is_cut_off(notices)):
+        return f"{agent.identity.name} reaches {alive or 'none'} of {others} other machines"
+
+    fine = severities.count("fine")
+    total = len(severities) - severities.count("gone")
+    if total == 1:
+        return "This machine is fine" if fine else "This machine needs attention"
+    if fine == total:
         return "Both machines are fine" if fine == 2 else f"All {fine} machines are fine"
-    return f"{fine} of {count} machines {'is' if fine == 1 else 'are'} fine"
+    return f"{fine} of {total} machines {'is' if fine == 1 else 'are'} fine"
 
 
 def _rows(
-    agent: Agent, found: Iterable[tuple[Machine, str, int]], declared: Sequence[Metric]
+    agent: Agent, tracked: Iterable[_TrackedMachine], metrics: Sequence[Metric]
 ) -> list[Json]:
-    """Machines as in the overview, those first that need somebody."""
-    now, rows = agent.now_ns(), []
-    for machine, severity, _ in found:
-        row = _described(agent, machine, now)
+    """Return the overview's `nodes`, problems first."""
+    now = agent.now_ns()
+    rows = []
+    for machine, severity, _ in tracked:
+        row = describe_machine(agent, machine, now)
         del row["generation"], row["version"]
-        for age in ("age_seconds", "state_seconds"):
-            row[age] = None if row[age] is None else round(row[age], 1)
-        readings = [machine.readings.get(metric.name) for metric in declared]
-        values = [
-            None
-            if each is None or each.metric.unit != metric.unit
-            else _value_and_interval(each.metric, each.level)
-            for metric, each in zip(declared, readings, strict=True)
-        ]
-        rows.append(row | {"severity": severity, "values": values})
+        for key in ("age_seconds", "state_seconds"):
+            if row[key] is not None:
+                row[key] = round(row[key], 1)
+        row["severity"] = severity
+        values: list[Sequence[float | None] | None] = []
+        for metric in metrics:
+            reading = machine.readings.get(metric.name)
+            if reading is None or reading.metric.unit != metric.unit:
+                values.append(None)
+            else:
+                values.append(_value_and_interval(reading.metric, reading.level))
+        rows.append(row | {"values": values})
     return sorted(rows, key=lambda row: (SEVERITIES.index(row["severity"]), row["name"]))
 
 
-@lru_cache(maxsize=4096)  # many nodes have the same values
+@lru_cache(maxsize=4096)  # many machines have the same values
 def _value_and_interval(metric: Metric, level: int) -> Sequence[float | None] | None:
-    """A published level as [value, low, high]."""
+    """Return a level as a rounded [value, low, high], or None if the metric is not measured."""
     if level >= ABSENT:
         return None
     low, high = error_interval(metric, level) or (None, None)
     return [
-        None if each is None else float(f"{each:.{SIGNIFICANT_DIGITS}g}")
-        for each in (finite_value(metric, level), low, high)
+        None if number is None else float(f"{number:.{SIGNIFICANT_DIGITS}g}")
+        for number in (finite_value(metric, level), low, high)
     ]
 
 
-def _listed(agent: Agent, metrics: Sequence[Metric]) -> set[str]:
-    """The metrics that a list of machines shows: the built-in ones, and of GPUs and what people
-    declared those that most machines have.
+def _describe_metrics(agent: Agent, metrics: Sequence[Metric]) -> list[Json]:
+    listed = _listed_metrics(agent, metrics)
+    return [
+        {
+            "name": metric.name,
+            "unit": metric.unit,
+            "bound": metric.bound,
+            "scale": metric.scale,
+            "listed": metric.name in listed,
+        }
+        for metric in metrics
+    ]
+
+
+def _listed_metrics(agent: Agent, metrics: Sequence[Metric]) -> set[str]:
+    """Return the names of the metrics that get a column in tables.
+
+    These are the built-in metrics, plus GPU load and custom metrics if most machines have them.
     """
     listed = {metric.name for metric in BUILT_IN}
-    special = {
+    candidates = {
         metric.name
         for metric in metrics
         if metric.name == GPU.name or standard_metric(metric.name) is None
-    } - listed
-    if special:
-        known = agent.replica.latest.identities()
-        counts = Counter[str]()
-        for about, count in Counter(each.about for each in known).items():
-            counts.update(
-                {
-                    metric.name: count
-                    for metric in parse_description(about).metrics
-                    if metric.name in special
-                }
-            )
-        listed |= {name for name, count in counts.items() if 2 * count > len(known)}
-    return listed
+    }
+    candidates -= listed
+    if not candidates:
+        return listed
+
+    identities = agent.replica.latest.identities()
+    machines_with = Counter[str]()
+    for description, count in Counter(identity.about for identity in identities).items():
+        for name in {metric.name for metric in parse_description(description).metrics}:
+            machines_with[name] += count
+    return listed | {name for name in candidates if 2 * machines_with[name] > len(identities)}

@@ -15,7 +15,8 @@ from pathlib import Path
 
 from PIL import Image
 
-from tests.node.web.test_page_in_browser import answers, free_port
+from tests.support.page_browser import is_listening
+from tests.support.ports import free_port
 from tests.until import until
 from tests.visitor import visiting
 
@@ -30,7 +31,7 @@ def main() -> None:
         [sys.executable, "-m", "tests.support.demo_cluster", "20", "--http", f"127.0.0.1:{port}"]
     )
     try:
-        until(lambda: answers("127.0.0.1", port))
+        until(lambda: is_listening("127.0.0.1", port))
         with visiting(PICTURE.parent) as visitor:
             visitor.driver.execute_cdp_cmd("Emulation.setScrollbarsHidden", {"hidden": True})
             visitor.emulate("light", deviceScaleFactor=2, mobile=False, **SIZE)

@@ -105,7 +105,7 @@ def _query_agent(address: Address, token: str) -> Member | str:
     """
     client = Client(f"http://{address}", token)
     try:
-        status = client.request("GET", "/v1/status", "name", patience=REQUEST_TIMEOUT_SECONDS)
+        status = client.request("GET", "/v1/status", "name", timeout=REQUEST_TIMEOUT_SECONDS)
         client.close()  # the agent may not be selected
         return Member(str(status["name"]), parse_address(status["address"]), client)
     except UnreachableError as error:

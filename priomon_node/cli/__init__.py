@@ -1,7 +1,8 @@
-"""The verbs of an agent. Each is imported when it is used, so that every answer comes at once."""
+"""The agent's command line. Subcommands are imported on first use, so that each starts quickly."""
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterator, Mapping
 from importlib import import_module
 from typing import Any, cast
@@ -12,122 +13,146 @@ from priomon_core import __version__
 from priomon_core.errors import PriomonError
 from priomon_node.settings import deprecated
 
-Section = Mapping[str, str]  # verb -> "module:attribute"
+Section = Mapping[str, str]  # subcommand -> "module:attribute"
 
 SECTIONS: dict[str, Section] = {
-    "Start": {
+    "Set up": {
         "up": "priomon_node.cli.up:up",
-        "invite": "priomon_node.cli.common:invite",
+        "invite": "priomon_node.cli.membership:invite",
         "join": "priomon_node.cli.join:join",
         "reload": "priomon_node.cli.reload:reload",
         "down": "priomon_node.cli.up:down",
-        "forget": "priomon_node.cli.common:forget",
+        "forget": "priomon_node.cli.membership:forget",
     },
-    "Look": {
-        "top": "priomon_node.cli.common:top",
-        **{
-            verb: f"priomon_node.cli.common:{verb}"
-            for verb in ("nodes", "show", "why", "query", "pick", "watch")
-        },
+    "Monitor": {
+        "top": "priomon_node.cli.top:top",
+        "nodes": "priomon_node.cli.machines:nodes",
+        "show": "priomon_node.cli.machines:show",
+        "why": "priomon_node.cli.machines:why",
+        "query": "priomon_node.cli.machines:query",
+        "pick": "priomon_node.cli.machines:pick",
+        "watch": "priomon_node.cli.machines:watch",
         "history": "priomon_node.cli.history:history",
         "alerts": "priomon_node.cli.alerts:alerts",
     },
-    "Repair": {
+    "Maintain": {
         "doctor": "priomon_node.cli.doctor:doctor",
-        "status": "priomon_node.cli.common:status",
-        "keys": "priomon_node.cli.run:keys",
-        "keygen": "priomon_node.cli.run:keygen",
+        "status": "priomon_node.cli.status:status",
+        "keys": "priomon_node.cli.keys:keys",
+        "keygen": "priomon_node.cli.keys:keygen",
     },
-    "For scripts and services": {
+    "Automate": {
         "run": "priomon_node.cli.run:run",
-        "config": "priomon_node.cli.run:config",
-        "leave": "priomon_node.cli.common:leave",
-        "healthcheck": "priomon_node.cli.common:healthcheck",
+        "config": "priomon_node.cli.config:config",
+        "leave": "priomon_node.cli.membership:leave",
+        "healthcheck": "priomon_node.cli.status:healthcheck",
         "completion": "priomon_node.cli:completion",
     },
 }
 
+# These are separate programs, which may not be installed. `priomon` offers them as subcommands.
+SIMULATION_COMMANDS = {"sim": "priomon_sim.cli.main:main", "lab": "priomon_lab.cli.main:main"}
+
+# `--help` describes these, and only names the others.
+COMMON_COMMANDS = (
+    "up",
+    "invite",
+    "join",
+    "down",
+    "top",
+    "show",
+    "history",
+    "alerts",
+    "doctor",
+    "sim",
+)
+
 
 class LazyCommands(Mapping[str, click.Command]):
-    """Commands by verb, each imported when it is asked for."""
+    """A mapping from names to commands that imports each command when it is accessed."""
 
-    def __init__(self, places: Section) -> None:
-        self._places = places
+    def __init__(self, import_paths: Section) -> None:
+        self._import_paths = import_paths
 
-    def __getitem__(self, verb: str) -> click.Command:
-        module, _, attribute = self._places[verb].partition(":")
+    def __getitem__(self, name: str) -> click.Command:
+        module, _, attribute = self._import_paths[name].partition(":")
         command: click.Command = getattr(import_module(module), attribute)
         return command
 
     def __iter__(self) -> Iterator[str]:
-        return iter(self._places)
+        return iter(self._import_paths)
 
     def __len__(self) -> int:
-        return len(self._places)
+        return len(self._import_paths)
 
 
 class CommandGroup(click.Group):
-    """Verbs in sections, as help shows them."""
+    """A group of lazily imported subcommands that reports PrioMon's errors without a traceback."""
 
-    def __init__(self, sections: Mapping[str, Section], **more: Any) -> None:
-        super().__init__(
-            context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
-            **more,
-        )
-        self.commands = cast(
-            Any,
-            LazyCommands(
-                {verb: place for section in sections.values() for verb, place in section.items()}
-            ),
-        )
+    def __init__(self, sections: Mapping[str, Section], **options: Any) -> None:
+        settings = {"help_option_names": ["-h", "--help"], "max_content_width": 110}
+        super().__init__(context_settings=settings, **options)
         self._sections = sections
+        self._import_paths: dict[str, str] = {}
+        for section in sections.values():
+            self._import_paths |= section
+        self.commands = cast(Any, LazyCommands(self._import_paths))
         click.version_option(__version__, prog_name="priomon")(self)
 
     def list_commands(self, context: click.Context) -> list[str]:
         return [*self.commands]
 
     def get_command(self, context: click.Context, name: str) -> click.Command | None:
-        """A verb by its name, or by one that it had, also where another program has it now."""
-        if (now := deprecated.SUBCOMMANDS.get(name)) is None:
+        """Look up a subcommand by its name, or by a name from an earlier release."""
+        if name not in deprecated.SUBCOMMANDS:
             return super().get_command(context, name)
-        command: Any = import_module("priomon.command").main
-        for word in now.split():
+        # The replacement may be nested, and may belong to another program, as in "lab cluster".
+        first, *nested = deprecated.SUBCOMMANDS[name].split()
+        command: Any = LazyCommands(SIMULATION_COMMANDS | self._import_paths)[first]
+        for word in nested:
             command = command.get_command(context, word)
         return cast(click.Command, command)
 
     def invoke(self, context: click.Context) -> Any:
-        """Call a verb. Errors become a message and exit code 1.
-
-        Some verbs need libraries that an agent does not.
-        """
+        """Run a subcommand. Expected errors become a message and exit code 1."""
         try:
             return super().invoke(context)
         except ModuleNotFoundError as error:
             advice = "simulations need it; in a clone of PrioMon: pip install '.[sim]'"
             raise click.ClickException(f"{error.name} is not installed; {advice}") from error
         except PriomonError as error:
-            raise click.ClickException(
-                "; ".join(filter(None, [str(error), getattr(error, "advice", "")]))
-            ) from error
+            advice = getattr(error, "advice", "")
+            raise click.ClickException(f"{error}; {advice}" if advice else str(error)) from error
 
     def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        width = max(map(len, self.commands))
+        """Describe the common subcommands, and list the names of the others by section."""
+        # Without a limit, a long summary is wrapped instead of being cut off.
+        common = [
+            (name, self.commands[name].get_short_help_str(limit=sys.maxsize))
+            for name in COMMON_COMMANDS
+            if name in self._import_paths
+        ]
+        with formatter.section("Common commands"):
+            formatter.write_dl(common)
+
+        others = []
         for title, section in self._sections.items():
-            with formatter.section(title):
-                formatter.write_dl(
-                    [
-                        (verb.ljust(width), self.commands[verb].get_short_help_str(80))
-                        for verb in section
-                    ]
-                )
+            others.append(
+                (title, ", ".join(name for name in section if name not in COMMON_COMMANDS))
+            )
+        with formatter.section("More commands"):
+            formatter.write_dl(others)
+        formatter.write_paragraph()
+        formatter.write_text(f"Run `{context.command_path} COMMAND --help` for details.")
 
 
 main = CommandGroup(SECTIONS, help="Run PrioMon on this machine.")
 
 
 def examples(*lines: str) -> str:
-    """The end of a verb's help: what somebody might type."""
-    return "\n  ".join(["\b\nExample:" if len(lines) == 1 else "\b\nExamples:", *lines])
+    """Format example command lines as the epilog of a subcommand's help."""
+    heading = "Example:" if len(lines) == 1 else "Examples:"
+    return "\n  ".join([f"\b\n{heading}", *lines])  # \b stops click from rewrapping the lines
 
 
 @click.command(
@@ -140,12 +165,13 @@ def examples(*lines: str) -> str:
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 @click.pass_context
 def completion(context: click.Context, shell: str) -> None:
-    """Print a script for the Tab key.
+    """Print a shell completion script.
 
-    It then completes verbs, options and the names of machines.
+    With it, the Tab key completes subcommands, options and the names of machines.
     """
     from click.shell_completion import get_completion_class
 
-    found = get_completion_class(shell)
-    assert found is not None
-    click.echo(found(context.find_root().command, {}, "priomon", "_PRIOMON_COMPLETE").source())
+    completion_class = get_completion_class(shell)
+    assert completion_class is not None
+    root = context.find_root().command
+    click.echo(completion_class(root, {}, "priomon", "_PRIOMON_COMPLETE").source())

@@ -1,4 +1,4 @@
-"""The verb `doctor`: looks for what is wrong with this machine's agent, and says what to do."""
+"""The `doctor` subcommand, which diagnoses this machine's agent and suggests fixes."""
 
 from __future__ import annotations
 
@@ -27,14 +27,15 @@ from priomon_node.cluster import host_of
 from priomon_node.network.tokens import load_local_keys, sign_ticket
 from priomon_node.settings.values import format_megabytes, is_loopback
 
-PEERS_TO_ASK = 3  # other machines that are asked
-MAX_CLOCK_OFFSET_SECONDS = 5.0  # seconds by which clocks may differ
-# Seconds for which a machine may be stopped, as in the rule of that name.
-MAX_STOPPED_SECONDS = 600.0
+PEERS_TO_ASK = 3
+MAX_CLOCK_OFFSET_SECONDS = 5.0
+MAX_STOPPED_SECONDS = 600.0  # the same as in the alert rule "away"
+
+_MARKS = {True: ("✓", "green"), False: ("✗", "red"), None: ("?", "yellow")}
 
 
 class Finding(NamedTuple):
-    """What was found, and what to do about it; `fine` is None where nobody could tell."""
+    """The result of one check. `fine` is None if the result is inconclusive or only a hint."""
 
     fine: bool | None
     text: str
@@ -44,266 +45,234 @@ class Finding(NamedTuple):
 @click.command(epilog=examples("priomon doctor"))
 @agent_options
 def doctor(agent: Client, as_json: bool) -> None:
-    """Find what is wrong here, and say what to do.
+    """Check this machine for problems, and suggest fixes.
 
-    Other machines are asked whether they reach this one. Ends with 1 if something is wrong.
+    It also asks other machines whether they can reach this one. It exits with 1 if a check fails.
     """
-    found: list[Finding] = []
+    findings: list[Finding] = []
     for finding in run_checks(agent):
         if not as_json:
-            mark, colour = {True: ("✓", "green"), False: ("✗", "red"), None: ("?", "yellow")}[
-                finding.fine
-            ]
+            mark, colour = _MARKS[finding.fine]
             click.echo(f"{click.style(mark, fg=colour)} {finding.text}")
-            if finding.advice not in ("", *(each.advice for each in found)):
+            is_repeated = any(finding.advice == earlier.advice for earlier in findings)
+            if finding.advice and not is_repeated:
                 click.echo(f"  → {finding.advice}")
-        found.append(finding)
+        findings.append(finding)
     if as_json:
-        click.echo(json.dumps([finding._asdict() for finding in found]))
-    if any(finding.fine is False for finding in found):
+        click.echo(json.dumps([finding._asdict() for finding in findings]))
+    if any(finding.fine is False for finding in findings):
         raise click.exceptions.Exit(1)
 
 
 def run_checks(agent: Client) -> Iterator[Finding]:
-    """All that can be found out from here."""
+    """Run all checks, and yield each finding as soon as it is known."""
     try:
         status = agent.request("GET", "/v1/status", "uptime_seconds")
     except UnreachableError:
-        yield Finding(
-            False,
-            "No agent answers on this machine",
-            "start it with `priomon up`; that command says why if it cannot start",
-        )
+        advice = "start it with `priomon up`, which reports why if it cannot start"
+        yield Finding(False, "No agent is responding on this machine", advice)
         return
-    yield Finding(
-        True,
-        (
-            f"{status['name']} has run PrioMon {status['version']} for "
-            f"{format_duration(status['uptime_seconds'])}"
-        ),
-    )
-    if status["version"] != __version__ and is_loopback(urlsplit(agent.url).hostname or ""):
-        advice = "restart the agent: `systemctl restart priomon`, or Ctrl-C and `priomon up`"
-        yield Finding(
-            False,
-            (
-                f"PrioMon {__version__} is installed here, and the agent still runs "
-                f"{status['version']}"
-            ),
-            advice,
-        )
+    yield from _check_version(status, agent.url)
+
     overview = agent.request("GET", "/v1/overview", "headline")
-    others = [node for node in overview["nodes"] if not node["self"]]
-    yield from _own(status, overview["notices"])
+    yield from _check_agent(status, overview["notices"])
     if history := status.get("history"):
-        yield from (
-            Finding(*finding) for finding in history_findings(history, overview["unix_seconds"])
-        )
-    yield from _slow_lines(status)
-    yield from _releases(overview["nodes"])
+        for finding in history_findings(history, overview["unix_seconds"]):
+            yield Finding(*finding)
+    yield from _check_slow_lines(status)
+    yield from _check_releases(overview["nodes"])
+
+    others = [node for node in overview["nodes"] if not node["self"]]
     if not others:
-        yield Finding(
-            None,
-            "It sees no other machine",
-            "`priomon invite` prints a line that makes another one join",
-        )
+        yield Finding(None, "No other machine is known", "run `priomon invite` to add one")
         return
     alive = [node for node in others if node["state"] in ("alive", None)]
-    yield from _missing(
-        others, alive, any(notice.get("rule") == CUT_OFF for notice in overview["notices"])
-    )
-    if not alive:
-        return
-    yield from _paths(status, alive)
-    heard = {}
-    for witness in sample(alive, min(len(alive), PEERS_TO_ASK)):
-        if (found := _seen_by(witness, status, agent)) is not None:
-            heard[witness["name"]] = found
-            yield from found
-    if not heard:
-        advice = (
-            "ask again as root"
-            if os.geteuid()
-            else "name the cluster's key file in PRIOMON_KEY_FILE"
-        )
-        if load_local_keys(os.environ):
-            has_old_peer = any(node["release"] in (None, "0.1.0") for node in alive)
-            advice = (
-                "PrioMon 0.1.0 does not answer this question from newer releases; upgrade it"
-                if has_old_peer
-                else ""
-            )
-        yield Finding(None, "No other machine says over HTTP whether it reaches this one", advice)
-    elif not any(heard.values()) and status.get("behind"):
-        yield Finding(
-            True,
-            (
-                f"It is behind {status['behind']}, so others reach it through relays and it needs "
-                "no open port; clocks agree"
-            ),
-        )
-    elif not any(heard.values()):
-        yield Finding(True, f"Reached by {format_names([*heard])}; clocks agree")
+    is_cut_off = any(notice.get("rule") == CUT_OFF for notice in overview["notices"])
+    yield from _check_members(others, alive, is_cut_off)
+    if alive:
+        yield from _check_paths(status, alive)
+        yield from _check_reachability(status, alive, agent)
 
 
-def _missing(others: Sequence[Json], alive: Sequence[Json], cut_off: bool) -> Iterator[Finding]:
-    """Which other machines are missing, or that this one is cut off."""
-    expected = [
-        node
-        for node in others
-        if node["state"] != "left" and (cut_off or node.get("severity") != "gone")
-    ]
-    if cut_off or (len(expected) > 1 and not alive):
-        text = (
-            f"This machine is cut off: it reaches {len(alive) or 'none'} of the {len(expected)} "
-            "other machines"
-        )
-        yield Finding(
-            False, text, "check its network: the link, its addresses and routes, and its firewall"
-        )
-        return
-    for node in [node for node in others if node not in alive]:
-        name, seconds = node["name"], node["state_seconds"]
-        if node.get("severity") == "gone":
-            yield Finding(None, f"{name} is off, and the alert rules allow that")
-        elif node["state"] == "dead":
-            yield Finding(
-                False,
-                f"{name} has been down for {format_duration(seconds)}",
-                f"`priomon why {name}` says why",
-            )
-        elif node["state"] == "left":
-            advice = f"start it, or type `priomon forget {name}` if it will not come back"
-            yield Finding(
-                False if seconds >= MAX_STOPPED_SECONDS else None,
-                f"{name} was stopped {format_duration(seconds)} ago",
-                advice,
-            )
-        elif node["state"] == "suspect":
-            yield Finding(None, f"{name} does not answer")
-    if len(alive) == len(others):
-        yield Finding(True, f"It sees {len(alive)} of {len(others)} other machines alive")
+def _check_version(status: Json, url: str) -> Iterator[Finding]:
+    version = status["version"]
+    uptime = format_duration(status["uptime_seconds"])
+    yield Finding(True, f"{status['name']} has been running PrioMon {version} for {uptime}")
+    if version != __version__ and is_loopback(urlsplit(url).hostname or ""):
+        text = f"PrioMon {__version__} is installed here, but the agent still runs {version}"
+        advice = "restart the agent: `systemctl restart priomon`, or Ctrl-C and `priomon up`"
+        yield Finding(False, text, advice)
 
 
-def _paths(status: Json, alive: Sequence[Json]) -> Iterator[Finding]:
-    """Yield the machines that are reached at another address than the one they announce."""
-    for node in alive:
-        if used := status.get("paths", {}).get(node["address"]):
-            yield Finding(
-                True,
-                (
-                    f"It reaches {node['name']} at {used}, because {node['address']} does not "
-                    "answer from here"
-                ),
-            )
+def _check_agent(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
+    """Yield this machine's own problems, including those that the page does not show."""
+    checked_separately = (CUT_OFF, slow_lines.RULE, "same_name")
+    for notice in notices:
+        if notice["node"] == status["name"] and notice.get("rule") not in checked_separately:
+            yield Finding(False, notice["text"])
+    for source in status.get("unmeasured", ()):  # older agents do not report these
+        if not source["broken"]:
+            yield Finding(None, f"Not measuring {source['what']}: {source['why']}")
+    for seed in status["unresolved_seeds"]:
+        advice = "correct the setting `seeds`, or check this machine's DNS"
+        yield Finding(False, f"The seed {seed} does not resolve", advice)
+    if required_bytes := status.get("data", {}).get("smallest_bytes"):
+        flag = f"--data {format_megabytes(required_bytes)}/month"
+        advice = f"give it at least {flag}, or its values will be out of date"
+        yield Finding(False, f"The data budget is too small for {status['nodes']} machines", advice)
+    if status["namesake"]:
+        text = f"The machine at {status['namesake']} has the same name"
+        yield Finding(False, text, "rename one of the two with --name")
+    keys_in_file = [key.name for key in load_local_keys(os.environ)]
+    if keys_in_file and keys_in_file != [key["id"] for key in status["keys"]]:
+        text = "The key file has changed since the agent loaded it"
+        yield Finding(False, text, "run `priomon reload`")
 
 
-def _slow_lines(status: Json) -> Iterator[Finding]:
+def _check_slow_lines(status: Json) -> Iterator[Finding]:
     """Yield the machines whose line is a bottleneck.
 
-    That is a failure only if critical updates do not fit.
+    It is a failure if critical updates do not fit.
     """
     advice = "raise `period` or the `bound` of busy metrics on all machines, or use a faster line"
     for line in status.get("slow_lines", ()):
         if line["bottleneck"]:
-            yield Finding(
-                False if line["overloaded"] else None,
-                slow_lines.describe_slow_line(line).removesuffix("."),
-                advice,
-            )
+            text = slow_lines.describe_slow_line(line).removesuffix(".")
+            yield Finding(False if line["overloaded"] else None, text, advice)
 
 
-def _releases(nodes: Sequence[Json]) -> Iterator[Finding]:
-    """Machines that run another release than this one."""
-    running: dict[str, list[str]] = {}
-    for node in sorted(nodes, key=lambda node: not node["self"]):
+def _check_releases(nodes: Sequence[Json]) -> Iterator[Finding]:
+    """Yield the live machines that run a different release than this one."""
+    names_by_release: dict[str, list[str]] = {}
+    for node in sorted(nodes, key=lambda node: not node["self"]):  # this machine comes first
         if node["state"] in ("alive", None):
-            running.setdefault(node["release"] or "", []).append(node["name"])
-    for release, names in [*running.items()][1:]:
+            names_by_release.setdefault(node["release"] or "", []).append(node["name"])
+    advice = "different releases work together, but new features need the newer release"
+    for release, names in [*names_by_release.items()][1:]:
+        program = f"PrioMon {release}" if release else "An older PrioMon"
+        yield Finding(None, f"{program} runs on {format_names(names)}", advice)
+
+
+def _check_members(
+    others: Sequence[Json], alive: Sequence[Json], is_cut_off: bool
+) -> Iterator[Finding]:
+    """Yield the machines that are not alive, or report that this machine is cut off."""
+    expected = [
+        node
+        for node in others
+        if node["state"] != "left" and (is_cut_off or node.get("severity") != "gone")
+    ]
+    if is_cut_off or (len(expected) > 1 and not alive):
+        reached = f"{len(alive) or 'none'} of the {len(expected)} other machines"
+        advice = "check its network link, addresses, routes and firewall"
+        yield Finding(False, f"This machine is cut off: it reaches {reached}", advice)
+        return
+    if len(alive) == len(others):
+        yield Finding(True, f"{len(alive)} of {len(others)} other machines are alive")
+        return
+
+    for node in others:
+        if node in alive:
+            continue
+        name = node["name"]
+        seconds = node["state_seconds"]
+        if node.get("severity") == "gone":
+            yield Finding(None, f"{name} is off, and the alert rules allow that")
+        elif node["state"] == "dead":
+            advice = f"run `priomon why {name}` for details"
+            yield Finding(False, f"{name} has been down for {format_duration(seconds)}", advice)
+        elif node["state"] == "left":
+            fine = False if seconds >= MAX_STOPPED_SECONDS else None
+            advice = f"start it, or run `priomon forget {name}` if it will not come back"
+            yield Finding(fine, f"{name} was stopped {format_duration(seconds)} ago", advice)
+        elif node["state"] == "suspect":
+            yield Finding(None, f"{name} is not responding")
+
+
+def _check_paths(status: Json, alive: Sequence[Json]) -> Iterator[Finding]:
+    """Yield the machines that are reached at a different address than the one they announce."""
+    for node in alive:
+        if used := status.get("paths", {}).get(node["address"]):
+            reason = f"{node['address']} is not reachable from here"
+            yield Finding(True, f"{node['name']} is reached at {used}, because {reason}")
+
+
+def _check_reachability(status: Json, alive: Sequence[Json], agent: Client) -> Iterator[Finding]:
+    """Ask a few other machines whether they can reach this one, and compare clocks with them."""
+    responders = []
+    has_problems = False
+    for peer in sample(alive, min(len(alive), PEERS_TO_ASK)):
+        problems = _ask_peer(peer, status, agent)
+        if problems is not None:
+            responders.append(peer["name"])
+            has_problems |= bool(problems)
+            yield from problems
+
+    if not responders:
+        text = "Could not ask any other machine over HTTP whether it reaches this one"
+        yield Finding(None, text, _advice_without_responders(alive))
+    elif not has_problems and status.get("behind"):
         text = (
-            f"{f'PrioMon {release}' if release else 'An older PrioMon'} runs on "
-            f"{format_names(names)}"
+            f"This machine is behind {status['behind']}, so others reach it through relays "
+            "and it needs no open port; clocks agree"
         )
-        yield Finding(
-            None,
-            text,
-            "nodes of several releases work together, but only the newer ones have all that is new",
-        )
+        yield Finding(True, text)
+    elif not has_problems:
+        yield Finding(True, f"Reachable from {format_names(responders)}; clocks agree")
 
 
-def _own(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
-    """The problems of this machine, including those that its page does not show."""
-    told_below = (CUT_OFF, slow_lines.RULE, "same_name")
-    yield from (
-        Finding(False, each["text"])
-        for each in notices
-        if each["node"] == status["name"] and each.get("rule") not in told_below
-    )
-    for each in status.get("unmeasured", ()):  # which older agents do not tell
-        if not each["broken"]:
-            yield Finding(None, f"It does not measure {each['what']}: {each['why']}")
-    for seed in status["unresolved_seeds"]:
-        yield Finding(
-            False,
-            f"The seed {seed} does not resolve",
-            "correct the setting `seeds`, or repair this machine's name server",
-        )
-    if smallest := status.get("data", {}).get("smallest_bytes"):
-        advice = (
-            f"give it at least --data {format_megabytes(smallest)}/month, "
-            "or its values will be out of date"
-        )
-        yield Finding(False, f"Its data budget is too small for {status['nodes']} machines", advice)
-    if status["namesake"]:
-        yield Finding(
-            False,
-            f"The machine at {status['namesake']} has the same name",
-            "give one of the two another with --name",
-        )
-    if (keys := load_local_keys(os.environ)) and [key.name for key in keys] != [
-        key["id"] for key in status["keys"]
-    ]:
-        yield Finding(
-            False, "It does not use the keys that its file has now", "run `priomon reload`"
-        )
+def _advice_without_responders(alive: Sequence[Json]) -> str:
+    if not load_local_keys(os.environ):
+        if os.geteuid() != 0:
+            return "run this again as root"
+        return "set PRIOMON_KEY_FILE to the cluster's key file"
+    if any(node["release"] in (None, "0.1.0") for node in alive):
+        return "PrioMon 0.1.0 does not accept this request from newer releases; upgrade it"
+    return ""
 
 
-def _seen_by(witness: Json, status: Json, agent: Client) -> list[Finding] | None:
-    """What is wrong with this machine as another one sees it, None if that does not answer.
+def _ask_peer(peer: Json, status: Json, agent: Client) -> list[Finding] | None:
+    """Return the problems that another machine sees with this one, or None if it cannot be asked.
 
-    By convention all serve HTTP as `agent` does. The address came by gossip, so it gets a ticket;
-    over the internet only with TLS.
+    The peer is assumed to use the same HTTP port and scheme as `agent`. Its address came by gossip,
+    so it gets a ticket instead of a token, and a public address gets one only over TLS.
     """
-    name, found, here = witness["name"], [], urlsplit(agent.url)
-    host = host_of({"address": status.get("paths", {}).get(witness["address"], witness["address"])})
-    if here.scheme == "http" and ip_address(host).is_global:
+    own_url = urlsplit(agent.url)
+    host = host_of({"address": status.get("paths", {}).get(peer["address"], peer["address"])})
+    if own_url.scheme == "http" and ip_address(host).is_global:
         return None
-    url = f"{here.scheme}://{Address(host, here.port or {'http': 80, 'https': 443}[here.scheme])}"
-    keys, reached = load_local_keys(os.environ), None
-    with (
-        closing(Client(url, sign_ticket(keys[0]) if keys else None, agent.ca_file)) as peer,
-        suppress(PriomonError),
-    ):
-        reached = peer.request("GET", f"/v1/reach/{quote(status['name'], safe='')}", "reached")[
-            "reached"
-        ]
-    # Known even if it refused the ticket, which it does if clocks differ by minutes.
-    ahead = peer.clock_offset or 0.0
-    if abs(ahead) > MAX_CLOCK_OFFSET_SECONDS:
-        advice = "`timedatectl set-ntp true` where the time is wrong"
-        apart = f"{format_duration(abs(ahead))} {'ahead of' if ahead > 0 else 'behind'}"
-        found.append(Finding(False, f"Its clock is {apart} that of {name}", advice))
-    elif reached is None:
+    port = own_url.port or {"http": 80, "https": 443}[own_url.scheme]
+    keys = load_local_keys(os.environ)
+    ticket = sign_ticket(keys[0]) if keys else None
+    client = Client(f"{own_url.scheme}://{Address(host, port)}", ticket, agent.ca_file)
+    is_reached = None
+    with closing(client), suppress(PriomonError):
+        path = f"/v1/reach/{quote(status['name'], safe='')}"
+        is_reached = client.request("GET", path, "reached")["reached"]
+
+    # The offset is known even if the peer rejected the ticket, as it does when clocks are far
+    # apart.
+    offset = client.clock_offset or 0.0
+    problems = []
+    if abs(offset) > MAX_CLOCK_OFFSET_SECONDS:
+        direction = "ahead of" if offset > 0 else "behind"
+        text = (
+            f"This machine's clock is {format_duration(abs(offset))} {direction} {peer['name']}'s"
+        )
+        advice = "run `timedatectl set-ntp true` on the machine whose time is wrong"
+        problems.append(Finding(False, text, advice))
+    elif is_reached is None:
         return None
-    if reached is False and not status.get("behind"):
-        port = status["address"].rpartition(":")[2]
-        advice = (
-            f"let UDP port {port} in here: `ufw allow {port}/udp`, "
-            f"or `firewall-cmd --permanent --add-port={port}/udp` and a reload"
-        )
-        found.append(
-            Finding(
-                False, f"{name} does not reach it at {status['address']} from a new port", advice
-            )
-        )
-    return found
+    if is_reached is False and not status.get("behind"):
+        problems.append(_firewall_finding(peer["name"], status["address"]))
+    return problems
+
+
+def _firewall_finding(peer_name: str, own_address: str) -> Finding:
+    _, _, port = own_address.rpartition(":")
+    advice = (
+        f"open UDP port {port} here: `ufw allow {port}/udp`, "
+        f"or `firewall-cmd --permanent --add-port={port}/udp` and a reload"
+    )
+    text = f"{peer_name} cannot reach this machine at {own_address} from a new port"
+    return Finding(False, text, advice)

@@ -1,8 +1,7 @@
-"""The verb `join`: gets the cluster's keys from the agent that invited this machine, then does what
-`up` does.
+"""The `join` subcommand: fetch the cluster's keys from the inviting agent, then start like `up`.
 
-Where an agent runs already, it gets the new cluster. It goes on where it runs, with its options and
-its history.
+If an agent is already running on its own, it switches to the new cluster without a restart, and
+keeps its options and history.
 """
 
 from __future__ import annotations
@@ -15,31 +14,21 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from select import select
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address
-from priomon_node.cli import examples
+from priomon_node.cli import examples, systemd
+from priomon_node.cli.greeting import local_client, local_greeting
 from priomon_node.cli.run import (
     hide_from_process_list,
     load_or_exit,
     setting_options,
     settings_loader,
 )
-from priomon_node.cli.up import (
-    COMMON_SETTINGS,
-    SERVICE_OPTION,
-    UNIT_FILE,
-    command_line,
-    is_service_active,
-    local_client,
-    local_greeting,
-    refuse_second_agent,
-    require_service_support,
-    start_agent,
-)
+from priomon_node.cli.up import COMMON_SETTINGS, SERVICE_OPTION, refuse_second_agent, start_agent
 from priomon_node.default_paths import find_agent_paths
 from priomon_node.network.errors import LIKELY_CAUSES, error_name
 from priomon_node.network.invitations import FILE as INVITATIONS
@@ -54,67 +43,15 @@ if TYPE_CHECKING:
     from priomon_node.client import Json
     from priomon_node.network.handshake import Request
 
-FIRST_PEER_TIMEOUT_SECONDS = 10.0  # seconds for the first other machine to be seen
+FIRST_PEER_TIMEOUT_SECONDS = 10.0
 POLL_SECONDS = 0.2
-
 MAX_ATTEMPTS = 20
-RETRY_SECONDS = 0.5  # seconds between two of them
+RETRY_SECONDS = 0.5
 FULL_SIZE_ATTEMPTS = 4  # before a short request is tried, and again after that was answered
+
 REPLACE_OPTION = click.Option(
-    ["--replace"], is_flag=True, help="Leave the cluster that this machine is in."
+    ["--replace"], is_flag=True, help="Leave the cluster that this machine is in now."
 )
-
-
-def can_join_while_running(settings: AgentSettings, name: object) -> bool:
-    """Whether the agent that runs here has the key that `up` made, and knows no other machine.
-
-    A `name` must be the one it has.
-    """
-    if settings.http is None or settings.key_file is None or not settings.key_file.exists():
-        return False
-    with suppress(PriomonError), closing(local_client(settings)) as agent:
-        status, ring = (
-            agent.request("GET", "/v1/status", "keys"),
-            Keyring.load(settings.key_file, {}),
-        )
-        same = ring is not None and [key["id"] for key in status["keys"]] == [
-            key.name for key in ring.keys
-        ]
-        return same and status["nodes"] == 1 and name in (None, status["name"])
-    return False
-
-
-def join_while_running(settings: AgentSettings, settle: Callable[[], None]) -> None:
-    """Let the running agent read what `settle` writes, and wait until it sees another machine."""
-    try:
-        with closing(local_client(settings, Permission.COMMAND)) as agent:
-            # Whoever was invited until now must not get the new cluster's keys.
-            agent.request("DELETE", "/v1/invitations", "ended")
-            settle()
-            if is_service_active():
-                # Which gives the service a copy of the key.
-                subprocess.run(["systemctl", "reload", UNIT_FILE.name], check=True)
-            else:
-                agent.request("POST", "/v1/reload", "reloaded")
-    except (PriomonError, subprocess.CalledProcessError) as error:
-        again = f"{command_line('down')}, then {command_line('up')}"
-        raise click.ClickException(
-            f"the agent that runs here has not joined: {error}. Start it again: {again}"
-        ) from None
-    rows = [("All machines", "priomon top", "")]
-    if not _sees_others(settings):
-        rows = [("What is wrong", "priomon doctor", "because no other machine answers yet")]
-    click.echo(local_greeting(settings, "has joined, and goes on where it runs", rows), err=True)
-
-
-def _sees_others(settings: AgentSettings) -> bool:
-    until = time.monotonic() + FIRST_PEER_TIMEOUT_SECONDS
-    while time.monotonic() < until:
-        with suppress(PriomonError), closing(local_client(settings)) as agent:
-            if agent.request("GET", "/v1/status", "nodes")["nodes"] > 1:
-                return True
-        time.sleep(POLL_SECONDS)
-    return False
 
 
 @click.command(
@@ -131,13 +68,14 @@ def _sees_others(settings: AgentSettings) -> bool:
     ),
 )
 def join(
-    address: str, code: str | None, service: bool, replace: bool, file: Path | None, **given: object
+    address: str, code: str | None, service: bool, replace: bool, file: Path | None, **flags: object
 ) -> None:
-    """Join a cluster, and do what `up` does. An agent that runs here already, and was alone, joins
-    and goes on.
+    """Join a cluster and start monitoring this machine.
 
-    `priomon invite` prints this line on any machine of the cluster. ADDRESS is that machine, by any
-    address or name that leads there.
+    `priomon invite`, on any machine of the cluster, prints this command. ADDRESS can be any address
+    or host name of that machine. The options are those of `up`.
+
+    If an agent is already running here on its own, it joins without a restart.
     """
     from priomon_node.network.handshake import Request, decode_code
 
@@ -147,170 +85,231 @@ def join(
             "copy the whole line that `priomon invite` printed"
         )
     try:
-        host, request = parse_address(address, GOSSIP_PORT), Request(decode_code(code))
+        inviter = parse_address(address, GOSSIP_PORT)
+        request = Request(decode_code(code))
     except PriomonError as error:
         raise click.UsageError(str(error)) from None
     hide_from_process_list(code)
-    if service or is_service_active():
-        require_service_support()
-    settings = load_or_exit(settings_loader(file, given))
-    if settings.key_file is None:
+    if service or systemd.is_service_active():
+        systemd.require_service_support()
+
+    settings = load_or_exit(settings_loader(file, flags))
+    key_file = settings.key_file
+    if key_file is None:
         raise click.ClickException(
-            "the keys would go into a file, but PRIOMON_KEY or PRIOMON_KEYS is set; unset it"
+            "joining saves the keys in a file, but PRIOMON_KEY or PRIOMON_KEYS is set; unset it"
         )
-    if not replace and _belongs(settings, settings.key_file):
+    if not replace and _is_in_cluster(settings, key_file):
         raise click.ClickException(
-            f"this machine is in a cluster already, with the key in {settings.key_file}. "
+            f"this machine is already in a cluster, with the key in {key_file}. "
             "`priomon up` starts its agent there.\n"
             "To leave that cluster for this one, add --replace."
         )
-    key_file, takes_over = (
-        settings.key_file,
-        not service and can_join_while_running(settings, given["name"]),
-    )
-    if not takes_over:
+    keeps_running = not service and can_join_while_running(settings, flags["name"])
+    if not keeps_running:
         refuse_second_agent(settings, service, "this machine has not joined")
-    answer = _ask(host, request)
-    if takes_over:
-        join_while_running(settings, lambda: _settle(settings, key_file, host, answer))
+
+    response = _request_keys(inviter, request)
+    if keeps_running:
+        join_while_running(settings, lambda: _save_cluster(settings, key_file, inviter, response))
         return
-    if service and is_service_active():
-        # It writes down what it knows.
-        subprocess.run(["systemctl", "stop", UNIT_FILE.name], check=False)
-    _settle(settings, key_file, host, answer)
-    start_agent(file, given, service)
+    if service and systemd.is_service_active():
+        # Stop it first, because it saves the old cluster's state as it stops.
+        systemd.systemctl("stop", systemd.UNIT_FILE.name)
+    _save_cluster(settings, key_file, inviter, response)
+    start_agent(file, flags, service)
 
 
-def _belongs(settings: AgentSettings, key_file: Path) -> bool:
-    """Whether this machine is in a cluster.
+def _is_in_cluster(settings: AgentSettings, key_file: Path) -> bool:
+    """Return whether this machine is in a cluster.
 
-    It is in none if `up` made the key and no other machine ever came.
+    A key from `up` without any peer does not count.
     """
-    place = find_agent_paths(os.environ)
-    knew_others = place.cluster_file.exists() or (
-        settings.state_dir is not None and (settings.state_dir / PEERS.name).exists()
-    )
-    return key_file.exists() and (knew_others or key_file != place.key_file)
+    paths = find_agent_paths(os.environ)
+    has_saved_peers = settings.state_dir is not None and (settings.state_dir / PEERS.name).exists()
+    has_joined = paths.cluster_file.exists()
+    return key_file.exists() and (has_saved_peers or has_joined or key_file != paths.key_file)
 
 
-def _ask(host: Address, request: Request) -> Json:
-    """What the agent at `host` answers. Ends the program if that is nothing or a refusal."""
+def can_join_while_running(settings: AgentSettings, name: object) -> bool:
+    """Return whether an agent is running here that can join without a restart.
+
+    It must use the key file from `settings`, know no other machine, and have `name` if one is
+    given.
+    """
+    if settings.http is None or settings.key_file is None or not settings.key_file.exists():
+        return False
+    with suppress(PriomonError), closing(local_client(settings)) as agent:
+        status = agent.request("GET", "/v1/status", "keys")
+        keyring = Keyring.load(settings.key_file, {})
+        if keyring is None:
+            return False
+        has_same_keys = [key["id"] for key in status["keys"]] == [key.name for key in keyring.keys]
+        return has_same_keys and status["nodes"] == 1 and name in (None, status["name"])
+    return False
+
+
+def join_while_running(settings: AgentSettings, save_cluster: Callable[[], None]) -> None:
+    """Save the new cluster's files, reload the running agent, and wait for its first peer."""
     try:
-        targets = [
-            Address(*place[:2]) for *_, place in socket.getaddrinfo(*host, type=socket.SOCK_DGRAM)
-        ]
+        with closing(local_client(settings, Permission.COMMAND)) as agent:
+            # Machines that were invited earlier must not get the new cluster's keys.
+            agent.request("DELETE", "/v1/invitations", "ended")
+            save_cluster()
+            if systemd.is_service_active():
+                # This also gives the service a new copy of the key file.
+                subprocess.run(["systemctl", "reload", systemd.UNIT_FILE.name], check=True)
+            else:
+                agent.request("POST", "/v1/reload", "reloaded")
+    except (PriomonError, subprocess.CalledProcessError) as error:
+        raise click.ClickException(
+            f"the running agent has not joined: {error}. Restart it: priomon down, then priomon up"
+        ) from None
+    row = ("All machines", "priomon top", "")
+    if not _wait_for_peer(settings):
+        row = ("Troubleshoot", "priomon doctor", "no other machine is responding yet")
+    click.echo(local_greeting(settings, "has joined without a restart", [row]), err=True)
+
+
+def _wait_for_peer(settings: AgentSettings) -> bool:
+    """Wait until the local agent knows another machine. Return False on timeout."""
+    deadline = time.monotonic() + FIRST_PEER_TIMEOUT_SECONDS
+    while time.monotonic() < deadline:
+        with suppress(PriomonError), closing(local_client(settings)) as agent:
+            if agent.request("GET", "/v1/status", "nodes")["nodes"] > 1:
+                return True
+        time.sleep(POLL_SECONDS)
+    return False
+
+
+def _request_keys(inviter: Address, request: Request) -> Json:
+    """Return the inviting agent's response.
+
+    Exit with an error if it refuses or does not respond.
+    """
+    try:
+        resolved = socket.getaddrinfo(*inviter, type=socket.SOCK_DGRAM)
     except OSError as error:
         raise click.ClickException(
-            f"{host.host}: {error.strerror or error}; type another name or address of that machine"
+            f"{inviter.host}: {error.strerror or error}; try another name or address of that "
+            "machine"
         ) from None
-    click.echo(f"Asking {host} to let this machine in", err=True)
-    answer, likely = _exchange(targets, request)
-    if answer is None:
+    targets = [Address(*sockaddr[:2]) for *_, sockaddr in resolved]
+
+    click.echo(f"Asking {inviter} to let this machine join", err=True)
+    response, likely_cause = _exchange(targets, request)
+    if response is None:
+        cause = f": {likely_cause}" if likely_cause else ""
         raise click.ClickException(
-            f"nobody answers at {host} (UDP){f': {likely}' if likely else ''}\n"
-            "Did that machine print this line, and does its agent run? Does its firewall let UDP "
-            f"port {host.port} in?\n"
-            "If this machine reaches it by another address or name, "
-            f"type that in the place of {host.host}.\n"
+            f"no response from {inviter} (UDP){cause}\n"
+            "Check that the invitation is from that machine, that its agent is running, "
+            f"and that its firewall allows UDP port {inviter.port}.\n"
+            f"If this machine reaches it by another address, use that instead of {inviter.host}.\n"
             "A tunnel with a small MTU can also drop the request: "
-            f"try `ping -s {len(request.datagram)} {host.host}`."
+            f"try `ping -s {len(request.datagram)} {inviter.host}`."
         )
-    if "refused" in answer:
+    if "refused" in response:
         raise click.ClickException(
-            f"this invitation is no longer valid: {answer['refused']}. "
-            "`priomon invite` prints a new line"
+            f"this invitation is no longer valid: {response['refused']}. "
+            "`priomon invite` creates a new one"
         )
-    return answer
+    return response
+
+
+class _Attempt(NamedTuple):
+    """One form of the request, and the socket that sends it to one address."""
+
+    sock: socket.socket
+    target: Address
+    datagram: bytes
 
 
 def _exchange(targets: Sequence[Address], request: Request) -> tuple[Json | None, str]:
     """Send the request until it is answered.
 
-    Return the answer, or None and the likely reason if the network gave one.
+    Returns the response, or None and the likely cause if the network reported an error.
     """
-    likely = ""
+    likely_cause = ""
     with ExitStack() as stack:
-        # Each size has its own socket, so that a late answer shows which size got through.
-        full = [
-            (stack.enter_context(bind_towards(target)), target, request.datagram)
-            for target in targets
-        ]
-        short = [
-            (stack.enter_context(bind_towards(target)), target, request.short_datagram)
-            for target in targets
-        ]
-        for attempt in range(MAX_ATTEMPTS):
-            is_short = attempt >= FULL_SIZE_ATTEMPTS and attempt % 2 == 0
-            for index, route in enumerate(short if is_short else full):
+
+        def prepare(datagram: bytes) -> list[_Attempt]:
+            return [
+                _Attempt(stack.enter_context(bind_towards(target)), target, datagram)
+                for target in targets
+            ]
+
+        # Each size has its own socket, so that a late response shows which size got through.
+        full = prepare(request.datagram)
+        short = prepare(request.short_datagram)
+        for number in range(MAX_ATTEMPTS):
+            is_short = number >= FULL_SIZE_ATTEMPTS and number % 2 == 0
+            for index, attempt in enumerate(short if is_short else full):
                 try:
-                    answer = _send_request(request, *route)
+                    response = _send_request(request, attempt)
                 except OSError as error:
-                    likely = LIKELY_CAUSES.get(error_name(error), "")
+                    likely_cause = LIKELY_CAUSES.get(error_name(error), "")
                     time.sleep(RETRY_SECONDS)
                     continue
-                if answer is not None:
+                if response is not None:
                     if is_short:
-                        _check_full_size(request, *full[index])
-                    return answer, ""
-    return None, likely
+                        _check_full_size(request, full[index])
+                    return response, ""
+    return None, likely_cause
 
 
-def _send_request(
-    request: Request, channel: socket.socket, target: Address, datagram: bytes
-) -> Json | None:
-    """Send a request once, and return the answer if one comes in time. Raises `OSError`."""
-    channel.sendto(datagram, to_sockaddr(*target))
-    readable, *_ = select([channel], [], [], RETRY_SECONDS)
-    return request.decrypt_response(channel.recv(MAX_DATAGRAM_BYTES)) if readable else None
+def _send_request(request: Request, attempt: _Attempt) -> Json | None:
+    """Send a request once, and return the response if one comes in time. Raises `OSError`."""
+    attempt.sock.sendto(attempt.datagram, to_sockaddr(*attempt.target))
+    readable, _, _ = select([attempt.sock], [], [], RETRY_SECONDS)
+    if not readable:
+        return None
+    return request.decrypt_response(attempt.sock.recv(MAX_DATAGRAM_BYTES))
 
 
-def _check_full_size(
-    request: Request, channel: socket.socket, target: Address, datagram: bytes
-) -> None:
+def _check_full_size(request: Request, full: _Attempt) -> None:
     """Warn if the path drops full-size datagrams.
 
-    The short request may also have been the first to get through by chance.
+    It retries them first, because the short request may have been the first to arrive by chance.
     """
     for _ in range(FULL_SIZE_ATTEMPTS):
         with suppress(OSError):
-            if _send_request(request, channel, target, datagram) is not None:
+            if _send_request(request, full) is not None:
                 return
-    short = len(request.short_datagram)
+    short_size = len(request.short_datagram)
     click.echo(
-        f"Warning: datagrams of {short} bytes reach {target}, "
-        f"but those of {len(datagram)} bytes do not. Gossip can be that large too.\n"
-        "Correct the MTU of the tunnel in between, or set `datagram_limit: "
-        f"{short}` on all machines.",
+        f"Warning: datagrams of {short_size} bytes reach {full.target}, "
+        f"but those of {len(full.datagram)} bytes do not. Gossip can be that large too.\n"
+        "Correct the MTU of the tunnel in between, "
+        f"or set `datagram_limit: {short_size}` on all machines.",
         err=True,
     )
 
 
-def _settle(settings: AgentSettings, key_file: Path, inviting: Address, found: Json) -> None:
-    """Keep the cluster's keys, name and addresses where `up` finds them, and forget those of a
-    former cluster.
-    """
+def _save_cluster(
+    settings: AgentSettings, key_file: Path, inviter: Address, response: Json
+) -> None:
+    """Save the cluster's keys, name and seeds for `up`, and delete the previous cluster's state."""
     try:
         keys = [
-            Key.parse(str(text), f"key {number} of the answer")
-            for number, text in enumerate(found["keys"], start=1)
+            Key.parse(str(text), f"key {number} of the response")
+            for number, text in enumerate(response["keys"], start=1)
         ]
-        seeds = list(
-            dict.fromkeys(str(parse_address(str(seed))) for seed in (inviting, *found["seeds"]))
-        )
-        cluster = {"cluster": str(found["cluster"]), "seeds": seeds}
+        seeds = [str(parse_address(str(seed))) for seed in (inviter, *response["seeds"])]
+        cluster = {"cluster": str(response["cluster"]), "seeds": list(dict.fromkeys(seeds))}
     except (LookupError, TypeError, PriomonError):
         raise click.ClickException(
-            f"the answer of {inviting} cannot be parsed; does it run another release?"
+            f"the response from {inviter} cannot be parsed; it may run another release"
         ) from None
-    place = find_agent_paths(os.environ)
+
+    paths = find_agent_paths(os.environ)
     try:
-        for folder in (place.config, key_file.parent):
+        for folder in (paths.config, key_file.parent):
             folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-        # A former cluster's, whose guests must not get these keys.
-        for stored in (PEERS, MEMBERS, INVITATIONS, NOTES, *STORES.values()):
-            if settings.state_dir is not None:
+        if settings.state_dir is not None:
+            # This includes open invitations, whose holders must not get the new keys.
+            for stored in (PEERS, MEMBERS, INVITATIONS, NOTES, *STORES.values()):
                 (settings.state_dir / stored.name).unlink(missing_ok=True)
-        replace_file(place.cluster_file, CLUSTER.write(cluster), mode=0o644)
+        replace_file(paths.cluster_file, CLUSTER.write(cluster), mode=0o644)
         replace_file(key_file, "".join(f"{key.text}  # {key.name}\n" for key in keys))
     except OSError as error:
-        raise click.ClickException(f"cannot keep the cluster's key: {error}") from None
+        raise click.ClickException(f"cannot save the cluster's key: {error}") from None

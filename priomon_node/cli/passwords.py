@@ -23,8 +23,7 @@ CONTAINER_MAIN_PID = 1
 def admin_password_rows(
     settings: AgentSettings, keyring: Keyring | None, output: TextIO
 ) -> list[tuple[str, str, str]]:
-    """Return the row (label, value, remark) about the admin password for a greeting that will be
-    written to `output`.
+    """Return the greeting's row for the admin password, which depends on what `output` is.
 
     There is no row if the agent has no page, or if token files replace the cluster's passwords.
     """

@@ -1,5 +1,4 @@
-"""The options that `priomon up` remembers for its next start: the machine's name, its tags and its
-data budget.
+"""The options that `priomon up` remembers: the machine's name, tags and data budget.
 
 They are stored in options.json in the configuration folder and act as defaults, so flags, variables
 and the settings file override them. An agent that is given `--state-dir` may be a second one on the
@@ -32,9 +31,9 @@ def _parse(content: Any) -> dict[str, str]:
 OPTIONS = Stored("options.json", _parse, (unchanged,))
 
 
-def options_file(home: AgentPaths) -> Path:
+def options_file(paths: AgentPaths) -> Path:
     """Return the path of the saved options."""
-    return home.config / OPTIONS.name
+    return paths.config / OPTIONS.name
 
 
 def options_to_save(flags: Mapping[str, object]) -> dict[str, str]:
@@ -51,9 +50,9 @@ def options_to_save(flags: Mapping[str, object]) -> dict[str, str]:
     return options
 
 
-def load_options(home: AgentPaths) -> dict[str, str]:
+def load_options(paths: AgentPaths) -> dict[str, str]:
     """Return the saved options. A file that cannot be read causes a `SettingWarning`."""
-    file = options_file(home)
+    file = options_file(paths)
     try:
         return OPTIONS.read(file.read_bytes())
     except FileNotFoundError:
@@ -64,13 +63,13 @@ def load_options(home: AgentPaths) -> dict[str, str]:
         return {}
 
 
-def save_options(home: AgentPaths, options: Mapping[str, str]) -> None:
+def save_options(paths: AgentPaths, options: Mapping[str, str]) -> None:
     """Add `options` to the saved ones. Raises `OSError`."""
     # A damaged file was reported when the settings were read.
     with warnings.catch_warnings(action="ignore"):
-        before = load_options(home)
+        before = load_options(paths)
     after = {**before, **options}
     if after != before:
-        home.config.mkdir(mode=0o755, parents=True, exist_ok=True)
+        paths.config.mkdir(mode=0o755, parents=True, exist_ok=True)
         # The service runs as another user.
-        replace_file(options_file(home), OPTIONS.write(after), durable=True, mode=0o644)
+        replace_file(options_file(paths), OPTIONS.write(after), durable=True, mode=0o644)

@@ -1,1 +1,1 @@
-"""TODO: say what display is about."""
+"""Formats machines as styled text, for the terminal and for the text version of the page."""

@@ -1,20 +1,20 @@
-"""All machines as lines of text: a headline, notices, and a table with bars; several tables side by
-side where one would not show all.
+"""Renders the overview as text: a headline, the current problems, and a table of machines.
 
-A `View` says in which order, which of them, and which one is chosen; keys change it.
+If the machines do not fit in one table and the screen is wide, tables are placed side by side. All
+widths are in terminal columns.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
-from itertools import chain, compress
+from dataclasses import dataclass
+from itertools import compress
+from math import ceil, inf
 from textwrap import wrap
 from typing import Any, NamedTuple
 
 from priomon_core.formatting import format_duration, format_quantity
 from priomon_core.metrics import CHECK_UNIT
-from priomon_node.client import Json
 from priomon_node.display.text import (
     BAD,
     BOLD,
@@ -33,390 +33,332 @@ from priomon_node.display.text import (
     truncate_middle,
 )
 
-MachineId = tuple[str, str]  # name and address of a machine: two may have one name
+Json = dict[str, Any]
+MachineId = tuple[str, str]  # name and address, because two machines may have the same name
+AlertStyles = Mapping[tuple[str, str], str]  # by machine name and metric name
 
-BY_SEVERITY, BY_NAME = "worst first", "name"
+BY_SEVERITY = "problems first"
+BY_NAME = "name"
 
 MARKS = {"bad": ("✗ ", BAD), "warn": ("! ", WARN), "fine": ("  ", PLAIN), "gone": ("  ", DIM)}
-SUSPECT_MARK = "? "  # mark of a machine that does not answer just now
-GAP = 2  # columns before each cell
-PERCENT_COLUMNS, NUMBER_COLUMNS, AGE_COLUMNS = len("100 %"), len("1.23 MB/s"), len("12 min")
-MIN_NAME_COLUMNS, MIN_BAR_COLUMNS = 12, 5
-MIN_TABLE_COLUMNS, GUTTER = 76, 4  # columns of tables side by side, and between them
-MARGIN = " "  # at both sides of a screen
-MIN_SCREEN_COLUMNS, MIN_PAGE_COLUMNS = 40, 80  # columns; of a narrower screen the right is not seen
-INVITE_HINT = "`priomon invite` prints a line that adds the next machine."
+SUSPECT_MARK = "? "
+INVITE_HINT = "Run `priomon invite` to add the next machine."
+
+MARGIN = " "  # on both sides of the screen
+GAP = 2  # before each cell
+GUTTER = 4  # between tables or panels
+PERCENT_COLUMNS = len("100%")
+NUMBER_COLUMNS = len("1.23 MB/s")
+AGE_COLUMNS = len("12 min")
+MIN_NAME_COLUMNS = 12
+MIN_BAR_COLUMNS = 5
+MIN_TABLE_COLUMNS = 76  # for tables side by side
+MIN_SCREEN_COLUMNS = 40  # a narrower screen loses the right-hand side
+MIN_PAGE_COLUMNS = 80
+
+_SPACER = " " * GAP
 
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """`order` is worst first, by name, or by the metric of that name.
-
-    A chosen machine stays chosen wherever it is sorted. `opened_node` means that it alone is shown.
-    """
+    """The state of the user interface."""
 
     order: str = BY_SEVERITY
+    """`BY_SEVERITY`, `BY_NAME`, or the name of a metric."""
     filter: str = ""
     typing: bool = False
+    """Whether keys edit the filter."""
     selected: MachineId | None = None
     opened: bool = False
+    """Whether only the selected machine is shown."""
     help: bool = False
 
 
-def format_reading(value: float, unit: str) -> str:
-    """A value with its unit; of a check, whether it works."""
-    return ("fails" if value else "works") if unit == CHECK_UNIT else format_quantity(value, unit)
-
-
-def machine_id(node: Json) -> MachineId:
-    """What tells a machine from others."""
-    return node["name"], node["address"]
-
-
-def search_text(node: Json) -> str:
-    """What a machine can be found by: its name and its tags."""
-    return " ".join([node["name"], *(f"{name}={value}" for name, value in node["tags"].items())])
-
-
-def visible_nodes(overview: Json, view: View) -> list[Json]:
-    """The machines that pass the filter, in the order of the view."""
-    wanted = view.filter.casefold()
-    nodes: list[Json] = [
-        node for node in overview["nodes"] if wanted in search_text(node).casefold()
-    ]
-    metrics = [metric["name"] for metric in overview["metrics"]]
-    if view.order == BY_NAME:
-        nodes.sort(key=lambda node: str(node["name"]))
-    elif view.order in metrics:
-        index = metrics.index(view.order)
-        nodes.sort(
-            key=lambda node: node["values"][index][0] if node["values"][index] else float("-inf"),
-            reverse=True,
-        )
-    return nodes
-
-
-def selected_index(nodes: Sequence[Json], view: View) -> int:
-    """The index of the chosen machine, -1 if none of these is chosen."""
-    return next((i for i, node in enumerate(nodes) if machine_id(node) == view.selected), -1)
-
-
-def opened_node(overview: Json, view: View) -> Json | None:
-    """The machine that alone is shown, if one is. There is no choice among one."""
-    nodes: list[Json] = overview["nodes"]
-    if len(nodes) == 1:
-        return nodes[0]
-    return nodes[found] if view.opened and (found := selected_index(nodes, view)) >= 0 else None
-
-
-def handle_key(key: str, view: View, overview: Json, page: int) -> View:
-    """The view after a key; `page` is how many machines the screen shows."""
-    if view.help:
-        return replace(view, help=False)
-    if view.typing and (len(key) == 1 or key in ("enter", "escape", "backspace")):
-        return _type(key, view)
-    nodes = visible_nodes(overview, view)
-    here = selected_index(nodes, view)
-    steps = {
-        "up": -1,
-        "down": 1,
-        "page up": -page,
-        "page down": page,
-        "home": -len(nodes),
-        "end": len(nodes),
-    }
-    if key in steps and nodes:
-        return replace(
-            view, selected=machine_id(nodes[min(max(here + steps[key], 0), len(nodes) - 1)])
-        )
-    match key:
-        case "left" | "right":
-            orders = [
-                BY_SEVERITY,
-                BY_NAME,
-                *(metric["name"] for metric in overview["metrics"] if metric.get("listed", True)),
-            ]
-            now = orders.index(view.order) if view.order in orders else 0
-            return replace(view, order=orders[(now + (1 if key == "right" else -1)) % len(orders)])
-        case "enter" if nodes:
-            return replace(view, opened=True, selected=machine_id(nodes[max(here, 0)]))
-        case "escape" if view.opened:
-            return replace(view, opened=False)
-        case "escape":
-            return replace(view, filter="", selected=None)
-        case "/" if len(overview["nodes"]) > 1:
-            return replace(view, typing=True, opened=False)
-        case "?":
-            return replace(view, help=True)
-    return view
-
-
-def _type(key: str, view: View) -> View:
-    """The view after a key that was typed into the filter."""
-    match key:
-        case "enter":
-            return replace(view, typing=False)
-        case "escape":
-            return replace(view, typing=False, filter="")
-        case "backspace":
-            return replace(view, filter=view.filter[:-1])
-    return replace(view, filter=view.filter + key, selected=None)
-
-
 class Table(NamedTuple):
-    """The lines of a table, and which of the machines they show."""
+    """The lines of a table, and the indices of the machines in them."""
 
     lines: list[Line]
     shown: range
 
 
 class Layout(NamedTuple):
-    """How a table divides its columns: for the names, for each bar, and for all beside the names.
+    """The widths in a table, and the number of metrics that fit."""
 
-    It shows so many metrics.
-    """
+    name_width: int
+    bar_width: int
+    values_width: int  # everything to the right of the name
+    metric_count: int
 
-    name: int
-    bar: int
-    rest: int
-    metrics: int
+
+def format_reading(value: float, unit: str) -> str:
+    """Format a value with its unit, or the result of a check as a word."""
+    if unit == CHECK_UNIT:
+        return "failing" if value else "ok"
+    return format_quantity(value, unit)
+
+
+def describe_state(node: Json) -> str:
+    """Describe a machine's state, or return "" if it is alive."""
+    seconds = node["state_seconds"]
+    duration = "" if seconds is None else f" for {format_duration(seconds)}"
+    texts = {"dead": f"down{duration}", "suspect": "not responding", "left": f"away{duration}"}
+    return texts.get(node["state"], "")
+
+
+def machine_id(node: Json) -> MachineId:
+    return node["name"], node["address"]
+
+
+def search_text(node: Json) -> str:
+    """Return the text that the filter searches: the machine's name and tags."""
+    return " ".join([node["name"], *(f"{name}={value}" for name, value in node["tags"].items())])
+
+
+def visible_nodes(overview: Json, view: View) -> list[Json]:
+    """Return the machines that match the view's filter, in the view's order."""
+    needle = view.filter.casefold()
+    nodes = [node for node in overview["nodes"] if needle in search_text(node).casefold()]
+    metric_names = [metric["name"] for metric in overview["metrics"]]
+    if view.order == BY_NAME:
+        nodes.sort(key=lambda node: str(node["name"]))
+    elif view.order in metric_names:
+        index = metric_names.index(view.order)
+
+        def value_of(node: Json) -> float:
+            reading = node["values"][index]
+            return float(reading[0]) if reading else -inf
+
+        nodes.sort(key=value_of, reverse=True)
+    return nodes
+
+
+def selected_index(nodes: Sequence[Json], view: View) -> int:
+    """Return the index of the selected machine, or -1 if it is not among `nodes`."""
+    for index, node in enumerate(nodes):
+        if machine_id(node) == view.selected:
+            return index
+    return -1
+
+
+def opened_node(overview: Json, view: View) -> Json | None:
+    """Return the machine that fills the screen, if any. A cluster's only machine is always open."""
+    nodes: list[Json] = overview["nodes"]
+    if len(nodes) == 1:
+        return nodes[0]
+    index = selected_index(nodes, view)
+    return nodes[index] if view.opened and index >= 0 else None
+
+
+def alert_styles(overview: Json) -> dict[tuple[str, str], str]:
+    """Return the styles of the values that have an alert, by machine name and metric name."""
+    styles = {}
+    for notice in overview["notices"]:
+        if notice.get("metric"):
+            _, style = MARKS[notice["severity"]]
+            styles[notice["node"], notice["metric"]] = style
+    return styles
+
+
+def with_listed_metrics(overview: Json) -> Json:
+    """Return the overview with only the metrics that get a column in tables."""
+    is_listed = [metric.get("listed", True) for metric in overview["metrics"]]
+    if all(is_listed):
+        return overview
+    nodes = [
+        node | {"values": [*compress(node["values"], is_listed)]} for node in overview["nodes"]
+    ]
+    return overview | {"metrics": [*compress(overview["metrics"], is_listed)], "nodes": nodes}
+
+
+def content_width(columns: int) -> int:
+    """Return the width between the margins of a screen."""
+    return max(columns, MIN_SCREEN_COLUMNS) - 2 * len(MARGIN)
+
+
+def natural_width(overview: Json) -> int:
+    """Return the width at which the table needs to leave out or truncate nothing."""
+    overview = with_listed_metrics(overview)
+    return _names_width(overview) + _min_values_width(overview["metrics"])
+
+
+def plan_layout(overview: Json, columns: int) -> Layout:
+    """Divide a table's width: first among metrics, then for full names, and the rest for bars."""
+    metrics = [*overview["metrics"]]
+    while metrics and GAP + MIN_NAME_COLUMNS + _min_values_width(metrics) > columns:
+        metrics.pop()
+    bar_count = sum(metric["unit"] == "%" for metric in metrics)
+    spare = max(columns - _min_values_width(metrics) - _names_width(overview), 0)
+    extra_per_bar = spare // max(bar_count, 1)
+    values_width = _min_values_width(metrics) + extra_per_bar * bar_count
+    name_width = columns - values_width - GAP
+    return Layout(name_width, MIN_BAR_COLUMNS + extra_per_bar, values_width, len(metrics))
+
+
+def _names_width(overview: Json) -> int:
+    """Return the width of the marks and the longest name."""
+    longest = max((display_width(node["name"]) for node in overview["nodes"]), default=0)
+    return GAP + max(longest, MIN_NAME_COLUMNS)
+
+
+def _min_values_width(metrics: Sequence[Json]) -> int:
+    """Return the smallest width of the cells for these metrics and the age."""
+    width = GAP + AGE_COLUMNS
+    for metric in metrics:
+        is_bar = metric["unit"] == "%"
+        width += GAP + (PERCENT_COLUMNS + 1 + MIN_BAR_COLUMNS if is_bar else NUMBER_COLUMNS)
+    return width
 
 
 def render_table(
     overview: Json, nodes: Sequence[Json], view: View, columns: int, rows: int
 ) -> Table:
-    """The machines in at most `rows` lines below a header, scrolled so that the chosen one is seen."""
+    """Render a header and up to `rows` lines of machines, scrolled to the selected machine."""
     overview = with_listed_metrics(overview | {"nodes": nodes})
     nodes = overview["nodes"]
-    tables = max(min(-(-len(nodes) // rows), (columns + GUTTER) // (MIN_TABLE_COLUMNS + GUTTER)), 1)
-    fit, chosen = tables * rows, selected_index(nodes, view)
-    first = min(max(chosen - fit // 2, 0), max(len(nodes) - fit, 0))
-    shown = range(first, min(first + fit, len(nodes)))
-    form = plan_layout(overview, (columns + GUTTER) // tables - GUTTER)
-    colours = alert_styles(overview)
-    lines = [side_by_side([_header(overview, form, view)] * tables)]
-    for top in shown[:rows]:
-        lines.append(
-            side_by_side(
-                [
-                    _row(overview, nodes[i], form, colours, i == chosen)
-                    for i in range(top, shown.stop, rows)
-                ]
-            )
-        )
+    tables_needed = ceil(len(nodes) / rows)
+    tables_that_fit = (columns + GUTTER) // (MIN_TABLE_COLUMNS + GUTTER)
+    table_count = max(min(tables_needed, tables_that_fit), 1)
+
+    capacity = table_count * rows
+    selected = selected_index(nodes, view)
+    first = min(max(selected - capacity // 2, 0), max(len(nodes) - capacity, 0))
+    shown = range(first, min(first + capacity, len(nodes)))
+
+    layout = plan_layout(overview, (columns + GUTTER) // table_count - GUTTER)
+    styles = alert_styles(overview)
+    lines = [side_by_side([_render_header(overview, layout, view)] * table_count)]
+    for leftmost in shown[:rows]:
+        parts = [
+            _render_row(overview, nodes[index], layout, styles, index == selected)
+            for index in range(leftmost, shown.stop, rows)
+        ]
+        lines.append(side_by_side(parts))
     return Table(lines, shown)
 
 
-def alert_styles(overview: Json) -> dict[tuple[str, str], str]:
-    """The colours of the values that notices are about, by machine and metric."""
-    return {
-        (notice["node"], notice["metric"]): MARKS[notice["severity"]][1]
-        for notice in overview["notices"]
-        if notice.get("metric")
-    }
-
-
-def with_listed_metrics(overview: Json) -> Json:
-    """The overview with those metrics only that belong in a list of machines."""
-    shown = [metric.get("listed", True) for metric in overview["metrics"]]
-    if all(shown):
-        return overview
-    nodes = [node | {"values": [*compress(node["values"], shown)]} for node in overview["nodes"]]
-    return overview | {"metrics": [*compress(overview["metrics"], shown)], "nodes": nodes}
-
-
-def natural_width(overview: Json) -> int:
-    """The columns in which nothing is left out or cut."""
-    overview = with_listed_metrics(overview)
-    return _names(overview) + _beside_names(overview, len(overview["metrics"]))
-
-
-def plan_layout(overview: Json, columns: int) -> Layout:
-    """Show as many metrics as fit, then names as long as they are; the bars have the rest."""
-    metrics = len(overview["metrics"])
-    while metrics and GAP + MIN_NAME_COLUMNS + _beside_names(overview, metrics) > columns:
-        metrics -= 1
-    least = _beside_names(overview, metrics)
-    bars = sum(metric["unit"] == "%" for metric in overview["metrics"][:metrics])
-    longer = max(columns - least - _names(overview), 0) // max(bars, 1)
-    return Layout(
-        columns - least - longer * bars - GAP,
-        MIN_BAR_COLUMNS + longer,
-        least + longer * bars,
-        metrics,
-    )
-
-
-def _names(overview: Json) -> int:
-    """The columns that marks and names need."""
-    return GAP + max(
-        [MIN_NAME_COLUMNS, *(display_width(node["name"]) for node in overview["nodes"])]
-    )
-
-
-def _beside_names(overview: Json, metrics: int) -> int:
-    """The columns that so many metrics need, and the age."""
-    units = [metric["unit"] for metric in overview["metrics"][:metrics]]
-    return (
-        sum(
-            GAP + (PERCENT_COLUMNS + 1 + MIN_BAR_COLUMNS if unit == "%" else NUMBER_COLUMNS)
-            for unit in units
-        )
-        + GAP
-        + AGE_COLUMNS
-    )
-
-
-def describe_state(node: Json) -> str:
-    """The state of a machine in words, empty if it is alive."""
-    seconds = node["state_seconds"]
-    during = "" if seconds is None else f" for {format_duration(seconds)}"
-    return {"dead": f"down{during}", "suspect": "does not answer", "left": f"away{during}"}.get(
-        node["state"], ""
-    )
-
-
 def side_by_side(parts: Sequence[Line]) -> Line:
-    """Lines of tables or panels as one."""
-    return [*chain.from_iterable((*part, (" " * GUTTER, PLAIN)) for part in parts)][:-1]
+    """Join the lines of adjacent tables or panels, with a gutter between them."""
+    line: list[Span] = []
+    for index, part in enumerate(parts):
+        if index > 0:
+            line.append((" " * GUTTER, PLAIN))
+        line += part
+    return line
 
 
-def _header(overview: Json, form: Layout, view: View) -> Line:
+def _render_header(overview: Json, layout: Layout, view: View) -> Line:
     def title(name: str, columns: int) -> str:
-        return f"{truncate(name, columns - 2)} ▾" if view.order == name else truncate(name, columns)
+        if view.order == name:
+            return f"{truncate(name, columns - 2)} ▾"
+        return truncate(name, columns)
 
-    cells = [" " * GAP + align_left(title(BY_NAME, form.name), form.name)]
-    for metric in overview["metrics"][: form.metrics]:
+    cells = [_SPACER + align_left(title(BY_NAME, layout.name_width), layout.name_width)]
+    for metric in overview["metrics"][: layout.metric_count]:
         if metric["unit"] == "%":
-            columns = PERCENT_COLUMNS + 1 + form.bar
+            columns = PERCENT_COLUMNS + 1 + layout.bar_width
             cells.append(align_left(title(metric["name"], columns), columns))
         else:
             cells.append(align_right(title(metric["name"], NUMBER_COLUMNS), NUMBER_COLUMNS))
-    return [((" " * GAP).join([*cells, align_right("age", AGE_COLUMNS)]), DIM)]
+    cells.append(align_right("age", AGE_COLUMNS))
+    return [(_SPACER.join(cells), DIM)]
 
 
-def _row(
-    overview: Json, node: Json, form: Layout, colours: Mapping[tuple[str, str], str], chosen: bool
+def _render_row(
+    overview: Json, node: Json, layout: Layout, styles: AlertStyles, is_selected: bool
 ) -> Line:
-    mark, colour = MARKS[node["severity"]]
-    if node["state"] == "suspect" and colour == PLAIN:
+    mark, style = MARKS[node["severity"]]
+    if node["state"] == "suspect" and style == PLAIN:
         mark = SUSPECT_MARK
-    line: list[Span] = [
-        (mark, colour),
-        (
-            align_left(truncate_middle(node["name"], form.name), form.name),
-            SELECTED if chosen else colour,
-        ),
-    ]
+    name = align_left(truncate_middle(node["name"], layout.name_width), layout.name_width)
+    line: list[Span] = [(mark, style), (name, SELECTED if is_selected else style)]
     if node["state"] in ("dead", "left"):
-        return [
-            *line,
-            (
-                align_left(" " * GAP + describe_state(node), form.rest),
-                PLAIN if colour == BAD else DIM,
-            ),
-        ]
-    for metric, reading in zip(overview["metrics"][: form.metrics], node["values"], strict=False):
-        line += _cell(
-            metric["unit"], reading, form.bar, colours.get((node["name"], metric["name"]), PLAIN)
-        )
-    return [
-        *line,
-        (
-            " " * GAP
-            + align_right(
-                "" if node["age_seconds"] is None else format_duration(node["age_seconds"]),
-                AGE_COLUMNS,
-            ),
-            DIM,
-        ),
-    ]
+        state = align_left(_SPACER + describe_state(node), layout.values_width)
+        return [*line, (state, PLAIN if style == BAD else DIM)]
+
+    metrics = overview["metrics"][: layout.metric_count]
+    for metric, reading in zip(metrics, node["values"], strict=False):
+        cell_style = styles.get((node["name"], metric["name"]), PLAIN)
+        line += _render_cell(metric["unit"], reading, layout.bar_width, cell_style)
+    age = "" if node["age_seconds"] is None else format_duration(node["age_seconds"])
+    return [*line, (_SPACER + align_right(age, AGE_COLUMNS), DIM)]
 
 
-def _cell(unit: str, reading: Sequence[Any] | None, columns: int, colour: str) -> Line:
-    """A value, with a bar behind it if it is a share."""
+def _render_cell(unit: str, reading: Sequence[Any] | None, bar_width: int, style: str) -> Line:
+    """Render a [value, low, high], with a bar if it is a percentage."""
     if reading is None:
-        return [
-            (
-                " " * GAP
-                + (
-                    align_left(align_right("-", PERCENT_COLUMNS), PERCENT_COLUMNS + 1 + columns)
-                    if unit == "%"
-                    else align_right("-", NUMBER_COLUMNS)
-                ),
-                DIM,
-            )
-        ]
-    value, low, high = reading
+        if unit == "%":
+            return [(_SPACER + align_right("-", PERCENT_COLUMNS) + " " * (1 + bar_width), DIM)]
+        return [(_SPACER + align_right("-", NUMBER_COLUMNS), DIM)]
+    value = reading[0]
     if unit == "%":
-        length = render_bar(value if low is None else low, value if high is None else high, columns)
+        percentage = align_right(f"{value:.0f}%", PERCENT_COLUMNS)
         return [
-            (" " * GAP + align_right(f"{value:.0f} %", PERCENT_COLUMNS), colour),
-            (f" {length}", colour or DIM),
+            (_SPACER + percentage, style),
+            (f" {reading_bar(reading, bar_width)}", style or DIM),
         ]
-    shown = format_quantity(value, unit)
-    return [
-        (
-            " " * GAP
-            + align_right(
-                shown if len(shown) <= NUMBER_COLUMNS else f"{value:.3g}", NUMBER_COLUMNS
-            ),
-            colour,
-        )
-    ]
+    text = format_quantity(value, unit)
+    if len(text) > NUMBER_COLUMNS:
+        text = f"{value:.3g}"
+    return [(_SPACER + align_right(text, NUMBER_COLUMNS), style)]
 
 
-def content_width(columns: int) -> int:
-    """The columns between the margins."""
-    return max(columns, MIN_SCREEN_COLUMNS) - 2 * len(MARGIN)
+def reading_bar(reading: Sequence[Any], columns: int) -> str:
+    """Draw a [value, low, high] as a bar. A value without an error bound is drawn as exact."""
+    value, low, high = reading
+    return render_bar(value if low is None else low, value if high is None else high, columns)
 
 
 def render_summary(
     overview: Json,
     notices: Sequence[Json],
-    room: int,
+    width: int,
     rows: int,
     whole: bool = False,
     problem: str = "",
 ) -> list[Line]:
-    """The headline, a `problem` with the news, and the notices: of each as many sentences as fit in
-    a line, or the whole text.
+    """Render the headline, a connection `problem` if there is one, and the notices.
+
+    Notices get about a quarter of `rows`. Each is shortened to one line, or wrapped if `whole` is
+    set.
     """
-    seen = [(f"seen by {overview['self']}", DIM)] if len(overview["nodes"]) > 1 else []
-    lines = [justify([(overview["headline"], BOLD)], seen, room)]
-    if len(overview["nodes"]) == 1:
-        lines.append(justify([(overview.get("advice", INVITE_HINT), DIM)], [], room))
+    machine_count = len(overview["nodes"])
+    source = [(f"seen by {overview['self']}", DIM)] if machine_count > 1 else []
+    lines = [justify([(overview["headline"], BOLD)], source, width)]
+    if machine_count == 1:
+        lines.append(justify([(overview.get("advice", INVITE_HINT), DIM)], [], width))
     if problem:
-        lines.append(justify([(f"! {problem}", WARN)], [], room))
-    most = max(rows // 4, 2)
-    for notice in notices[: most if len(notices) <= most else most - 1]:
-        since = format_duration(notice["since_seconds"])
-        space = room - GAP - 2 - len(since)
-        first, *more = wrap(notice["text"], space) if whole else [_sentences(notice["text"], space)]
-        lines.append(justify([MARKS[notice["severity"]], (first, PLAIN)], [(since, DIM)], room))
-        lines += [[(" " * GAP + text, PLAIN)] for text in more]
-    if len(notices) > most:
-        lines.append([(f"{' ' * GAP}and {len(notices) - most + 1} more", DIM)])
+        lines.append(justify([(f"! {problem}", WARN)], [], width))
+
+    max_notices = max(rows // 4, 2)
+    shown = notices if len(notices) <= max_notices else notices[: max_notices - 1]
+    for notice in shown:
+        age = format_duration(notice["since_seconds"])
+        text_width = width - GAP - 2 - len(age)
+        if whole:
+            first, *continuation = wrap(notice["text"], text_width)
+        else:
+            first, continuation = _leading_sentences(notice["text"], text_width), []
+        lines.append(justify([MARKS[notice["severity"]], (first, PLAIN)], [(age, DIM)], width))
+        lines += [[(_SPACER + text, PLAIN)] for text in continuation]
+    if len(shown) < len(notices):
+        lines.append([(f"{_SPACER}and {len(notices) - len(shown)} more", DIM)])
     return [*lines, []]
 
 
-def _sentences(text: str, columns: int) -> str:
-    """As many sentences as fit."""
+def _leading_sentences(text: str, columns: int) -> str:
+    """Return as many sentences as fit, but at least one."""
     while display_width(text) > columns and ". " in text:
         text = text.rpartition(". ")[0] + "."
     return text
 
 
 def render_page(overview: Json, columns: int = 0) -> list[Line]:
-    """All machines for a file or a printer: as many lines as they need, and also as many columns if
-    no width is given.
-    """
-    nodes, notices = overview["nodes"], overview["notices"]
-    room = (
-        content_width(columns)
-        if columns
-        else max(natural_width(overview), content_width(MIN_PAGE_COLUMNS))
-    )
-    lines = render_summary(overview, notices, room, 4 * len(notices), whole=True)
-    lines += render_table(overview, nodes, View(), room, max(len(nodes), 1)).lines
+    """Render all notices and machines without scrolling. With 0 `columns`, nothing is truncated."""
+    nodes = overview["nodes"]
+    notices = overview["notices"]
+    width = content_width(columns)
+    if not columns:
+        width = max(natural_width(overview), content_width(MIN_PAGE_COLUMNS))
+    lines = render_summary(overview, notices, width, 4 * len(notices), whole=True)
+    lines += render_table(overview, nodes, View(), width, max(len(nodes), 1)).lines
     return [[(MARGIN, PLAIN), *line] for line in lines]

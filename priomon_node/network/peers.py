@@ -201,4 +201,4 @@ class PeerClient:
         keys = self._tokens.keys
         ticket = sign_ticket(keys[0]) if keys else None
         with closing(Client(url, ticket)) as client:
-            return client.request("GET", path, field, largest=MAX_RESPONSE_BYTES)
+            return client.request("GET", path, field, max_bytes=MAX_RESPONSE_BYTES)

@@ -1,8 +1,9 @@
-"""Credentials for the HTTP interface.
+"""Credentials for the HTTP API.
 
-A *token* allows either reading or commands. The two are separate because Prometheus holds a read
-token for every agent and should not be able to stop them. By default both are derived from the
-cluster's key and serve as the page's read-only and admin passwords.
+A *token* grants either read access or admin access (called `COMMAND` here). The two are separate
+because Prometheus holds a read token for every agent and should not be able to stop them. By
+default both are derived from the cluster's key and serve as the page's read-only and admin
+passwords.
 
 *Token files* replace the derived tokens. Every line of a file is a valid token, so one can be
 rotated without an interruption: add the new one on every agent, give it to every client, then
@@ -11,8 +12,8 @@ remove the old one.
 The *local token* keeps the command line working when there are token files. It is also derived from
 the key, but it is never shown, and an agent accepts it only from its own machine.
 
-A *ticket* is a timestamp signed with the cluster's key. It allows reading at every agent for a few
-minutes. Agents learn each other's addresses by gossip and cannot trust them, so they send each
+A *ticket* is a timestamp signed with the cluster's key. It grants read access on every agent for a
+few minutes. Agents learn each other's addresses by gossip and cannot trust them, so they send each
 other tickets and never tokens.
 """
 
@@ -30,27 +31,28 @@ from pathlib import Path
 from priomon_node.default_paths import find_agent_paths
 from priomon_node.network.keys import Key, Keyring, KeyringError, read_secrets
 
-TOKEN_VARIABLES = ("PRIOMON_HTTP_COMMAND_TOKEN_FILE", "PRIOMON_HTTP_TOKEN_FILE")  # the agent's own
-LOCAL_TOKEN_HEADER = "priomon-local-token"
+TOKEN_VARIABLES = ("PRIOMON_HTTP_COMMAND_TOKEN_FILE", "PRIOMON_HTTP_TOKEN_FILE")
+
 MAKE_TOKEN_ADVICE = "make one with `openssl rand -hex 32`"
-TICKET_TTL_SECONDS = 300  # seconds, also by a clock that is wrong by that much
-# Seconds for which a page without a token gets one ticket after the other.
+TICKET_TTL_SECONDS = 300  # also the tolerated clock difference
+# How long a page can keep renewing its ticket without presenting a token.
 MAX_TICKET_SESSION_SECONDS = 43_200
 
 
 class Permission(IntEnum):
-    """What a token allows; a command token also allows reading."""
+    """The access that a token grants. `COMMAND` is admin access and includes `READ`."""
 
     READ = 1
     COMMAND = 2
 
 
 class Tokens:
-    """The tokens in up to two files, else those made from the keys that `load_keys` finds, with
-    their rights.
+    """The valid tokens and their permissions.
 
-    `warnings` are sentences for the operator about the files. Raises `KeyringError` for a file that
-    has no tokens or cannot be used.
+    Tokens come from the read and admin token files.
+
+    Without files, they are derived from the keys that `load_keys` returns. `warnings` lists
+    problems with the files, for the operator. Raises `KeyringError` if a file is empty or unusable.
     """
 
     def __init__(
@@ -65,7 +67,7 @@ class Tokens:
         """Whether programs on this machine need no token."""
         self.permissions: dict[str, Permission] = {}
         self.keys: tuple[Key, ...] = ()
-        """Those that make valid tickets; the first makes new ones."""
+        """The keys whose tickets are accepted. The first one signs new tickets."""
         self.warnings: list[str] = []
         self.revocations = 0
         """The number of reloads that removed a token or a key.
@@ -76,18 +78,23 @@ class Tokens:
         self.load()
 
     def load(self) -> None:
-        """Read the files again. Raises `KeyringError`; the tokens then stay what they were."""
+        """Reload the files. On a `KeyringError`, the previous tokens stay valid."""
         found: dict[str, Permission] = {}
         warnings = []
-        for right, path in self._files.items():
+        for permission, path in self._files.items():
             if path is not None:
-                tokens, warning = _read(path)
-                found |= dict.fromkeys(tokens, right)
-                warnings += [warning] if warning else []
-        ring = self._load_keys()
-        keys = () if ring is None else ring.keys
+                tokens, warning = _read_token_file(path)
+                found |= dict.fromkeys(tokens, permission)
+                if warning:
+                    warnings.append(warning)
+        keyring = self._load_keys()
+        keys = () if keyring is None else keyring.keys
         if self.trusts_localhost:
-            found = {derive_token(key, right): right for key in keys for right in Permission}
+            found = {
+                derive_token(key, permission): permission
+                for key in keys
+                for permission in Permission
+            }
         has_lost_token = not self.permissions.keys() <= found.keys()
         if has_lost_token or not set(self.keys) <= set(keys):
             self.revocations += 1
@@ -95,108 +102,102 @@ class Tokens:
             self._tokens_revoked_at = time.time()
         self.permissions, self.keys, self.warnings = found, keys, warnings
 
-    def permission_of(self, given: str, made: Callable[[str], str] = str) -> Permission | None:
-        """What `given` allows if it is a token, or what `made` turns a token into; else None."""
-        rights = [
-            right
-            for token, right in self.permissions.items()
-            if compare_digest(made(token).encode(), given.encode())
+    def permission_of(
+        self, credential: str, encode: Callable[[str], str] = str
+    ) -> Permission | None:
+        """Return what `credential` allows, or None unless it is `encode` of a valid token."""
+        matches = [
+            permission
+            for token, permission in self.permissions.items()
+            if compare_digest(encode(token).encode(), credential.encode())
         ]
-        return max(rights, default=None)
+        return max(matches, default=None)
 
-    def is_local_token(self, given: str) -> bool:
-        """Return whether `given` is the local token of one of the keys."""
+    def is_local_token(self, credential: str) -> bool:
+        """Return whether `credential` is the local token of one of the keys."""
         return any(
-            compare_digest(derive_local_token(key).encode(), given.encode()) for key in self.keys
+            compare_digest(derive_local_token(key).encode(), credential.encode())
+            for key in self.keys
         )
 
-    def key_of_token(self, given: str, made: Callable[[str], str] = str) -> Key | None:
-        """Return the key that a token was derived from, or None for a token from a file.
-
-        The arguments are those of `right`.
-        """
+    def key_of_token(self, credential: str, encode: Callable[[str], str] = str) -> Key | None:
+        """Return the key that a token was derived from, or None for a token from a file."""
         for key in self.keys:
-            if any(
-                compare_digest(made(derive_token(key, right)).encode(), given.encode())
-                for right in Permission
-            ):
-                return key
+            for permission in Permission:
+                expected = encode(derive_token(key, permission))
+                if compare_digest(expected.encode(), credential.encode()):
+                    return key
         return None
 
-    def issue_ticket(self, since: float | None = None, key: Key | None = None) -> str:
-        """Return a ticket for a page that last showed a token at the time `since`, by default now.
+    def issue_ticket(self, login_time: float | None = None, key: Key | None = None) -> str:
+        """Return a ticket for a page that last presented a token at `login_time`, or now.
 
-        `key` is the key behind the page's credentials. Signing with it ensures that the ticket is
-        revoked together with that key. The result is empty if `since` is too long ago. It is also
-        empty without a key, because any stranger could then pose as an agent.
+        `key` is the key behind the page's credentials.
+
+        Signing with it ensures that the ticket is revoked together with that key. The result is
+        empty if the login is too long ago. It is also empty if there is no key, because any
+        stranger could then pose as an agent.
         """
         now = time.time()
-        if since is None:
-            since = now
-        if not self.keys or now - since >= MAX_TICKET_SESSION_SECONDS:
+        if login_time is None:
+            login_time = now
+        if not self.keys or now - login_time >= MAX_TICKET_SESSION_SECONDS:
             return ""
-        return sign_ticket(key or self.keys[0], since)
+        return sign_ticket(key or self.keys[0], login_time)
 
     def ticket_signer(self, ticket: str) -> Key | None:
         """Return the key that signed a ticket, or None if none of the current keys did."""
-        head, _, proof = ticket.rpartition("-")
+        times, _, signature = ticket.rpartition("-")
         for key in self.keys:
-            if compare_digest(_proof(key, head).encode(), proof.encode()):
+            if compare_digest(_signature(key, times).encode(), signature.encode()):
                 return key
         return None
 
     def ticket_login_time(self, ticket: str) -> float | None:
-        """Return the time at which the holder of a valid ticket last showed a token, or None if the
-        ticket is not valid.
-        """
+        """Return when a ticket's holder last presented a token, or None for a bad ticket."""
         if self.ticket_signer(ticket) is None:
             return None
-        made, since = map(float, ticket.split("-")[:2])
-        if abs(time.time() - made) > TICKET_TTL_SECONDS:
+        issued_at, login_time = map(float, ticket.split("-")[:2])
+        if abs(time.time() - issued_at) > TICKET_TTL_SECONDS:
             return None
         # A ticket does not say which token it was issued for, so removing one token revokes the
         # earlier tickets of all pages.
-        if 0 < since <= self._tokens_revoked_at + 1:  # times in tickets are rounded to seconds
+        if 0 < login_time <= self._tokens_revoked_at + 1:  # times in tickets are rounded to seconds
             return None
-        return since
+        return login_time
 
 
-def sign_ticket(key: Key, since: float = 0) -> str:
-    """A ticket made now.
+def sign_ticket(key: Key, login_time: float = 0) -> str:
+    """Create a ticket that is valid from now.
 
-    Its holder has got on without a token `since` a time; 0 for one that is not exchanged for
-    another.
+    `login_time` is when its holder last presented a token. A ticket with 0 cannot be renewed.
     """
-    head = f"{time.time():.0f}-{since:.0f}"
-    return f"{head}-{_proof(key, head)}"
+    times = f"{time.time():.0f}-{login_time:.0f}"
+    return f"{times}-{_signature(key, times)}"
 
 
-def _proof(key: Key, head: str) -> str:
+def _signature(key: Key, times: str) -> str:
     return blake2b(
-        head.encode(), key=key.secret, digest_size=16, person=b"priomon ticket"
+        times.encode(), key=key.secret, digest_size=16, person=b"priomon ticket"
     ).hexdigest()
 
 
-def derive_token(key: Key, right: Permission) -> str:
-    """The token that all holders of a key can make: 80 bits, in a form that people can type."""
+def derive_token(key: Key, permission: Permission) -> str:
+    """Derive a token from a key: 80 bits, in a form that is easy to type."""
     digest = blake2b(
-        right.name.encode(), key=key.secret, digest_size=10, person=b"priomon http"
+        permission.name.encode(), key=key.secret, digest_size=10, person=b"priomon http"
     ).digest()
     text = b32encode(digest).decode().lower()
     return "-".join(text[i : i + 4] for i in range(0, len(text), 4))
 
 
 def derive_local_token(key: Key) -> str:
-    """Return the token with which the command line proves to the agent on its own machine that it
-    can read the key.
-    """
+    """Derive the token with which a local command proves that it can read the key."""
     return blake2b(key=key.secret, digest_size=16, person=b"priomon local").hexdigest()
 
 
 def find_local_token(environment: Mapping[str, str], file: Path | None = None) -> str | None:
-    """Return the local token, or None if this user cannot read the key or has chosen a token with
-    `file` or a variable.
-    """
+    """Return the local token, or None if the key is unreadable or a token file was chosen."""
     if file or any(environment.get(name) for name in TOKEN_VARIABLES):
         return None
     keys = load_local_keys(environment)
@@ -204,38 +205,42 @@ def find_local_token(environment: Mapping[str, str], file: Path | None = None) -
 
 
 def find_token(
-    environment: Mapping[str, str], right: Permission, file: Path | None = None
+    environment: Mapping[str, str], permission: Permission, file: Path | None = None
 ) -> str | None:
-    """The token that a client on this machine sends: that in `file` or in a file that a variable
-    names, else one made from the agent's key.
+    """Return the token that a client on this machine should send.
 
-    None if this user may not read the key: on its own machine an agent answers without a token.
-    Raises `KeyringError` for a bad file.
+    It is read from `file` or from the file that an environment variable names, or else derived from
+    the agent's key. The result is None if the user cannot read the key; local reads need no token.
+    Raises `KeyringError` for an unusable token file.
     """
-    named = file or next(
-        (environment[name] for name in TOKEN_VARIABLES if environment.get(name)), None
-    )
-    if named:
-        return read_token(Path(named))
+    if file is not None:
+        return read_token(file)
+    for name in TOKEN_VARIABLES:
+        if environment.get(name):
+            return read_token(Path(environment[name]))
     keys = load_local_keys(environment)
-    return derive_token(keys[0], right) if keys else None
+    return derive_token(keys[0], permission) if keys else None
 
 
 def load_local_keys(environment: Mapping[str, str]) -> Sequence[Key]:
-    """The keys that this machine's agent should use; none if this user may not read them."""
+    """Return the keys of this machine's agent, or none if the user cannot read them."""
     file = find_agent_paths(environment).resolve_key_file(environment)
     with suppress(KeyringError, OSError):
-        ring = Keyring.load(file if file and file.exists() else None, environment)
-        return ring.keys if ring else ()
+        keyring = Keyring.load(file if file and file.exists() else None, environment)
+        return keyring.keys if keyring else ()
     return ()
 
 
 def read_token(path: Path) -> str:
-    """The first token in a file, which a client sends. Raises `KeyringError`."""
-    return _read(path)[0][0]
+    """Return the first token in a file, which clients send.
+
+    Raises `KeyringError`.
+    """
+    tokens, _ = _read_token_file(path)
+    return tokens[0]
 
 
-def _read(path: Path) -> tuple[list[str], str | None]:
+def _read_token_file(path: Path) -> tuple[list[str], str | None]:
     lines, warning = read_secrets(path, "token", MAKE_TOKEN_ADVICE)
     for where, token in lines:
         if len(token.split()) > 1 or not (token.isascii() and token.isprintable()):

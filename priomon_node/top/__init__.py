@@ -1,1 +1,1 @@
-"""All machines in the terminal."""
+"""The interactive terminal view of `priomon top`."""

@@ -1,7 +1,6 @@
-"""Who is asked for what the screen shows: an agent, or for the command `priomon` alone this process
-while no agent answers.
+"""Fetches the data that `priomon top` shows.
 
-A thread asks, because an agent that hangs must not stop the keys.
+A background thread polls the agent, so that the keys keep working if the agent hangs.
 """
 
 from __future__ import annotations
@@ -15,48 +14,40 @@ from urllib.parse import quote
 
 from priomon_node.client import Client, ClientError, Json, UnreachableError
 
-POLL_SECONDS = 1.0  # seconds between two questions
-
+POLL_SECONDS = 1.0
 HISTORY_SECONDS = 3600
-HISTORY_CACHE_SECONDS = 10.0  # seconds for which the past of a machine need not be asked again
+HISTORY_CACHE_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
 class RecentHistory:
-    """The values of a machine in the last `seconds` by metric, at equal distances and None where
-    nothing is known; and its events.
-
-    A value may be the mean of some time. `highest` is what each metric reached in all that time.
-    """
+    """A machine's values and events in the last `seconds`."""
 
     seconds: float = 0.0
     values: Mapping[str, Sequence[float | None]] = field(default_factory=dict)
+    """For each metric, the means of equally long intervals. None marks a gap."""
     events: Sequence[Json] = ()
     highest: Mapping[str, float] = field(default_factory=dict)
+    """The peak of each metric, which can exceed all of its means."""
 
 
 @dataclass(frozen=True, slots=True)
 class Details:
-    """What is known of the machine `name` beside the overview; each part may be missing.
-
-    `readings` are by metric as in `priomon_node.machines.describe_nodes`, `told` says why the
-    machine counts as alive or dead, and `disks` are as in
-    `priomon_node.machines.describe_capacity`.
-    """
+    """The data on one machine that is not in the overview. Any part may be empty."""
 
     name: str = ""
     readings: Mapping[str, Json] = field(default_factory=dict)
+    """By metric, as returned by `priomon_node.machines.describe_reading`."""
     explanation: Sequence[str] = ()
+    """Sentences on why the machine is considered alive or dead."""
     history: RecentHistory = field(default_factory=RecentHistory)
     disks: Sequence[Json] = ()
+    """The `storage` of `priomon_node.machines.describe_capacity`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """What was heard last.
-
-    While nothing newer comes, `problem` says why, and `silent` for how many seconds.
-    """
+    """The latest data. While polling fails, `problem` has the error and `stale_seconds` the age."""
 
     overview: Json
     details: Details = field(default_factory=Details)
@@ -65,116 +56,106 @@ class Snapshot:
 
 
 class Source(Protocol):
-    """Knows all machines. Its methods raise `ClientError`."""
+    """A provider of data for the screen. Its methods raise `ClientError`."""
 
     def overview(self) -> Json:
-        """All machines, see `priomon_node.machines.build_overview`."""
+        """Return all machines, in the format of `priomon_node.machines.build_overview`."""
 
     def details(self, name: str, points: int) -> Details:
-        """One machine, with so many points of its past."""
+        """Return one machine's details, with up to `points` values of history per metric."""
 
 
 class Poller:
-    """Asks `source` every second and calls `tell` after each answer.
+    """Polls `source` every second in a thread, and calls `on_update` after each attempt."""
 
-    `first` is what is known already.
-    """
-
-    def __init__(self, source: Source, first: Json, tell: Callable[[], None]) -> None:
+    def __init__(self, source: Source, first: Json, on_update: Callable[[], None]) -> None:
         self._source = source
-        self._tell = tell
-        self._newest = Snapshot(first)
+        self._on_update = on_update
+        self._latest = Snapshot(first)
         self._failure: BaseException | None = None
-        self._opened: tuple[str, int] | None = None
-        self._hurry = Event()
-        Thread(target=self._run, name="asking", daemon=True).start()
+        self._followed: tuple[str, int] | None = None
+        self._poll_now = Event()
+        Thread(target=self._run, name="poller", daemon=True).start()
 
     @property
     def latest(self) -> Snapshot:
-        """What was heard last. Raises what ended the thread."""
+        """The latest snapshot. If the thread has crashed, this raises its exception."""
         if self._failure is not None:
             raise self._failure
-        return self._newest
+        return self._latest
 
-    def follow(self, opened: tuple[str, int] | None) -> None:
-        """From now on, ask for the details of a machine too: its name, and how many points of its
-        past.
-        """
-        if opened != self._opened:
-            self._opened = opened
-            self._hurry.set()
+    def follow(self, machine: tuple[str, int] | None) -> None:
+        """Also poll the details of one machine, given as its name and the points of history."""
+        if machine != self._followed:
+            self._followed = machine
+            self._poll_now.set()
 
     def _run(self) -> None:
-        heard = time.monotonic()
+        last_success = time.monotonic()
         try:
             while True:
-                began, opened = time.monotonic(), self._opened
+                next_poll = time.monotonic() + POLL_SECONDS
+                followed = self._followed
                 try:
                     overview = self._source.overview()
-                    self._newest = Snapshot(
-                        overview, self._source.details(*opened) if opened else Details()
-                    )
-                    heard = time.monotonic()
+                    details = self._source.details(*followed) if followed else Details()
+                    self._latest = Snapshot(overview, details)
+                    last_success = time.monotonic()
                 except ClientError as error:
-                    self._newest = replace(
-                        self._newest, problem=str(error), stale_seconds=time.monotonic() - heard
-                    )
-                self._tell()
-                self._hurry.wait(max(began + POLL_SECONDS - time.monotonic(), 0))
-                self._hurry.clear()
+                    age = time.monotonic() - last_success
+                    self._latest = replace(self._latest, problem=str(error), stale_seconds=age)
+                self._on_update()
+                self._poll_now.wait(max(next_poll - time.monotonic(), 0))
+                self._poll_now.clear()
         except BaseException as error:
             self._failure = error
-            self._tell()
+            self._on_update()
 
 
 class AgentSource:
-    """An agent, asked over HTTP."""
+    """A source that queries an agent over HTTP."""
 
     def __init__(self, client: Client) -> None:
         self._client = client
-        # Of which machine, from when, and what it was.
-        self._past: tuple[tuple[str, int], float, RecentHistory] | None = None
+        self._history = RecentHistory()
+        self._history_key: tuple[str, int] | None = None
+        self._history_fetched_at = 0.0
 
     def overview(self) -> Json:
         return self._client.request("GET", "/v1/overview", "headline")
 
     def details(self, name: str, points: int) -> Details:
-        """One machine. The agent may not know all of it: it may have no failure detection, or keep
-        no history.
-        """
-        node = quote(name, safe="")
-        nodes = self._ask(f"/v1/nodes/{node}", "nodes").get("nodes") or [
-            {"metrics": {}, "self": False}
-        ]
-        if (
-            self._past is None
-            or self._past[0] != (name, points)
-            or time.monotonic() - self._past[1] > HISTORY_CACHE_SECONDS
-        ):
-            found = self._ask(
-                f"/v1/history/{node}?seconds={HISTORY_SECONDS}&points={points}", "times"
-            )
-            metrics = found.get("metrics", {})
-            means = {metric: values["mean"] for metric, values in metrics.items()}
-            highs = {
-                metric: max((high for high in values["high"] if high is not None), default=0.0)
-                for metric, values in metrics.items()
-            }
-            past = RecentHistory(
-                HISTORY_SECONDS if found.get("times") else 0, means, found.get("events", ()), highs
-            )
-            self._past = (name, points), time.monotonic(), past
-        return Details(
-            name,
-            nodes[0]["metrics"],
-            # The last is for those who know the protocol.
-            self._ask(f"/v1/why/{node}", "told").get("told", ())[:-1],
-            self._past[2],
-            self._ask("/v1/status", "machine")["machine"]["storage"] if nodes[0]["self"] else (),
-        )
+        """Return a machine's details. Parts are empty if history or failure detection is off."""
+        segment = quote(name, safe="")
+        nodes = self._get_optional(f"/v1/nodes/{segment}", "nodes").get("nodes")
+        node: Json = nodes[0] if nodes else {"metrics": {}, "self": False}
 
-    def _ask(self, path: str, field: str) -> Json:
-        """An answer, empty if the agent refuses."""
+        is_stale = time.monotonic() - self._history_fetched_at > HISTORY_CACHE_SECONDS
+        if is_stale or self._history_key != (name, points):
+            self._history = self._fetch_history(segment, points)
+            self._history_key = name, points
+            self._history_fetched_at = time.monotonic()
+
+        # The last line of the explanation has protocol details, which the screen omits.
+        explanation = self._get_optional(f"/v1/why/{segment}", "told").get("told", ())[:-1]
+        disks = ()
+        if node["self"]:
+            disks = self._get_optional("/v1/status", "machine")["machine"]["storage"]
+        return Details(name, node["metrics"], explanation, self._history, disks)
+
+    def _fetch_history(self, segment: str, points: int) -> RecentHistory:
+        path = f"/v1/history/{segment}?seconds={HISTORY_SECONDS}&points={points}"
+        response = self._get_optional(path, "times")
+        means = {}
+        peaks = {}
+        for metric, series in response.get("metrics", {}).items():
+            means[metric] = series["mean"]
+            peaks[metric] = max((high for high in series["high"] if high is not None), default=0.0)
+        seconds = HISTORY_SECONDS if response.get("times") else 0
+        return RecentHistory(seconds, means, response.get("events", ()), peaks)
+
+    def _get_optional(self, path: str, field: str) -> Json:
+        """Return the response to a GET request, or {} if the agent rejects the request."""
         try:
             return self._client.request("GET", path, field)
         except UnreachableError:
@@ -184,29 +165,26 @@ class AgentSource:
 
 
 class AgentOrThisMachine:
-    """The agent, or this machine measured by this process until the agent answers for the first
-    time.
-    """
+    """A source that uses the result of `measure_locally` until the agent first responds."""
 
-    def __init__(self, agent: AgentSource) -> None:
+    def __init__(self, agent: AgentSource, measure_locally: Callable[[], Source]) -> None:
         self._agent = agent
-        self._answered = False
-        self._here: Source | None = None
+        self._measure_locally = measure_locally
+        self._has_responded = False
+        self._local: Source | None = None
 
     def overview(self) -> Json:
-        """All machines that the agent knows, or this one alone."""
-        if self._answered:
-            return self._agent.overview()
         try:
             overview = self._agent.overview()
         except UnreachableError:
-            if self._here is None:
-                from priomon_node.top.this_machine import ThisMachine
-
-                self._here = ThisMachine()
-            return self._here.overview()
-        self._answered, self._here = True, None
+            if self._has_responded:
+                raise
+            if self._local is None:
+                self._local = self._measure_locally()
+            return self._local.overview()
+        self._has_responded = True
+        self._local = None
         return overview
 
     def details(self, name: str, points: int) -> Details:
-        return (self._here or self._agent).details(name, points)
+        return (self._local or self._agent).details(name, points)

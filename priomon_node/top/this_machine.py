@@ -1,6 +1,6 @@
-"""This machine, measured by this process: what `priomon` shows where no agent runs.
+"""Measures this machine directly, for `priomon` without an agent.
 
-It uses no network and writes no files.
+It uses no network or disk writes.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ import socket
 import time
 from collections import deque
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, Metric
@@ -17,67 +18,46 @@ from priomon_node.concurrency import now_ns
 from priomon_node.machines import describe_capacity
 from priomon_node.measure import SLOW_INTERVAL_NS
 from priomon_node.measure.samples import detect_metrics, this_machine
-from priomon_node.settings.rules import BUILT_IN_RULES as RULES
+from priomon_node.settings.rules import BUILT_IN_RULES
 from priomon_node.top.sources import Details, RecentHistory
 
-ADVICE = "No agent runs here. `priomon up` starts one, `priomon join` joins a cluster."
-MAX_SAMPLES = 600  # samples
-FIRST_SAMPLE_SECONDS = 0.1  # seconds that the first sample takes
-MIN_SAMPLE_INTERVAL_NS = SECOND // 2  # between later ones: rates over less say little
+ADVICE = "No agent is running. Start one with `priomon up` or `priomon join`."
+MAX_SAMPLES = 600
+FIRST_SAMPLE_SECONDS = 0.1  # the interval over which the first rates are measured
+MIN_SAMPLE_INTERVAL_NS = SECOND // 2  # rates over shorter intervals are too noisy
+
+
+class _Sample(NamedTuple):
+    taken_at_ns: int
+    values: dict[str, float | None]
 
 
 class ThisMachine:
-    """A cluster of one without an agent."""
+    """A source for the screen that shows this machine as a cluster of one."""
 
     def __init__(self) -> None:
         self._name = socket.gethostname()
         self._machine = this_machine()
-        # And when (ns).
-        self._samples: deque[tuple[int, dict[str, float | None]]] = deque(maxlen=MAX_SAMPLES)
+        self._samples: deque[_Sample] = deque(maxlen=MAX_SAMPLES)
         self._metrics: Sequence[Metric] = BUILT_IN
-        self._due = 0
-        self._machine.read(now_ns(), self._names)
+        self._next_slow_read_ns = 0
+        self._machine.read(now_ns(), self._metric_names)
         time.sleep(FIRST_SAMPLE_SECONDS)
 
     @property
-    def _names(self) -> set[str]:
+    def _metric_names(self) -> set[str]:
         return {metric.name for metric in self._metrics}
 
     def overview(self) -> Json:
-        """This machine alone, as in `priomon_node.machines.build_overview`, with the `advice` what
-        to do next.
-        """
+        """Return an overview of this machine, with `advice` on how to start an agent."""
         now = now_ns()
-        if not self._samples or now - self._samples[-1][0] >= MIN_SAMPLE_INTERVAL_NS:
-            if self._samples and now >= self._due:  # the first one is awaited
-                if not self._due:
-                    self._metrics = (
-                        *BUILT_IN,
-                        *(
-                            metric
-                            for metric, off in detect_metrics(machine=self._machine)
-                            if not off
-                        ),
-                    )
-                self._machine.read(now, self._names, quick=False)
-                self._due = now + SLOW_INTERVAL_NS
-            self._machine.read(now, self._names, quick=True)
-            sample = self._machine.values
-            self._samples.append(
-                (now, {metric.name: sample.get(metric.name) for metric in self._metrics})
-            )
-        values = self._samples[-1][1]
+        if not self._samples or now - self._samples[-1].taken_at_ns >= MIN_SAMPLE_INTERVAL_NS:
+            self._take_sample(now)
+        values = self._samples[-1].values
         notices = [
-            {
-                "node": self._name,
-                "severity": "bad",
-                "text": f"{metric} is at {value:.0f} %",
-                "since_seconds": 0.0,
-                "metric": metric,
-            }
+            self._notice(metric, value)
             for metric, value in values.items()
-            if value is not None
-            and any(rule.metric == metric and rule.above and value >= rule.above for rule in RULES)
+            if value is not None and _exceeds_threshold(metric, value)
         ]
         node: Json = {
             "name": self._name,
@@ -88,14 +68,12 @@ class ThisMachine:
             "age_seconds": None,
             "self": True,
             "severity": "bad" if notices else "fine",
-            "values": [
-                value if value is None else [value, value, value] for value in values.values()
-            ],
+            "values": [None if value is None else [value] * 3 for value in values.values()],
         }
         return {
             "self": self._name,
             "unix_seconds": time.time(),
-            "headline": "This machine needs you" if notices else "This machine is fine",
+            "headline": "This machine needs attention" if notices else "This machine is fine",
             "advice": ADVICE,
             "notices": notices,
             "metrics": [
@@ -105,15 +83,42 @@ class ThisMachine:
             "nodes": [node],
         }
 
+    def _take_sample(self, now: int) -> None:
+        # The user is waiting for the first sample, so detection and slow sensors start after it.
+        if self._samples and now >= self._next_slow_read_ns:
+            if not self._next_slow_read_ns:
+                detected = detect_metrics(machine=self._machine)
+                enabled = [metric for metric, disabled_reason in detected if not disabled_reason]
+                self._metrics = (*BUILT_IN, *enabled)
+            self._machine.read(now, self._metric_names, quick=False)
+            self._next_slow_read_ns = now + SLOW_INTERVAL_NS
+        self._machine.read(now, self._metric_names, quick=True)
+        measured = self._machine.values
+        values = {metric.name: measured.get(metric.name) for metric in self._metrics}
+        self._samples.append(_Sample(now, values))
+
+    def _notice(self, metric: str, value: float) -> Json:
+        return {
+            "node": self._name,
+            "severity": "bad",
+            "text": f"{metric} is at {value:.0f}%",
+            "since_seconds": 0.0,
+            "metric": metric,
+        }
+
     def details(self, name: str, points: int) -> Details:
-        """Its last samples and its file systems."""
+        """Return the last `points` samples and the file systems."""
         samples = [*self._samples][-points:]
-        past = {
-            metric.name: [values.get(metric.name) for _, values in samples]
+        series = {
+            metric.name: [sample.values.get(metric.name) for sample in samples]
             for metric in self._metrics
         }
-        return Details(
-            name,
-            history=RecentHistory((now_ns() - samples[0][0]) / SECOND, past),
-            disks=describe_capacity(self._machine)["storage"],
-        )
+        history = RecentHistory((now_ns() - samples[0].taken_at_ns) / SECOND, series)
+        return Details(name, history=history, disks=describe_capacity(self._machine)["storage"])
+
+
+def _exceeds_threshold(metric: str, value: float) -> bool:
+    """Return whether a value reaches the threshold of a built-in alert rule."""
+    return any(
+        rule.metric == metric and rule.above and value >= rule.above for rule in BUILT_IN_RULES
+    )

@@ -1,11 +1,12 @@
-"""The HTTP interface of an agent, in the agent's own event loop.
+"""An agent's JSON API, which runs in the agent's event loop. docs/http-api.md lists the endpoints.
 
-Each method of `Api` answers the path that stands above it. Answers are JSON; an error is {"error":
-reason}. What is not a GET needs a command token, see access.py. pages.py has the paths for people.
+An error response is {"error": reason}. access.py checks credentials before a request gets here, and
+pages.py has the routes for browsers.
 """
 
 from __future__ import annotations
 
+import asyncio
 import json
 import time
 from collections.abc import Awaitable, Callable, Sequence
@@ -13,10 +14,9 @@ from contextlib import suppress
 from functools import partial
 from inspect import isawaitable
 from math import ceil
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from starlette.convertors import PathConvertor, register_url_convertor
-from starlette.datastructures import QueryParams
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 from starlette.responses import JSONResponse, PlainTextResponse, Response
@@ -26,25 +26,26 @@ from priomon_core import __version__
 from priomon_core.config import SECOND
 from priomon_core.errors import MemberError, QueryError, SettingError
 from priomon_core.explain import format_explanation
+from priomon_core.identity import Address
 from priomon_core.nat_addresses import nat_group_of
 from priomon_core.reads import parse_level
 from priomon_core.shared.entry import MAX_LIFE_SECONDS
 from priomon_core.shared.store import StoreFullError
-from priomon_node import machines as view
+from priomon_node import machines
 from priomon_node.alerts import views
 from priomon_node.alerts.silences import Silence, end_silence, start_silence
-from priomon_node.data_usage import ResourceUsage
+from priomon_node.data_usage import DataUsage, ResourceUsage
 from priomon_node.health import find_problems, stuck_reason
 from priomon_node.history.blocks import TIERS
-from priomon_node.machines import Json, OverviewTracker, build_overview, collect_machines
+from priomon_node.machines import Json
 from priomon_node.measure import AccessDenied
-from priomon_node.network.invitations import InvitationError
+from priomon_node.network.invitations import InvitationError, Invitations
 from priomon_node.network.nat import answers_ping
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.settings import deprecated
 from priomon_node.settings.rules import normalize_mount_point
 from priomon_node.settings.values import HTTP_PORT, SettingsError
-from priomon_node.slow_lines import slow_lines
+from priomon_node.slow_lines import SlowLineNotices, slow_lines
 from priomon_node.web import prometheus
 from priomon_node.web.pages import Pages, error_response
 from priomon_node.web.server import App, build_app, read_body
@@ -52,15 +53,24 @@ from priomon_node.web.streams import EventSource, Stream, event_stream, live_upd
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
+    from priomon_node.alerts.dispatcher import Dispatcher
+    from priomon_node.alerts.evaluator import AlertEvaluator
+    from priomon_node.alerts.shared_config import SharedConfig
     from priomon_node.history.service import History
+    from priomon_node.measure.samples import Sampler
     from priomon_node.network.keys import Key
-    from priomon_node.run import Program
+    from priomon_node.shared_state import SharedState
+    from priomon_node.state import StateDirectory
+    from priomon_node.supervisor import Supervisor
 
-MAX_BODY_BYTES = 4 << 10  # bytes
-MAX_QUERY_SECONDS = 60.0  # seconds
-MAX_HISTORY_SECONDS = 100 * 365 * 86_400.0  # seconds
+DAY_SECONDS = 86_400.0
+MAX_BODY_BYTES = 4 << 10
+MAX_QUERY_SECONDS = 60.0
+MAX_HISTORY_SECONDS = 100 * 365 * DAY_SECONDS
 MAX_POINTS = 2000
-DAY_SECONDS = 86_400.0  # seconds
+MAX_PORT = 65_535
+
+# Exceptions whose message is meant for the client, and the HTTP status of each.
 ERROR_STATUSES: dict[type[Exception], int] = {
     SettingError: 400,
     StoreFullError: 409,
@@ -68,28 +78,52 @@ ERROR_STATUSES: dict[type[Exception], int] = {
     QueryError: 409,
     InvitationError: 409,
 }
-# Changes here are confirmed once they are on disk.
+# Changes under these paths are confirmed only once they are on disk.
 DURABLE_PATHS = ("/v1/alerts/channels", "/v1/alerts/rules", "/v1/silences", "/v1/nodes/")
 
 Handler = TypeVar("Handler", bound=Callable[..., Any])
-ROUTES: list[tuple[str, str, str]] = []  # method, path, and the name of what answers
+ROUTES: list[tuple[str, str, str]] = []  # HTTP method, path, and the name of a method of `Api`
 
 
-def endpoint(asked: str) -> Callable[[Handler], Handler]:
-    """Let a method of `Api` answer what is `asked`, such as "GET /v1/nodes"."""
-    method, path = asked.split()
+class Components(Protocol):
+    """The parts of a running agent that the API uses."""
 
-    def note(handler: Handler) -> Handler:
+    agent: Agent
+    alerts: AlertEvaluator
+    data_usage: DataUsage
+    history: History | None
+    http: Address | None
+    invitations: Invitations
+    messenger: Dispatcher
+    reload_warnings: list[str]
+    restart_needed: list[str]
+    samples: Sampler
+    shared: SharedConfig
+    shared_state: SharedState
+    slow_line_notices: SlowLineNotices
+    state: StateDirectory
+    stop: asyncio.Event
+    supervisor: Supervisor
+
+    def reload(self) -> list[str]:
+        """Reload the settings, and return the errors that prevented it."""
+
+
+def endpoint(route: str) -> Callable[[Handler], Handler]:
+    """Register a method of `Api` as the handler of a route such as "GET /v1/nodes"."""
+    method, path = route.split()
+
+    def register(handler: Handler) -> Handler:
         ROUTES.append((method, path, handler.__name__))
         return handler
 
-    return note
+    return register
 
 
 class MachineNameConvertor(PathConvertor):
-    """A name in a path.
+    """Parses a machine's name in a URL path.
 
-    Browsers take /.. for the way up, so agent.js writes a slash behind such a name.
+    Browsers resolve the segments "." and "..", so the page appends a slash to those names.
     """
 
     def convert(self, value: str) -> str:
@@ -100,18 +134,18 @@ register_url_convertor("machine", MachineNameConvertor())
 
 
 class Api:
-    """Answers for the agent of `program`. `leave` makes it leave and returns at once."""
+    """The request handlers. `leave` starts the agent's shutdown and returns immediately."""
 
     def __init__(
-        self, program: Program, tokens: Tokens, events: EventSource, leave: Callable[[], None]
+        self, program: Components, tokens: Tokens, events: EventSource, leave: Callable[[], None]
     ) -> None:
         self._program = program
         self._tokens = tokens
-        self._changes = OverviewTracker()
-        self._cost = ResourceUsage()
         self._events = events
         self._leave = leave
-        self._leaving = False
+        self._is_leaving = False
+        self._tracker = machines.OverviewTracker()
+        self._resource_usage = ResourceUsage()
 
     @property
     def _agent(self) -> Agent:
@@ -120,174 +154,220 @@ class Api:
     @property
     def _history(self) -> History:
         if self._program.history is None:
-            raise HTTPException(
-                409, "this agent keeps no history; set state_dir, and history to a size"
-            )
+            advice = "set `state_dir`, and set `history` to a size"
+            raise HTTPException(409, f"this agent keeps no history; {advice}")
         return self._program.history
 
+    # Health
+
     @endpoint("GET /healthz")
-    def healthz(self, request: Request) -> Response:
-        """It gossips: 200, or 503 with the reason (no token needed)."""
+    def check_health(self, request: Request) -> Response:
+        """Return 200 while the agent gossips, and otherwise 503 with the reason."""
+        # Pages served by other agents call this to find an agent to fail over to.
+        headers = {"access-control-allow-origin": "*"}
         reason = stuck_reason(self._agent)
-        told = (
-            {"healthy": True}
-            if reason is None
-            else {"healthy": False, "error": f"unhealthy: {reason}"}
-        )
-        # For pages of other agents.
-        return JSONResponse(
-            told, 200 if reason is None else 503, {"access-control-allow-origin": "*"}
-        )
+        if reason is not None:
+            return JSONResponse({"healthy": False, "error": f"unhealthy: {reason}"}, 503, headers)
+        return JSONResponse({"healthy": True}, 200, headers)
 
     @endpoint("GET /readyz")
-    def readyz(self, request: Request) -> Response:
-        """It has values to share: 200, or 503 with the reason (no token needed)."""
-        reason = "it is leaving" if self._leaving else view.unready_reason(self._agent)
+    def check_readiness(self, request: Request) -> Response:
+        """Return 200 once the agent has values to share, and otherwise 503 with the reason."""
+        reason = "it is leaving" if self._is_leaving else machines.unready_reason(self._agent)
         if reason is not None:
             return JSONResponse({"ready": False, "error": f"not ready: {reason}"}, 503)
-        # No status of 503: a partition must not restart every agent. No peers either, because
-        # anybody may ask.
-        return JSONResponse(
-            {
-                "ready": True,
-                "problems": [
-                    f"{problem.what}: {problem.likely}" for problem in find_problems(self._agent)
-                ],
-            }
-        )
+        # Network problems do not cause a 503, or a partition would restart every agent. Peers'
+        # addresses are left out because this endpoint needs no token.
+        problems = [f"{problem.what}: {problem.likely}" for problem in find_problems(self._agent)]
+        return JSONResponse({"ready": True, "problems": problems})
+
+    # Machines
 
     @endpoint("GET /v1/overview")
-    def overview(self, request: Request) -> Json:
-        """All nodes at a glance, and what needs somebody."""
-        return build_overview(self._agent, _notices(self._program), self._program.alerts.exempt) | {
-            "cost": self._cost(self._agent)
-        }
+    def get_overview(self, request: Request) -> Json:
+        """Return a summary of all machines and the current problems."""
+        return _overview(self._program) | {"cost": self._resource_usage(self._agent)}
 
     @endpoint("GET /v1/live")
-    def live(self, request: Request) -> Json | Response:
-        """The same as server-sent events: all of it, then what changes, once a second; with ?once
-        as JSON.
-        """
-        look = partial(self._news, request.scope.get("since"), request.scope.get("key"))
-        return (
-            look(0)[1]
-            if "once" in request.query_params
-            else Stream(live_updates(look), self._program.stop)
-        )
+    def stream_overview(self, request: Request) -> Json | Response:
+        """Stream the overview and then its changes. With ?once, return the first event as JSON."""
+        poll = partial(self._live_update, request.scope.get("since"), request.scope.get("key"))
+        if "once" in request.query_params:
+            _, update = poll(0)
+            return update
+        return Stream(live_updates(poll), self._program.stop)
 
-    def _news(self, since: float | None, key: Key | None, turn: int) -> tuple[int, Json]:
-        turn, news = self._changes.changes_since(
-            turn, self._agent, _notices(self._program), self._program.alerts.exempt
+    def _live_update(
+        self, login_time: float | None, key: Key | None, revision: int
+    ) -> tuple[int, Json]:
+        program = self._program
+        revision, changes = self._tracker.changes_since(
+            revision, self._agent, _notices(program), program.alerts.exempt
         )
-        return turn, news | {
+        return revision, changes | {
             "version": __version__,
-            "cost": self._cost(self._agent),
-            "data": self._program.data_usage.status(),
-            "has_history": self._program.history is not None,
-            "ticket": self._tokens.issue_ticket(since, key),
-            "port": self._program.http and self._program.http.port,
+            "cost": self._resource_usage(self._agent),
+            "data": program.data_usage.status(),
+            "has_history": program.history is not None,
+            "ticket": self._tokens.issue_ticket(login_time, key),
+            "port": program.http and program.http.port,
         }
 
     @endpoint("GET /v1/nodes")
-    def nodes(self, request: Request) -> Json:
-        """The known nodes with their values, the age and the error bound of each."""
-        return {"nodes": view.describe_nodes(self._agent)}
+    def list_nodes(self, request: Request) -> Json:
+        """Return all machines, with the value, age and error bound of each metric."""
+        return {"nodes": machines.describe_nodes(self._agent)}
 
     @endpoint("GET /v1/nodes/{name:machine}")
-    def node(self, request: Request) -> Json:
-        """The same of one node."""
-        return {"nodes": view.describe_nodes(self._agent, self._known(request))}
+    def get_node(self, request: Request) -> Json:
+        """Return one machine, in the same format as `list_nodes`."""
+        return {"nodes": machines.describe_nodes(self._agent, self._require_known_name(request))}
 
     @endpoint("DELETE /v1/nodes/{name:machine}")
-    def forget(self, request: Request) -> Json:
-        """End the membership of a machine that is not there."""
-        agent, name = self._agent, request.path_params["name"]
+    def remove_node(self, request: Request) -> Json:
+        """Remove a dead or stopped machine from the cluster."""
+        agent = self._agent
+        name = request.path_params["name"]
         if name == agent.identity.name:
-            advice = f"`priomon down`, on {name} itself, ends its agent"
-            raise HTTPException(
-                409, f"{name} is the machine that you asked, so it is not gone; {advice}"
-            )
+            advice = f"run `priomon down` on {name} to remove it"
+            raise HTTPException(409, f"{name} is serving this request, so it is not gone; {advice}")
         if name not in agent.registry.members:
-            raise self._unknown(name)
+            raise self._unknown_node(name)
         agent.registry.remove(name, agent.now_ns())
         agent.flush()
         return {"forgotten": name}
 
     @endpoint("GET /v1/why/{name:machine}")
-    def why(self, request: Request) -> Json:
-        """Why a node counts as alive, suspect or dead."""
-        reasons = view.explain_state(self._agent, name := request.path_params["name"])
-        if reasons is None:
+    def explain_node(self, request: Request) -> Json:
+        """Explain why a node is considered alive, suspect or dead."""
+        name = request.path_params["name"]
+        explanation = machines.explain_state(self._agent, name)
+        if explanation is None:
             raise HTTPException(409, "failure detection is off (detector: none)")
-        if reasons["state"] == "unknown":
-            raise self._unknown(name)
-        return {"why": reasons, "told": format_explanation(reasons)}
+        if explanation["state"] == "unknown":
+            raise self._unknown_node(name)
+        return {"why": explanation, "told": format_explanation(explanation)}
 
     @endpoint("GET /v1/query/{name:machine}")
-    async def query(self, request: Request) -> Json:
-        """A node's values, read through other nodes: ?level=majority&deadline=2."""
-        name, asked = self._known(request), request.query_params
-        within = _number(asked, "deadline", 2, MAX_QUERY_SECONDS)
-        outcome = await self._agent.query(
-            name, parse_level(asked.get("level", "majority")), round(within * SECOND)
-        )
-        return {"query": view.describe_query(self._agent, name, outcome)}
+    async def query_node(self, request: Request) -> Json:
+        """Read a node's values from a quorum of other nodes: ?level=majority&deadline=2."""
+        name = self._require_known_name(request)
+        deadline = _number_parameter(request, "deadline", 2, MAX_QUERY_SECONDS)
+        level = parse_level(request.query_params.get("level", "majority"))
+        outcome = await self._agent.query(name, level, round(deadline * SECOND))
+        return {"query": machines.describe_query(self._agent, name, outcome)}
 
-    def _known(self, request: Request) -> str:
-        """The name in a path, of a node that is known."""
+    @endpoint("GET /v1/reach/{name:machine}")
+    async def probe_node(self, request: Request) -> Json:
+        """Check whether a node responds to a probe from a port that it has never sent to."""
+        name = request.path_params["name"]
+        target = self._agent.replica.latest.current(name)
+        if target is None:
+            raise self._unknown_node(name)
+        address = self._agent.routes.reached_at(target.address)
+        is_behind_nat = nat_group_of(target.address.host) is not None
+        is_reached = not is_behind_nat and await answers_ping(self._agent, address)
+        return {"reached": is_reached, "address": str(address)}
+
+    @endpoint("GET /v1/events")
+    def stream_events(self, request: Request) -> Response:
+        """Stream the agent's events as they happen."""
+        return event_stream(self._events)
+
+    def _require_known_name(self, request: Request) -> str:
+        """Return the machine's name in the request's path. Raises a 404 if it is unknown."""
         name: str = request.path_params["name"]
-        if name not in self._names():
-            raise self._unknown(name)
+        if name not in self._machine_names():
+            raise self._unknown_node(name)
         return name
 
-    def _unknown(self, name: str) -> HTTPException:
-        from difflib import get_close_matches  # costs memory, and few mistype a name
+    def _unknown_node(self, name: str) -> HTTPException:
+        from difflib import get_close_matches  # rarely needed, and costs memory
 
-        near = get_close_matches(name, self._names(), 1)
-        hint = f"; did you mean {near[0]!r}?" if near else "; `priomon nodes` shows all"
-        return HTTPException(404, f"no node {name!r} is known here{hint}")
+        similar = get_close_matches(name, self._machine_names(), 1)
+        hint = f"did you mean {similar[0]!r}?" if similar else "`priomon nodes` lists all"
+        return HTTPException(404, f"unknown node {name!r}; {hint}")
 
-    def _names(self) -> list[str]:
-        return [machine.name for machine in collect_machines(self._agent).values()]
+    def _machine_names(self) -> list[str]:
+        return [machine.name for machine in machines.collect_machines(self._agent).values()]
+
+    # History
 
     @endpoint("GET /v1/history/{name:machine}")
-    async def history(self, request: Request) -> Json:
-        """A node's values over time: ?seconds=3600&until=UNIX&points=300&metric=cpu."""
-        name, asked, history = request.path_params["name"], request.query_params, self._history
-        seconds = _number(asked, "seconds", 3600, MAX_HISTORY_SECONDS)
-        until = _number(asked, "until", now := time.time(), now)
-        points = ceil(_number(asked, "points", 300, MAX_POINTS))
-        answer = await history.query_node(name, until - seconds, until, points, asked.get("metric"))
-        return answer if answer["metrics"] or answer["events"] or self._known(request) else {}
+    async def get_node_history(self, request: Request) -> Json:
+        """Return a node's history: ?seconds=3600&until=UNIX&points=300&metric=cpu."""
+        history = self._history
+        now = time.time()
+        seconds = _number_parameter(request, "seconds", 3600, MAX_HISTORY_SECONDS)
+        until = _number_parameter(request, "until", now, now)
+        points = ceil(_number_parameter(request, "points", 300, MAX_POINTS))
+        name = request.path_params["name"]
+        metric = request.query_params.get("metric")
+        result = await history.query_node(name, until - seconds, until, points, metric)
+        # A removed machine still has a history, so the name is checked only if nothing was found.
+        if not result["metrics"] and not result["events"]:
+            self._require_known_name(request)
+        return result
 
     @endpoint("GET /v1/happened")
-    async def happened(self, request: Request) -> Json:
-        """What happened to all nodes: ?seconds=86400&until=UNIX."""
-        asked = request.query_params
-        until = _number(asked, "until", now := time.time(), now)
-        return await self._history.events(
-            until - _number(asked, "seconds", DAY_SECONDS, MAX_HISTORY_SECONDS), until
-        )
+    async def list_past_events(self, request: Request) -> Json:
+        """Return the past events of all nodes: ?seconds=86400&until=UNIX."""
+        now = time.time()
+        until = _number_parameter(request, "until", now, now)
+        history = self._history
+        seconds = _number_parameter(request, "seconds", DAY_SECONDS, MAX_HISTORY_SECONDS)
+        return await history.events(until - seconds, until)
 
     @endpoint("GET /v1/history")
-    async def span(self, request: Request) -> Json:
-        """For other agents, see history/backfill.py."""
-        asked, tiers = request.query_params, {tier.name: tier for tier in TIERS}
-        if (tier := tiers.get(asked.get("tier", ""))) is None:
+    async def export_history(self, request: Request) -> Json:
+        """Return stored blocks to an agent that is filling a gap (see history/backfill.py)."""
+        tiers = {tier.name: tier for tier in TIERS}
+        tier = tiers.get(request.query_params.get("tier", ""))
+        if tier is None:
             raise HTTPException(400, f"tier: expected one of {', '.join(tiers)}")
-        before = _number(asked, "before", now := time.time(), 2 * now)
+        now = time.time()
+        before = _number_parameter(request, "before", now, 2 * now)
         return await self._history.export_span(tier, before)
 
+    # Prometheus
+
+    @endpoint("GET /metrics")
+    async def export_metrics(self, request: Request) -> Response:
+        """Return all values in the Prometheus text format."""
+        program = self._program
+        counters = {
+            **self._agent.counters,
+            **self._events.counters(),
+            **program.supervisor.counters(),
+            "data_spent": program.data_usage.spent_bytes,
+            "data_budget": program.data_usage.budget,
+        }
+        chunks = []
+        for chunk in prometheus.render_chunks(self._agent, counters, program.samples.machine):
+            chunks.append(chunk)
+            await asyncio.sleep(0)  # in a large cluster, probes must be answered in between
+        return PlainTextResponse("".join(chunks), headers={"content-type": prometheus.CONTENT_TYPE})
+
+    @endpoint("GET /v1/http_sd")
+    def list_targets(self, request: Request) -> Response:
+        """Return the live nodes for Prometheus service discovery: ?port=9100."""
+        own_port = HTTP_PORT if self._program.http is None else self._program.http.port
+        port = int(_number_parameter(request, "port", own_port, MAX_PORT))
+        return JSONResponse(prometheus.discovery_targets(self._agent, port))
+
+    # The agent
+
     @endpoint("GET /v1/status")
-    def status(self, request: Request) -> Json:
-        """The agent itself."""
+    def get_status(self, request: Request) -> Json:
+        """Return the state of the agent and of each of its components."""
         program = self._program
         unmeasured = [
             {"what": what, "why": why, "broken": not isinstance(why, AccessDenied)}
             for what, why in program.samples.missing.items()
         ]
-        return view.describe_agent(self._agent) | {
-            "machine": view.describe_capacity(program.samples.machine),
+        paths = self._agent.routes.paths.alternatives()
+        return machines.describe_agent(self._agent) | {
+            "machine": machines.describe_capacity(program.samples.machine),
             "unmeasured": unmeasured,
             "history": None if program.history is None else program.history.status(),
             "state_dir_trouble": program.state.failure,
@@ -295,79 +375,35 @@ class Api:
             "channels": program.messenger.status(program.messenger.channels),
             "data": program.data_usage.status(),
             "slow_lines": slow_lines(self._agent),
-            "paths": {
-                str(announced): str(used)
-                for announced, used in self._agent.routes.paths.alternatives().items()
-            },
-        }
-
-    @endpoint("GET /v1/events")
-    def events(self, request: Request) -> Response:
-        """Server-sent events."""
-        return event_stream(self._events)
-
-    @endpoint("GET /metrics")
-    def metrics(self, request: Request) -> Response:
-        """For Prometheus."""
-        data, parts = self._program.data_usage, self._program.supervisor.counters()
-        counters = {
-            **self._agent.counters,
-            **self._events.counters(),
-            **parts,
-            "data_spent": data.spent_bytes,
-            "data_budget": data.budget,
-        }
-        page = prometheus.render_metrics(self._agent, counters, self._program.samples.machine)
-        return PlainTextResponse(page, headers={"content-type": prometheus.CONTENT_TYPE})
-
-    @endpoint("GET /v1/http_sd")
-    def http_sd(self, request: Request) -> Response:
-        """The living nodes as targets for Prometheus: ?port=9100."""
-        own = HTTP_PORT if self._program.http is None else self._program.http.port
-        return JSONResponse(
-            prometheus.discovery_targets(
-                self._agent, int(_number(request.query_params, "port", own, 65535))
-            )
-        )
-
-    @endpoint("GET /v1/reach/{name:machine}")
-    async def reach(self, request: Request) -> Json:
-        """Whether a node answers a machine that it never wrote to."""
-        target = self._agent.replica.latest.current(name := request.path_params["name"])
-        if target is None:
-            raise self._unknown(name)
-        address = self._agent.routes.reached_at(target.address)
-        is_behind_nat = nat_group_of(target.address.host) is not None
-        return {
-            "reached": not is_behind_nat and await answers_ping(self._agent, address),
-            "address": str(address),
+            "paths": {str(announced): str(used) for announced, used in paths.items()},
         }
 
     @endpoint("GET /v1/invitations")
-    def invitations(self, request: Request) -> Json:
-        """The open invitations, without their codes."""
+    def list_invitations(self, request: Request) -> Json:
+        """Return the open invitations, without their codes."""
         return {"invitations": self._program.invitations.list_open()}
 
     @endpoint("POST /v1/invitations")
-    async def invite(self, request: Request) -> Json:
-        """A line that makes another machine join: {seconds, uses}."""
-        asked = await _body(request)
+    async def create_invitation(self, request: Request) -> Json:
+        """Create an invitation: {"seconds": 3600, "uses": 10}."""
+        body = await _json_body(request)
         try:
-            seconds, uses = float(asked["seconds"]), int(asked["uses"])
+            seconds = float(body["seconds"])
+            uses = int(body["uses"])
         except (ArithmeticError, LookupError, TypeError, ValueError):
             raise HTTPException(400, 'expected {"seconds": 3600, "uses": 10}') from None
         return {"invitation": self._program.invitations.invite(seconds, uses)}
 
     @endpoint("DELETE /v1/invitations")
-    def end_invitations(self, request: Request) -> Json:
-        """End all invitations."""
+    def revoke_invitations(self, request: Request) -> Json:
+        """Revoke all of this agent's invitations."""
         return {"ended": self._program.invitations.revoke_all()}
 
     @endpoint("POST /v1/reload")
     def reload(self, request: Request) -> Json:
-        """Read settings, keys and tokens again, as after a SIGHUP."""
-        if mistakes := self._program.reload():
-            raise HTTPException(409, f"not reloaded: {'; '.join(mistakes)}")
+        """Reload settings, keys and tokens, as SIGHUP does."""
+        if errors := self._program.reload():
+            raise HTTPException(409, f"not reloaded: {'; '.join(errors)}")
         return {
             "reloaded": True,
             "warnings": self._program.reload_warnings,
@@ -376,217 +412,195 @@ class Api:
 
     @endpoint("POST /v1/leave")
     def leave(self, request: Request) -> Response:
-        """Leave the cluster for good, and end."""
-        agent, self._leaving = self._agent, True
-        with suppress(MemberError):  # it has just started, and nobody knows it
+        """Remove this machine from the cluster and stop the agent."""
+        agent = self._agent
+        self._is_leaving = True
+        with suppress(MemberError):  # an agent that has just started is not a member yet
             agent.registry.remove(agent.identity.name, agent.now_ns())
             agent.flush()
         self._leave()
         return JSONResponse({"leaving": True}, 202)
 
+    # Alerts
+
     @endpoint("GET /v1/alerts")
-    def alerts(self, request: Request) -> Json:
-        """The alerts, silences, channels and rules, and whether the caller may change them."""
-        shown = views.list_alerts(self._agent, self._program.alerts)
+    def list_alerts(self, request: Request) -> Json:
+        """Return the alerts, silences, channels and rules, and whether the caller is an admin."""
         return {
-            "alerts": shown,
-            **self._silences(),
-            **self._channels(),
-            **self._rules(),
+            "alerts": views.list_alerts(self._agent, self._program.alerts),
+            "silences": views.list_silences(self._agent, None),
+            "channels": self._channels(),
+            "rules": self._rules(),
             "may_change": request.auth is Permission.COMMAND,
         }
 
     @endpoint("POST /v1/alerts/test")
-    async def test(self, request: Request) -> Json:
-        """Send a test message: {"channel": NAME}, or {} for all channels."""
-        name, messenger = (await _body(request)).get("channel"), self._program.messenger
-        listed = zip(messenger.channels, self._channels()["channels"], strict=True)
-        channels = [
+    async def test_channels(self, request: Request) -> Json:
+        """Send a test notification: {"channel": NAME}, or {} for all channels."""
+        name = (await _json_body(request)).get("channel")
+        dispatcher = self._program.messenger
+        if not dispatcher.channels:
+            advice = "add one with `priomon alerts notify`"
+            raise HTTPException(404, f"this agent has no channel; {advice}")
+        selected = [
             channel
-            for channel, shown in listed
-            if name is None or name in (str(channel), channel.name, shown["id"], shown["label"])
+            for channel, entry in zip(dispatcher.channels, self._channels(), strict=True)
+            if name is None or name in (str(channel), channel.name, entry["id"], entry["label"])
         ]
-        if not messenger.channels:
-            raise HTTPException(
-                404, "this agent has no channel; add one with `priomon alerts notify`"
-            )
-        if not channels:
-            raise HTTPException(
-                404, f"no channel {name!r} here; there is {', '.join(map(str, messenger.channels))}"
-            )
-        await messenger.send_test(channels)
-        return {"channels": messenger.status(channels)}
+        if not selected:
+            available = ", ".join(map(str, dispatcher.channels))
+            raise HTTPException(404, f"unknown channel {name!r}; available: {available}")
+        await dispatcher.send_test(selected)
+        return {"channels": dispatcher.status(selected)}
 
     @endpoint("POST /v1/alerts/channels")
-    async def channels(self, request: Request) -> Json:
-        """Tell people from all machines: {"add": "ntfy:TOPIC"}, or no longer: {"remove":
-        "ntfy:TOPIC"}.
-        """
-        match await _body(request):
-            case {"add": str(line)}:
-                self._program.shared.add_channel(line)
-            case {"remove": str(line)}:
-                self._program.shared.remove_channel(line)
+    async def change_channels(self, request: Request) -> Json:
+        """Change the cluster's channels: {"add": "ntfy:TOPIC"} or {"remove": "ntfy:TOPIC"}."""
+        match await _json_body(request):
+            case {"add": str(channel)}:
+                self._program.shared.add_channel(channel)
+            case {"remove": str(channel)}:
+                self._program.shared.remove_channel(channel)
             case _:
                 raise HTTPException(400, 'expected {"add": channel} or {"remove": channel}')
-        return self._channels()
-
-    def _channels(self) -> Json:
-        return {"channels": views.list_channels(self._program.messenger, self._program.shared)}
+        return {"channels": self._channels()}
 
     @endpoint("POST /v1/alerts/rules")
-    async def rules(self, request: Request) -> Json:
-        """Change a rule: {"rule": "memory_full", "above": 90}, or {"remove": "memory_full"}; both
-        take "nodes" and "subjects".
+    async def change_rules(self, request: Request) -> Json:
+        """Change a rule: {"rule": "memory_full", "above": 90} or {"remove": "memory_full"}.
+
+        Both forms accept "nodes" and "subjects".
         """
-        asked, shared = await _body(request), self._program.shared
-        match asked:
+        body = await _json_body(request)
+        shared = self._program.shared
+        match body:
             case {"remove": str(name)}:
-                shared.remove_rule(name, asked.get("nodes", ()), asked.get("subjects", ()))
+                shared.remove_rule(name, body.get("nodes", ()), body.get("subjects", ()))
             case {"rule": str()}:
                 try:
-                    shared.set_rule(asked)
+                    shared.set_rule(body)
                 except SettingsError as error:
                     raise HTTPException(400, "; ".join(error.problems)) from None
             case _:
-                raise HTTPException(
-                    400, 'expected {"rule": name} with its keys, or {"remove": name}'
-                )
-        return self._rules()
-
-    def _rules(self) -> Json:
-        return {"rules": views.list_rules(self._agent, self._program.alerts, self._program.shared)}
+                raise HTTPException(400, 'expected {"rule": name, ...} or {"remove": name}')
+        return {"rules": self._rules()}
 
     @endpoint("GET /v1/silences")
-    def silences(self, request: Request) -> Json:
-        """The silences, or with ?node=web-3 those that cover it; and whether who asks may change
-        them.
-        """
-        return self._silences(request.query_params.get("node")) | {
-            "may_change": request.auth is Permission.COMMAND
+    def list_silences(self, request: Request) -> Json:
+        """Return all silences, or with ?node=web-3 those that cover one node."""
+        return {
+            "silences": views.list_silences(self._agent, request.query_params.get("node")),
+            "may_change": request.auth is Permission.COMMAND,
         }
 
-    def _silences(self, node: str | None = None) -> Json:
-        return {"silences": views.list_silences(self._agent, node)}
-
     @endpoint("POST /v1/silences")
-    async def silence(self, request: Request) -> Json:
-        """Begin a silence: {"nodes": "db-*", "seconds": 7200, "reason": "upgrade"}, optionally with
-        "subject" and "rule"; 0 ends it.
+    async def change_silence(self, request: Request) -> Json:
+        """Add a silence: {"nodes": "db-*", "seconds": 7200, "reason": "upgrade"}.
+
+        "subject" and "rule" narrow it down. 0 seconds ends the silence.
         """
-        asked, agent = await _body(request), self._agent
-        nodes, seconds, reason = asked.get("nodes"), asked.get("seconds"), asked.get("reason", "")
+        body = await _json_body(request)
+        nodes = body.get("nodes")
+        seconds = body.get("seconds")
+        reason = body.get("reason", "")
         if not (
             isinstance(nodes, str)
             and nodes
             and isinstance(seconds, int | float)
             and isinstance(reason, str)
         ):
-            raise HTTPException(
-                400, 'expected {"nodes": pattern, "seconds": number, "reason": text}'
-            )
+            expected = '{"nodes": pattern, "seconds": number, "reason": text}'
+            raise HTTPException(400, f"expected {expected}")
         if not 0 <= seconds <= MAX_LIFE_SECONDS:
-            raise HTTPException(400, f"seconds: expected 0 to {MAX_LIFE_SECONDS}, found {seconds}")
-        subject, rule = (
-            normalize_mount_point(str(asked.get("subject") or "")),
-            str(asked.get("rule") or ""),
-        )
+            expected = f"0 to {MAX_LIFE_SECONDS}"
+            raise HTTPException(400, f"seconds: expected {expected}, found {seconds}")
+        subject = normalize_mount_point(str(body.get("subject") or ""))
+        rule = str(body.get("rule") or "")
+
+        agent = self._agent
         if seconds == 0:
             end_silence(agent.node, nodes, agent.now_ns(), subject, rule)
-        elif typo := views.find_typo(
-            agent, self._program.alerts, Silence(nodes, seconds, reason, subject, rule)
-        ):
-            raise HTTPException(404, typo)
         else:
+            silence = Silence(nodes, seconds, reason, subject, rule)
+            if typo := views.find_typo(agent, self._program.alerts, silence):
+                raise HTTPException(404, typo)
             start_silence(agent.node, nodes, seconds, reason, agent.now_ns(), subject, rule)
         agent.flush()
-        return self._silences()
+        return {"silences": views.list_silences(agent, None)}
+
+    def _channels(self) -> list[Json]:
+        return views.list_channels(self._program.messenger, self._program.shared)
+
+    def _rules(self) -> list[Json]:
+        return views.list_rules(self._agent, self._program.alerts, self._program.shared)
 
 
-async def _body(request: Request) -> Json:
-    """The JSON object in a request."""
+async def _json_body(request: Request) -> Json:
+    """Return the JSON object in a request's body. An empty body counts as {}."""
     try:
         document = json.loads(await read_body(request, MAX_BODY_BYTES) or b"{}")
     except (ValueError, RecursionError):
         document = None
     if not isinstance(document, dict):
-        raise HTTPException(400, "expected an object in JSON")
+        raise HTTPException(400, "expected a JSON object")
     return document
 
 
-def _number(asked: QueryParams, name: str, otherwise: float, most: float) -> float:
-    """A number in a request, above 0 and at most `most`."""
-    text = asked.get(name, str(otherwise))
-    try:
-        number = float(text)
-    except ValueError:
-        number = 0.0
-    if not 0 < number <= most:
-        raise HTTPException(
-            400, f"{name}: expected more than 0 and up to {most:.10g}, found {text!r}"
-        )
-    return number
+def _number_parameter(request: Request, name: str, default: float, maximum: float) -> float:
+    """Return a numeric query parameter. Raises a 400 unless it is above 0 and at most `maximum`."""
+    text = request.query_params.get(name, str(default))
+    with suppress(ValueError):
+        if 0 < float(text) <= maximum:
+            return float(text)
+    expected = f"more than 0 and up to {maximum:.10g}"
+    raise HTTPException(400, f"{name}: expected {expected}, found {text!r}")
 
 
-def _as_response(
-    handler: Callable[[Request], Any], program: Program, is_saved: bool
-) -> Callable[[Request], Awaitable[Response]]:
-    async def answer(request: Request) -> Response:
-        found = handler(request)
-        found = await found if isawaitable(found) else found
-        if (
-            request.method not in ("GET", "HEAD")
-            and is_saved
-            and (reason := await program.shared_state.commit()) is not None
-        ):
-            raise HTTPException(
-                507,
-                (
-                    f"the change is in effect, but this machine could not save it: {reason}; "
-                    "check its state folder"
-                ),
-            )
-        return found if isinstance(found, Response) else JSONResponse(found)
-
-    return answer
-
-
-def _notices(program: Program) -> list[Json]:
+def _notices(program: Components) -> list[Json]:
     """Return everything that needs attention, the worst first."""
     return [*program.alerts.notices(), *program.slow_line_notices.notices()]
 
 
+def _overview(program: Components) -> Json:
+    return machines.build_overview(program.agent, _notices(program), program.alerts.exempt)
+
+
+def _wrap_handler(
+    handler: Callable[[Request], Any], program: Components, is_durable: bool
+) -> Callable[[Request], Awaitable[Response]]:
+    """Adapt a method of `Api` to Starlette. With `is_durable`, wait until changes are on disk."""
+
+    async def respond(request: Request) -> Response:
+        result = handler(request)
+        if isawaitable(result):
+            result = await result
+        if is_durable and request.method not in ("GET", "HEAD"):
+            failure = await program.shared_state.commit()
+            if failure is not None:
+                problem = "the change is in effect, but this machine could not save it"
+                raise HTTPException(507, f"{problem}: {failure}; check its state folder")
+        return result if isinstance(result, Response) else JSONResponse(result)
+
+    return respond
+
+
 def create_app(
-    program: Program,
+    program: Components,
     tokens: Tokens,
     events: EventSource,
     leave: Callable[[], None],
-    more: Sequence[BaseRoute] = (),
+    extra_routes: Sequence[BaseRoute] = (),
 ) -> App:
-    """The application for the agent of `program`, with `more` routes.
-
-    `leave` makes the agent leave and returns at once.
-    """
+    """Create an agent's ASGI application. `leave` starts its shutdown and returns immediately."""
     api = Api(program, tokens, events, leave)
-    paths = [
-        (method, path, _as_response(getattr(api, name), program, path.startswith(DURABLE_PATHS)))
-        for method, path, name in ROUTES
-    ]
-    paths += [
-        (method, former_path, answer)
-        for method, path, answer in paths
-        for former_path, now in deprecated.PATHS.items()
-        if now == path
-    ]
-    routes = [Route(path, answer, methods=[method]) for method, path, answer in paths]
-    pages = Pages(
-        lambda: build_overview(program.agent, _notices(program), program.alerts.exempt), tokens
-    )
-    return build_app(
-        [*routes, *pages.routes, *more],
-        events,
-        tokens,
-        Permission.READ,
-        error_response,
-        ERROR_STATUSES,
-    )
+    routes: list[BaseRoute] = []
+    deprecated_routes = []
+    for method, path, name in ROUTES:
+        handler = _wrap_handler(getattr(api, name), program, path.startswith(DURABLE_PATHS))
+        routes.append(Route(path, handler, methods=[method]))
+        for old_path, new_path in deprecated.PATHS.items():
+            if new_path == path:
+                deprecated_routes.append(Route(old_path, handler, methods=[method]))
+    pages = Pages(lambda: _overview(program), tokens)
+    routes += [*deprecated_routes, *pages.routes, *extra_routes]
+    return build_app(routes, events, tokens, Permission.READ, error_response, ERROR_STATUSES)

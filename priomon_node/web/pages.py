@@ -1,14 +1,12 @@
-"""The page of an agent, for people: all machines, live, with nothing but files.
+"""The routes of an agent's web page, which consists of static files.
 
-    GET  /                     the page; its script follows /v1/live. Programs such as curl get the text
-    GET  /text                 all machines as text, for browsers without JavaScript
-    GET  /login                the form for the password; POST /login logs in or out. A ticket of another agent also logs in
-    GET  /static/...           style, scripts and pictures
+    GET  /              the page, whose script follows /v1/live; clients such as curl get the text
+    GET  /text          all machines as text, for browsers without JavaScript
+    GET  /login         the login form; with ?ticket= from another agent, it logs in directly
+    POST /login         logs in or out
+    GET  /static/...    scripts and style sheets
 
-When the agent dies, the page goes on at another one, so it may ask others for their health.
-
-A proxy may serve all this below a path of its own. So the page and its redirects name paths from
-where they are.
+A proxy may serve all this under a prefix, so the page and its redirects use relative paths.
 """
 
 from __future__ import annotations
@@ -40,134 +38,122 @@ from priomon_node.web.access import (
 from priomon_node.web.server import read_body
 
 PAGE_FOLDER = Path(__file__).parent / "page"
+# The page checks the health of other agents, so that it can fail over to one of them.
 PAGE_SECURITY_POLICY = SECURITY_HEADERS["content-security-policy"].replace(
     "connect-src 'self'", "connect-src 'self' http: https:"
 )
-TEXT_REFRESH_SECONDS = 5  # seconds until a browser asks for the text again
-MAX_FORM_BYTES = 4 << 10  # bytes
-# `html.escape` takes 0.3 MB.
+TEXT_REFRESH_SECONDS = 5
+MAX_FORM_BYTES = 4 << 10
+# Importing `html.escape` would cost 0.3 MB.
 HTML_ESCAPES = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})
 PASSWORD_HINT = (
-    "Enter the read-only password, or the admin password to make changes."
-    " To see them, run <code>priomon up</code> in a terminal on any machine of the cluster."
+    "Enter the read-only password, or the admin password to make changes. "
+    "To see them, run <code>priomon up</code> in a terminal on any machine of the cluster."
 )
-TOKEN_HINT = (
-    "This machine uses token files. Enter a read token, or a command token to make changes."
-)
-# Else text, which browsers do not run.
+TOKEN_HINT = "This machine uses token files. Enter a read token, or an admin token to make changes."
+# All other files are served as plain text, which browsers do not execute.
 MEDIA_TYPES = {".css": "text/css", ".js": "text/javascript", ".mjs": "text/javascript"}
 
 
-def static_files(*more: Path) -> Mount:
-    """The files of the page and those in `more` folders, which browsers keep as long as they are
-    the same.
+def static_files(*extra_folders: Path) -> Mount:
+    """Return the route for the page's files and those in `extra_folders`, cached by ETag.
 
-    `StaticFiles` would load a library for threads and start one, which takes 1.7 MB in every agent.
+    Starlette's `StaticFiles` would start a thread pool, which costs 1.7 MB in every agent.
     """
-    known = {
-        str(path.relative_to(folder)): path
-        for folder in (PAGE_FOLDER / "static", *more)
-        for path in folder.rglob("*.*")
-    }
+    files = {}
+    for folder in (PAGE_FOLDER / "static", *extra_folders):
+        for path in folder.rglob("*.*"):
+            files[str(path.relative_to(folder))] = path
 
-    async def answer(request: Request) -> Response:
-        if (path := known.get(request.path_params["name"])) is None:
+    async def serve_file(request: Request) -> Response:
+        path = files.get(request.path_params["name"])
+        if path is None:
             raise HTTPException(404)
         content = path.read_bytes()
         headers = {"cache-control": "no-cache", "etag": f'"{crc32(content):08x}"'}
         if headers["etag"] in request.headers.get("if-none-match", ""):
             return Response(None, 304, headers)
-        return Response(
-            content, headers=headers, media_type=MEDIA_TYPES.get(path.suffix, "text/plain")
-        )
+        return Response(content, 200, headers, MEDIA_TYPES.get(path.suffix, "text/plain"))
 
-    return Mount("/static", routes=[Route("/{name:path}", answer)])
+    return Mount("/static", routes=[Route("/{name:path}", serve_file)])
 
 
 class Pages:
-    """The `routes` of the page. `look` gives the overview."""
+    """The handlers of the page's `routes`."""
 
-    def __init__(self, look: Callable[[], Json], tokens: Tokens) -> None:
-        self._look = look
+    def __init__(self, get_overview: Callable[[], Json], tokens: Tokens) -> None:
+        self._get_overview = get_overview
         self._tokens = tokens
         self.routes: list[BaseRoute] = [
-            Route("/", self.page),
-            Route("/text", self.text),
-            Route("/login", self.login_form),
-            Route("/login", self.login, methods=["POST"]),
+            Route("/", self.show_page),
+            Route("/text", self.show_text),
+            Route("/login", self.show_login_form),
+            Route("/login", self.submit_login_form, methods=["POST"]),
             static_files(),
         ]
 
-    async def text(self, request: Request) -> Response:
-        from priomon_node.display.table import render_page
+    async def show_text(self, request: Request) -> Response:
+        from priomon_node.display.table import render_page  # rarely needed, and costs memory
         from priomon_node.display.text import plain_text
 
-        text = "".join(f"{plain_text(line)}\n" for line in render_page(self._look()))
+        text = "".join(f"{plain_text(line)}\n" for line in render_page(self._get_overview()))
         return PlainTextResponse(text, headers={"refresh": f"{TEXT_REFRESH_SECONDS}"})
 
-    async def page(self, request: Request) -> Response:
+    async def show_page(self, request: Request) -> Response:
         if not accepts_html(request):
-            return await self.text(request)
-        return HTMLResponse(
-            _read(request, "index"), headers={"content-security-policy": PAGE_SECURITY_POLICY}
-        )
+            return await self.show_text(request)
+        headers = {"content-security-policy": PAGE_SECURITY_POLICY}
+        return HTMLResponse(_render(request, "index"), headers=headers)
 
-    async def login_form(self, request: Request) -> Response:
-        if self._tokens.ticket_login_time(ticket := request.query_params.get("ticket", "")) is None:
-            return HTMLResponse(_read(request, "login"))
-        answer = RedirectResponse(_root(request), 303)
-        set_ticket_cookie(request, answer.headers, ticket)
-        return answer
+    async def show_login_form(self, request: Request) -> Response:
+        ticket = request.query_params.get("ticket", "")
+        if self._tokens.ticket_login_time(ticket) is None:
+            return HTMLResponse(_render(request, "login"))
+        redirect = RedirectResponse(_root_path(request), 303)
+        set_ticket_cookie(request, redirect.headers, ticket)
+        return redirect
 
-    async def login(self, request: Request) -> Response:
+    async def submit_login_form(self, request: Request) -> Response:
         form = parse_qs((await read_body(request, MAX_FORM_BYTES)).decode(errors="replace"))
+        redirect = RedirectResponse(_root_path(request), 303)
         if "logout" in form:
-            leaving = RedirectResponse(_root(request), 303)
-            clear_cookies(request, leaving)
-            return leaving
-        given = form.get("password", [""])[0].strip()
-        if self._tokens.permission_of(given) is None:
-            return HTMLResponse(
-                _read(request, "login").replace('role="alert" hidden', 'role="alert"'), 401
-            )
-        answer = RedirectResponse(_root(request), 303)
-        set_login_cookie(request, answer, given)
-        return answer
+            clear_cookies(request, redirect)
+            return redirect
+        password = form.get("password", [""])[0].strip()
+        if self._tokens.permission_of(password) is None:
+            with_error = _render(request, "login").replace('role="alert" hidden', 'role="alert"')
+            return HTMLResponse(with_error, 401)
+        set_login_cookie(request, redirect, password)
+        return redirect
 
 
 def accepts_html(request: Request) -> bool:
-    """Whether a browser shows the answer to somebody."""
+    """Return whether the client is a browser that will display the response."""
     return "text/html" in request.headers.get("accept", "")
 
 
 def error_response(request: Request, status: int, reason: str) -> Response:
-    """An error as a page, or as {"error": reason} for programs."""
+    """Return an error as a page for browsers, or as {"error": reason} for programs."""
     headers = {"www-authenticate": "Bearer"} if status == 401 else None
     if not accepts_html(request):
         return JSONResponse({"error": reason}, status, headers)
-    # Only the second has room for the reason.
-    page = _read(request, "login" if status == 401 else "message")
-    return HTMLResponse(
-        page.replace("{reason}", f"{reason[:1].upper()}{reason[1:]}.".translate(HTML_ESCAPES)),
-        status,
-        headers,
-    )
+    if status == 401:
+        return HTMLResponse(_render(request, "login"), status, headers)
+    sentence = f"{reason[:1].upper()}{reason[1:]}.".translate(HTML_ESCAPES)
+    return HTMLResponse(_render(request, "message").replace("{reason}", sentence), status)
 
 
-def _read(request: Request, name: str) -> str:
+def _render(request: Request, name: str) -> str:
+    """Return an HTML file with its {hint} and {root} placeholders filled in."""
     hint = TOKEN_HINT if request.scope.get("has_token_files") else PASSWORD_HINT
-    return (
-        (PAGE_FOLDER / f"{name}.html")
-        .read_text("utf-8")
-        .replace("{hint}", hint)
-        .replace("{root}", _root(request).translate(HTML_ESCAPES))
-    )
+    template = (PAGE_FOLDER / f"{name}.html").read_text("utf-8")
+    root = _root_path(request).translate(HTML_ESCAPES)
+    return template.replace("{hint}", hint).replace("{root}", root)
 
 
-def _root(request: Request) -> str:
-    """The way from a path to the page: the one that a proxy names, else up as many steps as there
-    are below it.
-    """
+def _root_path(request: Request) -> str:
+    """Return the page's location: the prefix that a proxy reports, or else a relative path."""
     if prefix := request.headers.get("x-forwarded-prefix"):
         return f"{prefix.rstrip('/')}/"
-    return "../" * (request.scope.get("raw_path", b"/").count(b"/") - 1) or "./"
+    depth = request.scope.get("raw_path", b"/").count(b"/") - 1
+    return "../" * depth or "./"

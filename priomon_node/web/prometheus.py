@@ -1,87 +1,88 @@
-"""What an agent knows, in the text format of Prometheus (version 0.0.4).
+"""Exports what an agent knows in the Prometheus text format (version 0.0.4).
 
-    priomon_node_...    what this agent knows of every node, labelled node="a"
-    priomon_line_...    the same for the lines of nodes that have to limit their rate
-    priomon_machine_... the machine of this agent, exactly
-    priomon_agent_...   this agent itself
-    priomon_build_info, process_...   as other exporters have them
-    and at the end what had another name in an earlier release, under that name
+    priomon_node_*      every node, labelled node="a"
+    priomon_line_*      nodes that limit their sending rate because of a slow line
+    priomon_machine_*   the exact values of this agent's machine
+    priomon_agent_*     this agent
+    priomon_build_info, process_*   as in other exporters
 
-Each metric is a family with its base unit in the name, such as priomon_node_cpu_ratio. The page is
-written by hand, because the registry of a client library would hold a second copy of all values in
-the memory of a monitored machine.
+Series that were renamed are also exported under their old names, at the end.
+
+Each metric is a family whose name ends in its base unit, such as priomon_node_cpu_ratio. The text
+is written without a client library, whose registry would keep a second copy of all values in
+memory.
 """
 
 from __future__ import annotations
 
-import re
 import resource
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import cache
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from priomon_core import __version__
 from priomon_core.description import standard_metric
-from priomon_core.errors import SettingError
-from priomon_core.metrics import Metric
+from priomon_core.metrics import ABSENT, Metric
 from priomon_node import machines
 from priomon_node.data_usage import process_memory
 from priomon_node.logs import EVENT_TYPES
-from priomon_node.machines import Json
+from priomon_node.machines import Json, Machine
 from priomon_node.settings import deprecated
+from priomon_node.settings.series import NODE_FAMILIES, UNITS, family_name, sanitize_name
 from priomon_node.slow_lines import slow_lines
 
 if TYPE_CHECKING:
     from priomon_node.agent import Agent
-    from priomon_node.measure.samples import Machine
+    from priomon_node.measure.samples import Machine as LocalMachine
 
-START_TIME = time.time()  # with the agent, which imports this before it takes part
+START_TIME = time.time()  # the agent imports this module while it starts
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+DOWN_STATES = ("dead", "left")
 
-# unit of a metric -> base unit of Prometheus, and how many of the former it is
-UNITS = {
-    "%": ("ratio", 100),
-    "B": ("bytes", 1),
-    "B/s": ("bytes_per_second", 1),
-    "s": ("seconds", 1),
-    "ms": ("seconds", 1000),
-    "1/s": ("per_second", 1),
-}
+Series = tuple[Mapping[str, str], float]  # labels and value
 
-# families of every node; no metric may have one of these names
-NODE_FAMILIES = {
-    "priomon_node_up": "Whether a node lives (1), or is dead or has left (0).",
-    "priomon_node_state": "The state of a node: alive, suspect, dead or left.",
-    "priomon_node_age_seconds": "Time since the newest sample that this agent has of a node.",
-    "priomon_node_info": "The address, the generation, the release and the tags of a node.",
-    "priomon_node_metric_missing_seconds": (
-        "For how long a metric of a node has not been measured, while it is not."
-    ),
-}
 
-# key of a slow line -> family and help text. Only nodes that limit their rate have these series.
+class Family(NamedTuple):
+    """All series with one metric name. `kind` is "gauge" or "counter"."""
+
+    name: str
+    kind: str
+    help: str
+    series: Sequence[Series]
+
+
+class LabelledCounter(NamedTuple):
+    """A family for the agent's counters that share a prefix. The rest of a name becomes a label."""
+
+    name: str
+    help: str
+    label: str
+    known_values: Sequence[str]
+
+
+# The key in a slow line's description -> family name and help text.
 LINE_FAMILIES = {
     "rate_bytes_per_second": (
         "priomon_line_rate_bytes_per_second",
         "The rate to which a node limits its gossip because its line is slow.",
     ),
-    "bottleneck": ("priomon_line_bottleneck", "Whether the line of a node delays updates."),
+    "bottleneck": ("priomon_line_bottleneck", "Whether a node's line delays updates."),
     "overloaded": (
         "priomon_line_overloaded",
-        "Whether even critical updates do not fit the line of a node.",
+        "Whether a node's line is too slow even for critical updates.",
     ),
     "behind_seconds": (
         "priomon_line_behind_seconds",
-        "How long the oldest low-priority update has been waiting for the line of a node.",
+        "How long the oldest low-priority update has been waiting for a node's line.",
     ),
 }
 
-# counter of an agent -> family and help text. All are exported from the start, or rate() would miss
-# their first event.
+# The agent's counter -> family name and help text. All are exported from the start, because rate()
+# would otherwise miss their first increase.
 COUNTERS = {
-    "samples": ("samples", "Samples taken of this machine."),
+    "samples": ("samples", "Samples taken on this machine."),
     "samples_failed": ("failed_samples", "Samples that failed."),
     "datagrams_sent": ("sent_datagrams", "Datagrams sent."),
     "bytes_sent": ("sent_bytes", "UDP payload sent."),
@@ -89,465 +90,426 @@ COUNTERS = {
     "bytes_received": ("received_bytes", "UDP payload received, including dropped datagrams."),
     "name_conflicts": (
         "name_conflicts",
-        "Times that this node had to take another name because another one had its own.",
+        "Times that this node was renamed because another node had the same name.",
     ),
     "datagrams_returned": (
         "returned_datagrams",
-        "Datagrams that came back, such as from a port where nobody listens.",
+        "Datagrams that caused an ICMP error, such as port unreachable.",
     ),
     "datagrams_passed_on": (
         "passed_on_datagrams",
-        "Datagrams passed on between nodes that cannot reach each other.",
+        "Datagrams relayed between nodes that cannot reach each other.",
     ),
     "path_validation_datagrams": (
         "path_validation_datagrams",
-        "Challenges and responses sent to validate addresses of peers.",
+        "Challenges and responses sent to validate peers' addresses.",
     ),
     "peers_of_other_strategies": (
         "peers_of_other_strategies",
-        "Peers that gossip by another strategy.",
+        "Peers that use a different gossip strategy.",
     ),
-    "event_readers_dropped": ("dropped_event_readers", "Readers of /v1/events that were too slow."),
+    "event_readers_dropped": (
+        "dropped_event_readers",
+        "Clients of /v1/events that were disconnected for reading too slowly.",
+    ),
 }
-# prefix of counters that end in a detail -> family, help text, label of the detail, known details
+
+_DROP_CAUSES = (
+    "plain",
+    "short",
+    "unknown_key",
+    "forged",
+    "replayed",
+    "sealed",
+    "other_cluster",
+    "other_release",
+    "too_old",
+    "malformed",
+)
+
+# By the prefix of the agent's counters.
 LABELLED_COUNTERS = {
-    "dropped_": (
-        "dropped_datagrams",
-        "Datagrams received and refused, by cause.",
-        "cause",
-        (
-            "plain",
-            "short",
-            "unknown_key",
-            "forged",
-            "replayed",
-            "sealed",
-            "other_cluster",
-            "other_release",
-            "too_old",
-            "malformed",
-        ),
+    "dropped_": LabelledCounter(
+        "dropped_datagrams", "Datagrams received and rejected, by cause.", "cause", _DROP_CAUSES
     ),
-    "failed_": (
+    "failed_": LabelledCounter(
         "part_failures",
-        "Failures of this agent's parts that nobody expected. Each part restarts by itself.",
+        "Unexpected failures of this agent's components, which restart automatically.",
         "part",
         (),
     ),
-    "unsent_": (
+    "unsent_": LabelledCounter(
         "unsent_datagrams",
-        "Datagrams that this machine did not send, by error.",
+        "Datagrams that the kernel refused to send, by error.",
         "error",
         ("EPERM", "ENETUNREACH"),
     ),
-    "noticed_": (
+    "noticed_": LabelledCounter(
         "noticed_events",
-        "What this agent noticed about nodes, by kind.",
+        "Membership events seen by this agent, by type.",
         "event",
         tuple(EVENT_TYPES),
     ),
 }
 
-DOWN_STATES = ("dead", "left")
 
-DEPRECATED_UNITS = {"%": "percent", "ms": "milliseconds"}  # of metrics, where they were others
-
-Series = tuple[Mapping[str, str], float]  # labels, and the value
-Family = tuple[str, str, str, Sequence[Series]]  # name, type, help text, series
-Families = Mapping[str, Family]
-
-# former families whose series are not those of the present one; each gets the series of today's
-# families by name
-DEPRECATED_SERIES: dict[str, Callable[[Mapping[str, Sequence[Series]]], Sequence[Series]]] = {
-    "priomon_agent_uptime_seconds": lambda _: [({}, time.time() - START_TIME)],
-    "priomon_agent_socket_errors_total": lambda today: [
-        (
-            {},
-            sum(
-                count
-                for kind in ("unsent", "returned")
-                for _, count in today[f"priomon_agent_{kind}_datagrams_total"]
-            ),
-        )
-    ],
-    "priomon_agent_dropped_total": lambda today: [
-        *today["priomon_agent_dropped_datagrams_total"],
-        *(
-            ({"cause": "slow_listener"}, count)
-            for _, count in today["priomon_agent_dropped_event_readers_total"]
-        ),
-    ],
-    "priomon_agent_news_total": lambda today: [
-        ({"kind": "useful" if labels["kind"] == "new" else "redundant"}, count)
-        for labels, count in today["priomon_agent_received_updates_total"]
-    ],
-    "priomon_agent_queued": lambda today: [
-        ({"queue": "events"}, count) for _, count in today["priomon_agent_waiting_events"]
-    ],
-}
+def render_metrics(agent: Agent, counters: Mapping[str, int], machine: LocalMachine) -> str:
+    """Return the body of /metrics."""
+    return "".join(render_chunks(agent, counters, machine))
 
 
-@cache
-def family_names(metrics: tuple[Metric, ...]) -> tuple[str, ...]:
-    """The family of each metric.
+def render_chunks(
+    agent: Agent, counters: Mapping[str, int], machine: LocalMachine
+) -> Iterator[str]:
+    """Yield the body of /metrics one family at a time, so that the caller can pause in between.
 
-    Raises `SettingError` if two metrics share one, or PrioMon has it already.
+    All values of nodes come from one snapshot, which is taken for the first chunk.
     """
-    taken = dict.fromkeys(NODE_FAMILIES, "")
-    for metric in metrics:
-        family = family_name(metric)
-        if family in taken:
-            other = f"the metric {taken[family]!r}" if taken[family] else "one of PrioMon's own"
-            raise SettingError(
-                f"metric {metric.name!r}: its series at /metrics would be {family}, like {other}; "
-                "choose another name"
-            )
-        taken[family] = metric.name
-    return tuple(taken)[len(NODE_FAMILIES) :]
-
-
-def family_name(metric: Metric) -> str:
-    unit, _ = UNITS.get(metric.unit, ("", 1))
-    return _label(f"priomon_node_{metric.name}" + (f"_{unit}" if unit else ""))
-
-
-def _label(name: str) -> str:
-    return re.sub(r"[^a-zA-Z0-9_]", "_", name)
-
-
-def _tags(node: Json) -> dict[str, str]:
-    return {f"tag_{_label(name)}": value for name, value in node["tags"].items()}
-
-
-def render_metrics(agent: Agent, counters: Mapping[str, int], machine: Machine) -> str:
-    """The whole page. Raises `SettingError` as `family_names` does."""
-    present = (
-        *_nodes(agent),
-        *_lines(agent),
-        *_machine(machine),
-        *_agent(agent),
-        *_counters(counters),
-        *_process(),
-    )
-    found = {family[0]: family for family in present}
-    return "".join(
-        line for family in (*present, *_formerly(agent, found)) for line in _written(*family)
-    )
+    metrics = machines.cluster_metrics(agent)
+    current: dict[str, Family] = {}
+    for family in chain(
+        _node_families(agent, metrics),
+        _line_families(agent),
+        _machine_families(machine),
+        _agent_families(agent),
+        _counter_families(counters),
+        _process_families(),
+    ):
+        current[family.name] = family
+        yield _format_family(family)
+    for family in _deprecated_families(metrics, current):
+        yield _format_family(family)
 
 
 def discovery_targets(agent: Agent, port: int) -> list[Json]:
-    """The living nodes as Prometheus' `http_sd_configs` wants them, each at `port` and with its
-    name as `instance`.
+    """Return the live nodes in the format of `http_sd_configs`, each with the given port.
 
-    Those behind another router than this agent are left out: who asks could reach another machine
-    at their address.
+    Nodes behind a different NAT router are left out, because on this agent's network their
+    addresses could belong to other machines.
     """
-    known = machines.describe_nodes(agent)
-    reached = {None, *(node["behind"] for node in known if node.get("self"))}
-    return [
-        {
-            "targets": [f"{node['address'].rpartition(':')[0]}:{port}"],
-            "labels": {"instance": node["name"]} | _tags(node),
-        }
-        for node in known
-        if node["state"] not in DOWN_STATES and node["behind"] in reached
-    ]
-
-
-def _nodes(agent: Agent) -> Iterator[Family]:
-    # Of two nodes with one name the newer, as a series may come only once.
-    known = {node["name"]: node for node in machines.describe_nodes(agent)}
-    judged = [(name, node["state"]) for name, node in known.items() if node["state"]]
-    readings = [
-        (name, of, each)
-        for name, node in known.items()
-        if node["state"] not in DOWN_STATES
-        for of, each in node["metrics"].items()
-    ]
-    told: tuple[list[Series], ...] = (
-        [({"node": name}, int(state not in DOWN_STATES)) for name, state in judged],
-        [({"node": name, "state": state}, 1) for name, state in judged],
-        [
-            ({"node": name}, node["age_seconds"])
-            for name, node in known.items()
-            if node["age_seconds"] is not None
-        ],
-        [
-            (
-                {
-                    "node": name,
-                    **{key: str(node[key] or "") for key in ("address", "generation", "release")},
-                }
-                | _tags(node),
-                1,
-            )
-            for name, node in known.items()
-        ],
-        [
-            ({"node": name, "metric": of}, each["missing_seconds"])
-            for name, of, each in readings
-            if each["missing_seconds"] is not None
-        ],
-    )
-    for (family, text), series in zip(NODE_FAMILIES.items(), told, strict=True):
-        yield family, "gauge", text, series
-    # Nodes may differ in what they call a metric, but a family may come only once.
-    written = {*NODE_FAMILIES}
-    for metric in machines.cluster_metrics(agent):
-        if (family := family_name(metric)) in written:
+    nodes = machines.describe_nodes(agent)
+    reachable_routers = {None, *(node["behind"] for node in nodes if node.get("self"))}
+    targets = []
+    for node in nodes:
+        if node["state"] in DOWN_STATES or node["behind"] not in reachable_routers:
             continue
-        written.add(family)
-        _, scale = UNITS.get(metric.unit, ("", 1))
-        measured = [
-            (name, each["value"])
-            for name, of, each in readings
-            if (of, each["unit"]) == (metric.name, metric.unit)
-        ]
-        series = [({"node": name}, value / scale) for name, value in measured if value is not None]
-        yield (
-            family,
-            "gauge",
-            f"The metric {metric.name} of a node, {_precision(metric, scale)}.",
-            series,
-        )
+        host, _, _ = node["address"].rpartition(":")
+        labels = {"instance": node["name"]} | _tag_labels(node)
+        targets.append({"targets": [f"{host}:{port}"], "labels": labels})
+    return targets
 
 
-def _lines(agent: Agent) -> Iterator[Family]:
-    lines = {line["node"]: line for line in slow_lines(agent)}
-    for key, (family, text) in LINE_FAMILIES.items():
-        yield (
-            family,
-            "gauge",
-            text,
-            [({"node": name}, float(line[key])) for name, line in lines.items()],
-        )
+def _tag_labels(node: Json) -> dict[str, str]:
+    return {f"tag_{sanitize_name(name)}": value for name, value in node["tags"].items()}
 
 
-def _precision(metric: Metric, scale: int) -> str:
+def _gauge(name: str, help_text: str, series: Iterable[Series]) -> Family:
+    return Family(name, "gauge", help_text, [*series])
+
+
+def _counter(name: str, help_text: str, series: Iterable[Series]) -> Family:
+    return Family(name, "counter", help_text, [*series])
+
+
+def _node_families(agent: Agent, metrics: Sequence[Metric]) -> Iterator[Family]:
+    now = agent.now_ns()
+    # A series must be unique, so of two nodes with the same name only the newer one is exported.
+    ordered = sorted(
+        machines.collect_machines(agent).values(), key=lambda each: (each.name, each.generation)
+    )
+    by_name = {machine.name: machine for machine in ordered}
+    nodes = {name: machines.describe_machine(agent, each, now) for name, each in by_name.items()}
+    live = [machine for machine in by_name.values() if machine.is_live]
+    states = {name: node["state"] for name, node in nodes.items() if node["state"]}
+
+    def node_family(name: str, series: Iterable[Series]) -> Family:
+        return _gauge(name, NODE_FAMILIES[name], series)
+
+    yield node_family(
+        "priomon_node_up",
+        (({"node": name}, int(state not in DOWN_STATES)) for name, state in states.items()),
+    )
+    yield node_family(
+        "priomon_node_state",
+        (({"node": name, "state": state}, 1) for name, state in states.items()),
+    )
+    ages = {name: node["age_seconds"] for name, node in nodes.items()}
+    yield node_family(
+        "priomon_node_age_seconds",
+        (({"node": name}, age) for name, age in ages.items() if age is not None),
+    )
+    yield node_family("priomon_node_info", ((_info_labels(node), 1) for node in nodes.values()))
+    yield node_family("priomon_node_metric_missing_seconds", _missing_series(live, now))
+
+    # Different metrics of different nodes can map to the same family name. The first one wins.
+    exported = set(NODE_FAMILIES)
+    for metric in metrics:
+        name = family_name(metric)
+        if name not in exported:
+            exported.add(name)
+            yield _metric_family(name, metric, live)
+
+
+def _info_labels(node: Json) -> dict[str, str]:
+    labels = {"node": node["name"]}
+    for key in ("address", "generation", "release"):
+        labels[key] = str(node[key] or "")
+    return labels | _tag_labels(node)
+
+
+def _missing_series(live: Iterable[Machine], now: int) -> Iterator[Series]:
+    for machine in live:
+        for name, reading in machine.readings.items():
+            seconds = machines.missing_seconds(reading, now)
+            if seconds is not None:
+                yield {"node": machine.name, "metric": name}, seconds
+
+
+def _metric_family(name: str, metric: Metric, live: Iterable[Machine]) -> Family:
+    _, divisor = UNITS.get(metric.unit, ("", 1))
+    series: list[Series] = []
+    for machine in live:
+        reading = machine.readings.get(metric.name)
+        if reading is not None and reading.metric.unit == metric.unit and reading.level < ABSENT:
+            value = machines.finite_value(reading.metric, reading.level)
+            series.append(({"node": machine.name}, value / divisor))
+    accuracy = _describe_accuracy(metric, divisor)
+    return _gauge(name, f"The metric {metric.name} of a node, {accuracy}.", series)
+
+
+def _describe_accuracy(metric: Metric, divisor: int) -> str:
     if not metric.keeps_bound:
         return "with no bound on its error"
+    if metric.scale == "log":
+        return f"accurate to a factor of {metric.bound:g}"
     unit = "" if metric.unit in UNITS else f" {metric.unit}"
-    return (
-        f"accurate to a factor of {metric.bound:g}"
-        if metric.scale == "log"
-        else f"accurate to {metric.bound / scale:g}{unit}"
-    )
+    return f"accurate to {metric.bound / divisor:g}{unit}"
 
 
-def _machine(machine: Machine) -> Iterator[Family]:
-    rooms, disks = (
-        [machine.memory] if machine.memory else [],
-        [({"path": disk.path}, disk) for disk in machine.disks],
+def _line_families(agent: Agent) -> Iterator[Family]:
+    lines = {line["node"]: line for line in slow_lines(agent)}
+    for key, (name, help_text) in LINE_FAMILIES.items():
+        series = [({"node": node}, float(line[key])) for node, line in lines.items()]
+        yield _gauge(name, help_text, series)
+
+
+def _machine_families(machine: LocalMachine) -> Iterator[Family]:
+    memory = machine.memory
+    disks = machine.disks
+    yield _gauge(
+        "priomon_machine_memory_used_bytes",
+        "Memory in use, excluding reclaimable caches.",
+        [({}, memory.used)] if memory else [],
     )
-    text = "Memory in use, without caches that can be dropped."
-    yield "priomon_machine_memory_used_bytes", "gauge", text, [({}, room.used) for room in rooms]
-    yield (
-        "priomon_machine_memory_size_bytes",
-        "gauge",
-        "Memory in all.",
-        [({}, room.size) for room in rooms],
+    yield _gauge(
+        "priomon_machine_memory_size_bytes", "Total memory.", [({}, memory.size)] if memory else []
     )
-    yield (
+    yield _gauge(
         "priomon_machine_storage_used_bytes",
-        "gauge",
         "Bytes in use on a file system.",
-        [(path, disk.used) for path, disk in disks],
+        (({"path": disk.path}, disk.used) for disk in disks),
     )
-    yield (
+    yield _gauge(
         "priomon_machine_storage_size_bytes",
-        "gauge",
         "Size of a file system.",
-        [(path, disk.size) for path, disk in disks],
+        (({"path": disk.path}, disk.size) for disk in disks),
     )
-    shares = [(path, disk.percent / 100) for path, disk in disks]
-    yield (
+    yield _gauge(
         "priomon_machine_storage_used_ratio",
-        "gauge",
-        "Share in use, of bytes or of scarcer inodes.",
-        shares,
+        "Fraction of a file system's bytes or inodes in use, whichever is higher.",
+        (({"path": disk.path}, disk.percent / 100) for disk in disks),
     )
 
 
-def _agent(agent: Agent) -> Iterator[Family]:
-    yield (
-        "priomon_build_info",
-        "gauge",
-        "The version of this agent.",
-        [({"version": __version__}, 1)],
-    )
-    yield (
+def _agent_families(agent: Agent) -> Iterator[Family]:
+    yield _gauge("priomon_build_info", "This agent's version.", [({"version": __version__}, 1)])
+    yield _gauge(
         "priomon_agent_peers",
-        "gauge",
         "Addresses that this agent gossips with.",
         [({}, len(agent.peers.list))],
     )
-    live = (
-        len(machines.describe_nodes(agent))
-        if agent.watch is None
-        else agent.watch.membership.live_count
-    )
-    yield (
+    yield _gauge(
         "priomon_agent_live_nodes",
-        "gauge",
-        "Nodes that this agent considers alive, itself included.",
-        [({}, live)],
+        "Nodes that this agent considers alive, including itself.",
+        [({}, _count_live_nodes(agent))],
     )
-    text = "Whether this agent knows no other living node, though it has seeds or knew others once."
-    yield "priomon_agent_cut_off", "gauge", text, [({}, int(agent.is_cut_off))]
-    usage = agent.node.stores.usage()
-    text = "Share of its limit that a store of shared state uses."
-    yield (
+    yield _gauge(
+        "priomon_agent_cut_off",
+        "Whether this agent reaches no other node, although it has seeds or has had peers.",
+        [({}, int(agent.is_cut_off))],
+    )
+
+    stores = agent.node.stores.usage()
+    yield _gauge(
         "priomon_agent_store_used_ratio",
-        "gauge",
-        text,
-        [({"store": each.store}, each.percent / 100) for each in usage],
+        "Fraction of its quota that a store of shared state uses.",
+        (({"store": usage.store}, usage.percent / 100) for usage in stores),
     )
-    text = "Entries in a store of shared state, tombstones included."
-    yield (
+    yield _gauge(
         "priomon_agent_store_entries",
-        "gauge",
-        text,
-        [({"store": each.store}, each.entries) for each in usage],
+        "Entries in a store of shared state, including tombstones.",
+        (({"store": usage.store}, usage.entries) for usage in stores),
     )
-    text = "Entries from peers that did not fit in a store of shared state."
-    yield (
+    yield _counter(
         "priomon_agent_store_rejected_total",
-        "counter",
-        text,
-        [({"store": each.store}, each.rejected) for each in usage],
+        "Entries from peers that did not fit in a store of shared state.",
+        (({"store": usage.store}, usage.rejected) for usage in stores),
     )
+
     replica = agent.replica
-    updates = [
-        ({"kind": "new"}, replica.useful),
-        ({"kind": "known"}, replica.delivered - replica.useful),
-    ]
-    yield (
+    yield _counter(
         "priomon_agent_received_updates_total",
-        "counter",
-        "Updates received: new ones, and ones known already.",
-        updates,
+        "Updates received, by whether they were new or already known.",
+        [
+            ({"kind": "new"}, replica.useful),
+            ({"kind": "known"}, replica.delivered - replica.useful),
+        ],
     )
-    outcomes = {
-        outcome: getattr(agent.publisher, outcome)
-        for outcome in ("published", "filtered", "missing")
-    }
-    samples = [
-        ({"metric": metric.name, "outcome": outcome}, counts[i])
-        for i, metric in enumerate(agent.metrics)
-        for outcome, counts in outcomes.items()
-    ]
-    yield (
-        "priomon_agent_metric_samples_total",
-        "counter",
-        "Values sampled on this machine, by what became of them.",
-        samples,
+    samples: list[Series] = []
+    for index, metric in enumerate(agent.metrics):
+        for outcome in ("published", "filtered", "missing"):
+            count = getattr(agent.publisher, outcome)[index]
+            samples.append(({"metric": metric.name, "outcome": outcome}, count))
+    yield _counter(
+        "priomon_agent_metric_samples_total", "Values sampled on this machine, by outcome.", samples
     )
 
 
-def _counters(counters: Mapping[str, int]) -> Iterator[Family]:
-    waiting: list[Series] = [({}, counters.get("events_waiting", 0))]
-    yield (
+def _count_live_nodes(agent: Agent) -> int:
+    if agent.watch is None:
+        return len(machines.collect_machines(agent))
+    return agent.watch.membership.live_count
+
+
+def _counter_families(counters: Mapping[str, int]) -> Iterator[Family]:
+    yield _gauge(
         "priomon_agent_waiting_events",
-        "gauge",
-        "Events that wait for readers of /v1/events.",
-        waiting,
+        "Events queued for clients of /v1/events.",
+        [({}, counters.get("events_waiting", 0))],
     )
-    text = "Data spent this calendar month: all datagrams, both ways, as at the network interface."
-    yield "priomon_agent_data_spent_bytes", "gauge", text, [({}, counters.get("data_spent", 0))]
+    yield _gauge(
+        "priomon_agent_data_spent_bytes",
+        "Gossip traffic in this calendar month, in both directions and including headers.",
+        [({}, counters.get("data_spent", 0))],
+    )
     if budget := counters.get("data_budget", 0):
-        yield (
-            "priomon_agent_data_budget_bytes",
-            "gauge",
-            "Data budget of this agent for a month.",
-            [({}, budget)],
-        )
-    for name, (family, text) in COUNTERS.items():
-        yield f"priomon_agent_{family}_total", "counter", text, [({}, counters.get(name, 0))]
-    for beginning, (family, text, label, details) in LABELLED_COUNTERS.items():
-        counts = dict.fromkeys(details, 0)
-        counts |= {
-            name.removeprefix(beginning): count
-            for name, count in counters.items()
-            if name.startswith(beginning)
-        }
-        yield (
-            f"priomon_agent_{family}_total",
-            "counter",
-            text,
-            [({label: each}, count) for each, count in counts.items()],
-        )
+        help_text = "This agent's monthly data budget."
+        yield _gauge("priomon_agent_data_budget_bytes", help_text, [({}, budget)])
+    for counter, (name, help_text) in COUNTERS.items():
+        yield _counter(f"priomon_agent_{name}_total", help_text, [({}, counters.get(counter, 0))])
+    for prefix, family in LABELLED_COUNTERS.items():
+        counts = dict.fromkeys(family.known_values, 0)
+        for counter, count in counters.items():
+            if counter.startswith(prefix):
+                counts[counter.removeprefix(prefix)] = count
+        series = [({family.label: value}, count) for value, count in counts.items()]
+        yield _counter(f"priomon_agent_{family.name}_total", family.help, series)
 
 
-def _process() -> Iterator[Family]:
-    """What this process takes of its machine."""
-    (reserved, used), (most_files, _) = process_memory(), resource.getrlimit(resource.RLIMIT_NOFILE)
-    for name, kind, text, value in (
-        (
-            "cpu_seconds_total",
-            "counter",
-            "Total user and system CPU time spent in seconds.",
-            time.process_time(),
-        ),
-        ("resident_memory_bytes", "gauge", "Resident memory size in bytes.", used),
-        ("virtual_memory_bytes", "gauge", "Virtual memory size in bytes.", reserved),
-        (
-            "open_fds",
-            "gauge",
-            "Number of open file descriptors.",
-            sum(1 for _ in Path("/dev/fd").iterdir()),
-        ),
-        ("max_fds", "gauge", "Maximum number of open file descriptors.", most_files),
+def _process_families() -> Iterator[Family]:
+    """Yield the standard process metrics, with the client libraries' help texts."""
+    virtual_bytes, resident_bytes = process_memory()
+    max_files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    open_files = sum(1 for _ in Path("/dev/fd").iterdir())
+    yield _counter(
+        "process_cpu_seconds_total",
+        "Total user and system CPU time spent in seconds.",
+        [({}, time.process_time())],
+    )
+    for name, help_text, value in (
+        ("resident_memory_bytes", "Resident memory size in bytes.", resident_bytes),
+        ("virtual_memory_bytes", "Virtual memory size in bytes.", virtual_bytes),
+        ("open_fds", "Number of open file descriptors.", open_files),
+        ("max_fds", "Maximum number of open file descriptors.", max_files),
         (
             "start_time_seconds",
-            "gauge",
             "Start time of the process since unix epoch in seconds.",
             START_TIME,
         ),
     ):
-        yield f"process_{name}", kind, text, [({}, value)]
+        yield _gauge(f"process_{name}", help_text, [({}, value)])
 
 
-def _formerly(agent: Agent, found: Families) -> Iterator[Family]:
-    """The families of `found` that had other names, by these."""
-    own = [
-        metric
-        for metric in machines.cluster_metrics(agent)
-        if metric.unit in DEPRECATED_UNITS and standard_metric(metric.name) is None
-    ]
-    names = deprecated.SERIES | {
-        _label(f"priomon_node_{each.name}_{DEPRECATED_UNITS[each.unit]}"): family_name(each)
-        for each in own
-    }
-    today = {name: series for name, _, _, series in found.values()}
-    for name, now in names.items():
-        if name in found or now not in found:
-            continue  # somebody has a metric of that name, or none has this one
-        _, kind, _, series = found[now]
-        scale = next(
-            (
-                UNITS[unit][1]
-                for unit, word in DEPRECATED_UNITS.items()
-                if name.endswith(f"_{word}")
-            ),
-            1,
-        )
-        same = [(labels, value * scale) for labels, value in series] if scale > 1 else series
-        yield (
-            name,
-            kind,
-            f"Former name of {now}.",
-            DEPRECATED_SERIES[name](today) if name in DEPRECATED_SERIES else same,
-        )
-
-
-def _written(name: str, kind: str, text: str, series: Sequence[Series]) -> Iterator[str]:
-    text = text.replace("\\", "\\\\").replace("\n", "\\n")
-    yield f"# HELP {name} {text}\n# TYPE {name} {kind}\n"
-    for labels, value in series:
+def _format_family(family: Family) -> str:
+    help_text = family.help.replace("\\", "\\\\").replace("\n", "\\n")
+    lines = [f"# HELP {family.name} {help_text}\n# TYPE {family.name} {family.kind}\n"]
+    for labels, value in family.series:
         number = f"{value:.12g}" if isinstance(value, float) else value
-        written = ",".join(f'{label}="{_escaped(content)}"' for label, content in labels.items())
-        yield f"{name}{{{written}}} {number}\n" if written else f"{name} {number}\n"
+        if labels:
+            pairs = ",".join(f'{label}="{_escape(text)}"' for label, text in labels.items())
+            lines.append(f"{family.name}{{{pairs}}} {number}\n")
+        else:
+            lines.append(f"{family.name} {number}\n")
+    return "".join(lines)
 
 
-def _escaped(content: str) -> str:
-    return content.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
+def _escape(label_value: str) -> str:
+    return label_value.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")
+
+
+# Series under the names of earlier releases
+
+Families = Mapping[str, Family]
+
+DEPRECATED_UNITS = {"%": "percent", "ms": "milliseconds"}  # suffixes that were not base units
+
+
+def _total(family: Family) -> float:
+    return sum(value for _, value in family.series)
+
+
+def _old_uptime(current: Families) -> Sequence[Series]:
+    return [({}, time.time() - START_TIME)]
+
+
+def _old_socket_errors(current: Families) -> Sequence[Series]:
+    unsent = _total(current["priomon_agent_unsent_datagrams_total"])
+    returned = _total(current["priomon_agent_returned_datagrams_total"])
+    return [({}, unsent + returned)]
+
+
+def _old_dropped(current: Families) -> Sequence[Series]:
+    datagrams = current["priomon_agent_dropped_datagrams_total"].series
+    readers = _total(current["priomon_agent_dropped_event_readers_total"])
+    return [*datagrams, ({"cause": "slow_listener"}, readers)]
+
+
+def _old_updates(current: Families) -> Sequence[Series]:
+    old_kinds = {"new": "useful", "known": "redundant"}
+    updates = current["priomon_agent_received_updates_total"].series
+    return [({"kind": old_kinds[labels["kind"]]}, count) for labels, count in updates]
+
+
+def _old_queued(current: Families) -> Sequence[Series]:
+    return [({"queue": "events"}, _total(current["priomon_agent_waiting_events"]))]
+
+
+# Old families whose series differ from those of their successors by more than a factor.
+DEPRECATED_SERIES: dict[str, Callable[[Families], Sequence[Series]]] = {
+    "priomon_agent_uptime_seconds": _old_uptime,
+    "priomon_agent_socket_errors_total": _old_socket_errors,
+    "priomon_agent_dropped_total": _old_dropped,
+    "priomon_agent_news_total": _old_updates,
+    "priomon_agent_queued": _old_queued,
+}
+
+
+def _deprecated_families(metrics: Sequence[Metric], current: Families) -> Iterator[Family]:
+    """Yield the `current` families that were renamed, with their old names and units."""
+    new_names = dict(deprecated.SERIES)
+    for metric in metrics:
+        if metric.unit in DEPRECATED_UNITS and standard_metric(metric.name) is None:
+            old_name = sanitize_name(f"priomon_node_{metric.name}_{DEPRECATED_UNITS[metric.unit]}")
+            new_names[old_name] = family_name(metric)
+
+    for old_name, new_name in new_names.items():
+        if old_name in current or new_name not in current:
+            continue  # a custom metric now has the old name, or no node has this metric
+        series = current[new_name].series
+        if old_name in DEPRECATED_SERIES:
+            series = DEPRECATED_SERIES[old_name](current)
+        for unit, suffix in DEPRECATED_UNITS.items():
+            if old_name.endswith(f"_{suffix}"):
+                _, factor = UNITS[unit]
+                series = [(labels, value * factor) for labels, value in series]
+        yield Family(old_name, current[new_name].kind, f"Former name of {new_name}.", series)

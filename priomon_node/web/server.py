@@ -1,19 +1,18 @@
-"""Serves an ASGI application to clients that may be slow, silent, or a thousand at once.
+"""A small HTTP server for an ASGI application, built to withstand slow, idle and numerous clients.
 
-h11 reads the requests, and the application answers those of a client one after the other. Every
-step that the client has to take has a time limit, so one that is slow, silent or gone takes no more
-than its connection, and that not for long.
+h11 parses the requests, and the requests on one connection are handled in order. Every step that a
+client must take has a timeout, so a stalled client holds only its own connection, and only briefly.
 
-When all connections are taken, a new one replaces the connection that has kept the server waiting
-longest, of the address that has most of them. So idle connections keep nobody else out and never
-use up the files that the process may open.
+At the connection limit, a new connection replaces the longest-waiting one of the address that has
+the most waiting connections. So idle connections can neither lock out other clients nor use up the
+process's file descriptors.
 
-The event loop also answers the probes of other agents, so no client may hold it. A request's
-headers are limited in size, the server yields after every piece of a request, and only one request
-starts per iteration of the loop.
+The same event loop answers the probes of other agents, so no client may block it. Headers are
+limited in size, the server yields after every chunk of a request, and only one request starts per
+iteration of the loop.
 
-uvicorn would take 3 MB more in every agent. It never closes silent connections, and beyond its
-limit it refuses everybody, health checks included.
+uvicorn would cost 3 MB more in every agent. It never closes idle connections, and at its limit it
+rejects all requests, including health checks.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ from errno import EADDRNOTAVAIL
 from functools import partial
 from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal, Protocol
 from urllib.parse import unquote
 from weakref import WeakKeyDictionary
 
@@ -47,51 +46,51 @@ from starlette.types import ASGIApp, Message, Scope
 
 from priomon_core.errors import PriomonError
 from priomon_core.identity import Address
+from priomon_node.http_headers import ERROR_CODE_HEADER, NO_SUCH_ROUTE
 from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.network.udp import DUAL_STACK_HOST, FREEBIND_OPTIONS, IPV4_MAPPED_PREFIX
 from priomon_node.settings import deprecated
-from priomon_node.web import ERROR_CODE_HEADER, NO_SUCH_ROUTE
 from priomon_node.web.access import MAX_CONCURRENT_REQUESTS, AccessMiddleware
 
-if TYPE_CHECKING:
-    from priomon_node.web.streams import EventSource
-
-Step = Literal["request", "body", "answer"]
-CLIENT_TIMEOUT_SECONDS: dict[Step, float] = {  # seconds that a client has
-    "request": 5.0,  # to send a request line and headers
-    "body": 30.0,  # to send the body
-    "answer": 30.0,  # to read more of the answer
+Step = Literal["request", "body", "response"]
+CLIENT_TIMEOUT_SECONDS: dict[Step, float] = {
+    "request": 5.0,  # for sending the request line and headers
+    "body": 30.0,  # for sending the body
+    "response": 30.0,  # for reading more of the response
 }
-# Bytes that are read at a time; h11 refuses headers that are still incomplete after this many.
+# This is also the limit on the size of headers.
 READ_CHUNK_BYTES = 1 << 14
 
-# Half of them for streams, and always room for a health check.
+# Streams may use half of these, which always leaves room for a health check.
 MAX_CONNECTIONS = 4 * MAX_CONCURRENT_REQUESTS
-RESERVED_FILES = 48  # that the rest of the agent may have open
-BACKLOG = 64  # connections that wait in the kernel
-SHUTDOWN_GRACE_SECONDS = 1.0  # seconds for open requests when the server ends
-ACCEPT_RETRY_SECONDS = 1.0  # seconds until the next try when the process has no more files
+RESERVED_FILES = 48  # file descriptors for the rest of the agent
+BACKLOG = 64  # connections queued in the kernel
+SHUTDOWN_GRACE_SECONDS = 1.0  # for open requests to finish
+ACCEPT_RETRY_SECONDS = 1.0  # after running out of file descriptors
 
 ABSOLUTE_TARGET = re.compile(rb"https?://([^/?@]+)((?:[/?].*)?)", re.IGNORECASE)
 
 log = logging.getLogger(__name__)
 
-_turns: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
+_turn_locks: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
 
 
 async def wait_for_turn() -> None:
-    """Let one caller continue per iteration of the event loop, so that datagrams and timers are
-    handled between any two responses.
+    """Let only one caller continue per iteration of the event loop.
+
+    This ensures that datagrams and timers are handled between any two responses.
     """
-    async with _turns.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
+    async with _turn_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         await asyncio.sleep(0)
 
 
 class Connection:
-    """A client at `host` that `app` answers. It lasts as long as its `task`.
+    """One client's connection, which stays open while its `task` runs.
 
-    `waiting_for` is what the client has to do next, `waiting_since` when (loop time); None while it
-    waits for the server.
+    `waiting_for` is the step that the client must take next, or None while the server is
+    working.
+
+    `waiting_since` is the loop time at which that last changed.
     """
 
     def __init__(
@@ -104,25 +103,25 @@ class Connection:
         self._loop = asyncio.get_running_loop()
         self._timer: asyncio.TimerHandle | None = None
         self._http = h11.Connection(h11.SERVER)
-        self._heard: Any = h11.NEED_DATA  # what it said and nobody has taken yet
+        self._pending_event: Any = h11.NEED_DATA  # parsed, but not yet consumed
         self._reader = asyncio.StreamReader(READ_CHUNK_BYTES)
         self._writer: asyncio.StreamWriter
-        self._is_last = False  # the present request
-        self._await("request")  # which includes a TLS handshake
+        self._closes_after_response = False
+        self._expect("request")  # this includes the TLS handshake
         self.task = asyncio.ensure_future(self._serve(accepted, context))
 
     def drop(self) -> None:
-        """Close the connection at once."""
+        """Close the connection immediately."""
         self.task.cancel()
 
     def finish(self) -> None:
         """Close the connection after the current request, if there is one."""
-        self._is_last = True
+        self._closes_after_response = True
         if self.waiting_for == "request":
             self.drop()
 
-    def _await(self, step: Step | None) -> None:
-        """Begin the time limit of what the client has to do next, unless it is at that already."""
+    def _expect(self, step: Step | None) -> None:
+        """Start the timeout for the client's next step, unless it is already running."""
         if step == self.waiting_for:
             return
         self.waiting_for, self.waiting_since = step, self._loop.time()
@@ -144,21 +143,21 @@ class Connection:
                 lambda: protocol, accepted, ssl=context
             )
             self._writer = asyncio.StreamWriter(transport, protocol, self._reader, self._loop)
-            await self._converse()
+            await self._handle_requests()
             self._writer.close()
-            self._await("answer")
+            self._expect("response")
             await self._writer.wait_closed()
-        except (OSError, asyncio.CancelledError):  # it went, or was dropped
+        except (OSError, asyncio.CancelledError):  # the client left, or was dropped
             pass
         finally:
-            self._await(None)
+            self._expect(None)
             if transport is None:
                 accepted.close()
             else:
                 transport.abort()
 
-    async def _converse(self) -> None:
-        """Answer requests until the client goes, makes a mistake, or has to close the connection."""
+    async def _handle_requests(self) -> None:
+        """Handle requests until the connection is closed or can no longer be reused."""
         try:
             while isinstance(request := await self._read_request(), h11.Request):
                 # A proxy may disagree with us about where such a request ends, so nothing after it
@@ -166,9 +165,9 @@ class Connection:
                 if {b"content-length", b"transfer-encoding"} <= {
                     name for name, _ in request.headers
                 }:
-                    self._is_last = True
-                self._heard = self._http.next_event()  # the end, if there is no body
-                self._await("body" if self._http.their_state is h11.SEND_BODY else None)
+                    self._closes_after_response = True
+                self._pending_event = self._http.next_event()  # EndOfMessage if there is no body
+                self._expect("body" if self._http.their_state is h11.SEND_BODY else None)
                 scope = self._scope(request)
                 await wait_for_turn()
                 try:
@@ -176,20 +175,20 @@ class Connection:
                         scope, self._receive, partial(self._send, scope["method"] == "HEAD")
                     )
                 except Exception:
-                    # Else the client is at fault.
+                    # A broken or closed connection is the client's fault, so it is not logged.
                     if self._http.their_state is not h11.ERROR and not self._reader.at_eof():
                         log.exception("an HTTP request failed")
                     return
-                # The rest of a body that nobody wanted.
+                # Discard any part of the body that the application did not read.
                 while self._http.states == {h11.CLIENT: h11.SEND_BODY, h11.SERVER: h11.DONE}:
-                    await self._hear()
-                if self._is_last or self._http.states != {
+                    await self._next_event()
+                if self._closes_after_response or self._http.states != {
                     h11.CLIENT: h11.DONE,
                     h11.SERVER: h11.DONE,
                 }:
                     return
-                self._heard = h11.NEED_DATA
-                self._await("request")
+                self._pending_event = h11.NEED_DATA
+                self._expect("request")
         except h11.RemoteProtocolError as error:
             if self._http.our_state in (h11.IDLE, h11.SEND_RESPONSE):
                 self._write(
@@ -203,7 +202,7 @@ class Connection:
     async def _read_request(self) -> Any:
         """Return the h11 event that starts the next request.
 
-        Skip empty lines before it (RFC 9112, 2.2), which h11 would refuse.
+        Empty lines before it are skipped (RFC 9112, 2.2), because h11 would reject them.
         """
         data, _ = self._http.trailing_data
         while not (data := data.lstrip(b"\r\n")):
@@ -213,22 +212,22 @@ class Connection:
                 return h11.ConnectionClosed()
         self._http = h11.Connection(h11.SERVER, max_incomplete_event_size=READ_CHUNK_BYTES)
         self._http.receive_data(data)
-        return await self._hear()
+        return await self._next_event()
 
-    async def _hear(self) -> Any:
+    async def _next_event(self) -> Any:
         """Return the next h11 event from the client."""
         # Reading buffered data never yields, and a buffer can hold thousands of tiny chunks.
         await asyncio.sleep(0)
-        event, self._heard = self._heard, h11.NEED_DATA
+        event, self._pending_event = self._pending_event, h11.NEED_DATA
         while event is h11.NEED_DATA and (event := self._http.next_event()) is h11.NEED_DATA:
             self._http.receive_data(await self._reader.read(READ_CHUNK_BYTES))
         if self._http.their_state is not h11.SEND_BODY and self.waiting_for == "body":
-            self._await(None)
+            self._expect(None)
         return event
 
     def _scope(self, request: h11.Request) -> Scope:
         target, headers = request.target, list(request.headers)
-        # Its host replaces the Host header (RFC 9112, 3.2.2).
+        # The host in an absolute URL replaces the Host header (RFC 9112, 3.2.2).
         if absolute := ABSOLUTE_TARGET.fullmatch(target):
             host, target = absolute[1], b"/" + absolute[2].removeprefix(b"/")
             headers = [(name, value) for name, value in headers if name != b"host"] + [
@@ -253,47 +252,44 @@ class Connection:
         }
 
     async def _receive(self) -> Message:
-        """For the application: the next part of the body; after that, that the client has gone or
-        said something else.
+        """Implement ASGI's `receive`: return the next part of the body, and after that a
+        disconnect.
         """
         if self._http.they_are_waiting_for_100_continue:
             self._write(h11.InformationalResponse(status_code=100, headers=[], reason="Continue"))
         with suppress(OSError, h11.RemoteProtocolError):
-            match await self._hear():
+            match await self._next_event():
                 case h11.Data(data=data):
                     return {"type": "http.request", "body": bytes(data), "more_body": True}
                 case h11.EndOfMessage():
                     return {"type": "http.request", "body": b"", "more_body": False}
         return {"type": "http.disconnect"}
 
-    async def _send(self, only_head: bool, message: Message) -> None:
-        """For the application: send the head or a part of the answer.
-
-        Nothing happens if the client has gone.
-        """
+    async def _send(self, omit_body: bool, message: Message) -> None:
+        """Implement ASGI's `send`. It does nothing if the client has disconnected."""
         if message["type"] == "http.response.start":
             status, headers = (
                 message["status"],
                 [*message.get("headers", ()), (b"date", formatdate(usegmt=True).encode())],
             )
-            # After an unanswered "Expect: 100-continue", nobody can tell whether the body will
-            # still come.
-            if self._is_last or self._http.they_are_waiting_for_100_continue:
+            # After an unanswered "Expect: 100-continue", it is unknown whether the body will
+            # follow.
+            if self._closes_after_response or self._http.they_are_waiting_for_100_continue:
                 headers.append((b"connection", b"close"))
             self._write(
                 h11.Response(status_code=status, headers=headers, reason=HTTPStatus(status).phrase)
             )
         else:
-            if (body := message.get("body")) and not only_head:
+            if (body := message.get("body")) and not omit_body:
                 self._write(h11.Data(data=body))
             if not message.get("more_body"):
                 self._write(h11.EndOfMessage())
         if self._writer.transport.get_write_buffer_size():
             before = self.waiting_for
-            self._await("answer")
+            self._expect("response")
             with suppress(OSError):
                 await self._writer.drain()
-            self._await(before)
+            self._expect(before)
 
     def _write(self, event: Any) -> None:
         data = self._http.send(event)
@@ -302,7 +298,7 @@ class Connection:
 
 
 def connection_limit() -> int:
-    """How many clients may be connected, so that there are files left for the rest of the process."""
+    """Return the connection limit, which leaves file descriptors for the rest of the agent."""
     files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return (
         MAX_CONNECTIONS
@@ -312,7 +308,7 @@ def connection_limit() -> int:
 
 
 class Certificate:
-    """A server's certificate and key, from PEM files. Raises `PriomonError`."""
+    """A server's certificate and key, loaded from PEM files. Raises `PriomonError`."""
 
     def __init__(self, certificate: Path, key: Path) -> None:
         self._files = certificate, key
@@ -320,16 +316,16 @@ class Certificate:
         self.load()
 
     def load(self) -> None:
-        """Read the files again, for new connections.
+        """Reload the files for new connections.
 
-        Raises `PriomonError` and then keeps the former ones.
+        On a `PriomonError`, the old certificate stays in use.
         """
         certificate, key = self._files
         try:
             for path in self._files:
-                path.open("rb").close()  # whose error names the file
+                path.open("rb").close()  # unlike ssl's error, this one names the file
             for context in (ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), self.context):
-                # Rather than ask the terminal for one.
+                # The empty password stops OpenSSL from prompting for one.
                 context.load_cert_chain(certificate, key, password="")
         except ssl.SSLError as error:
             raise PriomonError(
@@ -341,7 +337,7 @@ class Certificate:
 
 
 class Server:
-    """Serves `app` on `listener` until `close`."""
+    """Serves `app` on `listener` until it is closed."""
 
     def __init__(self, app: App, listener: socket.socket, certificate: Certificate | None) -> None:
         self._app = app
@@ -349,14 +345,14 @@ class Server:
         self._listener = listener
         self._connections: set[Connection] = set()
         self._loop = asyncio.get_running_loop()
-        self._pause: asyncio.TimerHandle | None = None
-        self._listen()
+        self._retry_timer: asyncio.TimerHandle | None = None
+        self._start_accepting()
 
-    def _listen(self) -> None:
+    def _start_accepting(self) -> None:
         self._loop.add_reader(self._listener, self._accept)
 
     def _accept(self) -> None:
-        """Accept one connection; others of the event loop have their turn before the next."""
+        """Accept a single connection, so that other callbacks can run before the next one."""
         try:
             accepted, (host, *_) = self._listener.accept()
         except (BlockingIOError, ConnectionAbortedError):
@@ -364,7 +360,7 @@ class Server:
         except OSError as error:
             log.warning("cannot accept HTTP connections: %s", error.strerror)
             self._loop.remove_reader(self._listener)
-            self._pause = self._loop.call_later(ACCEPT_RETRY_SECONDS, self._listen)
+            self._retry_timer = self._loop.call_later(ACCEPT_RETRY_SECONDS, self._start_accepting)
             return
         if len(self._connections) >= connection_limit() and not self._make_room():
             accepted.close()
@@ -376,99 +372,95 @@ class Server:
         connection.task.add_done_callback(lambda _: self._connections.discard(connection))
 
     def _make_room(self) -> bool:
-        """Close a connection that waits for its client; False if there is none."""
-        waiting = [
-            connection for connection in self._connections if connection.waiting_for is not None
-        ]
-        crowds = Counter(connection.host for connection in waiting)
-        if waiting:
-            last = min(
-                waiting, key=lambda connection: (-crowds[connection.host], connection.waiting_since)
-            )
-            self._connections.discard(last)
-            last.drop()
-        return bool(waiting)
+        """Close one connection that is waiting for its client. Return whether there was one."""
+        waiting = [each for each in self._connections if each.waiting_for is not None]
+        if not waiting:
+            return False
+        count_by_host = Counter(each.host for each in waiting)
+        victim = min(waiting, key=lambda each: (-count_by_host[each.host], each.waiting_since))
+        self._connections.discard(victim)
+        victim.drop()
+        return True
 
     async def close(self) -> None:
-        """Accept no more connections, and give open requests a moment to end."""
+        """Stop accepting connections, and give open requests a moment to finish."""
         self._loop.remove_reader(self._listener)
-        if self._pause is not None:
-            self._pause.cancel()
-        for end, patience in ((Connection.finish, SHUTDOWN_GRACE_SECONDS), (Connection.drop, 1.0)):
+        if self._retry_timer is not None:
+            self._retry_timer.cancel()
+        for end, timeout in ((Connection.finish, SHUTDOWN_GRACE_SECONDS), (Connection.drop, 1.0)):
             remaining = [*self._connections]
             for connection in remaining:
                 end(connection)
             if remaining:
-                await asyncio.wait([connection.task for connection in remaining], timeout=patience)
+                await asyncio.wait([connection.task for connection in remaining], timeout=timeout)
+
+
+class Closable(Protocol):
+    """The source of an application's event streams. Closing it ends the streams."""
+
+    def close(self) -> None: ...
 
 
 class App(Router):
-    """An application with these routes, which publishes `events`.
-
-    `Starlette` is one too, but also has pages that take 0.4 MB of memory.
-    """
+    """A minimal ASGI application. `Starlette` would also load debug pages, which cost 0.4 MB."""
 
     def __init__(
-        self, routes: Sequence[BaseRoute], events: EventSource, *gates: Middleware
+        self, routes: Sequence[BaseRoute], events: Closable, *middleware: Middleware
     ) -> None:
-        super().__init__(routes, redirect_slashes=False, middleware=gates)
+        super().__init__(routes, redirect_slashes=False, middleware=middleware)
         self.events = events
 
 
 def build_app(
     routes: Sequence[BaseRoute],
-    events: EventSource,
+    events: Closable,
     tokens: Tokens,
     local: Permission,
-    explain: Callable[[Request, int, str], Response],
-    refusals: Mapping[type[Exception], int],
+    error_response: Callable[[Request, int, str], Response],
+    error_statuses: Mapping[type[Exception], int],
 ) -> App:
-    """The application with these routes behind a `AccessMiddleware`.
+    """Return an application that serves `routes` behind an `AccessMiddleware`.
 
-    `refusals` are errors whose message is for the client, and their HTTP status.
+    `error_statuses` maps the exceptions whose message is meant for the client to an HTTP status.
+    `error_response` turns a status and a message into a response.
     """
-    paths = ", ".join(
-        dict.fromkeys(route.path_format for route in routes if isinstance(route, Route))
-    )
+    paths = dict.fromkeys(route.path_format for route in routes if isinstance(route, Route))
 
-    def answer(request: Request, error: Exception) -> Response:
+    def render_error(request: Request, error: Exception) -> Response:
+        path = request.url.path
         headers: Mapping[str, str] = {}
         if isinstance(error, HTTPException):
-            status, reason, headers = error.status_code, str(error.detail), error.headers or {}
-            if reason == "Not Found":
-                instead = deprecated.PATHS.get(request.url.path)
-                reason = (
-                    f"{request.url.path} is gone: {instead}"
-                    if instead
-                    else f"not found: {request.url.path}; available: {paths}"
-                )
-                if not instead:
-                    headers = {ERROR_CODE_HEADER: NO_SUCH_ROUTE}
+            status = error.status_code
+            reason = str(error.detail)
+            headers = error.headers or {}
             if status == 405:
-                reason = (
-                    f"{request.method} {request.url.path}: use "
-                    f"{headers.get('Allow', 'another method')}"
-                )
-        elif type(error) in refusals:
-            status, reason = refusals[type(error)], str(error)
+                reason = f"{request.method} {path}: use {headers.get('Allow', 'another method')}"
+            elif reason == "Not Found" and path in deprecated.PATHS:
+                reason = f"{path} is gone: {deprecated.PATHS[path]}"
+            elif reason == "Not Found":  # Starlette's default text, so no route matched
+                reason = f"not found: {path}; available: {', '.join(paths)}"
+                headers = {ERROR_CODE_HEADER: NO_SUCH_ROUTE}
+        elif type(error) in error_statuses:
+            status = error_statuses[type(error)]
+            reason = str(error)
         else:
-            status, reason = 500, f"internal error ({type(error).__name__}); see the log"
-        response = explain(request, status, reason)
+            status = 500
+            reason = f"internal error ({type(error).__name__}); see the log"
+        response = error_response(request, status, reason)
         response.headers.update(headers)
         return response
 
-    return App(
-        routes, events, Middleware(AccessMiddleware, tokens=tokens, local=local, answer=answer)
-    )
+    access = Middleware(AccessMiddleware, tokens=tokens, local=local, render_error=render_error)
+    return App(routes, events, access)
 
 
-async def read_body(request: Request, most: int) -> bytes:
-    """The body of a request, of at most `most` bytes."""
+async def read_body(request: Request, max_bytes: int) -> bytes:
+    """Return the body of a request. Raises a 413 if it exceeds `max_bytes`."""
     body = bytearray()
-    async for piece in request.stream():
-        body += piece
-        if len(body) > most:
-            raise HTTPException(413, f"expected at most {most >> 10} KiB")
+    async for chunk in request.stream():
+        body += chunk
+        if len(body) > max_bytes:
+            raise HTTPException(413, f"expected at most {max_bytes >> 10} KiB")
     return bytes(body)
 
 
@@ -481,8 +473,9 @@ async def serve(
     certificate: Certificate | None = None,
     wait_for_address: bool = False,
 ) -> None:
-    """Serve until `stop` is set, then end within a few seconds. `bound` is called with the address,
-    whose port was free if `port` is 0.
+    """Serve until `stop` is set, then shut down within a few seconds.
+
+    `bound` is called with the listening address, which has the chosen port if `port` is 0.
 
     Raises `PriomonError` if the address is not available. See `listen` for `wait_for_address`.
     """
@@ -490,7 +483,7 @@ async def serve(
         server = Server(app, listener, certificate)
         bound(Address(*listener.getsockname()[:2]))
         await stop.wait()
-        app.events.close()  # or streams would never end
+        app.events.close()  # otherwise streams would never end
         await server.close()
 
 
@@ -501,7 +494,7 @@ def listen(host: str, port: int, wait_for_address: bool = False) -> socket.socke
     as that of a VPN during boot. The socket starts to receive connections when the address appears.
     """
     try:
-        # For a text Python loads tables of Unicode.
+        # Given a str, getaddrinfo would load the IDNA tables, which cost memory.
         name = host.encode() if host.isascii() else host
         family, *_, address = socket.getaddrinfo(
             name, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE

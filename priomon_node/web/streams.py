@@ -1,11 +1,11 @@
-"""Server-sent events over HTTP, to clients that may stall or go without a word. Browsers get them
-compressed.
+"""Server-sent events for clients that may stall or vanish. Browsers get them compressed.
 
-Nobody waits for a reader. Each has a queue with a limit and is dropped when that is full: holding
-events back would harm the other readers, and leaving some out would give a false picture.
+The publisher never waits for a client. Each client has a bounded queue and is disconnected when the
+queue is full: holding events back would delay the other clients, and skipping some would give a
+false picture.
 
-When there are as many streams as there may be, a new one takes the place of the oldest. Its page
-opens another one, so that everybody sees something, if not all the time.
+At the limit on streams, a new stream replaces the oldest one. The affected page reconnects, so
+every viewer gets updates at least part of the time.
 """
 
 from __future__ import annotations
@@ -23,21 +23,22 @@ from starlette.types import Receive, Scope, Send
 
 from priomon_node.web.server import SHUTDOWN_GRACE_SECONDS, connection_limit, wait_for_turn
 
-Event = tuple[int, str, str]  # number since the start, kind, fields as JSON
+Event = tuple[int, str, str]  # sequence number, name, fields as JSON
 
-HEARTBEAT_SECONDS = 15.0  # seconds without an event until a stream sends a comment
-UPDATE_INTERVAL_SECONDS = 1.0  # seconds between two pieces of news
-GZIP_OPTIONS = (1, zlib.DEFLATED, 16 + 12, 5)  # quick, and 32 kB of memory for each client
+HEARTBEAT_SECONDS = 15.0  # an idle stream sends a comment this often
+UPDATE_INTERVAL_SECONDS = 1.0
+GZIP_OPTIONS = (1, zlib.DEFLATED, 16 + 12, 5)  # fast, and only 32 kB per client
 
 
 OPEN_STREAMS: list[Stream] = []
-"""Those that are open in this process, the oldest first."""
+"""All open streams of this process, oldest first."""
 
 
 class Subscription(asyncio.Queue[Event]):
-    """The events for one reader.
+    """The queue of events for one client.
 
-    `ended` is set when no more will come: the source was closed, or the reader was dropped.
+    `ended` is set when no more events will come, because the source was closed or the client was
+    too slow.
     """
 
     def __init__(self, limit: int, ended: asyncio.Event | None) -> None:
@@ -46,62 +47,63 @@ class Subscription(asyncio.Queue[Event]):
 
 
 class EventSource:
-    """Publishes events to its subscriptions, each of which holds up to `limit` events."""
+    """Publishes events to subscriptions, each of which queues up to `limit` events."""
 
     def __init__(self, limit: int = 256) -> None:
         self._limit = limit
-        self._listeners: set[Subscription] = set()
+        self._subscriptions: set[Subscription] = set()
         self._published = 0
         self._dropped = 0
 
     def publish(self, kind: str, /, **fields: Any) -> None:
-        """Send an event to all readers; returns at once.
-
-        Fields that JSON cannot hold become text.
-        """
+        """Queue an event for all subscribers. Fields that JSON cannot represent become strings."""
         self._published += 1
-        if not self._listeners:
+        if not self._subscriptions:
             return
         event = (self._published, kind, json.dumps(fields, default=str))
-        for listener in [listener for listener in self._listeners if listener.full()]:
+        for subscription in [
+            subscription for subscription in self._subscriptions if subscription.full()
+        ]:
             self._dropped += 1
-            self.unsubscribe(listener)
-        for listener in self._listeners:
-            listener.put_nowait(event)
+            self.unsubscribe(subscription)
+        for subscription in self._subscriptions:
+            subscription.put_nowait(event)
 
     def subscribe(self, ended: asyncio.Event | None = None) -> Subscription:
-        """Receive what is published from now on."""
+        """Return a subscription to all future events."""
         subscription = Subscription(self._limit, ended)
-        self._listeners.add(subscription)
+        self._subscriptions.add(subscription)
         return subscription
 
     def unsubscribe(self, subscription: Subscription) -> None:
-        """End a subscription; ending it twice is no error."""
-        self._listeners.discard(subscription)
+        """End a subscription. Ending it again has no effect."""
+        self._subscriptions.discard(subscription)
         subscription.ended.set()
 
     def close(self) -> None:
         """End all subscriptions."""
-        for listener in list(self._listeners):
-            self.unsubscribe(listener)
+        for subscription in list(self._subscriptions):
+            self.unsubscribe(subscription)
 
     def counters(self) -> dict[str, int]:
-        """For the agent's counters: events that wait now, and readers dropped since the start."""
+        """Return the number of queued events, and of subscribers dropped for being too slow."""
         return {
-            "events_waiting": sum(listener.qsize() for listener in self._listeners),
+            "events_waiting": sum(subscription.qsize() for subscription in self._subscriptions),
             "event_readers_dropped": self._dropped,
         }
 
 
 class Stream(Response):
-    """Events as `texts`, until the client disconnects, `ended` is set, or the client's credentials
-    expire or are revoked.
+    """A response that streams `texts`.
+
+    It ends when the client disconnects, `ended` is set, or the client's credentials expire or
+    are revoked.
     """
 
     media_type = "text/event-stream"
 
     def __init__(self, texts: AsyncGenerator[str, None], ended: asyncio.Event) -> None:
-        # Or nginx would collect what it passes on.
+        # X-Accel-Buffering stops nginx from buffering the stream.
         super().__init__(headers={"cache-control": "no-store", "x-accel-buffering": "no"})
         del self.headers["content-length"]
         self._texts = texts
@@ -112,11 +114,11 @@ class Stream(Response):
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         is_revoked = scope.get("is_revoked", lambda: False)
 
-        async def gone() -> None:
+        async def wait_for_disconnect() -> None:
             while (await receive())["type"] != "http.disconnect":
                 pass
 
-        async def tell() -> None:
+        async def send_events() -> None:
             async with aclosing(self._texts):
                 async for text in self._texts:
                     if is_revoked():
@@ -124,7 +126,7 @@ class Stream(Response):
                     await send(
                         {
                             "type": "http.response.body",
-                            "body": self._pack(text, zlib.Z_SYNC_FLUSH),
+                            "body": self._encode(text, zlib.Z_SYNC_FLUSH),
                             "more_body": True,
                         }
                     )
@@ -139,15 +141,20 @@ class Stream(Response):
         if len(OPEN_STREAMS) >= connection_limit() // 2:
             OPEN_STREAMS.pop(0)._replaced.set()
         OPEN_STREAMS.append(self)
-        # A client that does not read blocks the sending for ever, so the stream must be able to end
-        # without it.
+        # Sending blocks forever if the client stops reading, so it runs as a task that can be
+        # cancelled.
         tasks = {
-            asyncio.ensure_future(each)
-            for each in (tell(), gone(), self._ended.wait(), self._replaced.wait())
+            asyncio.ensure_future(step)
+            for step in (
+                send_events(),
+                wait_for_disconnect(),
+                self._ended.wait(),
+                self._replaced.wait(),
+            )
         }
         try:
             await asyncio.wait(
-                tasks, timeout=scope.get("most_seconds"), return_when=asyncio.FIRST_COMPLETED
+                tasks, timeout=scope.get("max_stream_seconds"), return_when=asyncio.FIRST_COMPLETED
             )
         finally:
             if self in OPEN_STREAMS:
@@ -157,9 +164,9 @@ class Stream(Response):
             await asyncio.wait(tasks)
         with suppress(TimeoutError):
             async with asyncio.timeout(SHUTDOWN_GRACE_SECONDS):
-                await send({"type": "http.response.body", "body": self._pack("", zlib.Z_FINISH)})
+                await send({"type": "http.response.body", "body": self._encode("", zlib.Z_FINISH)})
 
-    def _pack(self, text: str, flush: int) -> bytes:
+    def _encode(self, text: str, flush: int) -> bytes:
         return (
             text.encode()
             if self._gzip is None
@@ -168,10 +175,7 @@ class Stream(Response):
 
 
 def event_stream(events: EventSource) -> Stream:
-    """What `events` publishes from now on, and comments that break long silences.
-
-    A reader that is too slow is dropped.
-    """
+    """Stream all future events, with heartbeat comments in between. Slow clients are dropped."""
     ended = asyncio.Event()
 
     async def texts() -> AsyncGenerator[str, None]:
@@ -193,16 +197,16 @@ def event_stream(events: EventSource) -> Stream:
 
 
 async def live_updates(
-    look: Callable[[int], tuple[int, dict[str, Any]]],
+    poll: Callable[[int], tuple[int, dict[str, Any]]],
 ) -> AsyncGenerator[str, None]:
-    """An event `live_updates` with what `look` finds, at once and then every second. A slow reader
-    gets it less often.
+    """Yield an event named `news` immediately, then every second, or less often for a slow client.
 
-    `look` is given what it returned before, 0 at first, and returns that and the news.
+    `poll` takes the revision that it last returned, at first 0, and returns the next revision and
+    the changes.
     """
-    turn = 0
+    revision = 0
     while True:
         await wait_for_turn()
-        turn, found = look(turn)
-        yield f"event: news\ndata: {json.dumps(found, separators=(',', ':'))}\n\n"
+        revision, changes = poll(revision)
+        yield f"event: news\ndata: {json.dumps(changes, separators=(',', ':'))}\n\n"
         await asyncio.sleep(UPDATE_INTERVAL_SECONDS)

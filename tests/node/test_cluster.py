@@ -1,6 +1,4 @@
-"""`import priomon`: the cluster for Python programs, asked of a real server; and which machine is
-picked.
-"""
+"""`import priomon` against a real server, and the choice of the least loaded machine."""
 
 from __future__ import annotations
 
@@ -19,18 +17,16 @@ from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_node.cluster import UnknownMetricError, choose_node
 from priomon_node.machines import build_overview
-from tests.node.cli.test_client_commands import Service, run
+from tests.support.agent_server import Service, run
 
 DATABASE = {"role": "db", "rack": "3"}
 GPU = Metric("gpu_free", "B", 1e9)
-LEVEL = 10  # of a bound, on the wire
+LEVEL = 10  # levels per error bound
 
 
 @pytest.fixture
 def agent(still_agent: Callable[..., Any]) -> Any:
-    """An agent that measures nothing and knows busy-1 with 50 % cpu, idle-1 and idle-2 with 10 %
-    and 13 %.
-    """
+    """Return an agent that knows busy-1, idle-1 and idle-2, with 50%, 10% and 13% CPU."""
     agent = still_agent([*BUILT_IN, GPU])
     for number, (name, cpu) in enumerate(
         {"busy-1": 100, "idle-1": 20, "idle-2": 26}.items(), start=2
@@ -43,13 +39,13 @@ def agent(still_agent: Callable[..., Any]) -> Any:
 
 
 def picked(agent: Any, *conditions: str, by: str = "cpu", name: str = "*") -> set[str]:
-    """All machines that chance may pick."""
+    """Return all machines that `choose_node` picks in 100 tries."""
     return {
         choose_node(build_overview(agent, ()), conditions, by, name)["name"] for _ in range(100)
     }
 
 
-def test_three_lines_show_the_cluster(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nodes_pick_and_events_query_the_agent(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     with Service(agent, None).running() as service:
         busy, *_, me = priomon.nodes(url=service.url)
         monkeypatch.setenv("PRIOMON_URL", service.url)
@@ -72,7 +68,7 @@ def test_three_lines_show_the_cluster(agent: Any, monkeypatch: pytest.MonkeyPatc
         busy["gpu"]
 
 
-def test_machines_are_picked_by_their_tags(agent: Any) -> None:
+def test_pick_filters_by_tags(agent: Any) -> None:
     for name, tags in {"db-1": DATABASE, "db-2": DATABASE | {"rack": "4"}}.items():
         agent.add_node(
             Identity(name, 1, Address("fd00::7", 7946), format_description(BUILT_IN, tags)),
@@ -85,13 +81,13 @@ def test_machines_are_picked_by_their_tags(agent: Any) -> None:
         assert priomon.pick("rack=3", url=service.url).tags == DATABASE
 
 
-def test_an_agent_that_does_not_answer_is_an_error_with_advice() -> None:
-    with pytest.raises(priomon.PriomonError, match="no agent answers at") as caught:
+def test_unreachable_agent_raises_error_with_advice() -> None:
+    with pytest.raises(priomon.PriomonError, match="no agent is responding at") as caught:
         priomon.nodes(url="http://127.0.0.1:1")
     assert "start one with `priomon up`" in caught.value.__notes__[0]
 
 
-def test_machines_within_the_error_bound_take_turns(agent: Any) -> None:
+def test_pick_chooses_randomly_within_the_error_bound(agent: Any) -> None:
     assert picked(agent) == {"idle-1", "idle-2"}
     assert picked(agent, by="gpu_free") == {"busy-1"}
     assert picked(agent, name="busy-*") == {"busy-1"}
@@ -99,14 +95,14 @@ def test_machines_within_the_error_bound_take_turns(agent: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("question", "told"),
+    ("question", "expected"),
     [
-        ({"name": "web-*"}, "no living machine has a name like web-*"),
+        ({"name": "web-*"}, "no live machine has a name like web-*"),
         (
             {"conditions": ["cpu < 60", "gpu_free > 1 TB"]},
-            "no living machine has cpu < 60 and gpu_free > 1 TB",
+            "no live machine has cpu < 60 and gpu_free > 1 TB",
         ),
-        ({"by": "memory"}, "no machine that fits measures memory"),
+        ({"by": "memory"}, "no matching machine measures memory"),
         (
             {"by": "load"},
             "there is no metric 'load'; this cluster has cpu, memory, network, storage, gpu_free",
@@ -118,30 +114,28 @@ def test_machines_within_the_error_bound_take_turns(agent: Any) -> None:
         ({"conditions": ["cpu < 2 GB"]}, "condition 'cpu < 2 GB': cpu is measured in %, not in GB"),
     ],
 )
-def test_what_cannot_be_picked_is_explained(
-    agent: Any, question: dict[str, Any], told: str
-) -> None:
+def test_pick_errors_explain_the_cause(agent: Any, question: dict[str, Any], expected: str) -> None:
     with pytest.raises(priomon.PriomonError) as caught:
         choose_node(
             build_overview(agent, ()),
             **({"conditions": [], "by": "cpu", "pattern": question.pop("name", "*")} | question),
         )
-    assert str(caught.value) == told
+    assert str(caught.value) == expected
 
 
-def test_the_verb_prints_what_ssh_understands(agent: Any) -> None:
+def test_pick_subcommand_prints_name_or_address(agent: Any) -> None:
     with Service(agent, None).running() as service:
         assert run("pick", "--name", "busy*", "--url", service.url).stdout == "busy-1\n"
-        assert run("pick", "cpu > 40 %", "--address", "--url", service.url).stdout == "fd00::9\n"
+        assert run("pick", "cpu > 40%", "--address", "--url", service.url).stdout == "fd00::9\n"
         refused = run("pick", "cpu > 80", "--url", service.url)
     assert (refused.exit_code, refused.stdout, refused.stderr) == (
         1,
         "",
-        "Error: no living machine has cpu > 80\n",
+        "Error: no live machine has cpu > 80\n",
     )
 
 
-def test_importing_priomon_is_light() -> None:
+def test_import_priomon_loads_no_heavy_modules() -> None:
     done = subprocess.run(
         [sys.executable, "-c", "import sys, priomon; print(*sys.modules)"],
         capture_output=True,

@@ -1,4 +1,4 @@
-"""The log for people at a terminal: short lines about machines, each fact once."""
+"""The brief log format, which prints each fact once as a short sentence."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from priomon_node.logs import Log
 
 @pytest.fixture
 def log() -> Iterator[tuple[Log, io.StringIO]]:
-    """A log whose lines wait until it is flushed, because no event loop runs."""
+    """Return a log and its stream. Without an event loop, lines appear only when flushed."""
     root = logging.getLogger()
     handlers, level = root.handlers[:], root.level
     stream = io.StringIO()
@@ -31,21 +31,21 @@ def lines(stream: io.StringIO) -> list[str]:
     return found
 
 
-def test_machines_come_and_go_together(log: tuple[Log, io.StringIO]) -> None:
-    told, stream = log
+def test_simultaneous_events_are_grouped_into_one_line(log: tuple[Log, io.StringIO]) -> None:
+    logger, stream = log
     for name in ("a", "b", "c", "d", "e"):
-        told.report("node joined", name=name)
-    told.info("members changed", known=6)
+        logger.report("node joined", name=name)
+    logger.info("members changed", known=6)
     assert lines(stream) == ["a, b, c and 2 more are up"]
     for name in ("a", "b"):
-        told.report("node died", name=name, rule="suspicion timed out")
-        told.report("alert fires", name=name, rule="down", text="is down")
+        logger.report("node died", name=name, rule="suspicion timed out")
+        logger.report("alert fires", name=name, rule="down", text="is down")
     assert lines(stream) == ["a and b are down"]
-    told.report("alert is over", name="a", rule="down", text="is down")
-    told.report("node restarted", name="a")
+    logger.report("alert is over", name="a", rule="down", text="is down")
+    logger.report("node restarted", name="a")
     assert lines(stream) == ["a is up"]
     for name in ("a", "b"):
-        told.report(
+        logger.report(
             "alert fires",
             name=name,
             rule="down",
@@ -55,21 +55,21 @@ def test_machines_come_and_go_together(log: tuple[Log, io.StringIO]) -> None:
     assert lines(stream) == ["a and b answer, but PrioMon does not run there"]
 
 
-def test_an_agent_that_is_cut_off_does_not_accuse_others(log: tuple[Log, io.StringIO]) -> None:
-    told, stream = log
-    told.report("node joined", name="a")
-    told.report("node died", name="a", rule="suspicion timed out")
-    told.report("nobody answers", peer="10.0.0.1:7946", likely="a firewall")
-    told.report("alert fires", name="me", rule="cut-off", text="me is cut off.")
-    told.report("problem is over", problem="nobody answers")
-    told.report("alert is over", name="me", rule="cut-off", text="me is cut off.")
+def test_cut_off_agent_does_not_report_others_as_down(log: tuple[Log, io.StringIO]) -> None:
+    logger, stream = log
+    logger.report("node joined", name="a")
+    logger.report("node died", name="a", rule="suspicion timed out")
+    logger.report("nobody answers", peer="10.0.0.1:7946", likely="a firewall")
+    logger.report("alert fires", name="me", rule="cut-off", text="me is cut off.")
+    logger.report("problem is over", problem="nobody answers")
+    logger.report("alert is over", name="me", rule="cut-off", text="me is cut off.")
     assert lines(stream) == ["a is up", "me is cut off.", "me is connected again"]
 
 
-def test_what_keeps_a_newcomer_out_is_told(log: tuple[Log, io.StringIO]) -> None:
-    told, stream = log
-    told.report("nobody answers", peer="10.0.0.1:7946", likely="a firewall\x1b[2J")
-    told.warning("state directory fails", folder="/x", reason="No space left on device")
+def test_newcomer_logs_network_and_disk_problems(log: tuple[Log, io.StringIO]) -> None:
+    logger, stream = log
+    logger.report("nobody answers", peer="10.0.0.1:7946", likely="a firewall\x1b[2J")
+    logger.warning("state directory fails", folder="/x", reason="No space left on device")
     assert lines(stream) == [
         "nobody answers: 10.0.0.1:7946, a firewall?[2J",
         "state directory fails: /x, No space left on device",

@@ -1,6 +1,4 @@
-"""What an agent shows of its knowledge: values, the interval of the true one, ages, and both nodes
-where two bear one name.
-"""
+"""The descriptions of machines: values, error intervals and ages."""
 
 import json
 import math
@@ -48,13 +46,13 @@ def test_nodes_are_listed_by_name_with_their_ages(still_agent: New) -> None:
     assert (z["address"], z["age_seconds"]) == ("[fe00::1]:7", pytest.approx(3.001))
 
 
-def test_what_is_only_named_is_not_listed(still_agent: New) -> None:
+def test_node_without_updates_is_not_listed(still_agent: New) -> None:
     agent = still_agent()
     assert agent.replica.slot(agent.identity.key ^ 1) is not None
     assert [node["name"] for node in machines.describe_nodes(agent)] == ["me"]
 
 
-def test_state_holds_what_was_published_and_nothing_else(still_agent: New) -> None:
+def test_node_has_only_its_published_metrics(still_agent: New) -> None:
     agent = still_agent()
     agent.add_node(Identity("a", 1, HOME), 1, ((0, 100), (2, 0)))
     agent.now = 5 * SECOND
@@ -81,7 +79,7 @@ def test_state_holds_what_was_published_and_nothing_else(still_agent: New) -> No
     assert [node["name"] for node in machines.describe_nodes(agent)] == ["a", "me"]
 
 
-def test_a_metric_that_is_not_measured_has_no_value(still_agent: New) -> None:
+def test_missing_metric_has_no_value(still_agent: New) -> None:
     agent = still_agent()
     agent.replica.publish(((0, 100), (1, 100)), 0)
     agent.replica.publish(((0, ABSENT + 5),), 6 * SECOND)
@@ -98,7 +96,7 @@ def test_a_metric_that_is_not_measured_has_no_value(still_agent: New) -> None:
     assert (memory["value"], memory["age_seconds"], memory["missing_seconds"]) == (20.0, 10.0, None)
 
 
-def test_two_nodes_of_one_name_are_told_apart(still_agent: New) -> None:
+def test_two_nodes_with_the_same_name_are_both_listed(still_agent: New) -> None:
     agent = still_agent()
     agent.add_node(Identity("me", 9, Address("10.9.9.9", 1)), 1, ((0, 1),))
     assert [
@@ -120,7 +118,7 @@ def test_two_nodes_of_one_name_are_told_apart(still_agent: New) -> None:
     st.floats(-1e9, 1e9),
     st.floats(-0.99, 0.99),
 )
-def test_the_true_value_lies_in_the_interval(metric: Metric, held: float, error: float) -> None:
+def test_error_interval_contains_the_true_value(metric: Metric, held: float, error: float) -> None:
     held = held if metric.signed else abs(held)
     level = metric.level(held)
     position = level / 10 + error
@@ -140,7 +138,7 @@ def test_the_true_value_lies_in_the_interval(metric: Metric, held: float, error:
     assert metric.signed or ends[0] >= 0
 
 
-def test_all_below_the_floor_is_one_interval() -> None:
+def test_log_scale_interval_below_the_floor_starts_at_zero() -> None:
     assert machines.error_interval(NETWORK, 9) == (0.0, pytest.approx(NETWORK.value(19)))
     assert machines.error_interval(NETWORK, 10) == (
         pytest.approx(10_000.0),
@@ -148,19 +146,19 @@ def test_all_below_the_floor_is_one_interval() -> None:
     )
 
 
-def test_no_share_is_said_to_be_above_100_percent_unless_one_was_measured() -> None:
+def test_percentage_interval_ends_at_100_unless_value_is_higher() -> None:
     assert machines.error_interval(CPU, CPU.level(97)) == (92, 100)
     assert machines.error_interval(CPU, CPU.level(101)) == (96, 106)
 
 
-def test_a_schedule_bounds_no_error() -> None:
+def test_scheduled_metric_has_no_error_interval() -> None:
     assert machines.error_interval(Metric("m", "", 1.0, filter="schedule"), 3) is None
 
 
 @pytest.mark.parametrize(
     "metric", [CPU, NETWORK, Metric("wide", "", 1e300), Metric("log", "", 1e300, scale="log")]
 )
-def test_the_largest_level_is_still_a_number_of_json(still_agent: New, metric: Metric) -> None:
+def test_largest_level_is_finite_in_json(still_agent: New, metric: Metric) -> None:
     agent = still_agent((metric,))
     agent.add_node(Identity("a", 1, HOME), 1, ((0, metric.largest_level),))
     (a,) = machines.describe_nodes(agent, "a")
@@ -170,10 +168,10 @@ def test_the_largest_level_is_still_a_number_of_json(still_agent: New, metric: M
     assert json.loads(json.dumps(a, allow_nan=False)) == a
 
 
-def test_status_and_readiness(still_agent: New) -> None:
+def test_describe_agent_and_readiness(still_agent: New) -> None:
     agent = still_agent()
     agent.now = 12 * SECOND
-    agent.keys = {"1c6823d3": 9 * SECOND, "4caff550": None}
+    agent.key_usage = {"1c6823d3": 9 * SECOND, "4caff550": None}
     assert machines.describe_agent(agent) == {
         "name": "me",
         "generation": 5,

@@ -1,6 +1,4 @@
-"""All machines at a glance: the order, what needs somebody, the headline, and what a reader has not
-seen yet.
-"""
+"""The overview: order, severities, headline and incremental updates."""
 
 from __future__ import annotations
 
@@ -49,7 +47,7 @@ def notice(node: str, severity: str = "warn", since: float = 1.0) -> dict[str, A
     }
 
 
-def test_who_needs_somebody_comes_first(agent: Any) -> None:
+def test_machines_with_problems_come_first(agent: Any) -> None:
     agent.now = 2 * SECOND
     found = build_overview(agent, [notice("web"), notice("web", "bad"), notice("db")])
     assert [(node["name"], node["severity"]) for node in found["nodes"]] == [
@@ -75,13 +73,15 @@ def test_who_needs_somebody_comes_first(agent: Any) -> None:
     assert json.loads(json.dumps(found)) == found
 
 
-def test_the_headline_answers_whether_all_is_well(agent: Any, still_agent: New) -> None:
+def test_headline_summarizes_health(agent: Any, still_agent: New) -> None:
     assert build_overview(agent, [])["headline"] == "All 3 machines are fine"
     assert build_overview(still_agent(), [])["headline"] == "This machine is fine"
-    assert build_overview(still_agent(), [notice("me")])["headline"] == "This machine needs you"
+    assert (
+        build_overview(still_agent(), [notice("me")])["headline"] == "This machine needs attention"
+    )
 
 
-def test_a_list_shows_what_most_machines_have_and_people_look_for(still_agent: New) -> None:
+def test_optional_metric_is_listed_if_most_machines_have_it(still_agent: New) -> None:
     agent, queue = still_agent((*BUILT_IN, LOAD, GPU)), Metric("queue", "jobs", 5.0)
     agent.replica.publish(((0, 20),), 0)
 
@@ -90,32 +90,32 @@ def test_a_list_shows_what_most_machines_have_and_people_look_for(still_agent: N
             metric["name"] for metric in build_overview(agent, [])["metrics"] if metric["listed"]
         ]
 
-    usual = [metric.name for metric in BUILT_IN]
-    assert listed() == [*usual, "gpu"]
+    built_in = [metric.name for metric in BUILT_IN]
+    assert listed() == [*built_in, "gpu"]
     changes = OverviewTracker()
-    turn, _ = changes.changes_since(0, agent, [])
+    revision, _ = changes.changes_since(0, agent, [])
     agent.add_node(
         Identity("db", 1, host(8), format_description((*BUILT_IN, LOAD, queue))), 1, ((0, 10),)
     )
-    assert listed() == usual
-    # A reader has to hear of other columns.
-    assert "metrics" in changes.changes_since(turn, agent, [])[1]
+    assert listed() == built_in
+    # A change of columns triggers a complete overview.
+    assert "metrics" in changes.changes_since(revision, agent, [])[1]
     agent.add_node(
         Identity("web", 1, host(9), format_description((*BUILT_IN, LOAD, queue))), 1, ((0, 10),)
     )
-    assert listed() == [*usual, "queue"]
+    assert listed() == [*built_in, "queue"]
 
 
 def test_a_dead_machine_is_not_fine_before_its_alert_fires(agent: Any) -> None:
-    bury(agent, "web")
+    mark_dead(agent, "web")
     found = build_overview(agent, [])
     assert found["headline"] == "2 of 3 machines are fine"
     assert found["nodes"][0]["name"] == "web"
 
 
-def bury(agent: Any, name: str) -> None:
+def mark_dead(agent: Any, name: str) -> None:
     gossip, detection = GossipSettings(), DetectionSettings()
-    agent.detection = FailureDetection(
+    agent.watch = FailureDetection(
         agent.replica,
         Scuttlebutt(agent.replica, gossip),
         agent.replica,
@@ -123,13 +123,13 @@ def bury(agent: Any, name: str) -> None:
         detection,
         Random(1),
     )
-    agent.detection.condemn(agent.replica.latest.current(name).key, SECOND, "it was silent")
+    agent.watch.condemn(agent.replica.latest.current(name).key, SECOND, "it was silent")
 
 
-def test_a_member_that_has_not_come_back_is_not_fine(agent: Any) -> None:
+def test_absent_member_is_not_fine(agent: Any) -> None:
     changes = OverviewTracker()
     agent.registry.update(0, 1_800_000_000)
-    turn, _ = changes.changes_since(0, agent, [])
+    revision, _ = changes.changes_since(0, agent, [])
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", ("role=files",), 1_700_000_000, 1_799_999_940
     )
@@ -148,16 +148,17 @@ def test_a_member_that_has_not_come_back_is_not_fine(agent: Any) -> None:
         "warn",
         [None] * 4,
     )
-    turn, news = changes.changes_since(turn, agent, [])
-    assert [node["name"] for node in news["nodes"]] == ["nas"]
+    revision, update = changes.changes_since(revision, agent, [])
+    assert [node["name"] for node in update["nodes"]] == ["nas"]
     agent.now = (RETURN_TIMEOUT_SECONDS + 1) * SECOND
     agent.registry.update(agent.now, 1_800_000_000 + RETURN_TIMEOUT_SECONDS + 1)
     assert [
-        (node["name"], node["state"]) for node in changes.changes_since(turn, agent, [])[1]["nodes"]
+        (node["name"], node["state"])
+        for node in changes.changes_since(revision, agent, [])[1]["nodes"]
     ] == [("nas", "dead")]
 
 
-def test_a_member_that_has_just_come_is_shown_once(agent: Any) -> None:
+def test_returning_member_is_listed_once(agent: Any) -> None:
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400
     )
@@ -168,8 +169,8 @@ def test_a_member_that_has_just_come_is_shown_once(agent: Any) -> None:
     ] == [10]
 
 
-def test_there_is_a_reason_for_whom_the_protocol_has_forgotten(agent: Any) -> None:
-    bury(agent, "web")
+def test_absent_member_has_an_explanation(agent: Any) -> None:
+    mark_dead(agent, "web")
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400, away=True
     )
@@ -182,9 +183,9 @@ def test_there_is_a_reason_for_whom_the_protocol_has_forgotten(agent: Any) -> No
     ]
 
 
-def test_who_was_removed_is_not_shown_though_the_protocol_knows_it(agent: Any) -> None:
+def test_removed_machine_is_not_listed(agent: Any) -> None:
     agent.registry.update(0, 1_800_000_000)
-    bury(agent, "web")
+    mark_dead(agent, "web")
     agent.registry.update(SECOND, 1_800_000_001)
     assert "web" in [node["name"] for node in build_overview(agent, [])["nodes"]]
     agent.registry.remove("web", SECOND)
@@ -194,27 +195,27 @@ def test_who_was_removed_is_not_shown_though_the_protocol_knows_it(agent: Any) -
     ] == "Both machines are fine"
 
 
-def test_while_most_are_silent_nobody_says_that_all_are_fine(agent: Any) -> None:
+def test_headline_reports_reachability_if_most_are_silent(agent: Any) -> None:
     agent.add_node(Identity("nas", 1, host(7)), 1, ())
-    bury(agent, "web")
-    assert agent.detection is not None
+    mark_dead(agent, "web")
+    assert agent.watch is not None
     for name in ("db", "nas"):
-        agent.detection.accuse(agent.replica.latest.current(name).key, SECOND, "it was silent")
+        agent.watch.accuse(agent.replica.latest.current(name).key, SECOND, "it was silent")
     agent.now = SECOND
     assert build_overview(agent, [])["headline"] == "me reaches none of 3 other machines"
 
 
-def test_a_suspect_is_fine_only_for_a_moment(agent: Any) -> None:
-    bury(agent, "web")
-    agent.detection.accuse(agent.replica.latest.current("db").key, SECOND, "it was silent")
+def test_suspect_counts_as_fine_only_briefly(agent: Any) -> None:
+    mark_dead(agent, "web")
+    agent.watch.accuse(agent.replica.latest.current("db").key, SECOND, "it was silent")
     agent.add_node(Identity("nas", 1, host(7)), 1, ())
     for seconds, headline in ((2, "3 of 4 machines are fine"), (10, "2 of 4 machines are fine")):
         agent.now = seconds * SECOND
         assert build_overview(agent, [])["headline"] == headline
 
 
-def test_who_is_cut_off_judges_nobody(agent: Any) -> None:
-    bury(agent, "web")
+def test_cut_off_agent_does_not_rate_unreachable_machines(agent: Any) -> None:
+    mark_dead(agent, "web")
     found = build_overview(agent, [notice("me", "bad") | {"rule": CUT_OFF}])
     assert found["headline"] == "me reaches 1 of 2 other machines"
     assert {node["name"]: node["severity"] for node in found["nodes"]} == {
@@ -224,26 +225,26 @@ def test_who_is_cut_off_judges_nobody(agent: Any) -> None:
     }
 
 
-def test_a_reader_gets_what_it_has_not_seen(agent: Any) -> None:
+def test_tracker_returns_only_changes_since_a_revision(agent: Any) -> None:
     changes = OverviewTracker()
 
-    def look(turn: int, *notices: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        turn, news = changes.changes_since(turn, agent, notices)
-        assert news["headline"]
-        others = {name: news[name] for name in ("notices", "metrics") if name in news}
-        return turn, {"nodes": [node["name"] for node in news["nodes"]]} | others
+    def poll(revision: int, *notices: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        revision, update = changes.changes_since(revision, agent, notices)
+        assert update["headline"]
+        others = {name: update[name] for name in ("notices", "metrics") if name in update}
+        return revision, {"nodes": [node["name"] for node in update["nodes"]]} | others
 
-    early, all_of_it = look(0)
+    early, all_of_it = poll(0)
     assert all_of_it.keys() == {"nodes", "notices", "metrics"}
     agent.now = SECOND
-    early, nothing = look(early)
-    assert nothing == {"nodes": []}  # that all are older is no news
+    early, nothing = poll(early)
+    assert nothing == {"nodes": []}  # ageing alone is not a change
     agent.add_node(Identity("db", 1, host(8)), 4, ((0, 11),))
-    late, news = look(early, notice("web"))
-    assert news == {"nodes": ["web", "db"], "notices": [notice("web")]}
-    assert look(late, notice("web", since=9.0))[1] == {"nodes": []}
-    assert look(early, notice("web"))[1] == news  # a slower reader has missed nothing
+    late, update = poll(early, notice("web"))
+    assert update == {"nodes": ["web", "db"], "notices": [notice("web")]}
+    assert poll(late, notice("web", since=9.0))[1] == {"nodes": []}
+    assert poll(early, notice("web"))[1] == update  # a slower reader has missed nothing
 
     # It restarted, so its former generation is gone.
     agent.add_node(Identity("db", 2, host(8)), 1, ((0, 10),))
-    assert look(late, notice("web"))[1].keys() == {"nodes", "notices", "metrics"}
+    assert poll(late, notice("web"))[1].keys() == {"nodes", "notices", "metrics"}

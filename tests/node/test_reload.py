@@ -1,6 +1,4 @@
-"""Reading settings again: what changes at once, what waits for a restart, and mistakes that change
-nothing.
-"""
+"""Reloading settings: live changes, changes that need a restart, and errors."""
 
 from __future__ import annotations
 
@@ -20,35 +18,33 @@ from priomon_node.settings.values import SettingsError
 
 
 class Reloading(Program):
-    """A program of which only the settings count that will be `given`; `taken` is what it took
-    over, and `said` what it said.
-    """
+    """A program that reloads `next_settings`, and records what it `applied` and `logged`."""
 
     reload_steps: list[ReloadStep] = []  # noqa: RUF012
 
     def __init__(self) -> None:
-        self.given: Any = AgentSettings(
+        self.next_settings: Any = AgentSettings(
             name="a", metrics=(CustomMetric(Metric("queue", "jobs", 1.0), "file", ("queue",)),)
         )
-        self.settings = self.latest_settings = self.given
-        self.taken: list[Any] = []
-        self.said: list[tuple[str, dict[str, Any]]] = []
-        self.log: Any = SimpleNamespace(info=self._say, warning=self._say, error=self._say)
+        self.settings = self.latest_settings = self.next_settings
+        self.applied: list[Any] = []
+        self.logged: list[tuple[str, dict[str, Any]]] = []
+        self.log: Any = SimpleNamespace(info=self._record, warning=self._record, error=self._record)
         self.service_manager: Any = SimpleNamespace(
-            tell=lambda *states: self._say(states[0].partition("=")[0])
+            notify=lambda *states: self._record(states[0].partition("=")[0])
         )
         self.reload_steps = [
-            ReloadStep(lambda new: self.taken.append(new.log_level), ("log_level",)),
-            ReloadStep(lambda new: self.taken.append(new.seeds), ("seeds",)),
+            ReloadStep(lambda new: self.applied.append(new.log_level), ("log_level",)),
+            ReloadStep(lambda new: self.applied.append(new.seeds), ("seeds",)),
         ]
 
     def _read(self) -> AgentSettings:
-        if isinstance(self.given, Exception):
-            raise self.given
-        return self.given  # type: ignore[no-any-return]
+        if isinstance(self.next_settings, Exception):
+            raise self.next_settings
+        return self.next_settings  # type: ignore[no-any-return]
 
-    def _say(self, kind: str, **fields: Any) -> None:
-        self.said.append((kind, fields))
+    def _record(self, kind: str, **fields: Any) -> None:
+        self.logged.append((kind, fields))
 
 
 @pytest.fixture
@@ -56,17 +52,22 @@ def reloading() -> Reloading:
     return Reloading()
 
 
-def test_what_can_change_changes_and_the_rest_is_named(reloading: Reloading) -> None:
+def test_reload_applies_live_settings_and_lists_the_rest(reloading: Reloading) -> None:
     seeds, queue = (
         (Address("10.0.0.1", 7946),),
         CustomMetric(Metric("queue", "jobs", 1.0), "file", ("queue",)),
     )
-    reloading.given = replace(
-        reloading.given, log_level="debug", seeds=seeds, period=2.0, fanout=2, metrics=(queue,)
+    reloading.next_settings = replace(
+        reloading.next_settings,
+        log_level="debug",
+        seeds=seeds,
+        period=2.0,
+        fanout=2,
+        metrics=(queue,),
     )
     reloading.reload()
-    assert reloading.taken == ["debug", seeds]
-    assert reloading.said == [
+    assert reloading.applied == ["debug", seeds]
+    assert reloading.logged == [
         ("RELOADING", {}),
         ("settings wait for a restart", {"names": "period, fanout"}),
         ("reloaded", {}),
@@ -74,33 +75,35 @@ def test_what_can_change_changes_and_the_rest_is_named(reloading: Reloading) -> 
     ]
 
 
-def test_a_mistake_in_the_settings_keeps_them_and_reads_other_files_all_the_same(
+def test_invalid_settings_are_ignored_but_other_files_are_reloaded(
     reloading: Reloading,
 ) -> None:
-    reloading.given = replace(reloading.given, log_level="debug")
+    reloading.next_settings = replace(reloading.next_settings, log_level="debug")
     reloading.reload()
-    reloading.taken.clear()
-    reloading.said.clear()
-    reloading.given = SettingsError(["agent.yaml:3: period: expected 0.02 to 3600 s, found 0"])
+    reloading.applied.clear()
+    reloading.logged.clear()
+    reloading.next_settings = SettingsError(
+        ["agent.yaml:3: period: expected 0.02 to 3600 s, found 0"]
+    )
     reloading.reload()
-    assert reloading.taken == ["debug", ()]
-    assert [kind for kind, _ in reloading.said] == ["RELOADING", "not reloaded", "READY"]
-    assert "agent.yaml:3: period" in reloading.said[1][1]["reason"]
+    assert reloading.applied == ["debug", ()]
+    assert [kind for kind, _ in reloading.logged] == ["RELOADING", "not reloaded", "READY"]
+    assert "agent.yaml:3: period" in reloading.logged[1][1]["reason"]
     assert reloading.warnings() == [
-        "Settings cannot be read again: agent.yaml:3: period: expected 0.02 to 3600 s, found 0."
+        "The settings cannot be reloaded: agent.yaml:3: period: expected 0.02 to 3600 s, found 0."
     ]
-    reloading.given = reloading.latest_settings
+    reloading.next_settings = reloading.latest_settings
     reloading.reload()
     assert reloading.warnings() == []
 
 
-def test_a_step_that_fails_holds_up_no_other(reloading: Reloading) -> None:
+def test_failing_step_does_not_block_the_others(reloading: Reloading) -> None:
     def fail(settings: AgentSettings) -> None:
         raise KeyringError("cluster.key:1: expected a key")
 
     reloading.reload_steps.insert(0, ReloadStep(fail))
     reloading.reload()
-    assert reloading.taken == ["info", ()]
-    assert [fields["reason"] for kind, fields in reloading.said if kind == "not reloaded"] == [
+    assert reloading.applied == ["info", ()]
+    assert [fields["reason"] for kind, fields in reloading.logged if kind == "not reloaded"] == [
         "cluster.key:1: expected a key"
     ]

@@ -1,8 +1,10 @@
-"""The promises of docs/security.md, in its order. Each test bears the words of one."""
+"""The guarantees in docs/security.md, in order. Each test's docstring quotes one."""
 
 from __future__ import annotations
 
 import asyncio
+import io
+import logging
 import os
 import re
 import subprocess
@@ -31,30 +33,32 @@ from priomon_node.alerts.send import mail
 from priomon_node.cli import main
 from priomon_node.cli.common import complete_machine_name
 from priomon_node.cli.history import _rows
-from priomon_node.cli.up import save_channels, service_arguments
+from priomon_node.cli.systemd import save_channels, service_arguments
 from priomon_node.concurrency import run_command
 from priomon_node.history.archive import Archive
+from priomon_node.logs import Log
 from priomon_node.network import tokens
 from priomon_node.network.handshake import Request, encode_code, encrypt_response, verify_request
-from priomon_node.network.keys import Key, KeyringError, read_secrets, write_key
+from priomon_node.network.invitations import Invitations
+from priomon_node.network.keys import Key, Keyring, KeyringError, read_secrets, write_key
 from priomon_node.network.peers import PeerClient
+from priomon_node.network.seal import Seal, SealError
 from priomon_node.network.tokens import Permission, sign_ticket
 from priomon_node.settings.agent import load
 from priomon_node.settings.values import SettingsError
 from priomon_node.state import replace_file
 from priomon_node.web.api import create_app
-from tests.node.cli.test_client_commands import Service, run
-from tests.node.conftest import fake_program
-from tests.node.network.test_invitations import Host
-from tests.node.network.test_seal import NEW, OLD, cause, seal
 from tests.node.test_liar import tell
-from tests.node.test_logs import Logged
-from tests.node.web import test_access as access
-from tests.node.web import test_server as server
+from tests.support import http_access as access
+from tests.support import http_clients as server
+from tests.support.agent_server import Service, run
+from tests.support.fake_agent import FakeAgent, fake_program
 
+OLD = Key(bytes(range(32)))
+NEW = Key(bytes(range(1, 33)))
 SECRET = "s3cret"
 CHANNEL = f"smtps://me:{SECRET}@mail.example/"
-ODD = [
+HOSTILE_NAMES = [
     "-oProxyCommand=touch${IFS}x",
     "web-7`reboot`",
     "$(reboot)",
@@ -72,12 +76,23 @@ ODD = [
 ]
 
 
+def seal(key):
+    return Seal(Keyring((key,)), "cluster", b"sender-1", 0)
+
+
+def cause(receiver, datagram):
+    """Return the reason why `receiver` rejects a datagram."""
+    with pytest.raises(SealError) as caught:
+        receiver.open(datagram)
+    return caught.value.cause
+
+
 # Gossip
 
 
 def test_gossip_is_encrypted() -> None:
     """Gossip cannot be read without the key."""
-    datagram = seal(OLD).close(b"web-1 is at 97 %")
+    datagram = seal(OLD).close(b"web-1 is at 97%")
     assert b"web" not in datagram
     assert cause(seal(NEW), datagram) == "unknown key"
 
@@ -91,14 +106,14 @@ def test_gossip_is_authenticated() -> None:
     assert cause(receiver, bytes(datagram)) == "forged"
 
 
-def test_no_datagram_counts_twice() -> None:
+def test_replayed_datagram_is_rejected() -> None:
     """A node accepts each datagram only once."""
     datagram, receiver = seal(OLD).close(b"web-1 is down"), seal(OLD)
     assert receiver.open(datagram) == b"web-1 is down"
     assert cause(receiver, datagram) == "replayed"
 
 
-def test_an_open_agent_is_a_decision() -> None:
+def test_keyless_agent_needs_insecure_to_leave_loopback() -> None:
     """Without a key an agent stays on loopback."""
     assert load({}, {})[0].bind.host == "127.0.0.1"
     with pytest.raises(
@@ -111,10 +126,10 @@ def test_an_open_agent_is_a_decision() -> None:
 # Secrets
 
 
-def test_other_users_read_nothing(tmp_path: Path) -> None:
+def test_secret_files_are_private(tmp_path: Path) -> None:
     """Files with secrets are readable by their owner only."""
-    # The usual one, with which others may read.
-    former, folder = os.umask(0o022), tmp_path / "state"
+    # The default umask, which lets others read new files.
+    old_umask, folder = os.umask(0o022), tmp_path / "state"
     try:
         archive = Archive(folder / "history.db", 1_000_000)
         archive.newest(0)
@@ -130,16 +145,16 @@ def test_other_users_read_nothing(tmp_path: Path) -> None:
         archive.close()
         for file in (folder / "history.db", folder / "cluster.key"):
             file.chmod(0o644)
-        archive.newest(0)  # earlier releases left it so
+        archive.newest(0)  # earlier releases left it readable
         archive.close()
         assert (folder / "history.db").stat().st_mode & 0o777 == 0o600
         with pytest.raises(KeyringError, match="others can read it"):
             read_secrets(folder / "cluster.key", "key", "")
     finally:
-        os.umask(former)
+        os.umask(old_umask)
 
 
-def test_the_list_of_processes_is_public() -> None:
+def test_secrets_are_hidden_from_the_process_list() -> None:
     """`ps` does not show secrets."""
     assert not [
         option
@@ -148,7 +163,7 @@ def test_the_list_of_processes_is_public() -> None:
     ]
     program = f"""
 from pathlib import Path
-from priomon_node.cli.run import config
+from priomon_node.cli.config import config
 config.main(["--notify", "{CHANNEL}", "--notify=ntfy:topic", "--name=x"], standalone_mode=False)
 print(Path("/proc/self/cmdline").read_text().split("\\0")[3:-1])
 """
@@ -161,11 +176,11 @@ print(Path("/proc/self/cmdline").read_text().split("\\0")[3:-1])
     )
 
 
-def test_everybody_may_read_a_unit(tmp_path: Path) -> None:
+def test_channels_go_to_a_private_file_instead_of_the_unit(tmp_path: Path) -> None:
     """The systemd unit contains no passwords."""
     assert [*service_arguments(None, {"notify": (CHANNEL,), "name": "x"})] == ["--name=x"]
     file = tmp_path / "environment"
-    file.write_text("PRIOMON_DATA=1GB/month\nPRIOMON_NOTIFY=ntfy:former\n")
+    file.write_text("PRIOMON_DATA=1GB/month\nPRIOMON_NOTIFY=ntfy:old\n")
     save_channels(file, [CHANNEL, "https://a/?b=1,$2", "ntfy:topic"])
     assert (
         file.read_text()
@@ -174,7 +189,7 @@ def test_everybody_may_read_a_unit(tmp_path: Path) -> None:
     assert file.stat().st_mode & 0o777 == 0o600
 
 
-def test_secrets_have_other_names(still_agent: Callable[..., Any], tmp_path: Path) -> None:
+def test_secrets_are_redacted_in_output(still_agent: Callable[..., Any], tmp_path: Path) -> None:
     """Errors, logs and the API do not show secrets."""
     key = Key.generate()
     assert key.text not in f"{key} {key!r}"
@@ -191,7 +206,7 @@ def test_secrets_have_other_names(still_agent: Callable[..., Any], tmp_path: Pat
     assert SECRET not in CliRunner().invoke(main, ["keys", str(file)]).output
 
 
-def test_commands_have_a_smaller_environment(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_commands_do_not_inherit_secret_variables(monkeypatch: pytest.MonkeyPatch) -> None:
     """Commands do not get the variables that hold keys and channels."""
     for name in ("PRIOMON_KEY", "PRIOMON_KEYS", "PRIOMON_NOTIFY"):
         monkeypatch.setenv(name, SECRET)
@@ -201,7 +216,7 @@ def test_commands_have_a_smaller_environment(monkeypatch: pytest.MonkeyPatch) ->
 # Invitations
 
 
-def test_an_exchange_hides_its_code() -> None:
+def test_handshake_does_not_reveal_the_code() -> None:
     """The code is never sent over the network."""
     secret = bytes(range(10))
     request = Request(secret)
@@ -216,27 +231,29 @@ def test_an_exchange_hides_its_code() -> None:
     assert verify_request(request.datagram, bytes(10)) is None  # a guess
 
 
-def test_an_old_line_is_worth_little() -> None:
+def test_invitation_expires_or_is_revoked() -> None:
     """An invitation expires."""
-    host = Host()
-    host.guest()
-    host.now = 3599
-    assert len(host.invitations.list_open()) == 1
-    host.now = 3600
-    assert host.invitations.list_open() == []
-    host.guest()
-    assert (host.invitations.revoke_all(), host.invitations.list_open()) == (1, [])
+    now = 0
+    keyring, bound = Keyring((OLD,)), Address("0.0.0.0", 7946)
+    invitations = Invitations(FakeAgent(), lambda: keyring, lambda: bound, clock=lambda: now)
+    invitations.invite(3600, 1)
+    now = 3599
+    assert len(invitations.list_open()) == 1
+    now = 3600
+    assert invitations.list_open() == []
+    invitations.invite(3600, 1)
+    assert (invitations.revoke_all(), invitations.list_open()) == (1, [])
 
 
 # HTTP
 
 
-def test_strangers_get_health_only() -> None:
+def test_remote_client_without_token_gets_only_health() -> None:
     """Other machines need a token."""
     with pytest.raises(SettingsError, match="there is neither a key nor a token"):
         load({"http": "0.0.0.0:7947"}, {})
-    door = access.gate(reader=Permission.READ)
-    door._tokens.trusts_localhost = True
+    app = access.middleware(reader=Permission.READ)
+    app._tokens.trusts_localhost = True
     stranger = {"client": "10.0.0.9", "host": "10.0.0.1:7947"}
     for path, status in {
         "/": 401,
@@ -245,43 +262,43 @@ def test_strangers_get_health_only() -> None:
         "/healthz": 200,
         "/readyz": 200,
     }.items():
-        assert access.ask(door, path=path, **stranger)[0] == status
-    assert access.ask(door, **stranger, **access.READER)[0] == 200
+        assert access.ask(app, path=path, **stranger)[0] == status
+    assert access.ask(app, **stranger, **access.READER)[0] == 200
 
 
-def test_token_files_are_for_all() -> None:
+def test_token_files_apply_to_local_clients() -> None:
     """With token files, local clients need a token too."""
-    assert access.ask(access.guarded())[0] == 401
-    assert access.ask(access.gate())[0] == 200
+    assert access.ask(access.with_token_files())[0] == 401
+    assert access.ask(access.middleware())[0] == 200
 
 
-def test_reading_is_not_commanding() -> None:
+def test_read_token_cannot_make_changes() -> None:
     """Readers cannot change anything."""
     for path in ("/v1/leave", "/v1/silences", "/v1/invitations", "/v1/reload"):
-        assert access.ask(access.guarded(), "POST", path, **access.READER)[0] == 403
-        assert access.ask(access.gate(), "POST", path)[0] == 403  # a program on this machine
-        assert access.ask(access.guarded(), "POST", path, **access.COMMANDER)[0] == 200
+        assert access.ask(access.with_token_files(), "POST", path, **access.READER)[0] == 403
+        assert access.ask(access.middleware(), "POST", path)[0] == 403  # a program on this machine
+        assert access.ask(access.with_token_files(), "POST", path, **access.ADMIN)[0] == 200
 
 
 @pytest.mark.parametrize(
     "header", ["x_forwarded_for", "x_forwarded_host", "x_real_ip", "forwarded", "via"]
 )
-def test_a_proxy_on_this_machine_opens_nothing(header: str) -> None:
+def test_proxied_request_needs_a_token(header: str) -> None:
     """Proxied requests do not count as local."""
-    door = access.gate(reader=Permission.READ)
-    door._tokens.trusts_localhost = True
-    assert access.ask(door)[0] == 200
-    assert access.ask(door, **{header: "10.0.0.9"})[0] == 401
+    app = access.middleware(reader=Permission.READ)
+    app._tokens.trusts_localhost = True
+    assert access.ask(app)[0] == 200
+    assert access.ask(app, **{header: "10.0.0.9"})[0] == 401
     assert "this request came through a proxy" in str(
-        access.ask(access.gate(), **{header: "10.0.0.9"})
+        access.ask(access.middleware(), **{header: "10.0.0.9"})
     )
 
 
-def test_a_newcomer_gets_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_peers_get_tickets_instead_of_tokens(monkeypatch: pytest.MonkeyPatch) -> None:
     """Agents never send each other tokens."""
     sent: list[Any] = []
     monkeypatch.setattr(
-        "priomon_node.client.Client.ask",
+        "priomon_node.client.Client.request",
         lambda client, *_, **__: sent.append(client._headers.get("Authorization")),
     )
     known = tokens.Tokens()
@@ -297,25 +314,25 @@ def test_a_newcomer_gets_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-def test_a_ticket_is_no_token(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ticket_is_read_only_and_expires(monkeypatch: pytest.MonkeyPatch) -> None:
     """A ticket is read-only and expires after five minutes."""
-    door, bearer = (
-        access.gate(commander=Permission.COMMAND),
+    app, bearer = (
+        access.middleware(commander=Permission.COMMAND),
         {"authorization": f"Bearer {sign_ticket(OLD)}"},
     )
-    door._tokens.keys = (OLD,)
-    assert access.ask(door, **bearer)[0] == 200
-    assert access.ask(door, "POST", "/v1/leave", **bearer)[0] == 403
+    app._tokens.keys = (OLD,)
+    assert access.ask(app, **bearer)[0] == 200
+    assert access.ask(app, "POST", "/v1/leave", **bearer)[0] == 403
     began = tokens.time.time()
     monkeypatch.setattr("time.time", lambda: began + 302)
-    assert access.ask(door, **bearer)[0] == 401
-    page = sign_ticket(OLD, since=began)
-    assert door._tokens.ticket_login_time(page) is not None and door._tokens.issue_ticket(began)
+    assert access.ask(app, **bearer)[0] == 401
+    page = sign_ticket(OLD, login_time=began)
+    assert app._tokens.ticket_login_time(page) is not None and app._tokens.issue_ticket(began)
     monkeypatch.setattr("time.time", lambda: began + 12 * 3600)
-    assert not door._tokens.issue_ticket(began)
+    assert not app._tokens.issue_ticket(began)
 
 
-def test_a_visitor_can_open_any_site() -> None:
+def test_cross_site_request_is_rejected() -> None:
     """Other websites cannot use your browser."""
     page = {
         "cookie": f"{access.COOKIE_PREFIX}={access.cookie_value('commander')}",
@@ -326,28 +343,28 @@ def test_a_visitor_can_open_any_site() -> None:
         {"origin": "https://evil.example"},
         {"origin": "null"},
     ):
-        for door in (access.gate(local=Permission.COMMAND), access.guarded()):
-            assert access.ask(door, "POST", "/v1/leave", **page, **site)[0] == 403
+        for app in (access.middleware(local=Permission.COMMAND), access.with_token_files()):
+            assert access.ask(app, "POST", "/v1/leave", **page, **site)[0] == 403
 
 
-def test_there_is_room_for_who_asks(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_idle_connections_do_not_lock_out_clients(monkeypatch: pytest.MonkeyPatch) -> None:
     """Slow or numerous clients cannot lock others out."""
 
-    async def talk(clients: server.Clients) -> None:
+    async def scenario(clients: server.Clients) -> None:
         silent = [await clients.connect() for _ in range(40)]
         assert await server.ask(await clients.connect()) == b"hello"
         clients.skip(5.1)
         for client in silent:
-            assert await server.rest(client) == b""
+            assert await server.read_until_closed(client) == b""
 
     monkeypatch.setattr("priomon_node.web.server.MAX_CONNECTIONS", 8)
-    server.with_server(talk)
+    server.with_server(scenario)
 
 
 # What others say
 
 
-def test_noise_is_no_message() -> None:
+def test_random_datagrams_do_not_change_the_replica() -> None:
     """Malformed datagrams change nothing."""
     random, replica, codec = (
         Random(1),
@@ -364,7 +381,7 @@ def test_noise_is_no_message() -> None:
     assert refused > 1900
 
 
-def test_names_cost_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_number_of_origins_is_limited(monkeypatch: pytest.MonkeyPatch) -> None:
     """Peers cannot exhaust an agent's memory."""
     assert replica_module.MAX_ORIGINS == 20_000
     monkeypatch.setattr(replica_module, "MAX_ORIGINS", 20)
@@ -374,28 +391,33 @@ def test_names_cost_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     assert len(replica.latest.identities()) <= 20
 
 
-def test_a_line_of_the_log_is_ours() -> None:
+def test_log_escapes_control_characters(monkeypatch) -> None:
     """Peers cannot forge log lines."""
-    logged = Logged("text")
-    logged.log.report("node joined", name="x\r\n2026-01-01 error priomon_node: forged\x1b[31m")
-    (line,) = logged.stream.getvalue().splitlines()
+    monkeypatch.setattr(logging.root, "handlers", [])
+    stream = io.StringIO()
+    Log("text", "info", stream).report(
+        "node joined", name="x\r\n2026-01-01 error priomon_node: forged\x1b[31m"
+    )
+    (line,) = stream.getvalue().splitlines()
     assert "\x1b" not in line
 
 
 @pytest.fixture
 def service(still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch) -> Iterator[Service]:
-    """An agent that knows idle machines with odd names, and the busy web-1."""
+    """Serve an agent that knows idle machines with hostile names, and the busy web-1."""
     agent = still_agent()
-    for name in [*ODD, "web-1"]:
+    for name in [*HOSTILE_NAMES, "web-1"]:
         agent.add_node(
-            Identity(name, 1, Address("10.0.0.9", 7946)), 1, ((0, 10 if name in ODD else 100),)
+            Identity(name, 1, Address("10.0.0.9", 7946)),
+            1,
+            ((0, 10 if name in HOSTILE_NAMES else 100),),
         )
     with Service(agent, None).running() as service:
         monkeypatch.setenv("PRIOMON_URL", service.url)
         yield service
 
 
-def test_a_name_is_no_program(service: Service) -> None:
+def test_only_plain_names_are_completed_or_picked(service: Service) -> None:
     """Only plain names are passed to a shell."""
     for name in (
         "web-1",
@@ -426,12 +448,14 @@ def test_a_name_is_no_program(service: Service) -> None:
     assert run("pick", "--name", "[!w]*", "--address", "--url", service.url).stdout == "10.0.0.9\n"
 
 
-def test_an_answer_is_text(
+def test_responses_are_escaped_for_the_terminal(
     still_agent: Callable[..., Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Text from peers cannot control a terminal."""
-    told = {"channels": [{"answer": "ok \x1b[2J\r\nnothing fires", "\x07": "\u202e", "code": 200}]}
-    assert escape_terminal_json(told) == {
+    response = {
+        "channels": [{"answer": "ok \x1b[2J\r\nnothing fires", "\x07": "\u202e", "code": 200}]
+    }
+    assert escape_terminal_json(response) == {
         "channels": [{"answer": "ok ?[2J??nothing fires", "?": "?", "code": 200}]
     }
     monkeypatch.setattr("priomon_node.machines.unready_reason", lambda agent: "\x1b]0;title\x07")
@@ -439,7 +463,7 @@ def test_an_answer_is_text(
         assert "no: ?]0;title?" in run("status", "--url", service.url).stdout
 
 
-def test_a_name_is_text_elsewhere_too(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_names_are_escaped_in_csv_and_mail(monkeypatch: pytest.MonkeyPatch) -> None:
     """A node name cannot become a formula."""
     past = {"times": [1.0], "node": "=1+1", "metrics": {"cpu": {"mean": [5.0]}}}
     assert [*_rows(past, [{"name": "cpu"}])] == [(1.0, "'=1+1", 5.0)]
@@ -475,7 +499,7 @@ def test_a_name_is_text_elsewhere_too(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "\nReply-To" not in sent[0].as_string()
 
 
-def test_a_neighbour_may_be_broken() -> None:
+def test_lying_member_does_not_crash_agents() -> None:
     """A lying or broken member cannot crash other agents."""
     tell(seed=0)  # test_liar.py has more such stories
 
@@ -483,7 +507,7 @@ def test_a_neighbour_may_be_broken() -> None:
 # Experiments
 
 
-def test_monitors_are_not_played_with(still_agent: Callable[..., Any]) -> None:
+def test_normal_agent_has_no_experiment_routes(still_agent: Callable[..., Any]) -> None:
     """Agents started with `priomon run` never take part in experiments."""
     app: Any = create_app(
         fake_program(still_agent()), tokens.Tokens(), SimpleNamespace(), lambda: None
@@ -491,14 +515,14 @@ def test_monitors_are_not_played_with(still_agent: Callable[..., Any]) -> None:
     assert not [route for route in app.routes if "experiment" in route.path]
 
 
-def test_experiments_are_commands() -> None:
+def test_lab_agent_needs_an_admin_token() -> None:
     """An agent for experiments needs a command token."""
     refused = CliRunner().invoke(lab, ["agent", "--name", "x"])
     assert refused.exit_code == 2
     assert "--http-command-token-file" in refused.output
 
 
-def test_every_promise_of_the_page_is_here() -> None:
+def test_every_documented_guarantee_has_a_test() -> None:
     page = (Path(__file__).parents[2] / "docs/security.md").read_text("utf-8")
     kept = [
         test.__doc__.rstrip(".")

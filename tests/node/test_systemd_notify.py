@@ -1,4 +1,4 @@
-"""What systemd is told, at a socket in its place."""
+"""Notifications to systemd, received on a socket of the test."""
 
 from __future__ import annotations
 
@@ -22,24 +22,24 @@ def manager(tmp_path: Path) -> Iterator[socket.socket]:
         yield manager
 
 
-def heard(manager: socket.socket) -> list[bytes]:
-    """All that has arrived."""
-    told = []
+def received(manager: socket.socket) -> list[bytes]:
+    """Return all datagrams that have arrived."""
+    datagrams = []
     while True:
         try:
-            told.append(manager.recv(999))
+            datagrams.append(manager.recv(999))
         except BlockingIOError:
-            return told
+            return datagrams
 
 
 def test_states_arrive_in_one_datagram(manager: socket.socket) -> None:
     ServiceManager({"NOTIFY_SOCKET": manager.getsockname()}).notify(
         "RELOADING=1", "MONOTONIC_USEC=5"
     )
-    assert heard(manager) == [b"RELOADING=1\nMONOTONIC_USEC=5"]
+    assert received(manager) == [b"RELOADING=1\nMONOTONIC_USEC=5"]
 
 
-def test_an_abstract_socket_is_found() -> None:
+def test_abstract_socket_is_supported() -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.bind(f"\0priomon-test-{os.getpid()}")
         ServiceManager({"NOTIFY_SOCKET": f"@priomon-test-{os.getpid()}"}).notify("READY=1")
@@ -47,7 +47,7 @@ def test_an_abstract_socket_is_found() -> None:
 
 
 @pytest.mark.parametrize("environment", [{}, {"NOTIFY_SOCKET": "/nowhere/notify"}])
-def test_without_a_manager_nothing_happens(environment: dict[str, str]) -> None:
+def test_notify_without_a_manager_does_nothing(environment: dict[str, str]) -> None:
     ServiceManager(environment).notify("READY=1")
 
 
@@ -61,21 +61,23 @@ def test_the_watchdog_is_fed_while_the_agent_works(
     }
     stuck_from = 31.0
 
-    async def story() -> None:
+    async def scenario() -> None:
         feeding = asyncio.ensure_future(
             ServiceManager(environment).feed_watchdog(lambda: virtual_loop.now < stuck_from)
         )
         await asyncio.sleep(30.9)
-        assert len(heard(manager)) == 7  # every 5 s, so that one that comes late is still in time
+        assert (
+            len(received(manager)) == 7
+        )  # every 5 s, so that one that comes late is still in time
         await asyncio.sleep(60)
-        assert heard(manager) == []
+        assert received(manager) == []
         feeding.cancel()
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
 
 
 @pytest.mark.parametrize("environment", [{}, {"WATCHDOG_USEC": "9", "WATCHDOG_PID": "1"}])
-def test_without_a_watchdog_of_ours_none_is_fed(
+def test_watchdog_is_not_fed_unless_enabled_for_this_process(
     environment: dict[str, str], virtual_loop: Any
 ) -> None:
     virtual_loop.run_until_complete(ServiceManager(environment).feed_watchdog(lambda: True))

@@ -13,14 +13,14 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 
 class Authority:
-    """A certificate for 127.0.0.1 that signs itself, and its key, as PEM files in a folder."""
+    """A self-signed certificate for 127.0.0.1 and its key, as PEM files in a folder."""
 
     def __init__(self, folder: Path) -> None:
         self.certificate, self.key = folder / "certificate.pem", folder / "key.pem"
         self.renew()
 
     def renew(self) -> None:
-        """Write others in their place."""
+        """Replace the files with a new certificate and key."""
         key, now, name = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC), x509.Name([])
         made = (
             x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
@@ -39,5 +39,5 @@ class Authority:
         )
 
     def trusting(self) -> ssl.SSLContext:
-        """For a client that trusts this certificate and no other."""
+        """Return a client context that trusts only this certificate."""
         return ssl.create_default_context(cafile=self.certificate)

@@ -1,9 +1,8 @@
-"""A real agent that believes in machines which do not exist, for tests and pictures of what it
-shows.
+"""A real agent with simulated peers, for browser tests and screenshots.
 
-python -m tests.support.demo_cluster 20 --http 127.0.0.1:7950
+    python -m tests.support.demo_cluster 20 --http 127.0.0.1:7950
 
-It has a past: six hours of history, a machine that died six minutes ago, and one whose disk fills.
+It has six hours of history, a machine that died six minutes ago, and a disk that is filling up.
 """
 
 from __future__ import annotations
@@ -45,9 +44,9 @@ if TYPE_CHECKING:
 
     from priomon_node.history.service import History
 
-PAST = 6 * 3600  # seconds
-STEP = 10  # seconds between two samples in the past
-DIED = 380  # seconds ago
+HISTORY_SECONDS = 6 * 3600
+STEP_SECONDS = 10  # between two samples of the history
+DIED_SECONDS_AGO = 380
 FULL_DISKS = [
     FileSystem("/", 64 * 10**9, 25 * 10**9, 39.1),
     FileSystem("/srv/films", 4 * 10**12, 3860 * 10**9, 96.5),
@@ -56,10 +55,8 @@ FULL_DISKS = [
 GPUS = GPU, GPU_MEMORY, GPU_TEMPERATURE
 
 
-class Usual(NamedTuple):
-    """What a machine does on average: cpu, memory and storage in %, network in B/s; and how many %
-    its disk gains an hour.
-    """
+class Profile(NamedTuple):
+    """A machine's average values. `network` is in B/s, and `growth` in % of storage per hour."""
 
     cpu: float
     memory: float
@@ -69,74 +66,71 @@ class Usual(NamedTuple):
 
 
 FLEET = {
-    "gateway": Usual(6, 31, 2.6e6, 22),
-    "web-1": Usual(34, 48, 9e5, 41),
-    "web-2": Usual(38, 51, 1.1e6, 43),
-    "web-3": Usual(71, 88, 8e5, 44),
-    "web-4": Usual(31, 47, 9e5, 40),
-    "db-1": Usual(23, 72, 6e5, 92.5, 0.95),
-    "db-2": Usual(17, 69, 4e5, 61),
-    "cache": Usual(12, 83, 1.9e6, 12),
-    "queue": Usual(9, 38, 3e5, 27),
-    "build-1": Usual(66, 57, 2e5, 70),
-    "build-2": Usual(48, 44, 1e5, 66),
-    "gpu-1": Usual(84, 62, 3e5, 55),
-    "gpu-2": Usual(79, 58, 3e5, 52),
-    "gpu-3": Usual(4, 11, 1e4, 34),
-    "nas": Usual(7, 24, 3.4e6, 81),
-    "backup": Usual(3, 16, 5e4, 74),
-    "office-pi": Usual(11, 35, 2e4, 38),
-    "roof-pi": Usual(14, 42, 2e4, 29),
-    "garden-pi": Usual(9, 33, 1e4, 31),
-    "mail": Usual(8, 46, 8e4, 57),
+    "gateway": Profile(6, 31, 2.6e6, 22),
+    "web-1": Profile(34, 48, 9e5, 41),
+    "web-2": Profile(38, 51, 1.1e6, 43),
+    "web-3": Profile(71, 88, 8e5, 44),
+    "web-4": Profile(31, 47, 9e5, 40),
+    "db-1": Profile(23, 72, 6e5, 92.5, 0.95),
+    "db-2": Profile(17, 69, 4e5, 61),
+    "cache": Profile(12, 83, 1.9e6, 12),
+    "queue": Profile(9, 38, 3e5, 27),
+    "build-1": Profile(66, 57, 2e5, 70),
+    "build-2": Profile(48, 44, 1e5, 66),
+    "gpu-1": Profile(84, 62, 3e5, 55),
+    "gpu-2": Profile(79, 58, 3e5, 52),
+    "gpu-3": Profile(4, 11, 1e4, 34),
+    "nas": Profile(7, 24, 3.4e6, 81),
+    "backup": Profile(3, 16, 5e4, 74),
+    "office-pi": Profile(11, 35, 2e4, 38),
+    "roof-pi": Profile(14, 42, 2e4, 29),
+    "garden-pi": Profile(9, 33, 1e4, 31),
+    "mail": Profile(8, 46, 8e4, 57),
 }
 
 
 class Machine:
-    """A machine whose values wander around the usual ones.
-
-    One that is `restless` publishes at every look.
-    """
+    """A machine whose values wander around its profile. If `restless`, it always publishes."""
 
     def __init__(
         self,
         identity: Identity,
-        usual: Usual,
+        profile: Profile,
         metrics: Sequence[Metric],
         random: Random,
         restless: bool = False,
     ) -> None:
         self.identity = identity
-        self.usual = usual
+        self.profile = profile
         self.version = 0
         self.values = [
-            usual.cpu,
-            usual.memory,
-            usual.network,
-            usual.storage - usual.growth * PAST / 3600,
+            profile.cpu,
+            profile.memory,
+            profile.network,
+            profile.storage - profile.growth * HISTORY_SECONDS / 3600,
         ]
-        self._load = 0.0  # how far it is from its usual load, in its usual spread
+        self._load = 0.0  # deviation from the average load, in standard deviations
         self._random = random
         self._metrics = metrics
-        self.values += self._further()
+        self.values += self._derived_values()
         self._publisher = Publisher(metrics)
         self._restless = restless
 
-    def live(self, seconds: float) -> None:
-        """Go on for so long."""
-        random, usual, part = self._random, self.usual, min(seconds / 150, 1.0)
+    def advance(self, seconds: float) -> None:
+        """Advance the values by `seconds`."""
+        random, profile, part = self._random, self.profile, min(seconds / 150, 1.0)
         self._load += random.gauss(0, part**0.5) - self._load * part
         if random.random() < seconds / 1500:
-            self._load += 3.0  # somebody wants something
-        cpu = usual.cpu * (1 + 0.22 * self._load) + random.gauss(0, 1.0)
-        memory = self.values[1] + (usual.memory + self._load - self.values[1]) * part * 0.2
-        network = usual.network * 2.0 ** (0.5 * self._load + random.gauss(0, 0.2))
-        storage = self.values[3] + usual.growth * seconds / 3600
+            self._load += 3.0  # a burst of work
+        cpu = profile.cpu * (1 + 0.22 * self._load) + random.gauss(0, 1.0)
+        memory = self.values[1] + (profile.memory + self._load - self.values[1]) * part * 0.2
+        network = profile.network * 2.0 ** (0.5 * self._load + random.gauss(0, 0.2))
+        storage = self.values[3] + profile.growth * seconds / 3600
         self.values = [min(max(cpu, 0.5), 99.0), memory, network, min(storage, 99.0)]
-        self.values += self._further()
+        self.values += self._derived_values()
 
-    def _further(self) -> list[float]:
-        """What it has beside the built-in metrics, as far as that follows from them."""
+    def _derived_values(self) -> list[float]:
+        """Return the optional metrics, derived from CPU and memory."""
         cpu, memory, *_ = self.values
         known = {
             LOAD: cpu / 70,
@@ -149,7 +143,7 @@ class Machine:
         return [known[metric] for metric in self._metrics[len(BUILT_IN) :]]
 
     def publish(self, now: int) -> tuple[Change, ...]:
-        """What is worth telling at `now` (ns)."""
+        """Return the changes to publish at `now` (ns)."""
         changes = self._publisher.select(self.values, now)
         if self._restless:
             return tuple(
@@ -159,8 +153,8 @@ class Machine:
         return tuple(changes)
 
 
-class Pretence:
-    """Makes the agent of `program` believe in `count` machines, itself among them."""
+class DemoCluster:
+    """Feeds the agent of `program` the updates of `count` machines, including its own."""
 
     def __init__(self, program: Program, count: int, restless: bool) -> None:
         self._program = program
@@ -173,7 +167,7 @@ class Pretence:
         ]
         self.machines = {}
         for number, name in enumerate(names):
-            usual = FLEET.get(name) or Usual(
+            profile = FLEET.get(name) or Profile(
                 *(random.uniform(*span) for span in ((3, 70), (15, 80), (1e4, 1e6), (10, 85)))
             )
             own = number == 0
@@ -184,12 +178,12 @@ class Pretence:
                 if own
                 else Identity(name, 1, address, format_description(metrics))
             )
-            self.machines[name] = Machine(identity, usual, metrics, random, restless)
+            self.machines[name] = Machine(identity, profile, metrics, random, restless)
         self.own = next(iter(self.machines.values()))
         self.agent._sample = lambda now: self.own.values
 
-    def _hear(self, machine: Machine) -> None:
-        """Let the agent hear what a machine publishes."""
+    def _deliver(self, machine: Machine) -> None:
+        """Store a machine's next update in the agent."""
         now, replica = self.agent.now_ns(), self.agent.replica
         if not (changes := machine.publish(now)):
             return
@@ -202,34 +196,37 @@ class Pretence:
         replica.values.store(slot, Update(machine.version, 0, changes), now)
         replica.versions[slot] = machine.version
 
-    def remember(self, history: History) -> None:
-        """Live through the past, by clocks that are set back."""
+    def replay_history(self, history: History) -> None:
+        """Generate the history by running the machines with the clocks set back."""
         clock, began, today = self.agent.now_ns, self.agent.now_ns(), time.time_ns()
-        history._recorder._tracks.clear()  # what was measured of the real machine until now
-        for ago in range(PAST, 0, -STEP):
+        history._recorder._tracks.clear()  # discard the real machine's samples
+        for ago in range(HISTORY_SECONDS, 0, -STEP_SECONDS):
             self.agent.now_ns = lambda ago=ago: began - ago * SECOND
             history._clock = history._recorder._clock = lambda ago=ago: today - ago * SECOND
             for machine in self.machines.values():
-                machine.live(STEP)
-                self._hear(machine)
+                machine.advance(STEP_SECONDS)
+                self._deliver(machine)
             self.agent.replica.survey()
-            if DIED - STEP < ago <= DIED and "web-3" in self.machines:
-                # Or it would be no member.
+            if (
+                DIED_SECONDS_AGO - STEP_SECONDS < ago <= DIED_SECONDS_AGO
+                and "web-3" in self.machines
+            ):
+                # It has to be registered as a member before it dies.
                 self.agent.registry.update(self.agent.now_ns(), round(today / SECOND) - ago)
-                self._reap(self.machines.pop("web-3"))
+                self._declare_dead(self.machines.pop("web-3"))
         self.agent.now_ns, history._clock, history._recorder._clock = (
             clock,
             time.time_ns,
             time.time_ns,
         )
 
-    def _reap(self, machine: Machine) -> None:
-        membership, now = self.agent.detection.membership, self.agent.now_ns()
-        witnesses = [each.identity.key for each in self.machines.values() if each is not self.own][
+    def _declare_dead(self, machine: Machine) -> None:
+        membership, now = self.agent.watch.membership, self.agent.now_ns()
+        accusers = [each.identity.key for each in self.machines.values() if each is not self.own][
             :4
         ]
         for state in (State.SUSPECT, State.DEAD):
-            for accuser in witnesses:
+            for accuser in accusers:
                 membership.apply_claim(Claim(machine.identity.key, state, 0, accuser), now)
         self.agent.flush()
 
@@ -240,15 +237,15 @@ class Pretence:
         theirs.table = status.table
         publish_filesystems(theirs, FULL_DISKS, self.agent.now_ns())
 
-    async def live(self, full_disks=False) -> None:
-        """Go on in the present."""
+    async def run(self, full_disks=False) -> None:
+        """Generate the history, then update all machines every second."""
         if self.history is not None:
-            self.remember(self.history)
+            self.replay_history(self.history)
             self._program.alerts.set_local_rules([replace(rule, wait=0.0) for rule in RULES])
         while True:
             for machine in self.machines.values():
-                machine.live(1.0)
-                self._hear(machine)
+                machine.advance(1.0)
+                self._deliver(machine)
             self.agent.replica.survey()
             self.agent.last_heard = self.agent.now_ns()
             if full_disks:
@@ -263,11 +260,11 @@ class Pretence:
 @click.option("--http-command-token-file")
 @click.option("--key-file")
 @click.option(
-    "--restless", is_flag=True, help="All machines publish every second, and there is no past."
+    "--restless", is_flag=True, help="All machines publish every second, and there is no history."
 )
 @click.option("--full-disks", is_flag=True, help="Two file systems of web-4 are full.")
 def main(count: int, restless: bool, full_disks: bool, **serving: str | None) -> None:
-    """Run the agent. Its rounds are an hour apart, so that it does not find out."""
+    """Run the agent. Its gossip period is an hour, so it never probes the fake peers."""
     with TemporaryDirectory() as folder:
         given = {
             "name": next(iter(FLEET)),
@@ -281,7 +278,7 @@ def main(count: int, restless: bool, full_disks: bool, **serving: str | None) ->
         tasks: set[asyncio.Task[None]] = set()
 
         def extend(program: Program) -> Sequence[Route]:
-            tasks.add(asyncio.ensure_future(Pretence(program, count, restless).live(full_disks)))
+            tasks.add(asyncio.ensure_future(DemoCluster(program, count, restless).run(full_disks)))
             return ()
 
         asyncio.run(run(settings, {}, Log("text", "warning"), extend=extend))

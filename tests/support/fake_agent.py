@@ -103,7 +103,9 @@ class FakeNode:
         self.congestion = SimpleNamespace(slow_lines=lambda now: self.lines)
 
     def __getattr__(self, name: str) -> Any:
-        if name not in ("replica", "detection", "notes", "stores"):
+        if name == "detection":
+            return self._agent.watch
+        if name not in ("replica", "notes", "stores"):
             raise AttributeError(name)
         return getattr(self._agent, name)
 
@@ -120,7 +122,7 @@ def fake_program(agent: Any, *channels: str) -> Any:
     alerts.evaluate()
     spent = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
     spending = SimpleNamespace(
-        spent=spent["spent_bytes"], budget=spent["budget_bytes"], status=lambda: spent
+        spent_bytes=spent["spent_bytes"], budget=spent["budget_bytes"], status=lambda: spent
     )
     messenger = Dispatcher(
         agent, alerts, [Channel.parse(channel) for channel in channels], cast(Log, log), str
@@ -133,9 +135,9 @@ def fake_program(agent: Any, *channels: str) -> Any:
         slow_line_notices=SlowLineNotices(lambda: agent),
         messenger=messenger,
         history=None,
-        state=SimpleNamespace(trouble=None),
+        state=SimpleNamespace(failure=None),
         shared_state=SharedState(agent, StateDirectory(None, cast(Log, log))),
-        spending=spending,
+        data_usage=spending,
         invitations=None,
         http=None,
         supervisor=SimpleNamespace(status=list, counters=dict),

@@ -14,7 +14,7 @@ from priomon_node.network.keys import Key, write_key
 from priomon_node.shared_state import SharedState
 from priomon_node.state import StateDirectory
 from tests.node import test_run
-from tests.node.cli.test_client_commands import run
+from tests.support.agent_server import run
 from tests.support.fake_agent import FakeAgent
 from tests.until import until
 

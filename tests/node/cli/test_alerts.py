@@ -16,7 +16,7 @@ from priomon_core.identity import Address, Identity
 from priomon_core.metrics import BUILT_IN
 from priomon_node.alerts.channel import SEND_TIMEOUT_SECONDS
 from priomon_node.cli.alerts import TEST_TIMEOUT_SECONDS
-from tests.node.cli.test_client_commands import Service, run
+from tests.support.agent_server import Service, run
 
 STORAGE = BUILT_IN[3]
 

@@ -1,24 +1,20 @@
-"""The verbs that ask an agent, against a real server; and what they say when nobody, or somebody
-else, answers.
-"""
+"""The subcommands that connect to an agent, and their errors."""
 
 from __future__ import annotations
 
-import asyncio
 import json
 import re
 import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 from typing import Any, cast
 
 import pytest
-from click.testing import CliRunner, Result
 from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
@@ -31,89 +27,20 @@ from priomon_core.explain import format_explanation
 from priomon_core.identity import Address, Identity
 from priomon_core.metrics import ABSENT
 from priomon_core.repair import Scuttlebutt
-from priomon_node.cli import main as group
 from priomon_node.cli.common import complete_machine_name
-from priomon_node.cli.up import local_greeting
+from priomon_node.cli.greeting import local_greeting
 from priomon_node.client import NODE_DEFAULTS
 from priomon_node.machines import build_overview
 from priomon_node.network.keys import Key, write_key
-from priomon_node.network.tokens import Permission, Tokens, derive_token
+from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.settings.agent import AgentSettings
-from priomon_node.web.api import Api, create_app
-from priomon_node.web.server import Certificate, serve
-from priomon_node.web.streams import EventSource, Subscription
-from tests.node.conftest import fake_program
+from priomon_node.web.api import Api
+from priomon_node.web.server import Certificate
+from tests.support.agent_server import Service, run
 from tests.support.certificates import Authority
 from tests.until import PATIENCE
 
 New = Callable[..., Any]
-
-
-def run(*arguments: str, given: str | None = None) -> Result:
-    return CliRunner(env={"PRIOMON_URL": None, "PRIOMON_HTTP_TOKEN_FILE": None}).invoke(
-        group, arguments, given
-    )
-
-
-class BriefEvents(EventSource):
-    """Tells every listener of two events and closes."""
-
-    def subscribe(self, ended: asyncio.Event | None = None) -> Subscription:
-        subscription = super().subscribe(ended)
-        self.publish("node joined", name="a")
-        self.publish("node suspected", name="a")
-        asyncio.get_running_loop().call_later(0.01, self.close)
-        return subscription
-
-
-class Service:
-    """An agent's interface in a thread; `left` tells whether it was asked to leave."""
-
-    def __init__(
-        self,
-        agent: Any,
-        token: str | None,
-        certificate: Certificate | None = None,
-        channels: Sequence[str] = (),
-    ) -> None:
-        self.left = threading.Event()
-        self.url = ""
-        self._bound = threading.Event()
-        self._agent = agent
-        self._token = token
-        self._certificate = certificate
-        self._channels = channels
-        self._thread = threading.Thread(target=lambda: asyncio.run(self._serve()))
-
-    async def _serve(self) -> None:
-        self._stop, self._loop = asyncio.Event(), asyncio.get_running_loop()
-        tokens = Tokens()
-        if self._token is not None:
-            tokens.permissions, tokens.trusts_localhost = {self._token: Permission.COMMAND}, False
-        await serve(
-            create_app(
-                fake_program(self._agent, *self._channels), tokens, BriefEvents(), self.left.set
-            ),
-            "127.0.0.1",
-            0,
-            self._stop,
-            self._tell,
-            self._certificate,
-        )
-
-    def _tell(self, address: Address) -> None:
-        self.url = f"{'https' if self._certificate else 'http'}://{address.host}:{address.port}"
-        self._bound.set()
-
-    @contextmanager
-    def running(self) -> Iterator[Service]:
-        self._thread.start()
-        assert self._bound.wait(PATIENCE)
-        try:
-            yield self
-        finally:
-            self._loop.call_soon_threadsafe(self._stop.set)
-            self._thread.join(PATIENCE)
 
 
 @pytest.fixture
@@ -131,19 +58,19 @@ def service(agent: Any) -> Iterator[Service]:
         yield service
 
 
-def test_nodes_as_a_table_and_as_json(service: Service) -> None:
+def test_nodes_prints_table_and_json(service: Service) -> None:
     shown = run("nodes", "--url", service.url).stdout
     assert shown.splitlines() == [
         "Both machines are fine",
         "",
-        "   name   state  cpu   memory  network  storage  age    address",
-        "   a/b c  -      50 %  -       20 kB/s  -        2.0 s  10.0.0.9:7946",
-        "*  me     -      -     -       -        -        -      10.0.0.1:7946",
+        "   name   state  cpu  memory  network  storage  age    address",
+        "   a/b c  -      50%  -       20 kB/s  -        2.0 s  10.0.0.9:7946",
+        "*  me     -      -    -       -        -        -      10.0.0.1:7946",
     ]
-    told = json.loads(run("nodes", "--url", service.url, "--json").stdout)
-    assert [node["name"] for node in told["nodes"]] == ["a/b c", "me"]
+    output = json.loads(run("nodes", "--url", service.url, "--json").stdout)
+    assert [node["name"] for node in output["nodes"]] == ["a/b c", "me"]
     assert run("members", "--url", service.url).stdout == shown
-    # As it was when it had this name.
+    # The old name keeps its old JSON format.
     (other, own) = json.loads(run("members", "--url", service.url, "--json").stdout)
     assert (other["name"], other["generation"], other["version"], own["self"]) == (
         "a/b c",
@@ -153,48 +80,48 @@ def test_nodes_as_a_table_and_as_json(service: Service) -> None:
     )
 
 
-def test_machines_say_their_release_where_it_is_not_the_same(agent: Any) -> None:
+def test_nodes_shows_releases_if_they_differ(agent: Any) -> None:
     agent.add_node(Identity("old", 1, Address("10.0.0.8", 7946), "t\trole\tdb"), 3, ((0, 100),))
     with Service(agent, None).running() as service:
         lines = run("nodes", "--url", service.url).stdout.splitlines()[2:]
-    said = [re.split(" {2,}", line.strip("* "))[8:] for line in lines]
-    assert said == [["release", "tags"], [__version__], [__version__], ["older", "role=db"]]
+    rows = [re.split(" {2,}", line.strip("* "))[8:] for line in lines]
+    assert rows == [["release", "tags"], [__version__], [__version__], ["older", "role=db"]]
 
 
-def test_an_agent_of_an_older_release_may_leave_out_what_this_one_says(
+def test_nodes_accepts_older_agent_without_tags_and_release(
     agent: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    said = [
+    rows = [
         {name: value for name, value in node.items() if name not in NODE_DEFAULTS}
         for node in build_overview(agent, [])["nodes"]
     ]
-    monkeypatch.setattr("priomon_node.machines._rows", lambda *_: said)
+    monkeypatch.setattr("priomon_node.machines._rows", lambda *_: rows)
     with Service(agent, None).running() as service:
         assert run("nodes", "--url", service.url).exit_code == 0
 
 
 @pytest.mark.parametrize("arguments", [["a/b c"], []])
-def test_state_as_a_table_and_as_json(service: Service, arguments: list[str]) -> None:
+def test_show_prints_table_and_json(service: Service, arguments: list[str]) -> None:
     lines = run("state", *arguments, "--url", service.url).stdout.splitlines()
     assert [line.split() for line in lines] == [
         ["node", "metric", "value", "between", "age"],
-        ["a/b", "c", "cpu", "50", "%", "45", "to", "55", "%", "2.0", "s"],
+        ["a/b", "c", "cpu", "50%", "45%", "to", "55%", "2.0", "s"],
         ["a/b", "c", "network", "20", "kB/s", "10", "kB/s", "to", "40", "kB/s", "2.0", "s"],
     ]
-    told = json.loads(run("state", *arguments, "--url", f"{service.url}/", "--json").stdout)
-    assert told[0]["metrics"]["cpu"]["high"] == 55
+    output = json.loads(run("state", *arguments, "--url", f"{service.url}/", "--json").stdout)
+    assert output[0]["metrics"]["cpu"]["high"] == 55
 
 
-def test_a_metric_that_is_not_measured_says_for_how_long(agent: Any) -> None:
+def test_show_reports_how_long_a_metric_is_missing(agent: Any) -> None:
     agent.replica.publish(((0, ABSENT + 60),), 0)
     with Service(agent, None).running() as service:
         (_, line) = run("state", "me", "--url", service.url).stdout.splitlines()
     assert line.split() == ["me", "cpu", "-", "not", "measured", "for", "62", "s", "2.0", "s"]
 
 
-def test_nodes_and_why_tell_of_a_dead_machine(agent: Any) -> None:
+def test_nodes_and_why_report_a_dead_machine(agent: Any) -> None:
     gossip, detection = GossipSettings(), DetectionSettings()
-    agent.detection = FailureDetection(
+    agent.watch = FailureDetection(
         agent.replica,
         Scuttlebutt(agent.replica, gossip),
         agent.replica,
@@ -205,11 +132,11 @@ def test_nodes_and_why_tell_of_a_dead_machine(agent: Any) -> None:
     (key,) = (
         identity.key for identity in agent.replica.latest.identities() if identity.name == "a/b c"
     )
-    agent.detection.condemn(key, SECOND, "it was seen to burn")
+    agent.watch.condemn(key, SECOND, "it was seen to burn")
     with Service(agent, None).running() as service:
         assert run("nodes", "--url", service.url).stdout.splitlines()[:2] == [
             "1 of 2 machines is fine",
-            "  a/b c is down. Last load: cpu 50 %.",
+            "  a/b c is down. Last load: cpu 50%.",
         ]
         lines = run("why", "a/b c", "--url", service.url).stdout.splitlines()
         assert lines[:2] == [
@@ -225,19 +152,19 @@ def test_nodes_and_why_tell_of_a_dead_machine(agent: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("verb", "missing"),
+    ("subcommand", "missing"),
     [
         ("nodes", "/v1/overview"),
         ("show", "'metrics'"),
         ("status", "'unready'"),
-        ("why", "'told'"),
+        ("why", "'output'"),
         ("doctor", "/v1/overview"),
     ],
 )
-def test_an_agent_of_another_release_is_no_riddle(
-    monkeypatch: pytest.MonkeyPatch, still_agent: New, verb: str, missing: str
+def test_missing_field_or_route_is_reported_as_release_mismatch(
+    monkeypatch: pytest.MonkeyPatch, still_agent: New, subcommand: str, missing: str
 ) -> None:
-    """The agent answers as one that lacks what the verb needs."""
+    """The fake agent's responses lack the fields that the subcommand needs."""
 
     async def answer(self: object, request: Request) -> Response:
         return JSONResponse(
@@ -251,7 +178,7 @@ def test_an_agent_of_another_release_is_no_riddle(
             }
         )
 
-    for name in ("nodes", "why", "status"):
+    for name in ("list_nodes", "explain_node", "get_status"):
         monkeypatch.setattr(Api, name, answer)
 
     class Elsewhere(Route):
@@ -260,7 +187,7 @@ def test_an_agent_of_another_release_is_no_riddle(
 
     monkeypatch.setattr("priomon_node.web.api.Route", Elsewhere)
     with Service(still_agent(), None).running() as older:
-        result = run(verb, *(["a"] if verb == "why" else []), "--url", older.url)
+        result = run(subcommand, *(["a"] if subcommand == "why" else []), "--url", older.url)
     assert result.exit_code == 1
     assert (
         f"that agent runs another release of PrioMon, which has no {missing}; "
@@ -268,13 +195,13 @@ def test_an_agent_of_another_release_is_no_riddle(
     ) in result.stderr
 
 
-def test_an_unknown_node_is_told(service: Service) -> None:
+def test_unknown_node_error_suggests_a_similar_name(service: Service) -> None:
     result = run("state", "a/b", "--url", service.url)
     assert (result.exit_code, result.stdout) == (1, "")
-    assert result.stderr == "Error: no node 'a/b' is known here; did you mean 'a/b c'?\n"
+    assert result.stderr == "Error: unknown node 'a/b'; did you mean 'a/b c'?\n"
 
 
-def test_watch_prints_events_as_up_does_and_why_it_ended(service: Service) -> None:
+def test_watch_prints_events_and_reports_end_of_stream(service: Service) -> None:
     result = run("watch", "--url", service.url)
     assert re.fullmatch(r"  \d\d:\d\d  ● a is up\n", result.stdout)
     assert result.exit_code == 1
@@ -286,7 +213,7 @@ def test_watch_prints_events_as_up_does_and_why_it_ended(service: Service) -> No
     ]
 
 
-def test_status(service: Service) -> None:
+def test_status_prints_table_and_json(service: Service) -> None:
     lines = dict(
         line.split("  ", 1) for line in run("status", "--url", service.url).stdout.splitlines()
     )
@@ -300,11 +227,11 @@ def test_status(service: Service) -> None:
     assert "namesake" not in shown
     assert shown["ready"] == "no: no local sample yet"
     assert re.fullmatch(r"\d+\.\d of \d+\.\d GB", shown["memory"])
-    told = json.loads(run("status", "--url", service.url, "--json").stdout)
-    assert told["counters"]["datagrams_sent"] == 3
+    output = json.loads(run("status", "--url", service.url, "--json").stdout)
+    assert output["counters"]["datagrams_sent"] == 3
 
 
-def test_leave(agent: Any, tmp_path: Path) -> None:
+def test_leave_asks_the_agent_to_leave(agent: Any, tmp_path: Path) -> None:
     path = tmp_path / "token"
     path.touch(0o600)
     path.write_text("s3cret\n")
@@ -317,22 +244,20 @@ def test_leave(agent: Any, tmp_path: Path) -> None:
         ) == {"leaving": True}
 
 
-def test_an_agent_without_a_command_token_says_how_it_leaves(service: Service) -> None:
+def test_leave_fails_if_agent_has_no_admin_token(service: Service) -> None:
     result = run("leave", "--url", service.url)
     assert result.exit_code == 1
-    assert (
-        "this agent takes no commands over HTTP, because it has no command token" in result.stderr
-    )
+    assert "this agent accepts no changes over HTTP, because it has no admin token" in result.stderr
     assert not service.left.is_set()
 
 
-def test_the_cluster_s_key_commands_too(agent: Any, tmp_path: Path) -> None:
+def test_key_file_grants_admin_access(agent: Any, tmp_path: Path) -> None:
     key, other = Key.generate(), Key.generate()
     write_key(tmp_path / "key", key)
     write_key(tmp_path / "other", other)
     with Service(agent, derive_token(key, Permission.COMMAND)).running() as service:
         refused = run("leave", "--url", service.url, "--key-file", str(tmp_path / "other"))
-        assert "a valid token is needed" in refused.stderr
+        assert "a valid token is required" in refused.stderr
         assert not service.left.is_set()
         assert (
             run("leave", "--url", service.url, "--key-file", str(tmp_path / "key")).exit_code == 0
@@ -341,14 +266,14 @@ def test_the_cluster_s_key_commands_too(agent: Any, tmp_path: Path) -> None:
     assert "cannot read the key file" in run("leave", "--key-file", str(tmp_path / "none")).stderr
 
 
-def test_healthcheck(service: Service) -> None:
+def test_healthcheck_prints_healthy(service: Service) -> None:
     assert run("healthcheck", "--url", service.url).stdout == "healthy\n"
     assert json.loads(run("healthcheck", "--url", service.url, "--json").stdout) == {
         "healthy": True
     }
 
 
-def test_a_token_is_sent(agent: Any, tmp_path: Path) -> None:
+def test_token_file_is_sent_as_credential(agent: Any, tmp_path: Path) -> None:
     path = tmp_path / "token"
     path.write_text("s3cret\n")
     path.chmod(0o600)
@@ -357,10 +282,10 @@ def test_a_token_is_sent(agent: Any, tmp_path: Path) -> None:
         assert run("healthcheck", "--url", service.url).exit_code == 0
         refused = run("members", "--url", service.url)
         assert refused.exit_code == 1
-        assert "a valid token is needed" in refused.stderr and "--token-file" in refused.stderr
+        assert "a valid token is required" in refused.stderr and "--token-file" in refused.stderr
         path.write_text("other")
         assert (
-            "a valid token is needed"
+            "a valid token is required"
             in run("members", "--url", service.url, "--token-file", str(path)).stderr
         )
     assert (
@@ -369,7 +294,7 @@ def test_a_token_is_sent(agent: Any, tmp_path: Path) -> None:
     )
 
 
-def test_the_agents_certificate_is_verified(agent: Any, tmp_path: Path) -> None:
+def test_client_verifies_the_agents_certificate(agent: Any, tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     with Service(
         agent, None, Certificate(authority.certificate, authority.key)
@@ -378,13 +303,13 @@ def test_the_agents_certificate_is_verified(agent: Any, tmp_path: Path) -> None:
             run("healthcheck", "--url", service.url, "--ca-file", str(authority.certificate)).stdout
             == "healthy\n"
         )
-        told = run("healthcheck", "--url", service.url).stderr
+        output = run("healthcheck", "--url", service.url).stderr
         assert (
-            f"the certificate of {service.url} cannot be trusted (self-signed certificate)" in told
-            and "--ca-file" in told
+            f"the certificate of {service.url} is not trusted (self-signed certificate)" in output
+            and "--ca-file" in output
         )
         assert (
-            "cannot be trusted"
+            "is not trusted"
             in run("healthcheck", "--url", service.url.replace("127.0.0.1", "localhost")).stderr
         )
         assert (
@@ -393,7 +318,7 @@ def test_the_agents_certificate_is_verified(agent: Any, tmp_path: Path) -> None:
         )
 
 
-def test_up_finds_a_running_agent_by_its_certificate_whatever_that_names(
+def test_greeting_trusts_own_certificate_regardless_of_host_name(
     agent: Any, tmp_path: Path
 ) -> None:
     (tmp_path / "other").mkdir()
@@ -415,7 +340,7 @@ def test_up_finds_a_running_agent_by_its_certificate_whatever_that_names(
         )
 
 
-def test_the_tab_key_trusts_the_same_certificate(
+def test_completion_uses_ca_file_from_environment(
     agent: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     authority, parameter = Authority(tmp_path), cast(Any, None)
@@ -428,23 +353,21 @@ def test_the_tab_key_trusts_the_same_certificate(
 
 
 @pytest.mark.parametrize("command", ["members", "state", "watch", "status", "leave", "healthcheck"])
-def test_nobody_answers(command: str) -> None:
+def test_unreachable_agent_error_gives_advice(command: str) -> None:
     with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))  # bound and not listening, so that nobody else can be
+        taken.bind(("127.0.0.1", 0))  # bound but not listening, so the port refuses
         port = taken.getsockname()[1]
         result = run(command, "--url", f"http://127.0.0.1:{port}")
     assert (result.exit_code, result.stdout) == (1, "")
     assert result.stderr == (
-        f"Error: no agent answers at http://127.0.0.1:{port} (Connection refused); "
-        "start one with `priomon up`, or say where it is with --url or PRIOMON_URL\n"
+        f"Error: no agent is responding at http://127.0.0.1:{port} (Connection refused); "
+        "start one with `priomon up`, or give its address with --url or PRIOMON_URL\n"
     )
 
 
 @contextmanager
-def impostor(answer: bytes) -> Iterator[str]:
-    """Something else that listens, and answers one request with `answer`, or with nothing until it
-    is closed.
-    """
+def foreign_server(answer: bytes) -> Iterator[str]:
+    """Run a server that responds to one request with `answer`, or hangs if that is empty."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
 
         def answer_once() -> None:
@@ -464,47 +387,50 @@ def impostor(answer: bytes) -> Iterator[str]:
 @pytest.mark.parametrize(
     ("answer", "message"),
     [
-        (b"HTTP/1.1 200 OK\r\n\r\n<html>", "is not a PrioMon agent; is --url right?"),
-        (b"HTTP/1.1 200 OK\r\n\r\n[]", "is not a PrioMon agent; is --url right?"),
-        (b"HTTP/1.1 404 No\r\n\r\n<html>", "answered 404, but not as a PrioMon agent does"),
+        (b"HTTP/1.1 200 OK\r\n\r\n<html>", "is not a PrioMon agent; check --url"),
+        (b"HTTP/1.1 200 OK\r\n\r\n[]", "is not a PrioMon agent; check --url"),
+        (
+            b"HTTP/1.1 404 No\r\n\r\n<html>",
+            "responded with status 404, but not like a PrioMon agent",
+        ),
         (
             b"HTTP/1.1 302 Go\r\nLocation: http://127.0.0.1:1/\r\n\r\n",
-            "answered 302, but not as a PrioMon agent does",
+            "responded with status 302, but not like a PrioMon agent",
         ),
-        (b"SSH-2.0-OpenSSH_9.2\r\n", "is not a PrioMon agent; is --url right?"),
+        (b"SSH-2.0-OpenSSH_9.2\r\n", "is not a PrioMon agent; check --url"),
         (
             b"HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{}",
-            "is not a PrioMon agent; is --url right?",
+            "is not a PrioMon agent; check --url",
         ),
     ],
 )
-def test_somebody_else_answers(answer: bytes, message: str) -> None:
-    with impostor(answer) as url:
+def test_response_from_another_program_is_reported(answer: bytes, message: str) -> None:
+    with foreign_server(answer) as url:
         result = run("status", "--url", url)
     assert result.exit_code == 1
     assert message in result.stderr
 
 
-def test_an_agent_that_hangs_is_not_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_request_to_hanging_agent_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("priomon_node.client.REQUEST_TIMEOUT_SECONDS", 0.01)
-    with impostor(b"") as url:
+    with foreign_server(b"") as url:
         result = run("status", "--url", url)
     assert (result.exit_code, result.stderr) == (
         1,
-        f"Error: the agent at {url} does not answer in time; is it stopped or overloaded?\n",
+        f"Error: the agent at {url} did not respond in time; it may be suspended or overloaded\n",
     )
 
 
 @pytest.mark.parametrize("url", ["127.0.0.1:7947", "file:///etc/passwd", "http://", "ftp://host/"])
-def test_what_is_no_url_is_a_usage_error(url: str) -> None:
+def test_invalid_url_is_a_usage_error(url: str) -> None:
     result = run("members", "--url", url)
     assert result.exit_code == 2
     assert f"--url {url}: expected something like http://127.0.0.1:7947" in result.stderr
 
 
-def test_asking_loads_no_server() -> None:
+def test_client_subcommands_do_not_import_the_server() -> None:
     done = subprocess.run(
-        [sys.executable, "-c", "import sys, priomon_node.cli.common; print(*sys.modules)"],
+        [sys.executable, "-c", "import sys, priomon_node.cli.machines; print(*sys.modules)"],
         capture_output=True,
         text=True,
         check=True,
@@ -514,26 +440,28 @@ def test_asking_loads_no_server() -> None:
     )
 
 
-def test_the_tab_key_completes_names(service: Service, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_completion_lists_plain_machine_names(
+    service: Service, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("PRIOMON_URL", service.url)
     parameter: Any = None
-    # And not "a/b c", which a shell would misread.
+    # "a/b c" is left out, because a shell would misread it.
     assert complete_machine_name(parameter, parameter, "") == ["me"]
     assert complete_machine_name(parameter, parameter, "m") == ["me"]
     monkeypatch.setenv("PRIOMON_URL", "http://127.0.0.1:1")
     assert complete_machine_name(parameter, parameter, "") == []
 
 
-def test_down_is_content_where_no_agent_runs(
+def test_down_succeeds_without_a_running_agent(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr("priomon_node.cli.up.UNIT_FILE", tmp_path / "priomon.service")
+    monkeypatch.setattr("priomon_node.cli.systemd.UNIT_FILE", tmp_path / "priomon.service")
     monkeypatch.setenv("PRIOMON_URL", "http://127.0.0.1:1")
     result = run("down")
-    assert (result.exit_code, result.stdout.partition(";")[0]) == (0, "no agent runs here")
+    assert (result.exit_code, result.stdout.partition(";")[0]) == (0, "no agent is running here")
 
 
-def test_forget_ends_a_membership(agent: Any, tmp_path: Path) -> None:
+def test_forget_removes_a_member(agent: Any, tmp_path: Path) -> None:
     write_key(tmp_path / "key", key := Key.generate())
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400
@@ -542,8 +470,8 @@ def test_forget_ends_a_membership(agent: Any, tmp_path: Path) -> None:
         where = ("--url", service.url, "--key-file", str(tmp_path / "key"))
         shown = run("nodes", *where).stdout
         assert "nas" in shown and "release" not in shown, (
-            "that nobody knows its release does not make it older"
+            "an unknown release does not count as an older one"
         )
         assert run("forget", "nas", *where).stdout == "nas is no longer in the cluster\n"
         refused = run("forget", "nas", *where)
-    assert refused.exit_code == 1 and "no node 'nas' is known here" in refused.stderr
+    assert refused.exit_code == 1 and "unknown node 'nas'" in refused.stderr

@@ -1,6 +1,4 @@
-"""What `doctor` finds, from an agent and from other machines that it asks; test_three_machines.py
-has real ones.
-"""
+"""The checks of `priomon doctor`, with fake responses. test_three_machines.py uses real agents."""
 
 from __future__ import annotations
 
@@ -42,26 +40,26 @@ BROKEN = {
     "rule": "agent",
     "text": "The state folder /x fails: No space left on device.",
 }
-FULL = {"node": "me", "rule": "disk_full", "text": "me uses 100 % of its disk."}
+FULL = {"node": "me", "rule": "disk_full", "text": "me uses 100% of its disk."}
 
 
-class Agent:
-    """Answers at any URL; `more` are other answers by path than those of a healthy agent."""
+class FakeClient:
+    """A client that returns a healthy agent's responses, except for `overrides` by path."""
 
     url = "http://127.0.0.1:7947"
-    authority = None
+    ca_file = None
 
-    def __init__(self, *_: Any, **more: Any) -> None:
-        self.more = more
-        self.ahead = more.get("ahead", 0.0)
+    def __init__(self, *_: Any, **overrides: Any) -> None:
+        self.overrides = overrides
+        self.clock_offset = overrides.get("ahead", 0.0)
 
-    def ask(self, method: str, path: str, field: str) -> Any:
-        usual = {
+    def request(self, method: str, path: str, field: str) -> Any:
+        healthy = {
             "/v1/status": HEALTHY,
             "/v1/overview": {"nodes": NODES, "notices": []},
             "/v1/reach/me": {"reached": True},
         }
-        answer = (usual | self.more)[path]
+        answer = (healthy | self.overrides)[path]
         if isinstance(answer, Exception):
             raise answer
         return answer
@@ -71,32 +69,32 @@ class Agent:
 
 
 @pytest.fixture
-def found(
+def run_doctor(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Callable[..., list[tuple[bool | None, str]]]:
-    """What is found if this agent and the others answer so."""
+    """Return a function that runs the checks, given the responses of this agent and its peers."""
     monkeypatch.setenv("PRIOMON_KEY_FILE", str(tmp_path / "cluster.key"))
 
-    def look(
+    def diagnose(
         own: dict[str, Any] | None = None, others: dict[str, Any] | None = None
     ) -> list[tuple[bool | None, str]]:
-        monkeypatch.setattr(doctor, "Client", lambda *_: Agent(**(others or {})))
-        agent: Any = Agent(**(own or {}))
+        monkeypatch.setattr(doctor, "Client", lambda *_: FakeClient(**(others or {})))
+        agent: Any = FakeClient(**(own or {}))
         return [
             (finding.fine, f"{finding.text} → {finding.advice}")
             for finding in doctor.run_checks(agent)
         ]
 
-    return look
+    return diagnose
 
 
-def test_a_healthy_agent(found: Any) -> None:
-    assert {fine for fine, _ in found()} == {True}
-    assert "clocks agree" in found()[-1][1]
+def test_healthy_agent_passes_all_checks(run_doctor: Any) -> None:
+    assert {fine for fine, _ in run_doctor()} == {True}
+    assert "clocks agree" in run_doctor()[-1][1]
 
 
 @pytest.mark.parametrize(
-    ("own", "told"),
+    ("own", "expected"),
     [
         ({"/v1/status": UnreachableError("no")}, "start it with `priomon up`"),
         (
@@ -109,11 +107,11 @@ def test_a_healthy_agent(found: Any) -> None:
         ),
         (
             {"/v1/overview": {"nodes": NODES, "notices": [FULL, FULL | {"node": "a"}]}},
-            "me uses 100 % of its disk.",
+            "me uses 100% of its disk.",
         ),
         (
             {"/v1/status": HEALTHY | {"version": "0.1.0"}},
-            "installed here, and the agent still runs 0.1.0 → restart the agent",
+            "installed here, but the agent still runs 0.1.0 → restart the agent",
         ),
         (
             {"/v1/status": HEALTHY | {"namesake": "10.0.0.9:7946"}},
@@ -121,34 +119,38 @@ def test_a_healthy_agent(found: Any) -> None:
         ),
     ],
 )
-def test_what_the_agent_itself_knows(found: Any, own: dict[str, Any], told: str) -> None:
-    (problem,) = [text for fine, text in found(own) if fine is False]
-    assert told in problem
+def test_problems_in_the_agents_status_are_reported(
+    run_doctor: Any, own: dict[str, Any], expected: str
+) -> None:
+    (problem,) = [text for fine, text in run_doctor(own) if fine is False]
+    assert expected in problem
 
 
 @pytest.mark.parametrize(
-    ("others", "told"),
+    ("others", "expected"),
     [
         (
             {"/v1/reach/me": {"reached": False}},
-            "does not reach it at 10.0.0.1:7946 from a new port → let UDP port 7946 in here",
+            "cannot reach this machine at 10.0.0.1:7946 from a new port → open UDP port 7946",
         ),
-        ({"ahead": 10.0}, "ahead of that of"),
-        ({"ahead": -3600.0, "/v1/reach/me": ClientError("401")}, "60 min behind that of"),
+        ({"ahead": 10.0}, "clock is 10 s ahead of"),
+        ({"ahead": -3600.0, "/v1/reach/me": ClientError("401")}, "60 min behind"),
     ],
 )
-def test_what_only_other_machines_see(found: Any, others: dict[str, Any], told: str) -> None:
-    problems = [text for fine, text in found(None, others) if fine is False]
+def test_firewall_and_clock_problems_are_found_through_peers(
+    run_doctor: Any, others: dict[str, Any], expected: str
+) -> None:
+    problems = [text for fine, text in run_doctor(None, others) if fine is False]
     assert len(problems) == 2
-    assert all(told in problem for problem in problems)
+    assert all(expected in problem for problem in problems)
 
 
-def test_machine_behind_nat_needs_no_open_port(found: Any) -> None:
-    findings = found(
+def test_machine_behind_nat_needs_no_open_port(run_doctor: Any) -> None:
+    findings = run_doctor(
         {"/v1/status": HEALTHY | {"behind": "192.168.1.2"}}, {"/v1/reach/me": {"reached": False}}
     )
     assert {fine for fine, _ in findings} == {True}
-    assert "It is behind 192.168.1.2" in findings[-1][1]
+    assert "This machine is behind 192.168.1.2" in findings[-1][1]
 
 
 @pytest.mark.parametrize(
@@ -156,7 +158,7 @@ def test_machine_behind_nat_needs_no_open_port(found: Any) -> None:
     [(False, None, "values are 12 s behind"), (True, False, "even critical updates")],
 )
 def test_slow_line_is_a_failure_only_if_it_is_overloaded(
-    found: Any, overloaded: bool, fine: bool | None, text: str
+    run_doctor: Any, overloaded: bool, fine: bool | None, text: str
 ) -> None:
     line = {
         "node": "me",
@@ -169,83 +171,89 @@ def test_slow_line_is_a_failure_only_if_it_is_overloaded(
         "nodes": NODES,
         "notices": [{"node": "me", "rule": "slow_line", "text": "me has a slow line"}],
     }
-    findings = found({"/v1/status": HEALTHY | {"slow_lines": [line]}, "/v1/overview": overview})
+    findings = run_doctor(
+        {"/v1/status": HEALTHY | {"slow_lines": [line]}, "/v1/overview": overview}
+    )
     (finding,) = [finding for finding in findings if finding[0] is not True]
     assert finding[0] is fine
     assert text in finding[1]
 
 
-def test_peer_with_a_silent_address_is_named(found: Any) -> None:
-    findings = found({"/v1/status": HEALTHY | {"paths": {"10.0.0.2:7946": "100.64.0.2:7946"}}})
+def test_alternative_path_to_a_peer_is_reported(run_doctor: Any) -> None:
+    findings = run_doctor({"/v1/status": HEALTHY | {"paths": {"10.0.0.2:7946": "100.64.0.2:7946"}}})
     assert (
         True,
-        "It reaches a at 100.64.0.2:7946, because 10.0.0.2:7946 does not answer from here → ",
+        "a is reached at 100.64.0.2:7946, because 10.0.0.2:7946 is not reachable from here → ",
     ) in findings
 
 
-def test_keys_that_the_agent_has_not_read_yet_are_told(found: Any, tmp_path: Path) -> None:
+def test_changed_key_file_is_reported(run_doctor: Any, tmp_path: Path) -> None:
     write_key(tmp_path / "cluster.key", Key.generate())
-    (problem,) = [text for fine, text in found() if fine is False]
+    (problem,) = [text for fine, text in run_doctor() if fine is False]
     assert problem.startswith(
-        "It does not use the keys that its file has now → run `priomon reload`"
+        "The key file has changed since the agent loaded it → run `priomon reload`"
     )
 
 
 @pytest.mark.parametrize(
     ("user", "advice"),
-    [(1000, "ask again as root"), (0, "name the cluster's key file in PRIOMON_KEY_FILE")],
+    [(1000, "run this again as root"), (0, "set PRIOMON_KEY_FILE to the cluster's key file")],
 )
-def test_without_the_key_it_says_how_to_get_it(
-    found: Any, monkeypatch: pytest.MonkeyPatch, user: int, advice: str
+def test_missing_key_gives_advice(
+    run_doctor: Any, monkeypatch: pytest.MonkeyPatch, user: int, advice: str
 ) -> None:
     monkeypatch.setattr(doctor.os, "geteuid", lambda: user)
-    assert found(None, {"/v1/reach/me": ClientError("401")})[-1][1].endswith(advice)
+    assert run_doctor(None, {"/v1/reach/me": ClientError("401")})[-1][1].endswith(advice)
 
 
-def test_a_machine_that_is_down_is_named(found: Any) -> None:
+def test_dead_machine_is_reported(run_doctor: Any) -> None:
     nodes = [*NODES[:2], NODES[2] | {"state": "dead", "state_seconds": 125.0, "release": None}]
     problems = [
-        text for fine, text in found({"/v1/overview": {"nodes": nodes, "notices": []}}) if not fine
+        text
+        for fine, text in run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
+        if not fine
     ]
-    assert problems == ["b has been down for 2 min → `priomon why b` says why"]
+    assert problems == ["b has been down for 2 min → run `priomon why b` for details"]
 
 
 @pytest.mark.parametrize(
     ("state", "seconds", "fine"),
     [("left", 60.0, None), ("left", 3600.0, False), ("suspect", 60.0, None)],
 )
-def test_nobody_says_that_all_are_alive_while_one_is_missing(
-    found: Any, state: str, seconds: float, fine: bool | None
+def test_missing_machine_suppresses_all_alive_finding(
+    run_doctor: Any, state: str, seconds: float, fine: bool | None
 ) -> None:
     nodes = [*NODES[:2], NODES[2] | {"state": state, "state_seconds": seconds, "release": None}]
-    told = {text: each for each, text in found({"/v1/overview": {"nodes": nodes, "notices": []}})}
-    assert not any("PrioMon runs on" in text for text in told)
-    assert [each for text, each in told.items() if text.startswith("b ")] == [fine]
-    assert not any(text.startswith("It sees") for text in told)
+    results = {
+        text: each for each, text in run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
+    }
+    assert not any("PrioMon runs on" in text for text in results)
+    assert [each for text, each in results.items() if text.startswith("b ")] == [fine]
+    assert not any("machines are alive" in text for text in results)
 
 
-def test_machines_with_other_releases_are_named(found: Any) -> None:
+def test_other_releases_are_reported(run_doctor: Any) -> None:
     nodes = [NODES[0], NODES[1] | {"release": None}, NODES[2] | {"release": "2"}]
-    told = [
+    expected = [
         text.partition(" →")[0]
-        for fine, text in found({"/v1/overview": {"nodes": nodes, "notices": []}})
+        for fine, text in run_doctor({"/v1/overview": {"nodes": nodes, "notices": []}})
         if fine is None
     ]
-    assert told == ["An older PrioMon runs on a", "PrioMon 2 runs on b"]
+    assert expected == ["An older PrioMon runs on a", "PrioMon 2 runs on b"]
 
 
-def test_who_sees_none_of_the_others_is_cut_off_itself(found: Any) -> None:
+def test_machine_without_live_peers_is_reported_as_cut_off(run_doctor: Any) -> None:
     nodes = [NODES[0], *(node | {"state": "dead", "state_seconds": 9.0} for node in NODES[1:])]
     own = {"/v1/overview": {"nodes": nodes, "notices": []}}
-    _, (fine, text) = found(own)
+    _, (fine, text) = run_doctor(own)
     assert fine is False
     assert text.startswith(
         "This machine is cut off: it reaches none of the 2 other machines → check its network"
     )
 
 
-def test_others_that_do_not_answer_prove_nothing(found: Any) -> None:
-    assert found(None, {"/v1/reach/me": ClientError("401")})[-1][0] is None
+def test_unresponsive_peers_give_an_inconclusive_finding(run_doctor: Any) -> None:
+    assert run_doctor(None, {"/v1/reach/me": ClientError("401")})[-1][0] is None
 
 
 @pytest.mark.parametrize(
@@ -257,7 +265,7 @@ def test_others_that_do_not_answer_prove_nothing(found: Any) -> None:
         ("http://127.0.0.1:7947", "8.8.8.8:7946", None),  # never over the internet in clear text
     ],
 )
-def test_others_get_a_ticket_and_no_token(
+def test_peers_get_a_ticket_and_no_token(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, url: str, address: str, asked: str | None
 ) -> None:
     for name in ("PRIOMON_HTTP_COMMAND_TOKEN_FILE", "PRIOMON_HTTP_TOKEN_FILE"):
@@ -267,8 +275,8 @@ def test_others_get_a_ticket_and_no_token(
     key, given = Key.generate(), []
     write_key(tmp_path / "cluster.key", key)
     monkeypatch.setenv("PRIOMON_KEY_FILE", str(tmp_path / "cluster.key"))
-    monkeypatch.setattr(doctor, "Client", lambda *words: given.append(words) or Agent())
-    own: Any = Agent(
+    monkeypatch.setattr(doctor, "Client", lambda *words: given.append(words) or FakeClient())
+    own: Any = FakeClient(
         **{"/v1/overview": {"nodes": [NODES[0], NODES[1] | {"address": address}], "notices": []}}
     )
     own.url = url
@@ -279,12 +287,7 @@ def test_others_get_a_ticket_and_no_token(
     ] == ([(asked, 0)] if asked else [])
 
 
-def test_a_key_file_that_the_agent_has_not_read(found: Any, tmp_path: Path) -> None:
-    write_key(tmp_path / "cluster.key", Key.generate())
-    assert any("priomon reload" in text for fine, text in found() if fine is False)
-
-
-def test_a_node_is_reached_if_it_answers_a_stranger(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_answers_ping_detects_open_and_closed_ports(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("priomon_node.network.nat.PING_TIMEOUT_SECONDS", PATIENCE)
     agent: Any = SimpleNamespace(ping=lambda: b"ping")
 

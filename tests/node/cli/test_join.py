@@ -1,6 +1,4 @@
-"""Joining by hand: what goes wrong, what the person is told, and which files are left.
-test_three_machines.py has the real thing.
-"""
+"""`priomon join`: its errors, and the files that it writes."""
 
 from __future__ import annotations
 
@@ -16,7 +14,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner, Result
 
-from priomon_node.cli import join as verb
+from priomon_node.cli import join as join_module
 from priomon_node.cli import main
 from priomon_node.network.handshake import encode_code, encrypt_response, verify_request
 from priomon_node.network.keys import Key, Keyring, write_key
@@ -36,19 +34,19 @@ Join = Callable[..., Result]
 
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The home of an agent that is not started after it has joined."""
-    monkeypatch.setattr(verb, "start_agent", lambda file, given, service: None)
-    monkeypatch.setattr(verb, "RETRY_SECONDS", 0.01)
-    # However late the answer comes.
-    monkeypatch.setattr(verb, "MAX_ATTEMPTS", round(PATIENCE / 0.01))
+    """Return the agent's folder. The agent is not started after joining."""
+    monkeypatch.setattr(join_module, "start_agent", lambda file, given, service: None)
+    monkeypatch.setattr(join_module, "RETRY_SECONDS", 0.01)
+    # Keep retrying, however late the response comes.
+    monkeypatch.setattr(join_module, "MAX_ATTEMPTS", round(PATIENCE / 0.01))
     monkeypatch.setenv("CONFIGURATION_DIRECTORY", str(tmp_path / "config"))
     monkeypatch.setenv("STATE_DIRECTORY", str(tmp_path / "state"))
     return tmp_path
 
 
 @contextmanager
-def inviting(document: dict[str, Any]) -> Iterator[str]:
-    """An agent that loses the first request and answers the second with this document; its address."""
+def inviting_agent(document: dict[str, Any]) -> Iterator[str]:
+    """Yield the address of an agent that ignores one request and answers the next."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:
         channel.bind(("127.0.0.1", 0))
 
@@ -71,8 +69,8 @@ def join(*arguments: str) -> Result:
     return CliRunner().invoke(main, ["join", *arguments, "--bind", "127.0.0.1:0"])
 
 
-def test_the_keys_are_kept_in_their_order_where_up_finds_them(folder: Path) -> None:
-    with inviting(WELCOME) as address:
+def test_join_saves_keys_in_order_and_seeds(folder: Path) -> None:
+    with inviting_agent(WELCOME) as address:
         assert join(address, CODE).exit_code == 0
     file = folder / "config/cluster.key"
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
@@ -86,7 +84,7 @@ def test_the_keys_are_kept_in_their_order_where_up_finds_them(folder: Path) -> N
     }
 
 
-def test_a_cluster_is_not_left_without_being_told(folder: Path) -> None:
+def test_leaving_a_cluster_needs_replace(folder: Path) -> None:
     (folder / "config").mkdir()
     (folder / "state").mkdir()
     write_key(folder / "config/cluster.key", OLD)
@@ -94,42 +92,44 @@ def test_a_cluster_is_not_left_without_being_told(folder: Path) -> None:
     peers.write_text("[]")
     refused = join("127.0.0.1", CODE)
     assert refused.exit_code == 1
-    assert "this machine is in a cluster already" in refused.stderr
+    assert "this machine is already in a cluster" in refused.stderr
     assert "`priomon up` starts its agent" in refused.stderr, (
         "most likely the line was pasted again after a reboot"
     )
     assert "add --replace" in refused.stderr
-    with inviting(WELCOME) as address:
+    with inviting_agent(WELCOME) as address:
         assert join(address, CODE, "--replace").exit_code == 0
     assert not peers.exists()
 
 
-def test_a_machine_that_was_always_alone_joins_at_once(folder: Path) -> None:
+def test_machine_without_past_peers_needs_no_replace(folder: Path) -> None:
     (folder / "config").mkdir()
     write_key(folder / "config/cluster.key", OLD)
-    with inviting(WELCOME) as address:
+    with inviting_agent(WELCOME) as address:
         assert join(address, CODE).exit_code == 0
 
 
 @pytest.mark.parametrize(
-    ("document", "told"),
+    ("document", "expected"),
     [
         (
             {"refused": "it has ended"},
-            "no longer valid: it has ended. `priomon invite` prints a new line",
+            "no longer valid: it has ended. `priomon invite` creates a new one",
         ),
         (
             {"keys": ["no key"], "cluster": "c", "seeds": []},
-            "cannot be parsed; does it run another release?",
+            "cannot be parsed; it may run another release",
         ),
         ({}, "cannot be parsed"),
     ],
 )
-def test_an_answer_that_does_not_help(folder: Path, document: dict[str, Any], told: str) -> None:
-    with inviting(document) as address:
+def test_refusal_or_invalid_response_writes_no_files(
+    folder: Path, document: dict[str, Any], expected: str
+) -> None:
+    with inviting_agent(document) as address:
         refused = join(address, CODE)
     assert refused.exit_code == 1
-    assert told in refused.stderr
+    assert expected in refused.stderr
     assert not (folder / "config").exists()
 
 
@@ -139,32 +139,33 @@ def test_join_warns_if_only_short_requests_get_through(
 ) -> None:
     sizes = []
 
-    def send_request(request: Any, channel: Any, target: Any, datagram: bytes) -> Any:
+    def send_request(request: Any, attempt: Any) -> Any:
+        datagram = attempt.datagram
         sizes.append(len(datagram))
-        is_lost = len(sizes) <= verb.FULL_SIZE_ATTEMPTS or len(datagram) > largest
+        is_lost = len(sizes) <= join_module.FULL_SIZE_ATTEMPTS or len(datagram) > largest
         return None if is_lost else WELCOME
 
-    monkeypatch.setattr(verb, "_send_request", send_request)
+    monkeypatch.setattr(join_module, "_send_request", send_request)
     joined = join("127.0.0.1", CODE)
     assert joined.exit_code == 0
     assert ("datagram_limit: 900" in joined.stderr) == warns
 
 
-def test_nobody_answers(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(verb, "MAX_ATTEMPTS", 20)
+def test_unanswered_request_gives_advice(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(join_module, "MAX_ATTEMPTS", 20)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as channel:
         channel.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{channel.getsockname()[1]}"
         silent = join(address, CODE).stderr
-        assert f"nobody answers at {address} (UDP)\n" in silent
+        assert f"no response from {address} (UDP)\n" in silent
         assert "MTU" in silent
-        assert f"let UDP port {channel.getsockname()[1]} in?" in silent
-        # It refuses all others now, and no other test can take the port.
+        assert f"allows UDP port {channel.getsockname()[1]}." in silent
+        # Once connected, the socket refuses other senders but keeps the port.
         channel.connect(channel.getsockname())
         assert "no agent runs at that address" in join(address, CODE).stderr
 
 
-def test_beside_a_running_agent_it_says_what_to_type(
+def test_join_beside_running_agent_prints_commands_to_run(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
@@ -178,18 +179,18 @@ def test_beside_a_running_agent_it_says_what_to_type(
     assert not (folder / "config").exists()
 
 
-def test_a_code_without_an_address() -> None:
+def test_code_without_address_is_a_usage_error() -> None:
     assert f"expected an address and a code, found only {CODE}" in join(CODE).stderr
 
 
 @pytest.mark.parametrize(
     ("address", "code"), [("10.0.0.1", CODE[:-1]), ("10.0.0.1", "letmein"), ("10.0.0.1:port", CODE)]
 )
-def test_a_mistyped_line(folder: Path, address: str, code: str) -> None:
+def test_mistyped_invitation_is_a_usage_error(folder: Path, address: str, code: str) -> None:
     assert join(address, code).exit_code == 2
 
 
-def test_up_beside_a_running_agent_has_what_it_wants(
+def test_up_beside_running_agent_prints_its_greeting(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(

@@ -1,4 +1,4 @@
-"""The node's command line as a whole; the verbs have tests of their own."""
+"""The command line as a whole: help, completion and start-up imports."""
 
 import signal
 import subprocess
@@ -7,19 +7,21 @@ from configparser import ConfigParser
 from io import StringIO
 from pathlib import Path
 
+import click
 import pytest
 from click.testing import CliRunner
 
-from priomon_node.cli import main
-from priomon_node.cli.run import _is_public
+from priomon.command import main as priomon
+from priomon_node.cli import COMMON_COMMANDS, main
+from priomon_node.cli.run import _has_public_address
 
 
-def test_every_verb_shows_an_example() -> None:
-    for verb in main.commands:
-        assert f"priomon {verb}" in CliRunner().invoke(main, [verb, "--help"]).stdout
+def test_every_subcommand_has_an_example_in_its_help() -> None:
+    for subcommand in main.commands:
+        assert f"priomon {subcommand}" in CliRunner().invoke(main, [subcommand, "--help"]).stdout
 
 
-def test_help_does_not_wait_for_psutil() -> None:
+def test_cli_does_not_import_psutil() -> None:
     program = "import sys, priomon_node.cli; print(*sys.modules)"
     loaded = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True
@@ -28,17 +30,18 @@ def test_help_does_not_wait_for_psutil() -> None:
     assert "psutil" not in loaded
 
 
-def test_an_agent_that_is_bound_to_no_interface_goes_without_psutil() -> None:
+def test_agent_on_wildcard_or_loopback_does_not_import_psutil() -> None:
     program = """if True:
         import sys, priomon_node.web.api
         from priomon_core.identity import Address
-        from priomon_node.cli.run import _is_public
+        from priomon_node.cli.run import _has_public_address
         from priomon_node.network.address import OwnAddress
-        from priomon_node.data_usage import memory
-        assert 5e6 < memory()[1] < memory()[0]
-        _is_public()
+        from priomon_node.data_usage import process_memory
+        assert 5e6 < process_memory()[1] < process_memory()[0]
+        _has_public_address()
         for host in ("0.0.0.0", "127.0.0.1"):
-            OwnAddress(Address(host, 7946), print, print).find([Address("127.0.0.1", 7947)], "127.0.0.1")
+            own = OwnAddress(Address(host, 7946), print, print)
+            own.find([Address("127.0.0.1", 7947)], "127.0.0.1")
         print(*sys.modules)"""
     loaded = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True
@@ -48,17 +51,17 @@ def test_an_agent_that_is_bound_to_no_interface_goes_without_psutil() -> None:
 
 
 @pytest.mark.parametrize(("host", "is_public"), [("10.1.2.3", False), ("8.8.8.8", True)])
-def test_a_machine_with_a_public_address_is_known(
+def test_public_address_is_detected_in_routing_table(
     host: str, is_public: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    told = "Main:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 9.9.9.0\n        /24 link UNICAST\n"
-    told += f"     |-- {host}\n        /32 link UNICAST\n        /32 host LOCAL\n"
-    monkeypatch.setattr(Path, "open", lambda *_, **__: StringIO(told))
-    assert _is_public() is is_public
+    routes = "Main:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 9.9.9.0\n        /24 link UNICAST\n"
+    routes += f"     |-- {host}\n        /32 link UNICAST\n        /32 host LOCAL\n"
+    monkeypatch.setattr(Path, "open", lambda *_, **__: StringIO(routes))
+    assert _has_public_address() is is_public
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_the_tab_key_completes(shell: str) -> None:
+def test_shell_completion_completes_subcommands(shell: str) -> None:
     script = CliRunner().invoke(main, ["completion", shell]).stdout
     assert "_PRIOMON_COMPLETE" in script
     typed = {
@@ -88,7 +91,10 @@ def test_ctrl_c_while_a_command_loads_prints_nothing(command: str, loading: str)
     )
     program = f"""if True:
         import pkgutil, runpy, signal, sys
-        sys.addaudithook(lambda event, about: event == "import" and about[0] == {loading!r} and signal.raise_signal(signal.SIGINT))
+        def interrupt(event, about):
+            if event == "import" and about[0] == {loading!r}:
+                signal.raise_signal(signal.SIGINT)
+        sys.addaudithook(interrupt)
         {start}"""
     done = subprocess.run(
         [sys.executable, "-c", program, "--help"], capture_output=True, text=True, check=False
@@ -96,7 +102,7 @@ def test_ctrl_c_while_a_command_loads_prints_nothing(command: str, loading: str)
     assert (done.returncode, done.stderr) == (-signal.SIGINT, "")
 
 
-def test_an_agent_without_a_key_goes_without_cryptography() -> None:
+def test_agent_without_a_key_does_not_import_cryptography() -> None:
     program = """if True:
         import sys
         from tests.node.alerts.test_shared_config import Joined, VirtualLoop
@@ -114,3 +120,33 @@ def test_an_agent_without_a_key_goes_without_cryptography() -> None:
         cwd=Path(__file__).parents[3],
     )
     assert "cryptography" not in loaded.stdout.split()
+
+
+def command_groups(path, command):
+    """Yield the arguments that lead to each command group, including nested ones."""
+    if isinstance(command, click.Group):
+        yield path
+        for name, subcommand in command.commands.items():
+            yield from command_groups([*path, name], subcommand)
+
+
+def test_no_summary_in_any_help_is_cut_off():
+    paths = [*command_groups([], priomon)]
+    assert {(), ("alerts",), ("sim",), ("lab",)} <= set(map(tuple, paths))
+    truncated = []
+    for path in paths:
+        result = CliRunner().invoke(priomon, [*path, "--help"], terminal_width=78)
+        assert result.exit_code == 0
+        for line in result.stdout.splitlines():
+            if line.endswith("...") and not line.endswith("]..."):  # "[ARGS]..." is the usage
+                truncated.append((path, line))
+    assert truncated == []
+
+
+def test_help_describes_ten_commands_and_names_the_rest():
+    help_text = CliRunner().invoke(priomon, ["--help"], terminal_width=100).stdout
+    common, _, more = help_text.partition("Common commands:\n")[2].partition("More commands:\n")
+    described = [line.split()[0] for line in common.strip().splitlines()]
+    assert described == [*COMMON_COMMANDS]
+    assert len(described) == 10
+    assert set(priomon.commands) - set(described) <= set(more.replace(",", "").split())

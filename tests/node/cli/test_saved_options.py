@@ -9,7 +9,7 @@ import pytest
 from priomon_node.cli import up
 from priomon_node.cli.run import load_up_settings
 from priomon_node.settings.values import SettingWarning
-from tests.node.test_run import UNCOMMON
+from tests.support.agent_process import UNCOMMON
 from tests.support.ports import free_port
 from tests.until import PATIENCE, until
 

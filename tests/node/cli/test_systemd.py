@@ -1,6 +1,4 @@
-"""The service of systemd: one unit, fitted to wherever this program is installed. docs/deploy.md
-says which systemd has run it.
-"""
+"""The systemd unit that `priomon up --service` writes."""
 
 from __future__ import annotations
 
@@ -16,15 +14,16 @@ from types import SimpleNamespace
 import click
 import pytest
 
-from priomon_node.cli import up
-from priomon_node.cli.up import adopt_sudo_user_cluster, render_unit, service_arguments
+from priomon_node.cli import systemd
+from priomon_node.cli.systemd import render_unit, service_arguments
+from priomon_node.cli.up import adopt_sudo_user_cluster
 
 
 def directives(text: str, name: str) -> list[str]:
     return [line.partition("=")[2] for line in text.splitlines() if line.startswith(f"{name}=")]
 
 
-def test_the_service_runs_this_program_with_the_same_options() -> None:
+def test_unit_runs_this_program_with_the_same_options() -> None:
     options = [
         *service_arguments(
             Path("agent.yaml"),
@@ -60,11 +59,11 @@ def test_the_service_runs_this_program_with_the_same_options() -> None:
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="needs systemd-analyze")
-def test_systemd_understands_the_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_systemd_analyze_accepts_the_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder = tmp_path / "a 100% stranger's folder"
     (folder / "program").mkdir(parents=True)
     folder.chmod(0o700)
-    monkeypatch.setattr(up, "IMPORT_ROOT", folder / "program")
+    monkeypatch.setattr(systemd, "IMPORT_ROOT", folder / "program")
     monkeypatch.setattr(sys, "executable", str(folder / "program/python"))
     (folder / "program/python").symlink_to("/usr/bin/true")
     file = tmp_path / "priomon.service"
@@ -79,7 +78,7 @@ def test_systemd_understands_the_unit(tmp_path: Path, monkeypatch: pytest.Monkey
     )
 
 
-def test_a_program_in_a_closed_folder_is_shown_to_the_service(
+def test_unit_mounts_program_from_a_private_folder(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     program = tmp_path / "home/tools/priomon"
@@ -95,7 +94,7 @@ def test_a_program_in_a_closed_folder_is_shown_to_the_service(
         render_unit(Path("/etc/priomon/cluster.key"), [])
 
 
-def test_sudo_goes_on_with_the_cluster_of_the_user(
+def test_sudo_adopts_the_users_cluster_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     theirs, ours = tmp_path / "alice", tmp_path / "etc"
@@ -115,15 +114,15 @@ def test_sudo_goes_on_with_the_cluster_of_the_user(
     assert (ours / "cluster.key").read_text() == "first"
 
 
-def test_the_service_finds_bytecode_that_it_could_not_write(tmp_path: Path) -> None:
+def test_install_writes_bytecode_for_the_service(tmp_path: Path) -> None:
     program = """if True:
-        import subprocess, sys
+        import sys
         from pathlib import Path
-        from priomon_node.cli import up
-        from priomon_node.settings.agent import AgentSettings
-        up.UNIT, up.unit = Path(sys.argv[1], "priomon.service"), lambda *_: ""
-        subprocess.run = lambda words, **_: subprocess.CompletedProcess(words, 0)  # in place of systemctl
-        up.install(AgentSettings(key_file=Path("cluster.key"), http=None), [])"""
+        from priomon_node.cli import systemd
+        systemd.UNIT_FILE = Path(sys.argv[1], "priomon.service")
+        systemd.render_unit = lambda *_: ""
+        systemd.systemctl = lambda *_: True
+        systemd.install_service(Path("cluster.key"), [])"""
     folders = dict.fromkeys(
         ("CONFIGURATION_DIRECTORY", "STATE_DIRECTORY", "PYTHONPYCACHEPREFIX"), str(tmp_path)
     )
@@ -134,4 +133,4 @@ def test_the_service_finds_bytecode_that_it_could_not_write(tmp_path: Path) -> N
     stored = {
         f"{file.parent.name}.{file.name.partition('.')[0]}" for file in tmp_path.rglob("*.pyc")
     }
-    assert {"priomon_node.run", "history.keeper", "starlette.routing", "ciphers.aead"} <= stored
+    assert {"priomon_node.run", "history.service", "starlette.routing", "ciphers.aead"} <= stored

@@ -1,4 +1,4 @@
-"""What `priomon up` says at a terminal."""
+"""The greeting that `priomon up` prints in a terminal."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from typing import Any
 import pytest
 
 from priomon_core.identity import Address
-from priomon_node.cli import up
+from priomon_node.cli import greeting, systemd
 from priomon_node.network.invitations import Invitations
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import Permission, derive_token
 from priomon_node.settings.agent import AgentSettings
 
-Told = Callable[[], str]
+Greet = Callable[[], str]
 
 
 @pytest.fixture
 def program(still_agent: Callable[..., Any]) -> Any:
-    """An agent that never knew another, and that others can reach."""
+    """Return a reachable agent that has never had peers."""
     ring, bound, http = (
         Keyring((Key(bytes(range(32))),)),
         Address("0.0.0.0", 7946),
@@ -37,52 +37,54 @@ def program(still_agent: Callable[..., Any]) -> Any:
 
 
 @pytest.fixture
-def told(program: Any, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Told:
-    """Starts it at a terminal; returns what that shows."""
+def greet(
+    program: Any, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> Greet:
+    """Return a function that prints the greeting to a terminal and returns the output."""
 
-    def greet() -> str:
+    def print_and_capture() -> str:
         monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
-        up.print_greeting(program)
+        greeting.print_greeting(program)
         return capsys.readouterr().err
 
-    return greet
+    return print_and_capture
 
 
-def test_the_first_machine_invites_the_next(program: Any, told: Told) -> None:
-    shown = told()
-    assert "paste this line within an hour:\n\n  priomon join 10.0.0.1 " in shown
+def test_first_machine_prints_an_invitation(program: Any, greet: Greet) -> None:
+    shown = greet()
+    assert "run this there within an hour:\n\n  priomon join 10.0.0.1 " in shown
     assert "priomon invite" not in shown
-    assert [each["uses"] for each in program.invitations.show()] == [up.INVITATION_USES]
+    assert [each["uses"] for each in program.invitations.list_open()] == [greeting.INVITATION_USES]
 
 
-def test_terminal_shows_the_admin_password(program: Any, told: Told) -> None:
-    assert derive_token(program.keyring.keys[0], Permission.COMMAND) in told()
+def test_terminal_shows_the_admin_password(program: Any, greet: Greet) -> None:
+    assert derive_token(program.keyring.keys[0], Permission.COMMAND) in greet()
 
 
-def test_a_page_with_a_certificate_is_at_https(program: Any, told: Told) -> None:
+def test_page_url_uses_https_with_a_certificate(program: Any, greet: Greet) -> None:
     program.settings = AgentSettings(http_tls_certificate=Path("page.pem"))
-    shown = told()
+    shown = greet()
     assert "https://10.0.0.1:7947" in shown
     assert "http://" not in shown
 
 
 @pytest.mark.parametrize(("alone", "seeds"), [(False, ()), (True, ("10.0.0.2",))])
-def test_a_machine_of_a_cluster_does_not(
-    program: Any, told: Told, alone: bool, seeds: tuple[str, ...]
+def test_cluster_member_prints_no_invitation(
+    program: Any, greet: Greet, alone: bool, seeds: tuple[str, ...]
 ) -> None:
     program.agent.is_alone, program.settings = alone, AgentSettings(seeds=seeds)
-    assert "priomon invite" in told()
-    assert program.invitations.show() == []
+    assert "priomon invite" in greet()
+    assert program.invitations.list_open() == []
 
 
-def test_a_machine_that_others_cannot_reach_does_not(program: Any, told: Told) -> None:
+def test_unreachable_machine_prints_no_invitation(program: Any, greet: Greet) -> None:
     program.bound = Address("127.0.0.1", 7946)
-    assert "priomon join" not in told()
+    assert "priomon join" not in greet()
 
 
 @pytest.mark.parametrize("managed", [True, False])
-def test_a_service_is_offered_only_where_systemd_runs(
-    told: Told, monkeypatch: pytest.MonkeyPatch, managed: bool
+def test_service_is_offered_only_with_systemd(
+    greet: Greet, monkeypatch: pytest.MonkeyPatch, managed: bool
 ) -> None:
-    monkeypatch.setattr(up, "has_systemd", lambda: managed)
-    assert ("priomon up --service" in told()) is managed
+    monkeypatch.setattr(systemd, "has_systemd", lambda: managed)
+    assert ("priomon up --service" in greet()) is managed

@@ -1,4 +1,4 @@
-"""Bars and curves: what they say is true."""
+"""Bars and charts drawn with Unicode characters."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -10,9 +10,7 @@ SHARE = st.floats(0, 100)
 
 
 @given(SHARE, SHARE, st.integers(1, 50))
-def test_the_heavy_part_of_a_bar_is_certain_and_the_true_value_is_within_the_light_one(
-    one: float, other: float, columns: int
-) -> None:
+def test_bar_is_thick_up_to_low_and_thin_up_to_high(one: float, other: float, columns: int) -> None:
     low, high = sorted((one, other))
     drawn = render_bar(low, high, columns)
     certain = sum(HEAVY.get(each, 0) for each in drawn)
@@ -23,5 +21,5 @@ def test_the_heavy_part_of_a_bar_is_certain_and_the_true_value_is_within_the_lig
     assert high - 1e-9 <= possible * half <= high + half
 
 
-def test_a_curve_has_a_column_for_each_value_and_shows_what_is_not_known() -> None:
+def test_chart_has_one_column_per_value_and_gaps_for_none() -> None:
     assert render_chart([0.0, None, 50.0, 100.0, 200.0], 100.0, 2) == ["   ██", "▁ ███"]

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from priomon_node.cli import main
-from priomon_node.cli.run import keygen, keys
+from priomon_node.cli.keys import keygen, keys
 from priomon_node.network.keys import KEY_LENGTH, Key, Keyring, KeyringError, write_key
 
 ONE, TWO = Key(bytes(range(32))), Key(bytes(range(1, 33)))

@@ -15,7 +15,8 @@ from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.errors import SettingError
 from priomon_core.identity import Address
 from priomon_core.metrics import BUILT_IN, STANDARD_METRICS, Metric, Priority
-from priomon_node.cli.run import config, setting_options
+from priomon_node.cli.config import config
+from priomon_node.cli.run import setting_options
 from priomon_node.network.keys import Key, write_key
 from priomon_node.settings.agent import (
     FILE_ONLY,

@@ -1,4 +1,4 @@
-"""A cluster to look at: an overview as an agent would tell it."""
+"""A sample overview for the tests of the terminal view."""
 
 from __future__ import annotations
 
@@ -15,10 +15,7 @@ Make = Callable[..., Json]
 
 @pytest.fixture
 def make_overview() -> Make:
-    """Makes an overview of so many machines.
-
-    Of three or more, web-2 is down and web-3 is short of storage.
-    """
+    """Return a factory for overviews. With three or more machines, two have problems."""
 
     def node(number: int, severity: str) -> Json:
         share = float(number % 100)
@@ -52,7 +49,7 @@ def make_overview() -> Make:
         worst = [node(2, "bad"), node(3, "warn")] if count > 2 else []
         notices = [
             notice(2, "bad", "web-2 is down. Two machines tried.", None),
-            notice(3, "warn", "web-3 uses 93 % of its disk.", "storage"),
+            notice(3, "warn", "web-3 uses 93% of its disk.", "storage"),
         ]
         return {
             "self": "web-1",

@@ -1,16 +1,17 @@
-"""Keys, and what they do to a view."""
+"""Key parsing and key bindings."""
 
 from collections.abc import Callable
 from typing import Any
 
-from priomon_node.display.table import View, handle_key, opened_node, visible_nodes
-from priomon_node.display.text import parse_keys
+from priomon_node.display.table import View, opened_node, visible_nodes
+from priomon_node.top.keys import handle_key
+from priomon_node.top.tty import parse_keys
 
 Make = Callable[[int], dict[str, Any]]
 
 
 def after(pressed: str, overview: dict[str, Any]) -> View:
-    """The view after what a terminal sent."""
+    """Return the view after the given terminal input."""
     view = View()
     for key in parse_keys(pressed):
         view = handle_key(key, view, overview, 10)
@@ -21,13 +22,13 @@ def names(overview: dict[str, Any], view: View) -> list[str]:
     return [node["name"] for node in visible_nodes(overview, view)]
 
 
-def test_keys_have_names_and_others_are_left_out() -> None:
+def test_parse_keys_names_known_keys_and_drops_others() -> None:
     assert parse_keys("a\x1b[A\x1bOB\x1b[5~é\r\x7f\x1b[200~\x1b[15;2~\x07\x03\x1b") == (
         ["a", "up", "down", "page up", "é", "enter", "backspace", "ctrl-c", "escape"]
     )
 
 
-def test_the_chosen_machine_stays_chosen_wherever_it_is_sorted(make_overview: Make) -> None:
+def test_selection_survives_sorting(make_overview: Make) -> None:
     overview = make_overview(5)
     view = after("\x1b[B\x1b[B", overview)
     assert view.selected == ("web-3", "10.0.0.3:7946")
@@ -37,7 +38,7 @@ def test_the_chosen_machine_stays_chosen_wherever_it_is_sorted(make_overview: Ma
     assert handle_key("left", after("\x1b[C", overview), overview, 1) == View()
 
 
-def test_what_is_typed_filters_until_it_is_cleared(make_overview: Make) -> None:
+def test_typed_text_filters_until_cleared(make_overview: Make) -> None:
     overview = make_overview(30)
     typed = after("/B-1q\x7f", overview)
     assert names(overview, typed) == ["web-1", *(f"web-{number}" for number in range(10, 20))]
@@ -50,7 +51,7 @@ def test_what_is_typed_filters_until_it_is_cleared(make_overview: Make) -> None:
     )
 
 
-def test_a_machine_is_opened_and_closed(make_overview: Make) -> None:
+def test_enter_opens_a_machine_and_escape_closes_it(make_overview: Make) -> None:
     overview = make_overview(5)
     view = after("\r", overview)
     assert (found := opened_node(overview, view)) and found["name"] == "web-2"
@@ -62,6 +63,6 @@ def test_a_machine_is_opened_and_closed(make_overview: Make) -> None:
     assert opened_node(overview, view) is None
 
 
-def test_one_machine_alone_is_always_open(make_overview: Make) -> None:
+def test_only_machine_is_always_open(make_overview: Make) -> None:
     overview = make_overview(1)
     assert opened_node(overview, after("\x1b/", overview)) is overview["nodes"][0]

@@ -1,4 +1,4 @@
-"""The screen as text, without a terminal."""
+"""The screen of `priomon top`, rendered as text."""
 
 from __future__ import annotations
 
@@ -27,23 +27,23 @@ DETAILS = Details(
 )
 
 
-def seen(news: Snapshot, view: View = START, columns: int = 80, rows: int = 24) -> list[str]:
-    return [plain_text(line) for line in render_frame(news, view, columns, rows).lines]
+def render(snapshot: Snapshot, view: View = START, columns: int = 80, rows: int = 24) -> list[str]:
+    return [plain_text(line) for line in render_frame(snapshot, view, columns, rows).lines]
 
 
-def test_what_needs_somebody_comes_first_and_its_colours_are_the_only_ones(
+def test_problems_come_first_and_only_they_are_coloured(
     make_overview: Make,
 ) -> None:
     overview = make_overview(12)
-    assert seen(Snapshot(overview))[:8] == [
+    assert render(Snapshot(overview))[:8] == [
         " 10 of 12 machines are fine                                       seen by web-1",
         " ✗ web-2 is down. Two machines tried.                                     6 min",
-        " ! web-3 uses 93 % of its disk.                                           6 min",
+        " ! web-3 uses 93% of its disk.                                           6 min",
         "",
         "   name          cpu            memory           network  storage           age",
         " ✗ web-2         down for 6 min",
-        " ! web-3           3 % ─            -             2 MB/s   93 % ━━━━━━╾     3 s",
-        "   web-1           1 % ╴            -             2 MB/s   20 % ━╴          3 s",
+        " ! web-3           3% ─            -             2 MB/s   93% ━━━━━━╾     3 s",
+        "   web-1           1% ╴            -             2 MB/s   20% ━╴          3 s",
     ]
     lines = render_frame(Snapshot(overview), START, 80, 24).lines
     assert {text.strip() for line in lines for text, style in line if style in (BAD, WARN)} == {
@@ -51,40 +51,40 @@ def test_what_needs_somebody_comes_first_and_its_colours_are_the_only_ones(
         "web-2",
         "!",
         "web-3",
-        "93 %",
+        "93%",
         "━━━━━━╾",
     }
 
 
-def test_the_table_scrolls_with_the_chosen_machine_and_uses_a_wide_screen(
+def test_table_scrolls_to_selection_and_splits_on_wide_screens(
     make_overview: Make,
 ) -> None:
     overview = make_overview(200)
     view = View(selected=("web-150", "10.0.0.150:7946"))
-    lines = seen(Snapshot(overview), view)
+    lines = render(Snapshot(overview), view)
     assert any(line.startswith("   web-150 ") for line in lines)
     assert lines[-1].endswith("142 to 158 of 200")
-    wide = seen(Snapshot(overview), view, 160, 24)
+    wide = render(Snapshot(overview), view, 160, 24)
     assert ("web-133" in wide[5]) and ("web-150" in wide[5])
     assert wide[-1].endswith("133 to 166 of 200")
 
 
-def test_a_machine_shows_why_it_is_down_and_its_last_hour(make_overview: Make) -> None:
+def test_opened_machine_shows_explanation_and_history(make_overview: Make) -> None:
     overview = make_overview(12)
     view = View(opened=True, selected=("web-2", "10.0.0.2:7946"))
-    lines = seen(Snapshot(overview, DETAILS), view)
+    lines = render(Snapshot(overview, DETAILS), view)
     assert lines[3:15] == [
         " web-2  10.0.0.2:7946  down for 6 min",
         "",
         " why: suspicion timed out after 3.0 s",
         " 6 min ago: web-2 died",
         "",
-        " cpu  2 %                      4 s ago    memory  not measured",
-        " ──                           0 to 7 %                                 for 70 s",
+        " cpu  2%                      4 s ago    memory  not measured",
+        " ──                           0 to 7%                                 for 70 s",
         "",
         "",
         " " + "▂" * 37,
-        " last 60 min              at most 10 %    last 60 min",
+        " last 60 min              at most 10%    last 60 min",
         "",
     ]
     tall = render_frame(Snapshot(overview, DETAILS), START, 80, 50)
@@ -94,7 +94,7 @@ def test_a_machine_shows_why_it_is_down_and_its_last_hour(make_overview: Make) -
     assert " why: suspicion timed out after 3.0 s" in [plain_text(line) for line in tall.lines]
 
 
-def test_the_table_is_calm_and_a_machine_has_all(make_overview: Make) -> None:
+def test_unlisted_metrics_appear_only_in_the_details(make_overview: Make) -> None:
     overview = make_overview(12)
     further = {"load": "per core", "swap": "%", "gpu": "%", "blog": "failing"}
     overview["metrics"] += [
@@ -104,7 +104,7 @@ def test_the_table_is_calm_and_a_machine_has_all(make_overview: Make) -> None:
         node["values"] += [[1.5, 1.0, 2.25], [94.0, 89.0, 99.0], None, [1.0, 0.0, 2.0]]
     overview["notices"][1] |= {"metric": "swap"}
     assert (
-        seen(Snapshot(overview))[4]
+        render(Snapshot(overview))[4]
         == "   name          cpu            memory           network  storage           age"
     )
     assert "load" not in "".join(plain_text(line) for line in render_page(overview))
@@ -112,8 +112,8 @@ def test_the_table_is_calm_and_a_machine_has_all(make_overview: Make) -> None:
         Snapshot(overview), View(opened=True, selected=("web-3", "10.0.0.3:7946")), 80, 24
     ).lines
     (line,) = [line for line in page if "load" in plain_text(line)]
-    assert plain_text(line) == " load 1.5 per core    swap 94 %    blog fails"
-    assert (" 94 %", WARN) in line
+    assert plain_text(line) == " load 1.5 per core    swap 94%    blog failing"
+    assert (" 94%", WARN) in line
     tall = [
         plain_text(line)
         for line in render_frame(
@@ -123,12 +123,12 @@ def test_the_table_is_calm_and_a_machine_has_all(make_overview: Make) -> None:
     assert any(line.startswith(" load  1.5 per core") for line in tall), "there is room for a curve"
 
 
-def test_an_agent_that_does_not_answer_is_told(make_overview: Make) -> None:
-    lines = seen(Snapshot(make_overview(2), problem="no agent answers", stale_seconds=12))
-    assert lines[1] == " ! no news for 12 s: no agent answers"
+def test_connection_problem_is_shown(make_overview: Make) -> None:
+    lines = render(Snapshot(make_overview(2), problem="no agent is responding", stale_seconds=12))
+    assert lines[1] == " ! no updates for 12 s: no agent is responding"
 
 
-def test_paper_has_all_machines_with_their_whole_names(make_overview: Make) -> None:
+def test_page_lists_all_machines_with_full_names(make_overview: Make) -> None:
     overview = make_overview(100)
     overview["nodes"][50]["name"] = name = "ip-10-0-0-123.eu-central-1.compute.internal"
     lines = [plain_text(line) for line in render_page(overview)]
@@ -136,7 +136,9 @@ def test_paper_has_all_machines_with_their_whole_names(make_overview: Make) -> N
     assert any(name in line for line in lines)
     assert any(
         line.startswith("   ip-10-0-….internal ")
-        for line in seen(Snapshot(overview), View(chosen=(name, overview["nodes"][50]["address"])))
+        for line in render(
+            Snapshot(overview), View(selected=(name, overview["nodes"][50]["address"]))
+        )
     )
 
 
@@ -148,7 +150,7 @@ def test_paper_has_all_machines_with_their_whole_names(make_overview: Make) -> N
     st.booleans(),
     st.text(max_size=40),
 )
-def test_every_size_has_its_picture(
+def test_frame_fits_every_screen_size(
     make_overview: Make, columns: int, rows: int, count: int, alone: bool, name: str
 ) -> None:
     overview = make_overview(count)
@@ -168,13 +170,13 @@ def test_every_size_has_its_picture(
         ({}, "iso8859-1", "\x1b[1;31mx web\x1b[m =-"),
     ],
 )
-def test_lines_are_written_as_the_terminal_understands(
+def test_formatter_adapts_to_terminal_and_encoding(
     environment: dict[str, str], encoding: str, written: str
 ) -> None:
     assert line_formatter(environment, encoding)([("✗ web", BAD), (" ━─", "")]) == written
 
 
-def test_text_from_elsewhere_does_not_command_the_terminal() -> None:
+def test_formatter_escapes_control_characters() -> None:
     assert (
         line_formatter({}, "utf-8")([("web\x1b[2J\n!", "")])
         == line_formatter({}, "utf-8", terminal=False)([("web\x1b[2J\n!", "")])

@@ -1,4 +1,4 @@
-"""What the screen learns from an agent."""
+"""The data that `priomon top` fetches from an agent."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from priomon_node.top.screen import render_frame
 from priomon_node.top.sources import AgentSource, Snapshot
 
 
-class Answers:
-    """A client whose agent knows a history, but neither states nor its machine."""
+class HistoryOnlyClient:
+    """A client whose agent has a history, but no other details."""
 
-    def ask(self, verb: str, path: str, field: str) -> dict[str, Any]:
+    def request(self, method: str, path: str, field: str) -> dict[str, Any]:
         if not path.startswith("/v1/history/"):
             return {"nodes": [{"metrics": {}, "self": False}]}
         return {
@@ -26,15 +26,15 @@ class Answers:
         }
 
 
-def test_the_highest_value_of_a_curve_is_no_mean(
+def test_chart_caption_shows_the_peak_and_not_the_highest_mean(
     make_overview: Callable[[int], dict[str, Any]],
 ) -> None:
-    details = AgentSource(cast(Client, Answers())).details("web-1", 3)
+    details = AgentSource(cast(Client, HistoryOnlyClient())).details("web-1", 3)
     page = render_frame(
         Snapshot(make_overview(12), details),
         View(opened=True, selected=("web-1", "10.0.0.1:7946")),
         80,
         24,
     )
-    (line,) = [line for line in map(plain_text, page.lines) if "at most" in line]
-    assert "at most 97 %" in line
+    (line,) = [line for line in map(plain_text, page.lines) if "max" in line]
+    assert "max 97%" in line

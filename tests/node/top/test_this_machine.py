@@ -1,4 +1,4 @@
-"""This machine without an agent."""
+"""The view of this machine without an agent."""
 
 from itertools import count
 from types import SimpleNamespace
@@ -11,7 +11,7 @@ from priomon_node.measure.samples import KEEPS_GPU_AWAKE, DetectedMetric
 from priomon_node.top import this_machine
 
 
-def test_what_else_it_has_follows_once_it_is_on_the_screen(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_detected_metrics_are_added_after_the_first_sample(monkeypatch: pytest.MonkeyPatch) -> None:
     moments = count(SECOND, SECOND)
     monkeypatch.setattr(this_machine, "now_ns", lambda: next(moments))
     monkeypatch.setattr(this_machine, "FIRST_SAMPLE_SECONDS", 0)

@@ -1,6 +1,4 @@
-"""`priomon top` as people use it: in a terminal, with an agent that goes and comes back; and
-without a terminal.
-"""
+"""`priomon top` as a process, with and without a terminal."""
 
 from __future__ import annotations
 
@@ -27,7 +25,8 @@ from click.testing import CliRunner
 from priomon.command import main
 from priomon_node.client import Client, UnreachableError
 from priomon_node.top.sources import AgentOrThisMachine, AgentSource
-from tests.node.cli.test_client_commands import Service, run
+from priomon_node.top.this_machine import ThisMachine
+from tests.support.agent_server import Service, run
 from tests.until import PATIENCE, until
 
 IN_TERMINAL = (
@@ -35,10 +34,12 @@ IN_TERMINAL = (
     "os.execvp(sys.argv[1], sys.argv[1:])"
 )
 TOP = [sys.executable, "-m", "priomon", "top"]
-CRASH = (
-    "import sys; from priomon_node.display.text import taken\nwith taken(0, 1) as screen: "
-    "screen.wait(); raise ValueError('a bug')"
-)
+CRASH = """
+from priomon_node.top.tty import full_screen
+with full_screen(0, 1) as screen:
+    screen.wait_for_keys()
+    raise ValueError("a bug")
+"""
 Make = Callable[[int], dict[str, Any]]
 
 
@@ -76,7 +77,7 @@ class Terminal:
         return [line.rstrip() for line in self._screen.display]
 
     def shows(self, text: str) -> list[str]:
-        """Wait for a text; the lines that have it."""
+        """Wait until `text` appears, and return the lines that contain it."""
         return until(lambda: [line for line in self.text if text in line])
 
     def close(self) -> None:
@@ -91,7 +92,7 @@ Open = Callable[..., Terminal]
 
 @pytest.fixture
 def terminal() -> Iterator[Open]:
-    """Opens terminals."""
+    """Return a function that runs a command in a new terminal."""
     opened: list[Terminal] = []
 
     def run(*command: str, **environment: str) -> Terminal:
@@ -105,7 +106,7 @@ def terminal() -> Iterator[Open]:
 
 @contextmanager
 def agent(overview: dict[str, Any], port: int = 0) -> Iterator[int]:
-    """An agent that knows an overview and no more; its port."""
+    """Serve only /v1/overview, and yield the port."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
@@ -128,7 +129,9 @@ def agent(overview: dict[str, Any], port: int = 0) -> Iterator[int]:
         thread.join(PATIENCE)
 
 
-def test_the_screen_lives_with_its_shell_and_its_agent(terminal: Open, make_overview: Make) -> None:
+def test_screen_survives_suspend_resize_and_agent_restart(
+    terminal: Open, make_overview: Make
+) -> None:
     overview = make_overview(200)
     with agent(overview) as port:
         shell = (
@@ -146,18 +149,18 @@ def test_the_screen_lives_with_its_shell_and_its_agent(terminal: Open, make_over
         screen.resize(100, 30)
         screen.shows("/b-15 11 of 200 machines")
         assert "/b-15" in screen.text[-1]
-    screen.shows("no agent answers at")
+    screen.shows("no agent is responding at")
     overview["headline"] = "All is well again"
     with agent(overview, port):
         screen.shows("All is well again")
-        assert not [line for line in screen.text if "no news" in line]
+        assert not [line for line in screen.text if "no updates" in line]
         screen.press("q")
         screen.shows("ended 0")
     assert termios.tcgetattr(screen.end) == screen.modes
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, None])
-def test_whatever_ends_the_program_leaves_the_terminal_as_it_was(
+def test_terminal_is_restored_after_signal_or_crash(
     terminal: Open, number: signal.Signals | None
 ) -> None:
     screen = terminal(sys.executable, "-c", CRASH)
@@ -171,7 +174,7 @@ def test_whatever_ends_the_program_leaves_the_terminal_as_it_was(
     assert termios.tcgetattr(screen.end) == screen.modes
 
 
-def test_without_a_terminal_there_is_one_picture(still_agent: Callable[..., Any]) -> None:
+def test_top_prints_once_without_a_terminal(still_agent: Callable[..., Any]) -> None:
     with Service(still_agent(), None).running() as service:
         assert run("top", "--url", service.url).stdout.splitlines()[0] == " This machine is fine"
         assert json.loads(run("top", "--json", "--url", service.url).stdout)["self"] == "me"
@@ -179,23 +182,23 @@ def test_without_a_terminal_there_is_one_picture(still_agent: Callable[..., Any]
         assert alone.stdout == run("top", "--once", "--url", service.url).stdout
 
 
-def test_priomon_alone_shows_this_machine_where_no_agent_runs() -> None:
+def test_default_view_shows_this_machine_without_an_agent() -> None:
     shown = CliRunner(env={"PRIOMON_URL": "http://127.0.0.1:1"}).invoke(main).stdout
     assert "This machine is fine" in shown
     assert "`priomon up`" in shown
-    assert " %" in shown
+    assert "%" in shown
 
 
-def test_priomon_alone_goes_on_with_the_agent_that_answers_first() -> None:
+def test_default_view_switches_to_the_agent_once_it_responds() -> None:
     answers: list[dict[str, Any] | None] = [None, {"headline": "All is well"}, None]
 
     class Asked(AgentSource):
         def overview(self) -> dict[str, Any]:
             if (answer := answers.pop(0)) is None:
-                raise UnreachableError("no agent answers")
+                raise UnreachableError("no agent is responding")
             return answer
 
-    source = AgentOrThisMachine(Asked(Client("http://127.0.0.1:1")))
+    source = AgentOrThisMachine(Asked(Client("http://127.0.0.1:1")), ThisMachine)
     assert source.overview()["headline"].startswith("This machine")
     assert source.details("here", 10).disks
     assert source.overview()["headline"] == "All is well"

@@ -1,21 +1,16 @@
-"""Who may do what over HTTP: tokens and cookies, and without them this machine's programs; never a
-page of another site.
-"""
+"""Access control: tokens, cookies, tickets, local clients and cross-site requests."""
 
 from __future__ import annotations
 
 import asyncio
-import json
-from collections.abc import Callable, MutableMapping
-from typing import Any
+from collections.abc import Callable
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import JSONResponse, Response
-from starlette.types import ASGIApp, Receive, Scope, Send
+from starlette.responses import Response
+from starlette.types import Receive, Scope, Send
 
 from priomon_node.network.keys import Key
 from priomon_node.network.tokens import TICKET_TTL_SECONDS, Permission, Tokens, sign_ticket
@@ -27,78 +22,27 @@ from priomon_node.web.access import (
     cookie_value,
     set_login_cookie,
 )
+from tests.support.http_access import (
+    ADMIN,
+    LOCAL,
+    READER,
+    ask,
+    middleware,
+    ok_app,
+    pass_through,
+    render_error,
+    with_token_files,
+)
 
-LOCAL = "127.0.0.1:7947"
-READER, COMMANDER = {"authorization": "Bearer reader"}, {"authorization": "Bearer commander"}
 PLAIN_HTTP: dict[str, str] = {}
 OWN_PAGE = {"sec-fetch-site": "same-origin", "sec-fetch-mode": "cors", "sec-fetch-dest": "empty"}
-
-
-async def welcome(scope: Scope, receive: Receive, send: Send) -> None:
-    await JSONResponse({"error": None})(scope, receive, send)
-
-
-def answer(request: Request, error: Exception) -> Response:
-    assert isinstance(error, HTTPException)
-    return JSONResponse({"error": error.detail}, error.status_code)
-
-
-def gate(
-    app: ASGIApp = welcome, local: Permission = Permission.READ, **rights: Permission
-) -> AccessMiddleware:
-    """A gate that knows these tokens."""
-    tokens = Tokens()
-    tokens.permissions, tokens.trusts_localhost = rights, not rights
-    return AccessMiddleware(app, tokens, local, answer)
-
-
-def guarded(app: ASGIApp = welcome) -> AccessMiddleware:
-    return gate(app, reader=Permission.READ, commander=Permission.COMMAND)
-
-
-async def pass_through(
-    gate: AccessMiddleware,
-    method: str = "GET",
-    path: str = "/v1/nodes",
-    client: str = "127.0.0.1",
-    **headers: str,
-) -> tuple[int, str | None]:
-    """Status of an answer, and the reason where there is one."""
-    sent: list[MutableMapping[str, Any]] = []
-
-    async def receive() -> MutableMapping[str, Any]:
-        return {"type": "http.request", "body": b"", "more_body": False}
-
-    async def send(message: MutableMapping[str, Any]) -> None:
-        sent.append(message)
-
-    raw = [
-        (name.replace("_", "-").encode(), content.encode("latin-1"))
-        for name, content in {"host": LOCAL, **headers}.items()
-    ]
-    scope = {
-        "type": "http",
-        "method": method,
-        "path": path,
-        "query_string": b"",
-        "headers": raw,
-        "client": (client, 5),
-    }
-    await gate(scope, receive, send)
-    return sent[0]["status"], json.loads(sent[1]["body"])["error"]
-
-
-def ask(
-    gate: AccessMiddleware, method: str = "GET", path: str = "/v1/nodes", **headers: str
-) -> tuple[int, str | None]:
-    return asyncio.run(pass_through(gate, method, path, **headers))
 
 
 @pytest.mark.parametrize(
     ("credentials", "reads", "commands"),
     [
         (READER, 200, 403),
-        (COMMANDER, 200, 200),
+        (ADMIN, 200, 200),
         ({"authorization": "bearer  commander "}, 200, 200),
         ({"cookie": f"{COOKIE_PREFIX}={cookie_value('reader')}"}, 200, 403),
         ({"cookie": f"{COOKIE_PREFIX}={cookie_value('commander')}"}, 200, 200),
@@ -112,7 +56,7 @@ def ask(
             200,
             200,
         ),
-        # Which a proxy asked for.
+        # A proxy may add its own Basic authentication.
         (
             {
                 "cookie": f"{COOKIE_PREFIX}={cookie_value('commander')}",
@@ -127,39 +71,39 @@ def ask(
         ({}, 401, 401),
     ],
 )
-def test_reading_and_commanding_are_two_rights(
+def test_credentials_grant_read_or_admin_access(
     credentials: dict[str, str], reads: int, commands: int
 ) -> None:
     for method, path in (("GET", "/v1/nodes"), ("HEAD", "/metrics"), ("GET", "/nothing")):
-        assert ask(guarded(), method, path, **credentials)[0] == reads
+        assert ask(with_token_files(), method, path, **credentials)[0] == reads
     for method, path in (("POST", "/v1/leave"), ("PUT", "/v1/more"), ("POST", "/nothing")):
-        assert ask(guarded(), method, path, **credentials)[0] == commands
+        assert ask(with_token_files(), method, path, **credentials)[0] == commands
 
 
 @given(st.text(st.characters(max_codepoint=255, exclude_characters="\r\n")))
-def test_no_other_token_opens(token: str) -> None:
-    status, _ = ask(guarded(), authorization=f"Bearer {token}")
+def test_unknown_token_is_rejected(token: str) -> None:
+    status, _ = ask(with_token_files(), authorization=f"Bearer {token}")
     assert (status == 200) == (token.strip() in ("reader", "commander"))
 
 
-def test_what_is_missing_is_said() -> None:
-    assert ask(guarded()) == (
+def test_rejection_names_the_missing_token() -> None:
+    assert ask(with_token_files()) == (
         401,
-        "a valid token is needed: send it as `Authorization: Bearer TOKEN`",
+        "a valid token is required: send it as `Authorization: Bearer TOKEN`",
     )
-    _, reason = ask(guarded(), "POST", "/v1/leave", **READER)
+    _, reason = ask(with_token_files(), "POST", "/v1/leave", **READER)
     assert reason is not None and reason.startswith(
-        "this needs a command token; run `priomon` as root"
+        "this needs an admin token; run `priomon` as root"
     )
 
 
 @pytest.mark.parametrize("host", [LOCAL, "localhost", "LOCALHOST:1", "[::1]:7947", "127.8.9.1"])
-def test_without_a_token_this_machine_may_ask(host: str) -> None:
-    assert ask(gate(), host=host)[0] == 200
-    assert ask(gate(), "POST", host=host)[0] == 403
-    assert ask(gate(local=Permission.COMMAND), "POST", host=host)[0] == 200
-    # Through a container's port that is published on this machine.
-    assert ask(gate(), host=host, client="172.17.0.1")[0] == 200
+def test_local_client_needs_no_token(host: str) -> None:
+    assert ask(middleware(), host=host)[0] == 200
+    assert ask(middleware(), "POST", host=host)[0] == 403
+    assert ask(middleware(local=Permission.COMMAND), "POST", host=host)[0] == 200
+    # This is how a container sees a port that is published on its host.
+    assert ask(middleware(), host=host, client="172.17.0.1")[0] == 200
 
 
 @pytest.mark.parametrize(
@@ -175,40 +119,40 @@ def test_without_a_token_this_machine_may_ask(host: str) -> None:
         "x/healthz?",
     ],
 )
-def test_without_a_token_a_foreign_name_is_refused(host: str) -> None:
-    status, reason = ask(gate(local=Permission.COMMAND), host=host)
+def test_tokenless_server_rejects_non_loopback_host_header(host: str) -> None:
+    status, reason = ask(middleware(local=Permission.COMMAND), host=host)
     assert status == 403
-    assert reason is not None and "only programs on this machine may ask" in reason
-    assert ask(gate(), path="/static/page.css", host=host)[0] == 200  # the reason is told on a page
-    assert ask(guarded(), host=host)[0] == 401
+    assert reason is not None and "only programs on this machine have access" in reason
+    assert ask(middleware(), path="/static/page.css", host=host)[0] == 200  # for the error page
+    assert ask(with_token_files(), host=host)[0] == 401
 
 
-def test_with_the_clusters_password_others_may_ask_too() -> None:
-    door = gate(reader=Permission.READ)
-    door._tokens.trusts_localhost = True
-    assert ask(door)[0] == 200
-    assert ask(door, client="10.0.0.9")[0] == 401  # whatever name it used
-    assert ask(door, host="10.0.0.1:7947")[0] == 401
-    assert ask(door, client="10.0.0.9", host="10.0.0.1:7947", **READER)[0] == 200
-    assert ask(door, origin="http://evil.example")[0] == 403
+def test_remote_client_needs_the_cluster_password() -> None:
+    app = middleware(reader=Permission.READ)
+    app._tokens.trusts_localhost = True
+    assert ask(app)[0] == 200
+    assert ask(app, client="10.0.0.9")[0] == 401  # whatever name it used
+    assert ask(app, host="10.0.0.1:7947")[0] == 401
+    assert ask(app, client="10.0.0.9", host="10.0.0.1:7947", **READER)[0] == 200
+    assert ask(app, origin="http://evil.example")[0] == 403
 
 
 @pytest.mark.parametrize(
     "header", ["x_forwarded_for", "x_forwarded_host", "x_real_ip", "forwarded", "via"]
 )
-def test_what_a_proxy_passes_on_is_not_from_this_machine(header: str) -> None:
-    door = gate(reader=Permission.READ)
-    door._tokens.trusts_localhost = True
-    assert ask(door, **{header: "10.0.0.9"})[0] == 401
-    assert ask(door, **{header: "10.0.0.9"}, **READER)[0] == 200
-    status, reason = ask(gate(local=Permission.COMMAND), **{header: "10.0.0.9"})
+def test_proxied_request_is_not_local(header: str) -> None:
+    app = middleware(reader=Permission.READ)
+    app._tokens.trusts_localhost = True
+    assert ask(app, **{header: "10.0.0.9"})[0] == 401
+    assert ask(app, **{header: "10.0.0.9"}, **READER)[0] == 200
+    status, reason = ask(middleware(local=Permission.COMMAND), **{header: "10.0.0.9"})
     assert (status, "this request came through a proxy" in str(reason)) == (403, True)
 
 
-def test_a_ticket_only_reads_and_ends_after_minutes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ticket_is_read_only_and_expires(monkeypatch: pytest.MonkeyPatch) -> None:
     at = lambda seconds: monkeypatch.setattr("time.time", lambda: 1e9 + seconds)  # noqa: E731
-    door, key = gate(commander=Permission.COMMAND), Key(bytes(32))
-    door._tokens.keys = (Key(bytes(31) + b"1"), key)
+    app, key = middleware(commander=Permission.COMMAND), Key(bytes(32))
+    app._tokens.keys = (Key(bytes(31) + b"1"), key)
     at(0)
     bearer = {"authorization": f"Bearer {sign_ticket(key)}"}
     for seconds, reads, commands in (
@@ -219,30 +163,36 @@ def test_a_ticket_only_reads_and_ends_after_minutes(monkeypatch: pytest.MonkeyPa
         (-TICKET_TTL_SECONDS - 1, 401, 401),
     ):
         at(seconds)
-        assert (ask(door, **bearer)[0], ask(door, "POST", "/v1/leave", **bearer)[0]) == (
+        assert (ask(app, **bearer)[0], ask(app, "POST", "/v1/leave", **bearer)[0]) == (
             reads,
             commands,
         )
     at(0)
-    door._tokens.keys = ()
-    assert ask(door, **bearer)[0] == 401
+    app._tokens.keys = ()
+    assert ask(app, **bearer)[0] == 401
 
 
 @pytest.mark.parametrize("path", ["/healthz", "/readyz"])
-def test_whoever_looks_after_the_process_always_gets_an_answer(path: str) -> None:
-    assert ask(guarded(), path=path, host="10.0.0.1", origin="http://evil.example")[0] == 200
+def test_health_endpoints_need_no_credentials(path: str) -> None:
+    assert (
+        ask(with_token_files(), path=path, host="10.0.0.1", origin="http://evil.example")[0] == 200
+    )
 
 
-def test_a_person_can_type_the_token() -> None:
+def test_login_paths_need_no_token() -> None:
     for path in ("/login", "/static/style.css"):
-        assert ask(guarded(), path=path)[0] == 200
+        assert ask(with_token_files(), path=path)[0] == 200
         assert (
-            ask(guarded(), "POST", path, host="agent.example", origin="http://evil.example")[0]
+            ask(
+                with_token_files(), "POST", path, host="agent.example", origin="http://evil.example"
+            )[0]
             == 403
         )
 
 
-@pytest.mark.parametrize("open_to", [gate(), guarded()], ids=["without a token", "with a cookie"])
+@pytest.mark.parametrize(
+    "open_to", [middleware(), with_token_files()], ids=["without a token", "with a cookie"]
+)
 @pytest.mark.parametrize(
     ("method", "headers"),
     [
@@ -287,82 +237,85 @@ def test_a_person_can_type_the_token() -> None:
         ("GET", {"origin": "null", "host": "agent.example"}),
     ],
 )
-def test_a_page_of_another_site_cannot_ask(
+def test_cross_site_request_is_rejected(
     open_to: AccessMiddleware, method: str, headers: dict[str, str]
 ) -> None:
     given_cookie = f"{COOKIE_PREFIX}={cookie_value('commander')}"
     assert ask(open_to, method, "/v1/query/web-3", cookie=given_cookie, **headers)[0] == 403
 
 
-def test_a_link_on_another_site_leads_to_pages_only() -> None:
+def test_cross_site_link_reaches_pages_but_not_the_api() -> None:
     link = {
         "sec_fetch_site": "cross-site",
         "sec_fetch_mode": "navigate",
         "sec_fetch_dest": "document",
     }
-    assert ask(gate(), path="/", **link)[0] == 200
-    assert ask(gate(), path="/metrics", **link)[0] == 200
-    assert ask(gate(), path="/v1/query/web-3", **link)[0] == 403
+    assert ask(middleware(), path="/", **link)[0] == 200
+    assert ask(middleware(), path="/metrics", **link)[0] == 200
+    assert ask(middleware(), path="/v1/query/web-3", **link)[0] == 403
 
 
 @pytest.mark.parametrize(
     "host", [LOCAL, "localhost:7947", "monitor.example", "monitor.example:8443"]
 )
 @pytest.mark.parametrize("site", [PLAIN_HTTP, OWN_PAGE], ids=["plain HTTP", "TLS"])
-def test_behind_a_proxy_the_token_guards(host: str, site: dict[str, str]) -> None:
-    """nginx with nothing but proxy_pass sends its own address as Host; others pass it on, some
-    without its port.
-    """
+def test_proxied_page_works_only_with_a_token(host: str, site: dict[str, str]) -> None:
+    """A minimal nginx sends its own address as Host. Others keep it, some without the port."""
     page = {
         "host": host,
         "origin": "https://monitor.example:8443",
         "content_type": "application/json",
         **site,
     }
-    assert ask(guarded(), "POST", **page)[0] == 401
+    assert ask(with_token_files(), "POST", **page)[0] == 401
     assert (
-        ask(guarded(), "POST", cookie=f"{COOKIE_PREFIX}={cookie_value('commander')}", **page)[0]
+        ask(
+            with_token_files(),
+            "POST",
+            cookie=f"{COOKIE_PREFIX}={cookie_value('commander')}",
+            **page,
+        )[0]
         == 200
     )
-    assert ask(gate(local=Permission.COMMAND), "POST", **page)[0] == 403
+    assert ask(middleware(local=Permission.COMMAND), "POST", **page)[0] == 403
 
 
-def test_a_proxy_may_change_the_host_if_it_says_so() -> None:
-    """As Apache does."""
+def test_x_forwarded_host_replaces_host_in_origin_check() -> None:
+    """Apache does this."""
     page = {
         "host": "10.0.0.9:7947",
         "origin": "http://monitor.example",
         "content_type": "application/json",
     }
-    assert ask(guarded(), "POST", **page, **COMMANDER) == (403, CROSS_SITE_ERROR)
+    assert ask(with_token_files(), "POST", **page, **ADMIN) == (403, CROSS_SITE_ERROR)
     assert (
-        ask(guarded(), "POST", **page, **COMMANDER, x_forwarded_host="monitor.example, proxy")[0]
+        ask(with_token_files(), "POST", **page, **ADMIN, x_forwarded_host="monitor.example, proxy")[
+            0
+        ]
         == 200
     )
 
 
 @pytest.mark.parametrize("form", ["text/plain", "application/x-www-form-urlencoded", ""])
-def test_a_page_at_another_port_of_this_host_cannot_command(form: str) -> None:
-    """Over plain HTTP it looks like ours behind a proxy, and the browser sends it the cookie too.
-
-    It may post forms, but no JSON.
-    """
+def test_form_post_from_another_port_is_rejected(form: str) -> None:
+    """Over plain HTTP, such a page looks like ours behind a proxy, but cannot post JSON."""
     page = {
         "host": "web-1:7947",
         "origin": "http://web-1:3000",
         "cookie": f"{COOKIE_PREFIX}={cookie_value('commander')}",
         "content_type": form,
     }
-    assert ask(guarded(), "POST", "/v1/silences", **page) == (403, CROSS_SITE_ERROR)
+    assert ask(with_token_files(), "POST", "/v1/silences", **page) == (403, CROSS_SITE_ERROR)
     assert (
-        ask(guarded(), "POST", "/v1/silences", **page | {"origin": "http://web-1:7947"})[0] == 200
+        ask(with_token_files(), "POST", "/v1/silences", **page | {"origin": "http://web-1:7947"})[0]
+        == 200
     )
 
 
 @pytest.mark.parametrize(
     ("origin", "secure"), [("https://monitor.example", True), ("http://localhost:4000", False)]
 )
-def test_the_cookie_is_for_our_pages_alone(origin: str, secure: bool) -> None:
+def test_login_cookie_hides_token_and_is_http_only(origin: str, secure: bool) -> None:
     answer = Response()
     set_login_cookie(
         Request(
@@ -372,7 +325,7 @@ def test_the_cookie_is_for_our_pages_alone(origin: str, secure: bool) -> None:
                 "server": ("10.0.0.1", 7947),
             }
         ),
-        answer,
+        render_error,
         "s3cret",
     )
     given_cookie, *marks = answer.headers["set-cookie"].split("; ")
@@ -383,16 +336,16 @@ def test_the_cookie_is_for_our_pages_alone(origin: str, secure: bool) -> None:
     assert ("Secure" in marks) == secure
 
 
-def test_however_many_requests_are_under_way_health_is_told() -> None:
-    async def story() -> None:
+def test_health_check_is_served_at_the_request_limit() -> None:
+    async def scenario() -> None:
         over = asyncio.Event()
 
         async def stream(scope: Scope, receive: Receive, send: Send) -> None:
             if scope["path"] == "/v1/events":
                 await over.wait()
-            await welcome(scope, receive, send)
+            await ok_app(scope, receive, send)
 
-        busy = guarded(stream)
+        busy = with_token_files(stream)
         streams = [
             asyncio.ensure_future(pass_through(busy, path="/v1/events", **READER))
             for _ in range(MAX_CONCURRENT_REQUESTS)
@@ -400,7 +353,7 @@ def test_however_many_requests_are_under_way_health_is_told() -> None:
         await asyncio.sleep(0)
         assert await pass_through(busy, **READER) == (
             503,
-            "64 requests are under way; try again later",
+            "64 requests are in progress; try again later",
         )
         assert (await pass_through(busy))[0] == 401
         assert (await pass_through(busy, path="/healthz"))[0] == 200
@@ -410,14 +363,14 @@ def test_however_many_requests_are_under_way_health_is_told() -> None:
         ] * MAX_CONCURRENT_REQUESTS
         assert (await pass_through(busy, **READER))[0] == 200
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
-def test_new_tokens_count_at_once() -> None:
+def test_changed_tokens_take_effect_immediately() -> None:
     tokens = Tokens()
     tokens.permissions, tokens.trusts_localhost = {"reader": Permission.READ}, False
     opened: Callable[[], int] = lambda: ask(  # noqa: E731
-        AccessMiddleware(welcome, tokens, Permission.READ, answer), **READER
+        AccessMiddleware(ok_app, tokens, Permission.READ, render_error), **READER
     )[0]
     assert opened() == 200
     tokens.permissions = {"other": Permission.READ}

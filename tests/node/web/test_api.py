@@ -1,6 +1,4 @@
-"""The HTTP interface: answers, refusals, events to clients that come, go and stall, and an end in
-good time.
-"""
+"""The agent's HTTP API: responses, errors and event streams."""
 
 from __future__ import annotations
 
@@ -28,46 +26,13 @@ from priomon_node.web import server as http_server
 from priomon_node.web.api import create_app
 from priomon_node.web.server import App, serve
 from priomon_node.web.streams import EventSource
-from tests.node.conftest import MACHINE, fake_program
+from tests.support.asgi_requests import ask, scope
+from tests.support.fake_agent import MACHINE, fake_program
 from tests.until import PATIENCE
 
 HOME = Address("10.0.0.1", 7946)
 COMMAND = {"authorization": "Bearer t"}
 New = Callable[..., Any]
-Answer = tuple[int, dict[str, str], Any]
-
-
-def ask(app: App, path: str, method: str = "GET", said: str = "", **headers: str) -> Answer:
-    """Status, headers and body (JSON where it is) of one request, without a socket."""
-    sent: list[MutableMapping[str, Any]] = []
-
-    async def receive() -> MutableMapping[str, Any]:
-        return {"type": "http.request", "body": said.encode("latin-1"), "more_body": False}
-
-    async def send(message: MutableMapping[str, Any]) -> None:
-        sent.append(message)
-
-    asyncio.run(app(scope(path, method, {"host": "localhost", **headers}), receive, send))
-    start, *rest = sent
-    answered = {name.decode(): content.decode() for name, content in start["headers"]}
-    body = b"".join(message["body"] for message in rest).decode()
-    return (
-        start["status"],
-        answered,
-        json.loads(body) if answered["content-type"] == "application/json" else body,
-    )
-
-
-def scope(path: str, method: str, headers: dict[str, str]) -> dict[str, Any]:
-    raw = [(name.encode(), content.encode()) for name, content in headers.items()]
-    path, _, query = path.partition("?")
-    return {
-        "type": "http",
-        "method": method,
-        "path": path,
-        "query_string": query.encode(),
-        "headers": raw,
-    }
 
 
 @pytest.fixture
@@ -84,8 +49,8 @@ def app(agent: Any) -> App:
     return create_app(fake_program(agent), Tokens(), EventSource(), lambda: None)
 
 
-def known(token: str) -> Tokens:
-    """A token that may command."""
+def admin_tokens(token: str) -> Tokens:
+    """Return tokens that accept only this admin token."""
     tokens = Tokens()
     tokens.permissions, tokens.trusts_localhost = {token: Permission.COMMAND}, False
     return tokens
@@ -95,14 +60,14 @@ def as_json(found: Any) -> Any:
     return json.loads(json.dumps(found))
 
 
-def test_a_machine_that_is_gone_can_be_forgotten(agent: Any) -> None:
-    app = create_app(fake_program(agent), known("t"), EventSource(), lambda: None)
+def test_delete_removes_only_a_machine_that_is_gone(agent: Any) -> None:
+    app = create_app(fake_program(agent), admin_tokens("t"), EventSource(), lambda: None)
     agent.registry.update(0, 1_800_000_000)
     agent.registry.members["nas"] = Member(
         "nas", 1, "10.0.0.7:7946", (), 1_700_000_000, 1_799_996_400
     )
     status, _, answer = ask(app, "/v1/nodes/a/b", "DELETE", **COMMAND)
-    assert (status, "a/b is there" in answer["error"]) == (409, True)
+    assert (status, "a/b is still running" in answer["error"]) == (409, True)
     status, _, answer = ask(app, f"/v1/nodes/{agent.identity.name}", "DELETE", **COMMAND)
     assert (
         status,
@@ -117,14 +82,14 @@ def test_a_machine_that_is_gone_can_be_forgotten(agent: Any) -> None:
     assert agent.notes.find("removed nas", agent.now)
 
 
-def test_who_is_asked_to_leave_leaves_for_good(agent: Any) -> None:
-    app = create_app(fake_program(agent), known("t"), EventSource(), lambda: None)
+def test_leave_removes_this_machine_from_the_cluster(agent: Any) -> None:
+    app = create_app(fake_program(agent), admin_tokens("t"), EventSource(), lambda: None)
     agent.registry.update(0, 1_800_000_000)
     assert ask(app, "/v1/leave", "POST", **COMMAND)[0] == 202
     assert agent.notes.find("removed me", agent.now) and "me" not in agent.registry.members
 
 
-def test_what_the_agent_knows(agent: Any, app: App) -> None:
+def test_nodes_and_status_describe_the_agent(agent: Any, app: App) -> None:
     assert ask(app, "/v1/nodes")[2] == {"nodes": as_json(machines.describe_nodes(agent))}
     assert ask(app, "/v1/nodes/a/b")[2] == {"nodes": as_json(machines.describe_nodes(agent, "a/b"))}
     data = {"spent_bytes": 3_100_000, "budget_bytes": 10_000_000, "smallest_bytes": None}
@@ -145,7 +110,7 @@ def test_what_the_agent_knows(agent: Any, app: App) -> None:
 @pytest.mark.parametrize(
     ("asked", "found"), [("server", ["server"]), ("east-1", ["east-1", "server"])]
 )
-def test_prometheus_finds_no_machines_behind_other_routers(
+def test_service_discovery_omits_machines_behind_other_routers(
     agent: Any, monkeypatch: pytest.MonkeyPatch, asked: str, found: list[str]
 ) -> None:
     """Two offices may have the same private addresses."""
@@ -162,7 +127,7 @@ def test_prometheus_finds_no_machines_behind_other_routers(
     ] == found
 
 
-def test_prometheus_finds_all_living_nodes(agent: Any) -> None:
+def test_service_discovery_lists_live_nodes(agent: Any) -> None:
     agent.add_node(Identity("six", 2, Address("fd00::6", 7946)), 3, ((0, 10),))
     program = SimpleNamespace(agent=agent, history=None, http=Address("0.0.0.0", 7950))
     app = create_app(program, Tokens(), EventSource(), lambda: None)
@@ -173,7 +138,7 @@ def test_prometheus_finds_all_living_nodes(agent: Any) -> None:
     ] == ["9100"] * 3
 
 
-def test_metrics_for_prometheus(app: App) -> None:
+def test_metrics_endpoint_serves_prometheus_format(app: App) -> None:
     status, headers, page = ask(app, "/metrics")
     assert (status, headers["content-type"]) == (200, "text/plain; version=0.0.4; charset=utf-8")
     assert 'priomon_node_cpu_ratio{node="a/b"} 0.05\n' in page
@@ -189,7 +154,10 @@ def test_metrics_for_prometheus(app: App) -> None:
 def test_health_and_readiness_need_no_token(agent: Any) -> None:
     left: list[bool] = []
     app = create_app(
-        SimpleNamespace(agent=agent), known("s3cret"), EventSource(), lambda: left.append(True)
+        SimpleNamespace(agent=agent),
+        admin_tokens("s3cret"),
+        EventSource(),
+        lambda: left.append(True),
     )
     assert ask(app, "/healthz")[::2] == (200, {"healthy": True})
     agent.now = 61 * SECOND
@@ -219,14 +187,16 @@ def test_health_and_readiness_need_no_token(agent: Any) -> None:
 @pytest.mark.parametrize(
     "path", ["/v1/nodes", "/v1/nodes/me", "/v1/status", "/v1/events", "/metrics", "/x"]
 )
-def test_everything_else_needs_the_token(agent: Any, path: str) -> None:
-    app = create_app(SimpleNamespace(agent=agent), known("s3cret"), EventSource(), lambda: None)
+def test_other_endpoints_need_a_token(agent: Any, path: str) -> None:
+    app = create_app(
+        SimpleNamespace(agent=agent), admin_tokens("s3cret"), EventSource(), lambda: None
+    )
     status, headers, body = ask(app, path)
     assert (status, headers["www-authenticate"]) == (401, "Bearer")
-    assert body == {"error": "a valid token is needed: send it as `Authorization: Bearer TOKEN`"}
+    assert body == {"error": "a valid token is required: send it as `Authorization: Bearer TOKEN`"}
 
 
-def test_the_silences_of_a_machine_and_who_may_change_them(agent: Any) -> None:
+def test_silences_are_filtered_by_node_and_report_permission(agent: Any) -> None:
     start_silence(agent.node.notes, "a/*", 3600, "upgrade", agent.now_ns())
     start_silence(agent.node.notes, "db-*", 60, "", agent.now_ns())
     tokens = Tokens()
@@ -246,7 +216,7 @@ def test_the_silences_of_a_machine_and_who_may_change_them(agent: Any) -> None:
     assert len(ask(app, "/v1/silences", authorization="Bearer reader")[2]["silences"]) == 2
 
 
-def test_nobody_makes_an_agent_without_a_command_token_leave(agent: Any) -> None:
+def test_leave_is_rejected_without_an_admin_token(agent: Any) -> None:
     left: list[bool] = []
     app = create_app(
         SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: left.append(True)
@@ -261,8 +231,8 @@ def test_nobody_makes_an_agent_without_a_command_token_leave(agent: Any) -> None
 @pytest.mark.parametrize(
     ("path", "error"),
     [
-        ("/v1/nodes/a-b", "no node 'a-b' is known here; did you mean 'a/b'?"),
-        ("/v1/nodes/xyz", "no node 'xyz' is known here; `priomon nodes` shows all"),
+        ("/v1/nodes/a-b", "unknown node 'a-b'; did you mean 'a/b'?"),
+        ("/v1/nodes/xyz", "unknown node 'xyz'; `priomon nodes` lists all"),
         (
             "/v1/node",
             (
@@ -273,13 +243,13 @@ def test_nobody_makes_an_agent_without_a_command_token_leave(agent: Any) -> None
         ("/v1/status/", "not found: /v1/status/; available: "),
     ],
 )
-def test_what_is_not_there(app: App, path: str, error: str) -> None:
+def test_unknown_node_or_path_gives_404_with_a_hint(app: App, path: str, error: str) -> None:
     status, _, body = ask(app, path)
     assert status == 404
     assert body["error"].startswith(error)
 
 
-def test_a_fault_is_told_as_one(agent: Any) -> None:
+def test_unexpected_exception_gives_500_and_is_reraised(agent: Any) -> None:
     app = create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None)
     answers: list[Any] = []
 
@@ -302,16 +272,16 @@ Reader, Writer = asyncio.StreamReader, asyncio.StreamWriter
 
 
 def with_server(
-    app: App, talk: Callable[[Address, asyncio.Event, asyncio.Future[None]], Awaitable[None]]
+    app: App, scenario: Callable[[Address, asyncio.Event, asyncio.Future[None]], Awaitable[None]]
 ) -> None:
-    """Serve `app` on a free port while `talk(address, stop, serving)` runs."""
+    """Serve `app` on a free port while `scenario(address, stop, serving)` runs."""
 
     async def run() -> None:
         stop = asyncio.Event()
         place: asyncio.Future[Address] = asyncio.get_running_loop().create_future()
         async with asyncio.timeout(PATIENCE):
             serving = asyncio.ensure_future(serve(app, "127.0.0.1", 0, stop, place.set_result))
-            await talk(await place, stop, serving)
+            await scenario(await place, stop, serving)
             stop.set()
             await serving
 
@@ -324,10 +294,12 @@ async def request(address: Address, path: str) -> tuple[Reader, Writer]:
     return reader, writer
 
 
-def test_a_stream_of_events_ends_with_the_server(agent: Any) -> None:
+def test_event_stream_ends_when_the_server_stops(agent: Any) -> None:
     events = EventSource()
 
-    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+    async def scenario(
+        address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
+    ) -> None:
         reader, writer = await request(address, "/v1/events")
         head = await reader.readuntil(b"\r\n\r\n")
         assert b"200 OK" in head and b"content-type: text/event-stream" in head
@@ -338,24 +310,28 @@ def test_a_stream_of_events_ends_with_the_server(agent: Any) -> None:
         )
         stop.set()
         await serving
-        assert (await reader.read()).endswith(b"0\r\n\r\n")  # the end of a whole answer
+        assert (await reader.read()).endswith(b"0\r\n\r\n")  # the final chunk
         writer.close()
 
-    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), talk)
+    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), scenario)
 
 
-def test_streams_lock_nobody_out(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """However many there are: a new one takes the place of the oldest."""
+def test_new_stream_replaces_the_oldest_at_the_limit(
+    agent: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Streams do not count towards the limit on requests, either."""
     monkeypatch.setattr(http_server, "MAX_CONNECTIONS", 16)
     monkeypatch.setattr(access, "MAX_CONCURRENT_REQUESTS", 4)
 
-    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+    async def scenario(
+        address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
+    ) -> None:
         clients = []
         for _ in range(10):
             clients.append(await request(address, "/v1/events"))
             await clients[-1][0].readuntil(b": connected\n\n")
         for reader, _ in clients[:2]:
-            await reader.readuntil(b"0\r\n\r\n")  # the end of a whole answer
+            await reader.readuntil(b"0\r\n\r\n")  # the final chunk
         clients.append(await request(address, "/v1/nodes"))
         assert b"200 OK" in await clients[-1][0].readline()
         events.publish("joined", node="a")
@@ -365,45 +341,49 @@ def test_streams_lock_nobody_out(agent: Any, monkeypatch: pytest.MonkeyPatch) ->
             writer.close()
 
     events = EventSource()
-    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), talk)
+    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), scenario)
 
 
-def test_those_who_watch_get_what_changes(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_live_stream_sends_overview_then_changes(
+    agent: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(streams, "UPDATE_INTERVAL_SECONDS", 0.001)
     program = fake_program(agent)
     program.stop = asyncio.Event()
 
-    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+    async def scenario(
+        address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
+    ) -> None:
         reader, writer = await request(address, "/v1/live")
 
-        async def news() -> Any:
+        async def update() -> Any:
             return json.loads(
                 (await reader.readuntil(b"}\n\n")).partition(b"event: news\ndata: ")[2]
             )
 
-        whole = await news()
+        whole = await update()
         assert whole.keys() > {"headline", "metrics", "nodes", "notices", "cost", "ticket"}
         assert [node["name"] for node in whole["nodes"]] == ["a/b", "me"]
-        assert (await news())["nodes"] == []
+        assert (await update())["nodes"] == []
         agent.add_node(Identity("a/b", 2, HOME), 4, ((0, 20),))
-        while not (changed := (await news())["nodes"]):
+        while not (changed := (await update())["nodes"]):
             pass
         assert [(node["name"], node["values"][0][0]) for node in changed] == [("a/b", 10.0)]
         program.stop.set()
-        assert (await reader.read()).endswith(b"0\r\n\r\n")  # the end of a whole answer
+        assert (await reader.read()).endswith(b"0\r\n\r\n")  # the final chunk
         writer.close()
 
-    with_server(create_app(program, Tokens(), EventSource(), lambda: None), talk)
+    with_server(create_app(program, Tokens(), EventSource(), lambda: None), scenario)
 
 
-def test_a_stream_ends_with_the_right_to_read(virtual_loop: Any) -> None:
+def test_stream_ends_before_its_ticket_expires(virtual_loop: Any) -> None:
     sent: list[Any] = []
 
     async def send(message: MutableMapping[str, Any]) -> None:
         sent.append(message)
 
     stream = streams.Stream(streams.live_updates(lambda turn: (turn + 1, {})), asyncio.Event())
-    visit = {"type": "http", "headers": [], "most_seconds": 3.5}
+    visit = {"type": "http", "headers": [], "max_stream_seconds": 3.5}
     virtual_loop.run_until_complete(stream(visit, lambda: asyncio.Future(), send))
     assert [message.get("more_body", False) for message in sent] == [
         False,
@@ -415,7 +395,7 @@ def test_a_stream_ends_with_the_right_to_read(virtual_loop: Any) -> None:
     ]
 
 
-def test_browsers_get_each_piece_of_news_at_once_and_compressed() -> None:
+def test_compressed_stream_flushes_each_event() -> None:
     ended, sent = asyncio.Event(), list[Any]()
 
     async def send(message: MutableMapping[str, Any]) -> None:
@@ -435,14 +415,14 @@ def test_browsers_get_each_piece_of_news_at_once_and_compressed() -> None:
     )
     assert (b"content-encoding", b"gzip") in sent[0]["headers"]
     first, last = (message["body"] for message in sent[1:])
-    news = zlib.decompressobj(31).decompress(first)
-    assert news.startswith(b"event: news\ndata: {") and news.endswith(b"}\n\n")
-    assert len(first) < len(news) / 10
-    assert gzip.decompress(first + last) == news
+    update = zlib.decompressobj(31).decompress(first)
+    assert update.startswith(b"event: news\ndata: {") and update.endswith(b"}\n\n")
+    assert len(first) < len(update) / 10
+    assert gzip.decompress(first + last) == update
 
 
-def test_a_client_that_goes_is_forgotten(agent: Any) -> None:
-    class Told(EventSource):
+def test_disconnected_client_is_unsubscribed(agent: Any) -> None:
+    class ObservedSource(EventSource):
         def __init__(self) -> None:
             super().__init__()
             self.gone = asyncio.Event()
@@ -451,9 +431,11 @@ def test_a_client_that_goes_is_forgotten(agent: Any) -> None:
             super().unsubscribe(subscription)
             self.gone.set()
 
-    events = Told()
+    events = ObservedSource()
 
-    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+    async def scenario(
+        address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
+    ) -> None:
         reader, writer = await request(address, "/v1/events")
         await reader.readuntil(b": connected\n\n")
         writer.close()
@@ -461,10 +443,10 @@ def test_a_client_that_goes_is_forgotten(agent: Any) -> None:
         events.publish("joined")
         assert events.counters() == {"events_waiting": 0, "event_readers_dropped": 0}
 
-    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), talk)
+    with_server(create_app(SimpleNamespace(agent=agent), Tokens(), events, lambda: None), scenario)
 
 
-def test_a_client_that_stalls_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_stalled_client_is_dropped(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(streams, "SHUTDOWN_GRACE_SECONDS", 0.001)
     events = EventSource(limit=3)
 
@@ -494,34 +476,40 @@ def test_a_client_that_stalls_is_dropped(agent: Any, monkeypatch: pytest.MonkeyP
     assert events.counters() == {"events_waiting": 0, "event_readers_dropped": 1}
 
 
-def test_a_silent_stream_says_that_it_lives(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_idle_stream_sends_heartbeats(agent: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(streams, "HEARTBEAT_SECONDS", 0.001)
 
-    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+    async def scenario(
+        address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
+    ) -> None:
         reader, writer = await request(address, "/v1/events")
         await reader.readuntil(b": alive\n\n")
         await reader.readuntil(b": alive\n\n")
         writer.close()
 
     with_server(
-        create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None), talk
+        create_app(SimpleNamespace(agent=agent), Tokens(), EventSource(), lambda: None), scenario
     )
 
 
-def test_the_servers_signals_stay_the_agents(app: App) -> None:
+def test_server_installs_no_signal_handlers(app: App) -> None:
     before = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGINT)}
 
-    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+    async def scenario(
+        address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
+    ) -> None:
         reader, writer = await request(address, "/healthz")
         assert b"200 OK" in await reader.readuntil(b"\r\n\r\n")
         assert signal.getsignal(signal.SIGTERM) == before[signal.SIGTERM]
         writer.close()
 
-    with_server(app, talk)
+    with_server(app, scenario)
 
 
-def test_a_port_in_use_is_named(app: App) -> None:
-    async def talk(address: Address, stop: asyncio.Event, serving: asyncio.Future[None]) -> None:
+def test_port_in_use_is_reported(app: App) -> None:
+    async def scenario(
+        address: Address, stop: asyncio.Event, serving: asyncio.Future[None]
+    ) -> None:
         with pytest.raises(
             PriomonError,
             match=(
@@ -531,17 +519,17 @@ def test_a_port_in_use_is_named(app: App) -> None:
         ):
             await serve(app, *address, asyncio.Event())
 
-    with_server(app, talk)
+    with_server(app, scenario)
 
 
-def test_an_address_that_is_not_here_is_named(app: App) -> None:
+def test_unavailable_address_is_reported(app: App) -> None:
     with pytest.raises(PriomonError, match=r"cannot serve HTTP at 203.0.113.7:1: "):
         asyncio.run(serve(app, "203.0.113.7", 1, asyncio.Event()))
 
 
 @pytest.mark.parametrize("path", ["/v1/invitations", "/v1/silences"])
-def test_a_request_that_makes_no_sense_is_refused(agent: Any, path: str) -> None:
-    app = create_app(fake_program(agent), known("token"), EventSource(), lambda: None)
+def test_malformed_body_gives_400(agent: Any, path: str) -> None:
+    app = create_app(fake_program(agent), admin_tokens("token"), EventSource(), lambda: None)
     for body in [
         "[" * 1000,
         "{",
@@ -551,5 +539,24 @@ def test_a_request_that_makes_no_sense_is_refused(agent: Any, path: str) -> None
         "\x00\xff",
         "9" * 1000,
     ]:
-        status, _, told = ask(app, path, "POST", body, authorization="Bearer token")
-        assert (status, "expected" in told["error"]) == (400, True)
+        status, _, response = ask(app, path, "POST", body, authorization="Bearer token")
+        assert (status, "expected" in response["error"]) == (400, True)
+
+
+def test_event_loop_runs_between_the_families_of_metrics(app):
+    bodies = []
+
+    async def send(message):
+        bodies.append(message.get("body", b""))
+
+    async def count_iterations():
+        request_scope = scope("/metrics", "GET", {"host": "localhost"})
+        scraping = asyncio.ensure_future(app(request_scope, asyncio.Future, send))
+        iterations = 0
+        while not scraping.done():
+            await asyncio.sleep(0)
+            iterations += 1
+        return iterations
+
+    iterations = asyncio.run(count_iterations())
+    assert iterations >= b"".join(bodies).count(b"# HELP") > 20

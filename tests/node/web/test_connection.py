@@ -1,6 +1,4 @@
-"""What clients may say, and what they hear when it is wrong. test_server.py has those that are slow
-or many.
-"""
+"""HTTP/1.1 on one connection: pipelining, malformed requests and floods."""
 
 from __future__ import annotations
 
@@ -12,7 +10,7 @@ import sys
 import pytest
 
 from priomon_node.web.server import listen
-from tests.node.web.test_server import HELLO, UPLOAD, Clients, ask, rest, with_server
+from tests.support.http_clients import HELLO, UPLOAD, Clients, ask, read_until_closed, with_server
 
 CHUNKED = (
     b"POST /echo HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\n"
@@ -21,8 +19,8 @@ CHUNKED = (
 UNWANTED = b"POST /nowhere HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\n"
 
 
-def test_one_connection_takes_all_kinds_of_requests_also_several_at_once() -> None:
-    async def talk(clients: Clients) -> None:
+def test_connection_handles_chunked_pipelined_and_head_requests() -> None:
+    async def scenario(clients: Clients) -> None:
         client = await clients.connect()
         assert await ask(client, CHUNKED + HELLO + HELLO) == b"halfother"
         assert [await ask(client, b""), await ask(client, b"")] == [b"hello", b"hello"]
@@ -31,49 +29,53 @@ def test_one_connection_takes_all_kinds_of_requests_also_several_at_once() -> No
         assert b"not found" in await ask(client, UNWANTED + b"body" + HELLO)
         assert await ask(client, b"") == b"hello"
         client[1].write(HELLO.replace(b"\r\n\r\n", b"\r\nConnection: close\r\n\r\n"))
-        assert (await rest(client)).endswith(b"hello")
+        assert (await read_until_closed(client)).endswith(b"hello")
 
-    with_server(talk)
+    with_server(scenario)
 
 
-def test_whoever_asks_first_whether_a_body_is_wanted_need_not_send_it() -> None:
-    async def talk(clients: Clients) -> None:
-        answer = await rest(await clients.connect(UPLOAD.replace(b"/echo", b"/nowhere")))
+def test_rejected_expect_continue_closes_the_connection() -> None:
+    async def scenario(clients: Clients) -> None:
+        answer = await read_until_closed(
+            await clients.connect(UPLOAD.replace(b"/echo", b"/nowhere"))
+        )
         assert (
             answer.startswith(b"HTTP/1.1 404 Not Found") and b"connection: close" in answer.lower()
         )
 
-    with_server(talk)
+    with_server(scenario)
 
 
 @pytest.mark.parametrize(
-    ("said", "status"),
+    ("data", "status"),
     [(b"what?\r\n\r\n", b"400"), (b"GET / HTTP/1.1\r\nX: " + bytes([65]) * 99_999, b"431")],
 )
-def test_what_is_no_request_is_refused(said: bytes, status: bytes) -> None:
-    async def talk(clients: Clients) -> None:
-        reader, _ = await clients.connect(said)
+def test_malformed_request_is_rejected(data: bytes, status: bytes) -> None:
+    async def scenario(clients: Clients) -> None:
+        reader, _ = await clients.connect(data)
         assert (await reader.readline()).startswith(b"HTTP/1.1 " + status)
 
-    with_server(talk)
+    with_server(scenario)
 
 
-def test_a_client_that_goes_is_no_mistake_and_one_of_ours_is_logged(
+def test_handler_error_is_logged_but_disconnect_is_not(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    async def talk(clients: Clients) -> None:
+    async def scenario(clients: Clients) -> None:
         _, leaver = await clients.connect(UNWANTED.replace(b"/nowhere", b"/echo") + b"ha")
         leaver.close()
-        assert b"500" in await rest(await clients.connect(HELLO.replace(b"/ ", b"/mistake ")))
+        assert b"500" in await read_until_closed(
+            await clients.connect(HELLO.replace(b"/ ", b"/mistake "))
+        )
 
-    with_server(talk)
+    with_server(scenario)
     assert [
         record.getMessage() for record in caplog.records if record.levelno >= logging.WARNING
     ] == ["an HTTP request failed"]
 
 
 def test_absolute_target_is_served_and_its_host_is_checked():
-    async def talk(clients):
+    async def scenario(clients):
         client = await clients.connect()
         assert (
             await ask(client, b"GET http://localhost HTTP/1.1\r\nHost: other.example\r\n\r\n")
@@ -83,39 +85,41 @@ def test_absolute_target_is_served_and_its_host_is_checked():
             client, b"GET http://other.example/ HTTP/1.1\r\nHost: localhost\r\n\r\n"
         )
 
-    with_server(talk)
+    with_server(scenario)
 
 
 def test_empty_lines_before_a_request_are_skipped():
-    async def talk(clients):
+    async def scenario(clients):
         client = await clients.connect()
         assert await ask(client, b"\r\n" + HELLO + b"\r\n" + HELLO) == b"hello"
         assert await ask(client, b"") == b"hello"
 
-    with_server(talk)
+    with_server(scenario)
 
 
 def test_request_with_two_lengths_closes_the_connection():
-    async def talk(clients):
+    async def scenario(clients):
         ambiguous = CHUNKED.replace(b"Transfer", b"Content-Length: 5\r\nTransfer")
-        assert (await rest(await clients.connect(ambiguous + HELLO))).endswith(b"halfother")
+        assert (await read_until_closed(await clients.connect(ambiguous + HELLO))).endswith(
+            b"halfother"
+        )
 
-    with_server(talk)
+    with_server(scenario)
 
 
 def test_head_request_for_a_stream_ends():
-    async def talk(clients):
+    async def scenario(clients):
         client = await clients.connect(HELLO.replace(b"GET /", b"HEAD /events"))
         assert b"text/event-stream" in await client[0].readuntil(b"\r\n\r\n")
         assert await ask(client) == b"hello"
 
-    with_server(talk)
+    with_server(scenario)
 
 
 def test_accepted_sockets_do_not_delay_small_writes(monkeypatch):
     options = []
 
-    async def talk(clients):
+    async def scenario(clients):
         connect = clients.connect_accepted_socket
 
         def record(protocol, accepted, **more):
@@ -125,7 +129,7 @@ def test_accepted_sockets_do_not_delay_small_writes(monkeypatch):
         monkeypatch.setattr(clients, "connect_accepted_socket", record)
         await ask(await clients.connect())
 
-    with_server(talk)
+    with_server(scenario)
     assert options == [1]
 
 
@@ -135,11 +139,11 @@ def test_accepted_sockets_do_not_delay_small_writes(monkeypatch):
     ids=["pipelined requests", "tiny chunks"],
 )
 def test_event_loop_runs_between_the_pieces_of_a_flood(flood):
-    async def talk(clients):
+    async def scenario(clients):
         client = await clients.connect(
             flood + HELLO.replace(b"\r\n\r\n", b"\r\nConnection: close\r\n\r\n")
         )
-        reading = asyncio.ensure_future(rest(client))
+        reading = asyncio.ensure_future(read_until_closed(client))
         iterations = 0
         while not reading.done():
             await asyncio.sleep(0)
@@ -147,17 +151,17 @@ def test_event_loop_runs_between_the_pieces_of_a_flood(flood):
         assert reading.result().endswith(b"hello")
         assert iterations >= 200
 
-    with_server(talk)
+    with_server(scenario)
 
 
 def test_long_cookie_is_refused_before_it_is_parsed():
-    async def talk(clients):
+    async def scenario(clients):
         reader, _ = await clients.connect(
             HELLO.replace(b"\r\n\r\n", b"\r\nCookie: " + b"priomon-" * 7500 + b"\r\n\r\n")
         )
         assert (await reader.readline()).startswith(b"HTTP/1.1 431")
 
-    with_server(talk)
+    with_server(scenario)
 
 
 @pytest.mark.skipif(

@@ -1,6 +1,4 @@
-"""The files of the pages, also the orchestrator's: all there, those of others unchanged, and
-nothing that the pages' own policy refuses.
-"""
+"""The static files of the agent's and the orchestrator's pages."""
 
 from __future__ import annotations
 
@@ -32,11 +30,11 @@ def named(path: Path) -> str:
 @pytest.mark.parametrize(
     ("path", "digest"), [(path, digest) for path, *_, digest in VENDORED], ids=named
 )
-def test_files_of_others_are_as_they_came(path: Path, digest: str) -> None:
+def test_vendored_files_are_unmodified(path: Path, digest: str) -> None:
     assert sha256(path.read_bytes()).hexdigest() == digest
 
 
-def test_every_file_of_others_is_listed_with_its_licence() -> None:
+def test_vendored_files_are_listed_with_their_licence() -> None:
     there = {
         path
         for page in PAGES.values()
@@ -55,7 +53,7 @@ def test_every_file_of_others_is_listed_with_its_licence() -> None:
 @pytest.mark.parametrize(
     "path", [path for page in PAGES.values() for path in sorted(page.glob("*.html"))], ids=named
 )
-def test_pages_hold_no_script_or_style_of_their_own(path: Path) -> None:
+def test_html_has_no_inline_scripts_or_styles(path: Path) -> None:
     text = path.read_text("utf-8")
     assert not re.search(r"<script(?![^>]*\bsrc=)|<style|\sstyle=|\son\w+=|javascript:", text)
     for reference in re.findall(r'(?:src|href)="(?:/|{root})(static/[^"]+)"', text):
@@ -67,7 +65,7 @@ def test_pages_hold_no_script_or_style_of_their_own(path: Path) -> None:
     [path for page in PAGES.values() for path in sorted(page.glob("static/*.js"))],
     ids=named,
 )
-def test_modules_import_files_that_are_there(path: Path) -> None:
+def test_imported_modules_exist(path: Path) -> None:
     text = path.read_text("utf-8")
     imported = re.findall(r'^import .* from "([^"]+)";$', text, re.MULTILINE)
     assert len(imported) == len(re.findall(r"^import\b", text, re.MULTILINE))
@@ -75,8 +73,8 @@ def test_modules_import_files_that_are_there(path: Path) -> None:
         assert (path.parent / name).is_file(), name
 
 
-def test_the_page_asks_for_all_its_modules_at_once() -> None:
-    """Else each is found only after the one that imports it has arrived."""
+def test_page_preloads_all_modules() -> None:
+    """Without preloading, a browser finds each module only after loading its importer."""
     page = (OURS / "index.html").read_text("utf-8")
     assert set(re.findall(r'"{root}static/(\w+\.js)"', page)) == {
         path.name for path in OURS.glob("static/*.js")
@@ -84,7 +82,7 @@ def test_the_page_asks_for_all_its_modules_at_once() -> None:
 
 
 @pytest.mark.parametrize(("package", "page"), PAGES.items())
-def test_the_packages_bring_all_files(package: str, page: Path) -> None:
+def test_package_data_includes_all_files(package: str, page: Path) -> None:
     config = ConfigParser()
     config.read(ROOT / "setup.cfg")
     patterns = config["options.package_data"][package].split(", ")

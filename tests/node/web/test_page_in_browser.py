@@ -1,17 +1,12 @@
-"""The page of real agents in a real browser: machines that die, the one that is watched among them,
-and a thousand at once.
-"""
+"""The agent's page in a real browser, with real agents."""
 
 from __future__ import annotations
 
 import json
-import os
 import socket
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 from urllib.request import urlopen
 
 import pytest
@@ -20,46 +15,20 @@ from selenium.webdriver.common.keys import Keys
 
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
+from tests.support.page_browser import Start, is_listening
 from tests.support.ports import free_port
 from tests.until import until
 from tests.visitor import PHONE, Visitor
 
 pytestmark = pytest.mark.browser
 
-MOST_SCRIPTING = 0.020  # seconds for an update of a thousand nodes
+MAX_SCRIPT_SECONDS = 0.020  # seconds for an update of a thousand nodes
 UPDATES = 10
-Start = Callable[..., Any]
 
 
-def answers(host: str, port: int) -> bool:
-    with socket.socket() as client:
-        return client.connect_ex((host, port)) == 0
-
-
-@pytest.fixture
-def start(tmp_path: Path) -> Iterator[Start]:
-    """Starts programs, and ends those that a test leaves behind."""
-    started: list[subprocess.Popen[bytes]] = []
-
-    def run(*arguments: str) -> subprocess.Popen[bytes]:
-        environment = {
-            name: value for name, value in os.environ.items() if not name.startswith("PRIOMON_")
-        }
-        with (tmp_path / f"{len(started)}.log").open("w") as log:
-            started.append(
-                subprocess.Popen(
-                    [sys.executable, *arguments], env=environment, stdout=log, stderr=log
-                )
-            )
-        return started[-1]
-
-    yield run
-    for program in started:
-        program.kill()
-        program.wait()
-
-
-def test_machines_die_and_the_page_goes_on(visitor: Visitor, start: Start, tmp_path: Path) -> None:
+def test_page_shows_failures_and_fails_over_to_another_agent(
+    visitor: Visitor, start: Start, tmp_path: Path
+) -> None:
     write_key(tmp_path / "key", Key.generate())
     password = tmp_path / "token"
     password.write_text("reader\n")
@@ -89,10 +58,10 @@ def test_machines_die_and_the_page_goes_on(visitor: Visitor, start: Start, tmp_p
         agents[name] = start("-m", "priomon_node", "run", *places, *options)
     visitor.site = f"http://127.0.0.2:{http}"
 
-    until(lambda: answers("127.0.0.2", http))
+    until(lambda: is_listening("127.0.0.2", http))
     visitor.open("/")
     visitor.driver.switch_to.active_element.send_keys("guess\n")
-    visitor.until("#wrong", "That is not the password")
+    visitor.until("#wrong", "Wrong password")
     visitor.keep("login")
     visitor.driver.switch_to.active_element.send_keys("reader\n")
     visitor.until("#headline", "All 5 machines are fine")
@@ -128,9 +97,7 @@ def test_machines_die_and_the_page_goes_on(visitor: Visitor, start: Start, tmp_p
         visitor.until("#headline", "web")
 
 
-def test_a_machine_whose_name_browsers_take_for_a_direction_shows_its_details(
-    visitor: Visitor, start: Start
-) -> None:
+def test_machine_named_dot_dot_shows_its_details(visitor: Visitor, start: Start) -> None:
     gossip, port = free_port(), free_port()
     start(
         "-m",
@@ -157,17 +124,15 @@ def test_a_machine_whose_name_browsers_take_for_a_direction_shows_its_details(
         f"127.0.0.2:{gossip}",
     )
     visitor.site = f"http://127.0.0.2:{port}"
-    until(lambda: answers("127.0.0.2", port))
+    until(lambda: is_listening("127.0.0.2", port))
     visitor.open("/")
     visitor.until("#headline", "Both machines are fine")
     visitor.driver.find_element(By.LINK_TEXT, "..").click()
     visitor.until("#headline", "..")
-    until(lambda: "Who reached it" in visitor.read("main"))
+    until(lambda: "Last contact" in visitor.read("main"))
 
 
-def test_a_check_works_or_fails_on_the_page_and_in_the_terminal(
-    visitor: Visitor, start: Start, tmp_path: Path
-) -> None:
+def test_check_results_are_shown_as_words(visitor: Visitor, start: Start, tmp_path: Path) -> None:
     port, settings = free_port(), tmp_path / "agent.yaml"
     settings.write_text('metrics: {blog: {check: "true"}, shop: {check: "false"}}')
     start(
@@ -182,10 +147,10 @@ def test_a_check_works_or_fails_on_the_page_and_in_the_terminal(
         f"127.0.0.2:{port}",
     )
     visitor.site = f"http://127.0.0.2:{port}"
-    until(lambda: answers("127.0.0.2", port))
+    until(lambda: is_listening("127.0.0.2", port))
     visitor.open(f"/#machine={socket.gethostname()}")
-    until(lambda: "Blog\nworks" in visitor.read("main") and "Shop\nfails" in visitor.read("main"))
-    assert "failing" not in visitor.read("#one > .cards")  # the unit of a check is not shown
+    until(lambda: "Blog\nok" in visitor.read("main") and "Shop\nfailing" in visitor.read("main"))
+    assert visitor.read("#one > .cards").count("failing") == 1  # the unit of a check is not shown
     shown = subprocess.run(
         [sys.executable, "-m", "priomon", "show", "--url", visitor.site],
         capture_output=True,
@@ -194,30 +159,28 @@ def test_a_check_works_or_fails_on_the_page_and_in_the_terminal(
     ).stdout
     assert [
         line.split()[2:4] for line in shown.splitlines() if "blog" in line or "shop" in line
-    ] == [["works", "-"], ["fails", "-"]]
+    ] == [["ok", "-"], ["failing", "-"]]
 
 
-def test_a_page_whose_scripts_do_not_arrive_is_loaded_again(visitor: Visitor, start: Start) -> None:
+def test_page_reloads_after_a_script_fails_to_load(visitor: Visitor, start: Start) -> None:
     port = free_port()
     start("-m", "tests.support.demo_cluster", "3", "--http", f"127.0.0.1:{port}")
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
     visitor.driver.execute_cdp_cmd("Network.enable", {})
-    visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": ["*/words.js"]})
+    visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": ["*/format.js"]})
     visitor.driver.get(f"http://127.0.0.1:{port}")
     assert not visitor.read("#headline").strip()
     visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": []})
     visitor.until("#headline", "All 3 machines")
 
 
-def test_a_page_that_arrives_while_the_agent_restarts_waits_for_it(
-    visitor: Visitor, start: Start
-) -> None:
+def test_page_waits_for_a_restarting_agent(visitor: Visitor, start: Start) -> None:
     port = free_port()
     words = ("-m", "tests.support.demo_cluster", "3", "--http", f"127.0.0.1:{port}")
     agent = start(*words)
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
     visitor.driver.execute_cdp_cmd("Network.enable", {})
-    visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": ["*/words.js"]})
+    visitor.driver.execute_cdp_cmd("Network.setBlockedURLs", {"urls": ["*/format.js"]})
     visitor.driver.get(f"http://127.0.0.1:{port}")
     agent.kill()
     agent.wait()
@@ -232,10 +195,10 @@ def test_a_page_that_arrives_while_the_agent_restarts_waits_for_it(
     visitor.until("#headline", "All 3 machines")
 
 
-def test_where_no_stream_passes_the_page_asks(visitor: Visitor, start: Start) -> None:
+def test_page_polls_if_event_stream_is_blocked(visitor: Visitor, start: Start) -> None:
     port = free_port()
     start("-m", "tests.support.demo_cluster", "3", "--http", f"127.0.0.1:{port}")
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
     # As behind a proxy that collects what it passes on.
     silent = "window.EventSource = class extends EventTarget { close() {} };"
     visitor.driver.execute_cdp_cmd("Page.addScriptToEvaluateOnNewDocument", {"source": silent})
@@ -243,7 +206,7 @@ def test_where_no_stream_passes_the_page_asks(visitor: Visitor, start: Start) ->
     visitor.until("#headline", "All 3 machines")
 
 
-def test_a_browser_without_cookies_is_told_why_it_gets_no_further(
+def test_login_explains_that_cookies_are_needed(
     visitor: Visitor, start: Start, tmp_path: Path
 ) -> None:
     port, token = free_port(), tmp_path / "token"
@@ -258,7 +221,7 @@ def test_a_browser_without_cookies_is_told_why_it_gets_no_further(
         "--http-token-file",
         str(token),
     )
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
     visitor.driver.execute_cdp_cmd("Emulation.setDocumentCookieDisabled", {"disabled": True})
     visitor.driver.get(f"http://127.0.0.1:{port}")
     visitor.until("#wrong", "This page needs a cookie")
@@ -279,13 +242,13 @@ FAULTS = {
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_page_that_polls_says_when_its_proxy_fails_and_goes_on_afterwards(
+def test_polling_page_reports_proxy_failure_and_recovers(
     visitor: Visitor, start: Start, fault: str
 ) -> None:
     port = free_port()
     start("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}")
     visitor.site = f"http://127.0.0.1:{port}"
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
     script = visitor.driver.execute_cdp_cmd(
         "Page.addScriptToEvaluateOnNewDocument", {"source": NO_STREAM}
     )
@@ -293,13 +256,13 @@ def test_a_page_that_polls_says_when_its_proxy_fails_and_goes_on_afterwards(
     visitor.driver.execute_cdp_cmd("Page.removeScriptToEvaluateOnNewDocument", script)
     visitor.until("#notices", "web-3 is down.")
     visitor.driver.execute_script(f"window.fault = {FAULTS[fault]}")
-    visitor.until("#connection", "No news arrives from this machine. What you see is")
+    visitor.until("#connection", "No updates are arriving from this machine. The values shown are")
     visitor.keep("polling-fails")
     visitor.driver.execute_script("window.fault = null")
     until(lambda: not visitor.read("#connection"))
 
 
-def test_an_alert_is_silenced_by_those_who_may(
+def test_admin_can_silence_and_reader_gets_the_command(
     visitor: Visitor, start: Start, tmp_path: Path
 ) -> None:
     port = free_port()
@@ -313,9 +276,9 @@ def test_an_alert_is_silenced_by_those_who_may(
         options += [option, str(tmp_path / token)]
     start("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}", *options)
     visitor.site = f"http://127.0.0.1:{port}"
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
 
-    def enter(password: str) -> None:
+    def log_in(password: str) -> None:
         visitor.driver.delete_all_cookies()
         visitor.open("/login")
         visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
@@ -326,7 +289,7 @@ def test_an_alert_is_silenced_by_those_who_may(
         visitor.tab_to("Silence web-3")
         visitor.strike(Keys.ENTER)
 
-    enter("reader")
+    log_in("reader")
     assert visitor.read("#silence code") == "priomon alerts silence web-3 --for 1h"
     visitor.keep("silence-command")
     visitor.press("Copy")
@@ -338,7 +301,7 @@ def test_an_alert_is_silenced_by_those_who_may(
         == "priomon alerts silence web-3 --for 1h"
     )
 
-    enter("commander")
+    log_in("commander")
     visitor.keep("silence")
     visitor.tab_to("1 day")
     visitor.strike(Keys.ENTER)
@@ -353,7 +316,7 @@ def test_an_alert_is_silenced_by_those_who_may(
     visitor.until("#silence", "Silence web-3")
 
 
-def test_a_link_leads_to_its_machine_through_the_password_and_the_list_says_what_happened(
+def test_machine_link_survives_login_and_timeline_lists_events(
     visitor: Visitor, start: Start, tmp_path: Path
 ) -> None:
     port, token = free_port(), tmp_path / "token"
@@ -369,15 +332,15 @@ def test_a_link_leads_to_its_machine_through_the_password_and_the_list_says_what
         str(token),
     )
     visitor.site = f"http://127.0.0.1:{port}"
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
     visitor.open("/#machine=web-3")
     visitor.until("#hint", "This machine uses token files")
     visitor.driver.find_element(By.NAME, "password").send_keys("guess\n")
-    visitor.until("#wrong", "That is not the password")
+    visitor.until("#wrong", "Wrong password")
     visitor.driver.find_element(By.NAME, "password").send_keys("reader\n")
     visitor.until("#headline", "web-3")
     visitor.driver.find_element(By.ID, "back").click()
-    visitor.until("#day", "Last day")
+    visitor.until("#day", "Last 24 hours")
     until(lambda: "web-3 is down." in visitor.read("#day"))
     for colours in ("light", "dark"):
         visitor.emulate(colours)
@@ -388,9 +351,7 @@ def test_a_link_leads_to_its_machine_through_the_password_and_the_list_says_what
     assert not visitor.read("#day")
 
 
-def test_a_machine_that_will_not_come_back_is_removed(
-    visitor: Visitor, start: Start, tmp_path: Path
-) -> None:
+def test_admin_can_remove_a_dead_machine(visitor: Visitor, start: Start, tmp_path: Path) -> None:
     port, options = free_port(), []
     for option, token in (
         ("--http-token-file", "reader"),
@@ -401,9 +362,9 @@ def test_a_machine_that_will_not_come_back_is_removed(
         options += [option, str(tmp_path / token)]
     start("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}", *options)
     visitor.site = f"http://127.0.0.1:{port}"
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
 
-    def enter(password: str) -> None:
+    def log_in(password: str) -> None:
         visitor.driver.delete_all_cookies()
         visitor.open("/login")
         visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
@@ -415,11 +376,11 @@ def test_a_machine_that_will_not_come_back_is_removed(
         visitor.tab_to("Remove web-3")
         visitor.strike(Keys.ENTER)
 
-    enter("reader")
+    log_in("reader")
     until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, "#forget code"))
     assert visitor.read("#forget code") == "priomon forget web-3"
     visitor.keep("forget-command")
-    enter("commander")
+    log_in("commander")
     until(lambda: visitor.driver.find_elements(By.CSS_SELECTOR, "#forget button"))
     for colours in ("light", "dark"):
         visitor.emulate(colours)
@@ -437,9 +398,7 @@ def test_a_machine_that_will_not_come_back_is_removed(
     visitor.keep("forgotten")
 
 
-def test_who_is_told_of_what_is_set_on_the_page(
-    visitor: Visitor, start: Start, tmp_path: Path
-) -> None:
+def test_admin_can_edit_channels_and_rules(visitor: Visitor, start: Start, tmp_path: Path) -> None:
     port, options = free_port(), []
     for option, secret in (
         ("http-token-file", "reader"),
@@ -451,9 +410,9 @@ def test_who_is_told_of_what_is_set_on_the_page(
         options += [f"--{option}", str(tmp_path / option)]
     start("-m", "tests.support.demo_cluster", "6", "--http", f"127.0.0.1:{port}", *options)
     visitor.site = f"http://127.0.0.1:{port}"
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
 
-    def enter(password: str) -> None:
+    def log_in(password: str) -> None:
         visitor.driver.delete_all_cookies()
         visitor.open("/login")
         visitor.driver.switch_to.active_element.send_keys(f"{password}\n")
@@ -461,10 +420,10 @@ def test_who_is_told_of_what_is_set_on_the_page(
         visitor.driver.find_element(By.CSS_SELECTOR, "#alerting summary").click()
         visitor.until("#alerting ul", "No channels yet")
 
-    enter("reader")
+    log_in("reader")
     assert "priomon alerts notify ntfy:my-secret-topic" in visitor.read("#alerting")
     visitor.keep("alerting-commands")
-    enter("commander")
+    log_in("commander")
     visitor.driver.find_element(By.NAME, "add").send_keys("command:siren\n")
     visitor.until("#alerting [role=alert]", "That did not work: command runs code")
     visitor.driver.find_element(By.NAME, "add").clear()
@@ -478,7 +437,7 @@ def test_who_is_told_of_what_is_set_on_the_page(
     visitor.press("Save rule")
     until(
         lambda: (
-            "warning: memory is 90 % or above, for 5 min (db-*)"
+            "warning: memory is 90% or above, for 5 min (db-*)"
             in visitor.read("#alerting").replace("\n", " ")
         )
     )
@@ -486,9 +445,7 @@ def test_who_is_told_of_what_is_set_on_the_page(
     assert visitor.driver.find_element(By.NAME, "nodes").get_property("value") == "db-*"
     visitor.driver.find_element(By.NAME, "severity").send_keys("critical")
     visitor.press("Save rule")
-    until(
-        lambda: "critical: memory is 90 % or above, for 5 min (db-*)" in visitor.read("#alerting")
-    )
+    until(lambda: "critical: memory is 90% or above, for 5 min (db-*)" in visitor.read("#alerting"))
     visitor.press("Add rule")
     for colours in ("light", "dark"):
         visitor.emulate(colours)
@@ -512,7 +469,7 @@ def test_who_is_told_of_what_is_set_on_the_page(
     visitor.keep("alerting-phone")
     visitor.press("Remove")
     visitor.until("#alerting ul", "No channels yet")
-    enter("reader")  # who sees commands in the place of forms
+    log_in("reader")  # who sees commands in the place of forms
     assert (
         visitor.driver.execute_script("return document.documentElement.scrollWidth")
         == PHONE["width"]
@@ -533,7 +490,7 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
         "--full-disks",
     )
     visitor.site = f"http://127.0.0.1:{port}"
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
     visitor.emulate("light", **PHONE)
     visitor.open("/")
     visitor.until("#session", "Log in as admin")
@@ -587,11 +544,13 @@ def test_admin_silences_one_disk_on_a_phone(visitor, start, tmp_path):
     visitor.until("#session", "Log in as admin")
 
 
-def test_a_thousand_machines_stay_fluent(visitor: Visitor, start: Start) -> None:
+def test_updates_of_a_thousand_machines_need_little_script_time(
+    visitor: Visitor, start: Start
+) -> None:
     port = free_port()
     start("-m", "tests.support.demo_cluster", "1000", "--http", f"127.0.0.1:{port}", "--restless")
     visitor.site = f"http://127.0.0.1:{port}"
-    until(lambda: answers("127.0.0.1", port))
+    until(lambda: is_listening("127.0.0.1", port))
     visitor.open("/")
     visitor.until("#headline", "All 1000 machines are fine")
     visitor.driver.execute_cdp_cmd("Performance.enable", {"timeDomain": "threadTicks"})
@@ -607,4 +566,6 @@ def test_a_thousand_machines_stay_fluent(visitor: Visitor, start: Start) -> None
     began, before = spent()
     until(lambda: spent()[0] > began + UPDATES)
     ended, after = spent()
-    assert (after - before) / (ended - began) < MOST_SCRIPTING  # there is an update every second
+    assert (after - before) / (
+        ended - began
+    ) < MAX_SCRIPT_SECONDS  # there is an update every second

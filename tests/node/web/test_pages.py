@@ -1,6 +1,4 @@
-"""The page as an agent serves it: who is let in, where it may go on, and how errors are told to
-people.
-"""
+"""The page's routes: login, tickets, proxies, error pages and caching."""
 
 from __future__ import annotations
 
@@ -32,7 +30,7 @@ def known(**rights: Permission) -> Tokens:
 
 @pytest.fixture
 def site(still_agent: New) -> Callable[[Tokens], App]:
-    """Makes the application of an agent that knows 10.0.0.9."""
+    """Return a factory for the application of an agent that knows one other machine."""
     agent = still_agent()
     agent.add_node(Identity("web", 1, Address("10.0.0.9", 7946)), 1, ((0, 10),))
     program = SimpleNamespace(
@@ -46,9 +44,7 @@ def site(still_agent: New) -> Callable[[Tokens], App]:
 
 
 def ask(app: App, path: str, body: str = "", **headers: str) -> tuple[int, dict[str, str], str]:
-    """Status, headers and body of what a browser on another machine gets; it posts `body` if there
-    is one.
-    """
+    """Send a remote browser's GET, or a POST of `body`. Return the status, headers and body."""
     sent: list[MutableMapping[str, Any]] = []
     received = [{"type": "http.request", "body": body.encode(), "more_body": False}]
 
@@ -79,12 +75,12 @@ def ask(app: App, path: str, body: str = "", **headers: str) -> tuple[int, dict[
     return sent[0]["status"], answered, b"".join(message["body"] for message in sent[1:]).decode()
 
 
-def test_the_password_opens_the_page(site: Callable[[Tokens], App]) -> None:
+def test_correct_password_sets_the_login_cookie(site: Callable[[Tokens], App]) -> None:
     app = site(known(reader=Permission.READ))
     status, _, page = ask(app, "/")
     assert (status, re.findall(r'type="password"', page)) == (401, ['type="password"'])
     status, headers, page = ask(app, "/login", urlencode({"password": "guess"}))
-    assert (status, 'role="alert">That is not the password' in page, "set-cookie" in headers) == (
+    assert (status, 'role="alert">Wrong password' in page, "set-cookie" in headers) == (
         401,
         True,
         False,
@@ -94,7 +90,7 @@ def test_the_password_opens_the_page(site: Callable[[Tokens], App]) -> None:
     assert ask(app, "/", cookie=headers["set-cookie"].partition(";")[0])[0] == 200
 
 
-def test_a_ticket_opens_the_page_at_another_agent_for_minutes_and_to_read(
+def test_ticket_grants_temporary_read_access(
     site: Callable[[Tokens], App], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     at = lambda seconds: monkeypatch.setattr("time.time", lambda: 1e9 + seconds)  # noqa: E731
@@ -115,7 +111,7 @@ def test_a_ticket_opens_the_page_at_another_agent_for_minutes_and_to_read(
     assert ask(other, "/v1/leave", "{}", cookie=kept)[0] == 403
     at(TICKET_TTL_SECONDS + 1)
     assert ask(other, "/", cookie=kept)[0] == 401
-    # A page that is open got the next one.
+    # An open page has received a fresh ticket meanwhile.
     assert ask(other, "/", cookie=headers["set-cookie"].partition(";")[0])[0] == 200
     for damaged in (
         "",
@@ -129,7 +125,7 @@ def test_a_ticket_opens_the_page_at_another_agent_for_minutes_and_to_read(
         assert "set-cookie" not in ask(other, f"/login?{urlencode({'ticket': damaged})}")[1]
 
 
-def test_the_page_may_ask_other_agents_and_loads_nothing_of_others(
+def test_security_policy_allows_health_checks_but_no_foreign_scripts(
     site: Callable[[Tokens], App],
 ) -> None:
     status, headers, _ = ask(
@@ -160,7 +156,7 @@ def test_the_page_may_ask_other_agents_and_loads_nothing_of_others(
         ("/", '/"<b>', "/&quot;&lt;b&gt;/"),
     ],
 )
-def test_a_proxy_may_serve_the_page_below_a_path(
+def test_links_work_under_a_proxy_prefix(
     site: Callable[[Tokens], App], path: str, prefix: str, root: str
 ) -> None:
     page = ask(
@@ -171,7 +167,7 @@ def test_a_proxy_may_serve_the_page_below_a_path(
     assert f'href="{root}static/page.css"' in page and f'action="{root}login"' in page
 
 
-def test_people_are_told_errors_on_a_page(site: Callable[[Tokens], App]) -> None:
+def test_browsers_get_errors_as_html(site: Callable[[Tokens], App]) -> None:
     app = site(known(reader=Permission.READ))
     status, headers, page = ask(app, "/v1/why/<b>", authorization="Bearer reader")
     assert (status, headers["content-type"]) == (409, "text/html; charset=utf-8")
@@ -182,7 +178,7 @@ def test_people_are_told_errors_on_a_page(site: Callable[[Tokens], App]) -> None
     assert ask(app, "/", accept="*/*")[1]["content-type"] == "application/json"
 
 
-def test_programs_get_the_machines_as_text(site: Callable[[Tokens], App]) -> None:
+def test_non_browsers_get_the_table_as_text(site: Callable[[Tokens], App]) -> None:
     app = site(known(reader=Permission.READ))
     for path in ("/", "/text"):
         status, headers, text = ask(app, path, accept="*/*", authorization="Bearer reader")
@@ -191,7 +187,7 @@ def test_programs_get_the_machines_as_text(site: Callable[[Tokens], App]) -> Non
         assert "\n   web " in text
 
 
-def test_browsers_keep_files_as_long_as_they_are_the_same(site: Callable[[Tokens], App]) -> None:
+def test_static_files_are_cached_by_etag(site: Callable[[Tokens], App]) -> None:
     app = site(known(reader=Permission.READ))
     status, headers, style = ask(app, "/static/page.css")
     assert (status, headers["cache-control"]) == (200, "no-cache")

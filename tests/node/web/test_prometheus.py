@@ -1,6 +1,4 @@
-"""The page for Prometheus: read back with the reader of its own client library, and judged by
-promtool.
-"""
+"""/metrics, checked with the parser of Prometheus's client library and with promtool."""
 
 import re
 import shutil
@@ -24,6 +22,7 @@ from priomon_core.metrics import ABSENT, BUILT_IN, Metric
 from priomon_node.measure.storage import FileSystem
 from priomon_node.measure.system import MemoryUsage
 from priomon_node.settings import deprecated
+from priomon_node.settings.series import family_names
 from priomon_node.web import prometheus
 
 HOME = Address("10.0.0.1", 7946)
@@ -36,10 +35,7 @@ Series = dict[tuple[str, frozenset[tuple[str, str]]], float]
 
 
 def scrape(agent: Any) -> tuple[Series, dict[str, str]]:
-    """Every series of the page, and the type of each family.
-
-    Fails where a series or a family comes twice.
-    """
+    """Return all series and the type of each family. Fails if either has a duplicate."""
     page = prometheus.render_metrics(agent, agent.counters, MACHINE)
     families = list(text_string_to_metric_families(page))
     assert len({family.name for family in families}) == len(families)
@@ -53,7 +49,7 @@ def labelled(**labels: str) -> frozenset[tuple[str, str]]:
     return frozenset(labels.items())
 
 
-def test_every_node_has_its_values_and_their_age(still_agent: New) -> None:
+def test_nodes_export_values_and_age(still_agent: New) -> None:
     agent = still_agent()
     agent.add_node(Identity("a", 3, HOME), 1, ((0, 100), (2, 10)))
     agent.replica.publish(((0, 20),), 0)
@@ -76,7 +72,7 @@ def test_every_node_has_its_values_and_their_age(still_agent: New) -> None:
     assert types["priomon_node_cpu_ratio"] == types["priomon_node_age_seconds"] == "gauge"
 
 
-def test_a_metric_that_is_not_measured_has_no_value_but_a_duration(still_agent: New) -> None:
+def test_missing_metric_exports_duration_instead_of_value(still_agent: New) -> None:
     agent = still_agent()
     agent.replica.publish(((0, ABSENT + 5), (1, 100)), 0)
     agent.now = 4 * SECOND
@@ -114,7 +110,7 @@ def test_tags_are_labels_of_nodes_and_targets(still_agent: New) -> None:
     }
 
 
-def test_the_agent_tells_of_itself(still_agent: New) -> None:
+def test_agent_exports_its_counters(still_agent: New) -> None:
     agent = still_agent()
     agent.counters["events_waiting"] = 7
     agent.replica.delivered, agent.replica.useful = 10, 8
@@ -148,7 +144,7 @@ def test_the_agent_tells_of_itself(still_agent: New) -> None:
     )
 
 
-def test_its_machine_is_told_of_in_bytes(still_agent: New) -> None:
+def test_machine_exports_memory_and_storage_in_bytes(still_agent: New) -> None:
     series, _ = scrape(still_agent())
     assert series["priomon_machine_memory_used_bytes", labelled()] == 3
     assert series["priomon_machine_memory_size_bytes", labelled()] == 8
@@ -157,7 +153,7 @@ def test_its_machine_is_told_of_in_bytes(still_agent: New) -> None:
     assert series["priomon_machine_storage_used_ratio", labelled(path="/var")] == 0.98
 
 
-def test_counters_are_there_before_their_first_event(still_agent: New) -> None:
+def test_counters_are_exported_before_their_first_event(still_agent: New) -> None:
     agent = still_agent()
     agent.counters.clear()
     series, _ = scrape(agent)
@@ -166,7 +162,7 @@ def test_counters_are_there_before_their_first_event(still_agent: New) -> None:
     assert series["priomon_agent_noticed_events_total", labelled(event="died")] == 0
 
 
-def test_whatever_an_agent_counts_is_exported() -> None:
+def test_every_counter_in_the_source_is_exported() -> None:
     source = "".join(
         path.read_text("utf-8") for path in Path(priomon_node.__file__).parent.rglob("*.py")
     )
@@ -175,7 +171,7 @@ def test_whatever_an_agent_counts_is_exported() -> None:
     assert counted <= {*prometheus.COUNTERS, *prometheus.LABELLED_COUNTERS}
 
 
-def test_a_dashboard_for_an_earlier_release_finds_its_series(still_agent: New) -> None:
+def test_deprecated_series_are_exported(still_agent: New) -> None:
     agent = still_agent(
         (
             *BUILT_IN,
@@ -200,7 +196,7 @@ def test_a_dashboard_for_an_earlier_release_finds_its_series(still_agent: New) -
     assert series["priomon_node_memory_percent", labelled(node="a")] == 2 * 2
     assert series["priomon_node_wait_milliseconds", labelled(node="a")] == 25
     assert series["priomon_node_full_percent", labelled(node="a")] == 3
-    # somebody's own metric of that name.
+    # A custom metric takes precedence over a deprecated name.
     assert series["priomon_node_cpu_percent", labelled(node="a")] == 7
     assert series["priomon_agent_socket_errors_total", labelled()] == 7
     assert series["priomon_agent_dropped_total", labelled(cause="unknown_key")] == 2
@@ -221,7 +217,7 @@ def test_labels_are_escaped(still_agent: New) -> None:
     assert series["priomon_node_cpu_ratio", labelled(node=name)] == 0.005
 
 
-def test_of_two_nodes_with_one_name_the_newest_counts(still_agent: New) -> None:
+def test_newer_of_two_nodes_with_the_same_name_is_exported(still_agent: New) -> None:
     agent = still_agent()
     agent.replica.publish(((0, 20),), 0)
     agent.add_node(Identity("me", 9, HOME), 1, ((0, 40),))
@@ -230,13 +226,13 @@ def test_of_two_nodes_with_one_name_the_newest_counts(still_agent: New) -> None:
 
 
 def test_families_are_named_by_metric_and_base_unit(still_agent: New) -> None:
-    assert prometheus.family_names(BUILT_IN) == (
+    assert family_names(BUILT_IN) == (
         "priomon_node_cpu_ratio",
         "priomon_node_memory_ratio",
         "priomon_node_network_bytes_per_second",
         "priomon_node_storage_ratio",
     )
-    assert prometheus.family_names((Metric("größe", "EUR", 1.0),)) == ("priomon_node_gr__e",)
+    assert family_names((Metric("größe", "EUR", 1.0),)) == ("priomon_node_gr__e",)
     agent = still_agent((Metric("wait", "ms", 10.0),))
     agent.add_node(Identity("a", 1, HOME), 1, ((0, 25),))
     series, _ = scrape(agent)
@@ -248,7 +244,7 @@ def test_help_survives_a_unit_with_a_backslash(still_agent: New) -> None:
     assert types["priomon_node_x"] == "gauge"
 
 
-def test_two_metrics_of_one_family_are_refused() -> None:
+def test_colliding_family_names_are_rejected() -> None:
     with pytest.raises(
         SettingError,
         match=(
@@ -256,13 +252,13 @@ def test_two_metrics_of_one_family_are_refused() -> None:
             "like the metric 'wait';"
         ),
     ):
-        prometheus.family_names((Metric("wait", "s", 1.0), Metric("wait_seconds", "", 1.0)))
+        family_names((Metric("wait", "s", 1.0), Metric("wait_seconds", "", 1.0)))
 
 
 @pytest.mark.parametrize(
     ("name", "unit"), [("up", ""), ("state", "x"), ("age", "ms"), ("info", "")]
 )
-def test_no_metric_passes_for_a_series_of_its_own(name: str, unit: str) -> None:
+def test_reserved_family_names_are_rejected(name: str, unit: str) -> None:
     with pytest.raises(
         SettingError,
         match=(
@@ -270,14 +266,14 @@ def test_no_metric_passes_for_a_series_of_its_own(name: str, unit: str) -> None:
             "like one of PrioMon's own"
         ),
     ):
-        prometheus.family_names((Metric(name, unit, 1.0),))
+        family_names((Metric(name, unit, 1.0),))
 
 
 @pytest.mark.skipif(
     not shutil.which("promtool"),
     reason="promtool is not installed; Debian has it in its package prometheus",
 )
-def test_promtool_has_nothing_to_object(still_agent: New) -> None:
+def test_promtool_accepts_the_output(still_agent: New) -> None:
     agent = still_agent((*BUILT_IN, Metric("queue", "jobs", 2.0), Metric("wait", "ms", 2.0)))
     agent.add_node(Identity("a", 3, HOME), 1, ((0, 100), (2, 10), (4, 3), (5, 8)))
     page, _, _ = prometheus.render_metrics(agent, agent.counters, MACHINE).partition(

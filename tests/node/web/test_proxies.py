@@ -1,6 +1,4 @@
-"""The page, its stream, the API and the login through real proxies, with the blocks of
-docs/deploy.md and with as little as they need.
-"""
+"""The page and API behind real proxies, configured as in docs/deploy.md."""
 
 from __future__ import annotations
 
@@ -15,13 +13,12 @@ import pytest
 from priomon_node.client import Client, ClientError
 from priomon_node.network.keys import Key, write_key
 from priomon_node.network.tokens import Permission, derive_token
-from tests.node.web.test_page_in_browser import Start, start
 from tests.support.certificates import Authority
+from tests.support.page_browser import Start
 from tests.support.ports import free_port
 from tests.until import until
 from tests.visitor import Visitor
 
-__all__ = ["start"]
 pytestmark = pytest.mark.browser
 
 GUIDE = (
@@ -31,7 +28,7 @@ GUIDE = (
 )
 BLOCKS = dict(re.findall(r"```(\w+)\n(.*?)```", GUIDE.partition("\n## ")[0], re.DOTALL))
 START = "import os, sys; os.execvp(sys.argv[1], sys.argv[1:])"
-PLAIN = "location / { proxy_pass http://127.0.0.1:7947; }"  # as nginx's manual begins
+PLAIN = "location / { proxy_pass http://127.0.0.1:7947; }"  # the minimal configuration
 
 
 Proxy = Callable[[Path, int, str, Authority | None], list[str]]
@@ -81,10 +78,7 @@ def traefik(folder: Path, port: int, block: str, _: Authority | None) -> list[st
 
 
 def names(client: Client) -> list[str]:
-    """The machines that an agent knows; none until it is reached.
-
-    A proxy may listen before it has read its routes, as Traefik does.
-    """
+    """Return the machines' names, or none while the proxy is still loading its routes."""
     try:
         return [node["name"] for node in client.request("GET", "/v1/nodes", "nodes")["nodes"]]
     except ClientError:
@@ -141,8 +135,8 @@ def test_the_page_works_through_a_proxy(
         closing(Client(site, password, trusted)) as reader,
     ):
         assert until(lambda: names(reader)) == ["a"]
-        # Though the proxy asks from the agent's machine.
-        with pytest.raises(ClientError, match="a valid token is needed"):
+        # This holds although the proxy connects from the agent's machine.
+        with pytest.raises(ClientError, match="a valid token is required"):
             stranger.request("GET", "/v1/nodes", "nodes")
 
     visitor.open(path)
@@ -156,5 +150,5 @@ def test_the_page_works_through_a_proxy(
     asked = visitor.driver.execute_script(
         "return performance.getEntriesByType('resource').map(({ name }) => name)"
     )
-    assert not [url for url in asked if "once" in url]  # the stream came
+    assert not [url for url in asked if "once" in url]  # no fallback to polling
     assert [text for text in visitor.complaints() if "401" not in text] == []

@@ -1,14 +1,12 @@
-"""Revoked credentials end streams and tickets, and token files leave the local command line
-working.
-"""
+"""Revoking credentials, and the local token that works in spite of token files."""
 
 import asyncio
 
 import pytest
 
+from priomon_node.http_headers import LOCAL_TOKEN_HEADER
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.tokens import (
-    LOCAL_TOKEN_HEADER,
     Permission,
     Tokens,
     derive_local_token,
@@ -18,8 +16,8 @@ from priomon_node.network.tokens import (
 from priomon_node.web import access
 from priomon_node.web.access import AccessMiddleware
 from priomon_node.web.streams import Stream
-from tests.node.network.test_tokens import written
-from tests.node.web.test_access import answer, ask, guarded, welcome
+from tests.support.http_access import ask, ok_app, render_error, with_token_files
+from tests.support.secret_files import write_secret
 
 OLD, NEW = Key(bytes(32)), Key(bytes(31) + b"1")
 
@@ -53,7 +51,9 @@ def follow_stream(tokens, bearer, between_events):
         "headers": headers,
         "client": ("10.0.0.9", 5),
     }
-    asyncio.run(AccessMiddleware(app, tokens, Permission.READ, answer)(scope, asyncio.Future, send))
+    asyncio.run(
+        AccessMiddleware(app, tokens, Permission.READ, render_error)(scope, asyncio.Future, send)
+    )
     return received, scope
 
 
@@ -73,36 +73,36 @@ def test_stream_and_ticket_end_with_the_key_of_their_password():
 
 @pytest.mark.parametrize(("bearer", "expected"), [("removed", ["0"]), ("kept", ["0", "1"])])
 def test_removing_a_token_ends_only_its_streams(tmp_path, bearer, expected):
-    tokens = Tokens(written(tmp_path, "removed\nkept"), load_keys=lambda: Keyring((NEW,)))
+    tokens = Tokens(write_secret(tmp_path, "removed\nkept"), load_keys=lambda: Keyring((NEW,)))
     ticket = tokens.issue_ticket()
-    written(tmp_path, "kept")
+    write_secret(tmp_path, "kept")
     assert follow_stream(tokens, bearer, [tokens.load])[0] == expected
     assert tokens.ticket_login_time(ticket) is None
 
 
 def test_token_files_accept_the_local_token_from_this_machine_only(tmp_path):
-    door = AccessMiddleware(
-        welcome,
-        Tokens(written(tmp_path, "reader"), load_keys=lambda: Keyring((NEW,))),
+    app = AccessMiddleware(
+        ok_app,
+        Tokens(write_secret(tmp_path, "reader"), load_keys=lambda: Keyring((NEW,))),
         Permission.READ,
-        answer,
+        render_error,
     )
     local = {LOCAL_TOKEN_HEADER: find_local_token({"PRIOMON_KEY": NEW.text})}
-    assert ask(door, "POST", **local)[0] == 200
-    assert ask(door, client="10.0.0.9", **local)[0] == 401
-    assert ask(door, x_forwarded_for="10.0.0.9", **local)[0] == 401
-    assert ask(door, **{LOCAL_TOKEN_HEADER: derive_local_token(OLD)})[0] == 401
+    assert ask(app, "POST", **local)[0] == 200
+    assert ask(app, client="10.0.0.9", **local)[0] == 401
+    assert ask(app, x_forwarded_for="10.0.0.9", **local)[0] == 401
+    assert ask(app, **{LOCAL_TOKEN_HEADER: derive_local_token(OLD)})[0] == 401
     for right in Permission:  # the cluster's passwords gain nothing
-        assert ask(door, authorization=f"Bearer {derive_token(NEW, right)}")[0] == 401
-        assert ask(door, **{LOCAL_TOKEN_HEADER: derive_token(NEW, right)})[0] == 401
+        assert ask(app, authorization=f"Bearer {derive_token(NEW, right)}")[0] == 401
+        assert ask(app, **{LOCAL_TOKEN_HEADER: derive_token(NEW, right)})[0] == 401
 
 
 def test_a_chosen_token_is_sent_without_the_local_token(tmp_path):
-    assert find_local_token({"PRIOMON_KEY": NEW.text}, written(tmp_path, "reader")) is None
+    assert find_local_token({"PRIOMON_KEY": NEW.text}, write_secret(tmp_path, "reader")) is None
 
 
 def test_number_of_checked_cookies_is_limited(monkeypatch):
     hashed = []
     monkeypatch.setattr(access, "cookie_value", lambda token: hashed.append(token) or "other")
-    assert ask(guarded(), cookie="priomon-1=x; " * 1000)[0] == 401
+    assert ask(with_token_files(), cookie="priomon-1=x; " * 1000)[0] == 401
     assert len(hashed) == 2 * access.MAX_COOKIES

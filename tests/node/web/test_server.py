@@ -1,7 +1,4 @@
-"""Clients that are slow, silent or many: each gets its time, and none takes it from others.
-
-TLS, with certificates that are replaced.
-"""
+"""The HTTP server with slow, idle and numerous clients, and with TLS."""
 
 from __future__ import annotations
 
@@ -10,160 +7,47 @@ import errno
 import logging
 import resource
 import socket
-from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
-from starlette.requests import Request
-from starlette.responses import PlainTextResponse, Response
-from starlette.routing import Route
 
 from priomon_core.errors import PriomonError
-from priomon_core.identity import Address
-from priomon_node.network.tokens import Permission, Tokens
 from priomon_node.web import server as http_server
-from priomon_node.web.pages import error_response
-from priomon_node.web.server import App, Certificate, serve
-from priomon_node.web.streams import EventSource, event_stream
+from priomon_node.web.server import Certificate
 from tests.support.certificates import Authority
+from tests.support.http_clients import (
+    HELLO,
+    LARGE_BYTES,
+    UPLOAD,
+    Clients,
+    ask,
+    read_until_closed,
+    with_server,
+)
 from tests.until import PATIENCE
 
-SLOW = 1000.0
-HELLO = b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
-UPLOAD = (
-    b"POST /echo HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n"
-)
-LARGE = 1 << 26  # bytes; more than any socket buffers
 
-Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
-
-
-def application() -> App:
-    events = EventSource()
-
-    async def hello(request: Request) -> Response:
-        return PlainTextResponse("hello")
-
-    async def echo(request: Request) -> Response:
-        return PlainTextResponse(await request.body())
-
-    async def large(request: Request) -> Response:
-        return PlainTextResponse(bytes(LARGE))
-
-    async def stream(request: Request) -> Response:
-        return event_stream(events)
-
-    async def forever(request: Request) -> Response:
-        never: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
-        return await never
-
-    async def mistake(request: Request) -> Response:
-        raise ValueError("a mistake")
-
-    routes = [
-        Route("/", hello),
-        Route("/echo", echo, methods=["POST"]),
-        Route("/large", large),
-        Route("/events", stream),
-    ]
-    routes += [Route("/forever", forever), Route("/mistake", mistake)]
-    return http_server.build_app(routes, events, Tokens(), Permission.COMMAND, error_response, {})
-
-
-class Clients(asyncio.SelectorEventLoop):
-    """A loop with clients of a server at `address`.
-
-    Its time hardly passes unless it is skipped: nobody is too slow on a busy machine.
-    """
-
-    address: Address
-    limit: asyncio.Timeout
-
-    def __init__(self) -> None:
-        self._skipped = 0.0
-        self._writers: list[asyncio.StreamWriter] = []
-        super().__init__()
-
-    def time(self) -> float:
-        return super().time() / SLOW + self._skipped
-
-    def skip(self, seconds: float) -> None:
-        self._skipped += seconds
-        self.limit.reschedule((self.limit.when() or 0) + seconds)
-
-    async def connect(self, said: bytes = b"", **options: Any) -> Streams:
-        reader, writer = await asyncio.open_connection(*self.address, **options)
-        self._writers.append(writer)
-        writer.write(said)
-        return reader, writer
-
-    def leave(self) -> None:
-        for writer in self._writers:
-            writer.close()
-
-
-def with_server(
-    talk: Callable[[Clients], Awaitable[None]], certificate: Certificate | None = None
-) -> None:
-    """Serve on a free port while `talk` runs."""
-
-    async def run() -> None:
-        stop = asyncio.Event()
-        place: asyncio.Future[Address] = loop.create_future()
-        async with asyncio.timeout(PATIENCE / SLOW) as loop.limit:
-            serving = asyncio.ensure_future(
-                serve(application(), "127.0.0.1", 0, stop, place.set_result, certificate)
-            )
-            loop.address = await place
-            await talk(loop)
-            stop.set()
-            await serving
-            loop.leave()
-
-    loop = Clients()
-    with asyncio.Runner(loop_factory=lambda: loop) as runner:
-        runner.run(run())
-
-
-async def ask(client: Streams, request: bytes = HELLO) -> bytes:
-    """The body of the answer to a request."""
-    reader, writer = client
-    writer.write(request)
-    head = await reader.readuntil(b"\r\n\r\n")
-    (length,) = (
-        line.split()[1] for line in head.lower().splitlines() if line.startswith(b"content-length:")
-    )
-    return await reader.readexactly(int(length))
-
-
-async def rest(client: Streams) -> bytes:
-    """What still comes until the server closes the connection."""
-    with suppress(ConnectionResetError):  # it did not read all that was sent
-        return await client[0].read()
-    return b""
-
-
-@pytest.mark.parametrize("said", [b"", HELLO[:20]], ids=["nothing", "half a head"])
-def test_a_client_has_five_seconds_for_a_request(said: bytes) -> None:
-    async def talk(clients: Clients) -> None:
-        silent, quick = await clients.connect(said), await clients.connect(said)
+@pytest.mark.parametrize("data", [b"", HELLO[:20]], ids=["nothing", "half a head"])
+def test_request_headers_time_out_after_five_seconds(data: bytes) -> None:
+    async def scenario(clients: Clients) -> None:
+        silent, quick = await clients.connect(data), await clients.connect(data)
         clients.skip(4.9)
-        # So the other, which came before it, has been accepted too.
-        assert await ask(quick, HELLO[len(said) :]) == b"hello"
-        quick[1].write(said)
+        # This proves that the earlier connection has been accepted too.
+        assert await ask(quick, HELLO[len(data) :]) == b"hello"
+        quick[1].write(data)
         clients.skip(4.9)
-        assert await rest(silent) == b""
-        assert await ask(quick, HELLO[len(said) :]) == b"hello"
+        assert await read_until_closed(silent) == b""
+        assert await ask(quick, HELLO[len(data) :]) == b"hello"
         clients.skip(5.1)
-        assert await rest(quick) == b""
+        assert await read_until_closed(quick) == b""
 
-    with_server(talk)
+    with_server(scenario)
 
 
-def test_a_client_has_half_a_minute_for_a_body() -> None:
-    async def talk(clients: Clients) -> None:
+def test_request_body_times_out_after_thirty_seconds() -> None:
+    async def scenario(clients: Clients) -> None:
         client = await clients.connect()
         for seconds in (29, 31):
             client[1].write(UPLOAD)
@@ -172,42 +56,44 @@ def test_a_client_has_half_a_minute_for_a_body() -> None:
             clients.skip(seconds)
             if seconds < 30:
                 assert await ask(client, b"other") == b"halfother"
-        assert await rest(client) == b""
+        assert await read_until_closed(client) == b""
 
-    with_server(talk)
+    with_server(scenario)
 
 
-def test_a_client_that_does_not_read_is_closed() -> None:
-    async def talk(clients: Clients) -> None:
+def test_client_that_stops_reading_is_disconnected() -> None:
+    async def scenario(clients: Clients) -> None:
         reader, _ = await clients.connect(
             b"GET /large HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", limit=1
         )
         assert await reader.readexactly(15) == b"HTTP/1.1 200 OK"
         clients.skip(31)
         with pytest.raises((asyncio.IncompleteReadError, ConnectionResetError)):
-            await reader.readexactly(LARGE)
+            await reader.readexactly(LARGE_BYTES)
 
-    with_server(talk)
+    with_server(scenario)
 
 
-def test_silent_clients_make_room_the_longest_first(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def talk(clients: Clients) -> None:
+def test_oldest_idle_connection_of_busiest_address_is_evicted(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def scenario(clients: Clients) -> None:
         stream, _ = await clients.connect(b"GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
         await stream.readuntil(b": connected\n\n")
         neighbour = await clients.connect(local_addr=("127.0.0.2", 0))
         assert await ask(neighbour) == b"hello"
         crowd = [await clients.connect() for _ in range(60)]
         for silent in crowd[:-6]:
-            assert await rest(silent) == b""
+            assert await read_until_closed(silent) == b""
         for silent in (neighbour, *crowd[-6:]):  # of another address, and the newest
             assert await ask(silent) == b"hello"
         assert not stream.at_eof()
 
     monkeypatch.setattr(http_server, "MAX_CONNECTIONS", 8)
-    with_server(talk)
+    with_server(scenario)
 
 
-def test_clients_leave_files_for_the_rest_of_the_process() -> None:
+def test_connection_limit_reserves_file_descriptors() -> None:
     usual = resource.getrlimit(resource.RLIMIT_NOFILE)
     try:
         for files, most in ((50, 4), (100, 52), (min(usual[1], 5000), http_server.MAX_CONNECTIONS)):
@@ -217,7 +103,7 @@ def test_clients_leave_files_for_the_rest_of_the_process() -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, usual)
 
 
-def test_when_the_system_has_no_more_files_it_tries_again(
+def test_accept_is_retried_after_running_out_of_files(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     class Scarce(socket.socket):
@@ -233,31 +119,31 @@ def test_when_the_system_has_no_more_files_it_tries_again(
         with usual(host, port) as listener:
             return Scarce(fileno=listener.detach())
 
-    async def talk(clients: Clients) -> None:
+    async def scenario(clients: Clients) -> None:
         assert await ask(await clients.connect()) == b"hello"
 
     usual = http_server.listen
     monkeypatch.setattr(http_server, "listen", listen)
     monkeypatch.setattr(http_server, "ACCEPT_RETRY_SECONDS", 0)
     caplog.set_level(logging.WARNING)
-    with_server(talk)
+    with_server(scenario)
     warnings = [
         record.getMessage() for record in caplog.records if record.levelno >= logging.WARNING
     ]
     assert warnings == ["cannot accept HTTP connections: Too many open files"]
 
 
-def test_a_request_without_end_does_not_hold_up_the_servers(
+def test_hanging_request_does_not_block_shutdown(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    async def talk(clients: Clients) -> None:
+    async def scenario(clients: Clients) -> None:
         client = await clients.connect()
         assert await ask(client) == b"hello"
         client[1].write(b"GET /forever HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        assert await ask(await clients.connect()) == b"hello"  # by now it has been heard
+        assert await ask(await clients.connect()) == b"hello"  # so the first has arrived
 
     monkeypatch.setattr(http_server, "SHUTDOWN_GRACE_SECONDS", 0)
-    with_server(talk)
+    with_server(scenario)
     assert [record for record in caplog.records if record.levelno >= logging.WARNING] == []
 
 
@@ -266,32 +152,32 @@ def authority(tmp_path: Path) -> Authority:
     return Authority(tmp_path)
 
 
-def test_tls_with_a_certificate_that_is_renewed(authority: Authority) -> None:
+def test_renewed_certificate_is_used_for_new_connections(authority: Authority) -> None:
     certificate = Certificate(authority.certificate, authority.key)
 
-    async def talk(clients: Clients) -> None:
+    async def scenario(clients: Clients) -> None:
         for _ in range(2):
             assert await ask(await clients.connect(ssl=authority.trusting())) == b"hello"
             authority.renew()
             certificate.load()
 
-    with_server(talk, certificate)
+    with_server(scenario, certificate)
 
 
-def test_clients_that_never_shake_hands_make_room_too(
+def test_connections_without_tls_handshake_are_evicted(
     authority: Authority, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def talk(clients: Clients) -> None:
+    async def scenario(clients: Clients) -> None:
         silent = [await clients.connect() for _ in range(40)]
         assert await ask(await clients.connect(ssl=authority.trusting())) == b"hello"
         for client in silent[:-7]:
-            assert await rest(client) == b""
+            assert await read_until_closed(client) == b""
         clients.skip(5.1)
         for client in silent:
-            assert await rest(client) == b""
+            assert await read_until_closed(client) == b""
 
     monkeypatch.setattr(http_server, "MAX_CONNECTIONS", 8)
-    with_server(talk, Certificate(authority.certificate, authority.key))
+    with_server(scenario, Certificate(authority.certificate, authority.key))
 
 
 @pytest.mark.parametrize(
@@ -308,23 +194,23 @@ def test_clients_that_never_shake_hands_make_room_too(
         ),
     ],
 )
-def test_a_mistake_leaves_the_certificate_as_it_was(
+def test_failed_reload_keeps_the_old_certificate(
     authority: Authority, spoil: Callable[[Authority], object], words: str
 ) -> None:
     certificate, trusting = Certificate(authority.certificate, authority.key), authority.trusting()
 
-    async def talk(clients: Clients) -> None:
+    async def scenario(clients: Clients) -> None:
         spoil(authority)
         with pytest.raises(PriomonError, match=words):
             certificate.load()
         assert await ask(await clients.connect(ssl=trusting)) == b"hello"
 
-    with_server(talk, certificate)
+    with_server(scenario, certificate)
     with pytest.raises(PriomonError, match=words):
         Certificate(authority.certificate, authority.key)
 
 
-def test_one_listener_speaks_ipv4_and_ipv6() -> None:
+def test_listener_accepts_ipv4_and_ipv6() -> None:
     if not socket.has_dualstack_ipv6():
         pytest.skip("no IPv6 here")
     with http_server.listen("::", 0) as listener:

@@ -1,4 +1,4 @@
-"""Events reach everybody who listens; who does not keep up is dropped, and nobody waits for him."""
+"""`EventSource`: ordering, slow subscribers and closing."""
 
 import asyncio
 import json
@@ -6,7 +6,7 @@ import json
 from priomon_node.web.streams import EventSource
 
 
-def test_all_listeners_hear_all_events_in_order() -> None:
+def test_subscribers_get_all_events_in_order() -> None:
     async def listen() -> None:
         source = EventSource()
         source.publish("unheard")
@@ -21,7 +21,7 @@ def test_all_listeners_hear_all_events_in_order() -> None:
     asyncio.run(listen())
 
 
-def test_a_listener_waits_for_the_next_event() -> None:
+def test_subscriber_waits_for_the_next_event() -> None:
     async def listen() -> None:
         source = EventSource()
         subscription = source.subscribe()
@@ -34,7 +34,7 @@ def test_a_listener_waits_for_the_next_event() -> None:
     asyncio.run(listen())
 
 
-def test_the_slow_are_dropped_and_the_others_not() -> None:
+def test_only_the_slow_subscriber_is_dropped() -> None:
     async def listen() -> None:
         source = EventSource(limit=2)
         slow, quick = source.subscribe(), source.subscribe()
@@ -51,7 +51,7 @@ def test_the_slow_are_dropped_and_the_others_not() -> None:
     asyncio.run(listen())
 
 
-def test_what_waits_is_counted_and_closing_ends_all() -> None:
+def test_queued_events_are_counted_until_close() -> None:
     source = EventSource()
     listeners = [source.subscribe(), source.subscribe()]
     source.publish("joined")
@@ -61,7 +61,7 @@ def test_what_waits_is_counted_and_closing_ends_all() -> None:
     assert source.counters() == {"events_waiting": 0, "event_readers_dropped": 0}
 
 
-def test_fields_that_json_does_not_know_become_text() -> None:
+def test_non_json_fields_become_strings() -> None:
     source = EventSource()
     subscription = source.subscribe()
     source.publish("failed", error=ValueError("why"))

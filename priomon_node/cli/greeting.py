@@ -1,0 +1,167 @@
+"""The summary that `up` and `join` print: the page's address, its passwords, and the next steps."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from collections.abc import Iterable
+from contextlib import closing, suppress
+from typing import TYPE_CHECKING
+
+import click
+
+from priomon_core.errors import PriomonError
+from priomon_core.identity import Address
+from priomon_core.nat_addresses import local_address_of
+from priomon_node.cli import systemd
+from priomon_node.cli.passwords import admin_password_rows
+from priomon_node.cli.saved_options import load_options
+from priomon_node.default_paths import find_agent_paths
+from priomon_node.network.invitations import InvitationError
+from priomon_node.network.keys import Keyring
+from priomon_node.network.tokens import Permission, derive_token, find_local_token, find_token
+from priomon_node.settings.agent import AgentSettings
+from priomon_node.settings.values import is_loopback, parse_address
+
+if TYPE_CHECKING:
+    from priomon_node.client import Client
+    from priomon_node.run import Program
+
+Row = tuple[str, str, str]  # a label, a URL or command, and a remark
+
+INVITE_ROW: Row = ("Next machine", "priomon invite", "prints a command to run there")
+INVITATION_SECONDS = 3600
+INVITATION_USES = 10
+
+
+def format_greeting(
+    title: str,
+    host: str,
+    http: Address | None,
+    password: str | None,
+    rows: Iterable[Row],
+    invitation: str = "",
+    scheme: str = "http",
+) -> str:
+    """Format the greeting of an agent at `host`: its page, `rows`, and how to add a machine."""
+    table: list[Row] = []
+    if http is not None:
+        table.append(("Page", f"{scheme}://localhost:{http.port}", ""))
+        if not is_loopback(http.host):
+            remark = f"password {password}" if password else ""
+            table.append(("From elsewhere", f"{scheme}://{Address(host, http.port)}", remark))
+    if not invitation:
+        table.append(INVITE_ROW)
+    table += rows
+
+    label_width = max(len(label) for label, _, _ in table)
+    value_width = max(len(value) for _, value, _ in table)
+    lines = ["", f"  {click.style('●', fg='green')} {click.style(title, bold=True)}", ""]
+    for label, value, remark in table:
+        dim_label = click.style(label.ljust(label_width), dim=True)
+        lines.append(f"  {dim_label}   {value.ljust(value_width)}   {remark}".rstrip())
+    if invitation:
+        instruction = "To add a machine, install PrioMon on it and run this there within an hour:"
+        lines += ["", f"  {instruction}", "", f"  {invitation}"]
+    return "\n".join([*lines, ""])
+
+
+def read_only_password(settings: AgentSettings, keyring: Keyring | None) -> str | None:
+    """Return the page's read-only password, or None if there is no key or there are token files."""
+    if keyring is None or settings.http_token_file or settings.http_command_token_file:
+        return None
+    return derive_token(keyring.keys[0], Permission.READ)
+
+
+def url_scheme(settings: AgentSettings) -> str:
+    return "http" if settings.http_tls_certificate is None else "https"
+
+
+def local_client(settings: AgentSettings, permission: Permission | None = None) -> Client:
+    """Return a client for the agent on this machine. Reading needs no `permission`.
+
+    With TLS, the client trusts only the agent's own certificate file.
+    """
+    from priomon_node.client import Client  # a running agent should not spend memory on this
+
+    assert settings.http is not None
+    host = "127.0.0.1" if settings.http.host in ("0.0.0.0", "::") else settings.http.host
+    return Client(
+        f"{url_scheme(settings)}://{Address(host, settings.http.port)}",
+        None if permission is None else find_token(os.environ, permission),
+        settings.http_tls_certificate,
+        any_name=True,
+        local_token=find_local_token(os.environ),
+    )
+
+
+def local_greeting(settings: AgentSettings, title: str, rows: Iterable[Row]) -> str | None:
+    """Return the greeting of an agent that runs in another process, or None if none responds.
+
+    The heading is the agent's name followed by `title`.
+    """
+    if settings.http is None:
+        return None
+    try:
+        with closing(local_client(settings)) as client:
+            status = client.request("GET", "/v1/status", "uptime_seconds")
+    except PriomonError:
+        return None
+
+    # Show passwords only if the user can read the key, and it is the one that the agent uses.
+    password = None
+    with suppress(PriomonError):
+        keyring = Keyring.load(settings.key_file, os.environ)
+        if keyring and keyring.keys[0].name == status["keys"][0]["id"]:
+            password = read_only_password(settings, keyring)
+            rows = [*admin_password_rows(settings, keyring, sys.stderr), *rows]
+    heading = f"{status['name']} {title}"
+    host = parse_address(status["address"]).host
+    scheme = url_scheme(settings)
+    return format_greeting(heading, host, settings.http, password, rows, scheme=scheme)
+
+
+def saved_option_rows() -> list[Row]:
+    """Return the rows that show the saved options and how to change them."""
+    saved = load_options(find_agent_paths(os.environ))
+    if not saved:
+        return []
+    arguments = []
+    for name, value in saved.items():
+        arguments += [f"--{name}", value]
+    return [
+        ("Saved options", shlex.join(arguments), ""),
+        ("Change them", "priomon up --tags role=db", "also --name, --data"),
+    ]
+
+
+def print_greeting(program: Program) -> None:
+    """Print the greeting of the agent in this process, if there is a terminal.
+
+    The greeting of a machine that has never had peers includes an invitation.
+    """
+    if not sys.stderr.isatty():
+        return
+    agent = program.agent
+    settings = program.settings
+    invitation = ""
+    if agent.is_alone and not agent.is_cut_off and not settings.seeds:
+        # This fails if no other machine could reach this one. `priomon invite` explains why.
+        with suppress(InvitationError):
+            invitation = program.invitations.invite(INVITATION_SECONDS, INVITATION_USES)["line"]
+
+    rows = [*admin_password_rows(settings, program.keyring, sys.stderr), *saved_option_rows()]
+    if systemd.has_systemd():
+        command = systemd.command_line("up", "--service", root=True)
+        rows.append(("Keep running", command, "after Ctrl-C here"))
+    greeting = format_greeting(
+        f"{agent.identity.name} is up",
+        local_address_of(agent.identity.address).host,
+        program.http,
+        read_only_password(settings, program.keyring),
+        rows,
+        invitation,
+        url_scheme(settings),
+    )
+    click.echo(greeting, err=True)

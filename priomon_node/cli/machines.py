@@ -1,0 +1,229 @@
+"""The subcommands that print machines and their values: nodes, show, why, pick, query and watch."""
+
+from __future__ import annotations
+
+import json
+import logging
+import sys
+from contextlib import suppress
+from typing import TYPE_CHECKING
+from urllib.parse import quote, urlencode
+
+import click
+
+from priomon_core.formatting import format_quantity
+from priomon_core.identity import is_plain_name
+from priomon_core.metrics import CHECK_UNIT
+from priomon_node.cli import examples
+from priomon_node.cli.common import (
+    agent_options,
+    complete_machine_name,
+    format_columns,
+    print_result,
+)
+from priomon_node.cluster import choose_node, describe_address, host_of
+from priomon_node.display.table import format_reading, with_listed_metrics
+
+if TYPE_CHECKING:
+    from priomon_node.client import Client, Json
+
+QUERY_MARGIN_SECONDS = 5.0  # added to a query's deadline to get the HTTP timeout
+READING_COLUMNS = ("metric", "value", "between", "age")
+
+
+@click.command(epilog=examples("priomon nodes", "priomon nodes --json | jq '.nodes[].name'"))
+@agent_options
+def nodes(agent: Client, as_json: bool) -> None:
+    """List all machines, problems first.
+
+    * marks the agent that was queried. If machines run different releases of PrioMon, a column
+    shows them.
+    """
+    # `members` is this command's old name, and keeps its old JSON format.
+    if as_json and click.get_current_context().info_name == "members":
+        click.echo(json.dumps(agent.request("GET", "/v1/nodes", "nodes")["nodes"]))
+        return
+    overview = agent.request("GET", "/v1/overview", "headline")
+    notices = [f"  {notice['text']}" for notice in overview["notices"]]
+    table = _format_nodes(with_listed_metrics(overview))
+    print_result(as_json, overview, "\n".join([overview["headline"], *notices, "", table]))
+
+
+def _format_nodes(overview: Json) -> str:
+    machines = overview["nodes"]
+    metrics = overview["metrics"]
+    has_several_releases = len({_release(node) for node in machines} - {"-"}) > 1
+    has_tags = any(node["tags"] for node in machines)
+
+    header = ["", "name", "state", *(metric["name"] for metric in metrics), "age", "address"]
+    if has_several_releases:
+        header.append("release")
+    if has_tags:
+        header.append("tags")
+    rows = [header]
+    for node in machines:
+        row = ["*" if node["self"] else "", node["name"], node["state"] or "-"]
+        for reading, metric in zip(node["values"], metrics, strict=True):
+            row.append("-" if reading is None else format_quantity(reading[0], metric["unit"]))
+        row += [_format_age(node["age_seconds"]), describe_address(node)]
+        if has_several_releases:
+            row.append(_release(node))
+        if has_tags:
+            row.append(", ".join(f"{tag}={value}" for tag, value in node["tags"].items()))
+        rows.append(row)
+    return format_columns(rows)
+
+
+def _release(node: Json) -> str:
+    """Return a node's release: "older" if it does not report one, "-" if it has sent nothing."""
+    if node["release"]:
+        return str(node["release"])
+    return "-" if node["age_seconds"] is None else "older"
+
+
+@click.command(epilog=examples("priomon show web-3", "priomon show --json"))
+@click.argument("node", required=False, shell_complete=complete_machine_name)
+@agent_options
+def show(agent: Client, node: str | None, as_json: bool) -> None:
+    """Show a machine's values with their error bounds.
+
+    Without NODE, it shows all machines.
+
+    The true value lies in the range under "between", unless a newer update is still on its way.
+    """
+    path = f"/v1/nodes/{quote(node, safe='')}" if node else "/v1/nodes"
+    machines = agent.request("GET", path, "nodes")["nodes"]
+    rows = [("node", *READING_COLUMNS)]
+    for machine in machines:
+        for metric, reading in machine["metrics"].items():
+            rows.append((machine["name"], *_reading_cells(metric, reading)))
+    print_result(as_json, machines, format_columns(rows))
+
+
+@click.command(epilog=examples("priomon why web-3", "priomon why web-3 --json | jq .accusers"))
+@click.argument("node", shell_complete=complete_machine_name)
+@agent_options
+def why(agent: Client, node: str, as_json: bool) -> None:
+    """Explain why a machine is considered alive, suspect or dead.
+
+    It shows which machines could not reach NODE, and when NODE last responded.
+    """
+    response = agent.request("GET", f"/v1/why/{quote(node, safe='')}", "why")
+    print_result(as_json, response["why"], "\n".join(response["told"]))
+
+
+@click.command(
+    epilog=examples("ssh $(priomon pick)", "priomon pick 'memory < 80' --by network --name 'gpu-*'")
+)
+@click.argument("conditions", nargs=-1, metavar="[CONDITION]...")
+@click.option("--by", default="cpu", show_default=True, help="The metric to minimize.")
+@click.option("--name", default="*", help="Only consider machines that match this pattern.")
+@click.option(
+    "--address",
+    "by_address",
+    is_flag=True,
+    help="Print the machine's address instead of its name.",
+)
+@agent_options
+def pick(
+    agent: Client, conditions: tuple[str, ...], by: str, name: str, by_address: bool, as_json: bool
+) -> None:
+    """Print the name of the least loaded machine.
+
+    A machine must meet every CONDITION, such as 'memory < 80'. If several are about equally loaded,
+    one of them is chosen at random.
+    """
+    node = choose_node(agent.request("GET", "/v1/overview", "headline"), conditions, by, name)
+    prints_name = as_json or not by_address
+    if prints_name and not is_plain_name(node["name"]):
+        raise click.ClickException(
+            "the only matching machine has a name that a shell may misread; "
+            "use --address, or rename the machine with --name"
+        )
+    print_result(as_json, node, host_of(node) if by_address else node["name"])
+
+
+@click.command(
+    epilog=examples("priomon query web-3", "priomon query web-3 --level 'agree(3)' --json")
+)
+@click.argument("node", shell_complete=complete_machine_name)
+@click.option(
+    "--level",
+    default="majority",
+    show_default=True,
+    help="The consistency level: local, from(N), majority, all or agree(N).",
+)
+@click.option(
+    "--deadline",
+    type=click.FloatRange(0, 60, min_open=True),
+    default=2.0,
+    show_default=True,
+    help="Seconds to wait for replies.",
+)
+@agent_options
+def query(agent: Client, node: str, level: str, deadline: float, as_json: bool) -> None:
+    """Ask other machines for the latest values of NODE.
+
+    If the level is not met before the deadline, it prints the partial result and exits with 1.
+    """
+    parameters = urlencode({"level": level, "deadline": deadline})
+    path = f"/v1/query/{quote(node, safe='')}?{parameters}"
+    result = agent.request("GET", path, "query", timeout=deadline + QUERY_MARGIN_SECONDS)["query"]
+
+    readings = [_reading_cells(metric, reading) for metric, reading in result["metrics"].items()]
+    responders = [
+        (responder["name"], str(responder["version"]), _format_age(responder["age_seconds"]))
+        for responder in result["responders"]
+    ]
+    milliseconds = result["latency_seconds"] * 1e3
+    parts = [
+        format_columns([READING_COLUMNS, *readings]),
+        f"version {result['version']}, from {result['from']}, after {milliseconds:.1f} ms",
+        format_columns([("answered", "version", "age"), *responders]),
+    ]
+    print_result(as_json, result, "\n".join(parts))
+    if result["partial"]:
+        raise click.ClickException(
+            f"partial: {len(responders)} other nodes answered, "
+            f"which does not meet the level {result['level']}"
+        )
+
+
+@click.command(epilog=examples("priomon watch --json"))
+@agent_options
+def watch(agent: Client, as_json: bool) -> None:
+    """Print events, such as machines that join or fail, until Ctrl-C.
+
+    With --json it prints every event, one object per line.
+    """
+    from priomon_node.logs import BriefHandler, style_for
+
+    handler = BriefHandler(sys.stdout, logging.Filter())
+    with suppress(KeyboardInterrupt):
+        for event in agent.events():
+            if as_json:
+                click.echo(json.dumps(event))
+                continue
+            name = event.pop("event")
+            style = style_for(name, event)
+            if not style.covered_by_alert:
+                record = {"name": "priomon_node", "msg": name, "levelno": style.level}
+                handler.emit(logging.makeLogRecord(record | {"fields": event}))
+                handler.flush()
+
+
+def _format_age(seconds: float | None) -> str:
+    return "-" if seconds is None else f"{seconds:.1f} s"
+
+
+def _reading_cells(metric: str, reading: Json) -> tuple[str, str, str, str]:
+    """Return a metric's cells for `READING_COLUMNS`."""
+    age = _format_age(reading["age_seconds"])
+    if reading["missing_seconds"] is not None:
+        return metric, "-", f"not measured for {reading['missing_seconds']:.0f} s", age
+    unit = reading["unit"]
+    interval = "-"
+    if reading["low"] is not None and unit != CHECK_UNIT:
+        low = format_quantity(reading["low"], unit).removesuffix(f" {unit}")
+        interval = f"{low} to {format_quantity(reading['high'], unit)}"
+    return metric, format_reading(reading["value"], unit), interval, age

@@ -1,0 +1,103 @@
+"""The subcommands that change the cluster's members through an agent: invite, forget and leave."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+from urllib.parse import quote
+
+import click
+
+from priomon_core.formatting import format_duration
+from priomon_node.cli import examples
+from priomon_node.cli.common import Duration, agent_options, complete_machine_name, print_result
+
+if TYPE_CHECKING:
+    from priomon_node.client import Client, Json
+
+NO_INVITATION = "this machine has no open invitation; try the machine that created it"
+
+
+@click.command(
+    epilog=examples(
+        "priomon invite", "priomon invite --for 7d --uses 50", "priomon invite | ssh web-2 sh"
+    )
+)
+@click.option(
+    "--for",
+    "seconds",
+    type=Duration(),
+    default="1h",
+    show_default=True,
+    help="How long the invitation is valid.",
+)
+@click.option(
+    "--uses",
+    type=click.IntRange(1),
+    default=10,
+    show_default=True,
+    help="How many machines can join with it.",
+)
+@click.option(
+    "--list",
+    "listed",
+    is_flag=True,
+    help="List this machine's open invitations and the machines that used them.",
+)
+@click.option("--end", is_flag=True, help="Revoke this machine's open invitations.")
+@agent_options
+def invite(
+    agent: Client, as_json: bool, seconds: float, uses: int, listed: bool, end: bool
+) -> None:
+    """Print a command that adds another machine to the cluster.
+
+    Run it on that machine. Anyone who has it can join until it expires, so treat it like a
+    password.
+    """
+    if end:
+        response = agent.request("DELETE", "/v1/invitations", "ended")
+        text = f"revoked {response['ended']}; no machine can join with them any more"
+        print_result(as_json, response, text if response["ended"] else NO_INVITATION)
+    elif listed:
+        response = agent.request("GET", "/v1/invitations", "invitations")
+        lines = map(_describe_invitation, response["invitations"])
+        print_result(as_json, response, "\n".join(lines) or NO_INVITATION)
+    else:
+        body = {"seconds": seconds, "uses": uses}
+        invitation = agent.request("POST", "/v1/invitations", "invitation", body)["invitation"]
+        machines = "one machine" if uses == 1 else f"up to {uses} machines"
+        click.echo(
+            "Install PrioMon on the next machine and run this there. "
+            f"It works for {format_duration(seconds)} and {machines}.\n",
+            err=True,
+        )
+        print_result(as_json, invitation, invitation["line"])
+
+
+def _describe_invitation(invitation: Json) -> str:
+    joined = invitation["joined"]
+    remaining = format_duration(invitation["ends_in_seconds"])
+    text = f"expires in {remaining}, used by {len(joined)} of {invitation['uses']} machines"
+    return f"{text}: {', '.join(joined)}" if joined else text
+
+
+@click.command(epilog=examples("priomon forget old-laptop"))
+@click.argument("node", shell_complete=complete_machine_name)
+@agent_options
+def forget(agent: Client, node: str, as_json: bool) -> None:
+    """Remove a machine that will not come back.
+
+    NODE is removed from the cluster and raises no more alerts. If it starts again, it rejoins.
+    """
+    response = agent.request("DELETE", f"/v1/nodes/{quote(node, safe='')}", "forgotten")
+    print_result(as_json, response, f"{node} is no longer in the cluster")
+
+
+@click.command(epilog=examples("priomon leave --url http://127.0.0.1:7947"))
+@agent_options
+def leave(agent: Client, as_json: bool) -> None:
+    """Stop the agent and remove its machine from the cluster.
+
+    An agent that is stopped in any other way remains a member, and is expected to come back.
+    """
+    response = agent.request("POST", "/v1/leave", "leaving")
+    print_result(as_json, response, f"the agent at {agent.url} is leaving")

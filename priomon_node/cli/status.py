@@ -1,0 +1,114 @@
+"""The `status` and `healthcheck` subcommands, which report on the agent itself."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+import click
+
+from priomon_core.formatting import format_quantity
+from priomon_node.cli import examples
+from priomon_node.cli.common import agent_options, format_columns, print_result
+from priomon_node.settings.values import format_megabytes
+from priomon_node.slow_lines import describe_slow_line
+
+if TYPE_CHECKING:
+    from priomon_node.client import Client, Json
+
+Row = tuple[str, str]  # label and value
+
+# All other keys of /v1/status are printed as they are.
+STATUS_KEYS_SHOWN_SEPARATELY = (
+    "counters",
+    "unready",
+    "machine",
+    "problems",
+    "keys",
+    "history",
+    "channels",
+    "data",
+    "failing",
+    "unmeasured",
+    "paths",
+    "slow_lines",
+)
+
+
+@click.command(epilog=examples("priomon status --json | jq .counters"))
+@agent_options
+def status(agent: Client, as_json: bool) -> None:
+    """Show the agent's state and counters."""
+    response = agent.request("GET", "/v1/status", "counters")
+    rows = {
+        key: value
+        for key, value in response.items()
+        if key not in STATUS_KEYS_SHOWN_SEPARATELY and value not in (None, [])
+    }
+    rows["uptime_seconds"] = f"{response['uptime_seconds']:.0f}"
+    rows["ready"] = "yes" if response["unready"] is None else f"no: {response['unready']}"
+    rows.update(_health_rows(response))
+    rows.update(_resource_rows(response))
+    rows.update(response["counters"])
+    table = [(label.replace("_", " "), str(value)) for label, value in rows.items()]
+    print_result(as_json, response, format_columns(table))
+
+
+def _health_rows(status: Json) -> Iterator[Row]:
+    """Yield the agent's problems, network paths and keys.
+
+    Older agents lack some of these fields.
+    """
+    for problem in status["problems"]:
+        parts = (problem["cause"], problem["peer"], f"likely because {problem['likely']}")
+        yield f"problem: {problem['what']}", ", ".join(filter(None, parts))
+    for source in status.get("unmeasured", ()):
+        yield f"not measured: {source['what']}", source["why"]
+    for part in status.get("failing", ()):
+        yield f"failing: {part['part']}", f"{part['failures']} times, {part['reason']}"
+    for announced, used in status.get("paths", {}).items():
+        yield f"path to {announced}", used
+    for line in status.get("slow_lines", ()):
+        if line["bottleneck"]:
+            yield f"slow line: {line['node']}", describe_slow_line(line)
+    for key in status["keys"]:
+        if key["opened_seconds"] is None:
+            yield f"key {key['id']}", "decrypted no datagram yet"
+        else:
+            yield f"key {key['id']}", f"decrypted a datagram {key['opened_seconds']:.1f} s ago"
+
+
+def _resource_rows(status: Json) -> Iterator[Row]:
+    """Yield the history's size, the data usage, failing channels, memory and file systems."""
+    history = status["history"]
+    if history is not None and history["problem"] is not None:
+        yield "history", f"failing: {history['problem']}"
+    elif history is not None:
+        yield "history", f"{history['bytes'] / 1e6:.1f} MB"
+
+    data = status["data"]
+    spent = format_quantity(data["spent_bytes"], "B")
+    if data["budget_bytes"]:
+        spent += f" of {format_quantity(data['budget_bytes'], 'B')}"
+    yield "data this month", spent
+    if data["smallest_bytes"]:
+        advice = f"give it at least --data {format_megabytes(data['smallest_bytes'])}/month"
+        yield "data budget", f"too small for {status['nodes']} machines; {advice}"
+
+    for channel in status["channels"]:
+        if channel["arrived"] is False:
+            yield f"channel {channel['channel']}", f"failing: {channel['answer']}"
+    yield "memory", _format_usage(status["machine"]["memory"])
+    for disk in status["machine"]["storage"]:
+        yield f"storage {disk['path']}", f"{_format_usage(disk)}, {disk['percent']:.0f}% full"
+
+
+def _format_usage(usage: Json) -> str:
+    return f"{usage['used_bytes'] / 1e9:.1f} of {usage['size_bytes'] / 1e9:.1f} GB"
+
+
+@click.command(epilog=examples("priomon healthcheck --url http://127.0.0.1:7947"))
+@agent_options
+def healthcheck(agent: Client, as_json: bool) -> None:
+    """Exit with 0 if the agent is healthy, and with 1 otherwise."""
+    print_result(as_json, agent.request("GET", "/healthz", "healthy"), "healthy")

@@ -1,0 +1,201 @@
+"""Installs and removes the systemd service for `priomon up --service`.
+
+The unit is priomon.service, with the path of this program in place of the one in /opt. The service
+runs as its own user, who cannot enter folders such as /root, where pipx and `uv tool` install
+programs. So the unit mounts an empty folder there that contains only this program.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from importlib import import_module
+from pathlib import Path
+
+import click
+
+import priomon_core
+import priomon_node
+from priomon_node.default_paths import find_agent_paths
+from priomon_node.state import replace_file
+
+UNIT_FILE = Path("/etc/systemd/system/priomon.service")
+UNIT_TEMPLATE = Path(priomon_node.__file__).with_name("priomon.service")
+# The parts of the template that `render_unit` replaces or extends.
+TEMPLATE_COMMAND = "/opt/priomon/bin/python -m priomon up"
+TEMPLATE_KEY_FILE = "/etc/priomon/cluster.key"
+TEMPLATE_HOME_LINE = "BindReadOnlyPaths=-/home\n"
+
+IMPORT_ROOT = Path(priomon_node.__file__).parents[1]
+OTHERS_MAY_ENTER = 0o001
+OTHERS_MAY_READ = 0o005
+SUDO_PATH = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
+SHOW_LOG_COMMAND = ["journalctl", "--unit", UNIT_FILE.name, "--lines", "5", "--output", "cat"]
+
+
+def command_line(*arguments: str, root: bool = False) -> str:
+    """Return a `priomon` command for the user to type.
+
+    If it needs `root`, it starts with sudo, and has the program's full path if sudo needs that.
+    """
+    if not root or os.geteuid() == 0:
+        program = ["priomon"]
+    elif str(Path(sys.argv[0]).parent) in SUDO_PATH:
+        program = ["sudo", "priomon"]
+    elif sys.argv[0].endswith("__main__.py"):
+        program = ["sudo", sys.executable, "-m", "priomon"]
+    else:
+        program = ["sudo", sys.argv[0]]
+    return shlex.join([*program, *arguments])
+
+
+def systemctl(*arguments: str) -> bool:
+    """Run systemctl, and return whether it succeeded."""
+    return subprocess.run(["systemctl", *arguments], check=False).returncode == 0
+
+
+def has_systemd() -> bool:
+    """Return whether systemd manages this machine. In most containers it does not."""
+    return Path("/run/systemd/system").is_dir()
+
+
+def is_service_active() -> bool:
+    return UNIT_FILE.exists() and systemctl("--quiet", "is-active", UNIT_FILE.name)
+
+
+def require_service_support() -> None:
+    """Exit with an error if this process cannot install or remove the service."""
+    if not has_systemd():
+        raise click.ClickException(
+            "a service needs systemd, which does not run on this machine; "
+            f"have this machine's service manager run `{command_line('up')}`"
+        )
+    if os.geteuid() != 0:
+        retry = command_line(*sys.argv[1:], root=True)
+        raise click.ClickException(f"only root can change services: {retry}")
+    if ".cache" in Path(sys.prefix).parts:
+        raise click.ClickException(
+            "uvx and `pipx run` install programs only temporarily; "
+            "in a clone of PrioMon: uv tool install ."
+        )
+
+
+def install_service(
+    key_file: Path | None, arguments: list[str], channels: Sequence[str] = ()
+) -> None:
+    """Install, enable and start the service, and wait until it is ready.
+
+    `arguments` are passed to `up`. Notification `channels` may contain passwords, so they go into
+    an environment file that only root can read.
+    """
+    if key_file is None:
+        raise click.ClickException(
+            "the service reads its key from a file; unset PRIOMON_KEY and PRIOMON_KEYS"
+        )
+    folder = find_agent_paths(os.environ).config
+    folder.mkdir(parents=True, exist_ok=True)
+    folder.chmod(0o755)  # the service's user reads everything here except the key
+    if channels:
+        save_channels(folder / "environment", channels)
+    cache_bytecode()
+    UNIT_FILE.write_text(render_unit(key_file, arguments), "utf-8")
+    if not (
+        systemctl("daemon-reload")
+        and systemctl("enable", "--quiet", UNIT_FILE.name)
+        and systemctl("restart", UNIT_FILE.name)
+    ):
+        log = subprocess.run(SHOW_LOG_COMMAND, capture_output=True, text=True, check=False).stdout
+        raise click.ClickException(f"the service failed to start. Its log ends with:\n{log}")
+
+
+def remove_service() -> None:
+    """Stop and disable the service, and delete its unit."""
+    systemctl("disable", "--quiet", "--now", UNIT_FILE.name)
+    UNIT_FILE.unlink()
+    systemctl("daemon-reload")
+
+
+def cache_bytecode() -> None:
+    """Import all of the agent's modules, so that Python writes their bytecode to disk.
+
+    uv installs no bytecode, and the service cannot write it. Compiling at every start would cost
+    the service over 3 MB for as long as it runs.
+    """
+    from pkgutil import walk_packages  # a running agent imports this module, but never needs this
+
+    for package in (priomon_core, priomon_node):
+        for module in walk_packages(package.__path__, f"{package.__name__}."):
+            import_module(module.name)
+
+
+def save_channels(file: Path, channels: Sequence[str]) -> None:
+    """Set PRIOMON_NOTIFY in an environment file (see systemd.exec(5)), keeping its other lines."""
+    value = re.sub(r'([\\"$`])', r"\\\1", ",".join(channels))
+    lines = file.read_text("utf-8").splitlines() if file.exists() else []
+    lines = [line for line in lines if not line.startswith("PRIOMON_NOTIFY=")]
+    lines.append(f'PRIOMON_NOTIFY="{value}"')
+    replace_file(file, "".join(f"{line}\n" for line in lines))
+
+
+def service_arguments(file: Path | None, flags: Mapping[str, object]) -> Iterator[str]:
+    """Yield the options of `up` for the unit. The key file and channels are passed separately."""
+    if file is not None:
+        yield f"--config={file.absolute()}"
+    for name, value in flags.items():
+        if value is None or name in ("key_file", "notify"):
+            continue
+        flag = name.replace("_", "-")
+        if isinstance(value, bool):
+            yield f"--{flag}" if value else f"--no-{flag}"
+        elif isinstance(value, tuple):
+            yield from (f"--{flag}={item}" for item in value)
+        else:
+            yield f"--{flag}={value}"
+
+
+def render_unit(key_file: Path, arguments: list[str]) -> str:
+    """Return the text of a unit that runs this installation of PrioMon."""
+    words = [sys.executable, "-m", "priomon", "up", *arguments]
+    if set(sys.executable) & set("'\"\\"):  # systemd rejects these characters in a program's path
+        words.insert(0, "/usr/bin/env")
+    directives = "".join(f"{line}\n" for line in _access_directives())
+
+    unit = UNIT_TEMPLATE.read_text("utf-8")
+    unit = unit.replace(TEMPLATE_COMMAND, " ".join(map(_quote_argument, words)))
+    unit = unit.replace(TEMPLATE_KEY_FILE, _quote_argument(str(key_file)))
+    return unit.replace(TEMPLATE_HOME_LINE, TEMPLATE_HOME_LINE + directives)
+
+
+def _quote(word: str) -> str:
+    """Quote a word for a unit file. See "Quoting" in systemd.syntax(7)."""
+    escaped = word.replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%")
+    return f'"{escaped}"' if escaped != word or " " in word else word
+
+
+def _quote_argument(word: str) -> str:
+    """Quote a word for a command line in a unit file, where `$` is special too."""
+    return _quote(word).replace("$", "$$")
+
+
+def _access_directives() -> list[str]:
+    """Return the directives that let the service's user find and read this program."""
+    directives = []
+    folders = [Path(sys.prefix), Path(sys.base_prefix)]
+    if not IMPORT_ROOT.is_relative_to(sys.prefix):
+        directives.append("Environment=" + _quote(f"PYTHONPATH={IMPORT_ROOT}"))
+        folders.append(IMPORT_ROOT)
+    for folder in folders:
+        if folder.stat().st_mode & OTHERS_MAY_READ != OTHERS_MAY_READ:
+            raise click.ClickException(
+                f"only its owner can read {folder}; install this program elsewhere, such as in /opt"
+            )
+        for parent in reversed(folder.parents):
+            if not parent.stat().st_mode & OTHERS_MAY_ENTER:
+                directives.append("TemporaryFileSystem=" + _quote(f"{parent}:ro"))
+                directives.append("BindReadOnlyPaths=" + _quote(str(folder)))
+                break
+    return list(dict.fromkeys(directives))
