@@ -1,34 +1,34 @@
-"""The simulator from Python: what `import priomon_sim` offers.
+"""The simulator's Python API, which `import priomon_sim` exports.
 
     import priomon_sim as sim
 
     run = sim.run("scenarios/quick.yaml", nodes=200, gossip={"fanout": 2})
-    run.lag_seconds["p99"]      # a measure, by the names of `--json`
-    run.table("sample")         # rows, as a data frame if pandas or polars is installed
-    run.plot("lag")             # a picture, shown by notebooks
-    run.play()                  # the run to watch
+    run.lag_seconds["p99"]      # a measure, named as in the output of --json
+    run.table("sample")         # a data frame, if pandas or polars is installed
+    run.plot("lag")             # a figure, which notebooks display
+    run.play()                  # an animated replay
 
-Settings are those of a scenario file, and checked like them. A class stands for its name:
-gossip={"strategy": MyStrategy}.
+Keyword arguments are scenario settings, and are validated like those in a file. You can pass a
+class instead of its name: `gossip={"strategy": MyStrategy}`.
 """
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, contextmanager
 from html import escape
 from inspect import isclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, cast
+from typing import Any
 
 from sqlite_utils import Database
 
 from priomon_core.errors import SettingError
 from priomon_results.files import Frame, to_data_frame
 from priomon_results.formatting import format_count
-from priomon_results.overview import overview_rows as main_rows
+from priomon_results.overview import overview_rows
 from priomon_results.plots.chart import Chart
 from priomon_results.plots.custom import plot_custom_measures
 from priomon_results.plots.groups import group_by_scenario
@@ -43,21 +43,19 @@ from priomon_results.sweep.store import planned_points
 from priomon_results.sweep.table import point_section, read_runs, read_table, table_columns
 from priomon_sim.protocol import Protocol as Protocol
 from priomon_sim.runner.experiment import execute
-from priomon_sim.runner.pools import make_pool
 from priomon_sim.runner.processes import Process, Processes
-from priomon_sim.runner.progress import run_progress, sweep_progress
+from priomon_sim.runner.progress import run_progress
 from priomon_sim.runner.replay import ReplayRecorder
 from priomon_sim.scenario.document import Scenario, validate_source, warn_about_units
-from priomon_sim.scenario.yaml_source import Location, Source, YamlPath, read_yaml
+from priomon_sim.scenario.yaml_source import Location, Source, read_yaml
 from priomon_sim.sweeps.plan import make_plan
-from priomon_sim.sweeps.resume import explain_restart
-from priomon_sim.sweeps.run import FailedRunsError, describe_failures, run_sweep, store_plan
+from priomon_sim.sweeps.run import FailedRunsError, describe_failures, run_plan
 
-MAX_NOTEBOOK_POINTS = 50  # that a notebook shows
+MAX_NOTEBOOK_POINTS = 50  # rows in the table that a notebook displays for a sweep
 
 
 class Figure:
-    """A chart that notebooks show."""
+    """A plot that notebooks display inline and that can be saved to a file."""
 
     def __init__(self, chart: Chart) -> None:
         self._chart = chart
@@ -69,11 +67,10 @@ class Figure:
         return render_svg(self._chart)
 
     def save(self, path: str | Path, width: str = "", title: bool = True) -> None:
-        """Write the chart as SVG, PDF or PNG, depending on the extension. A name without one gives
-        both SVG and PNG.
+        """Save the plot as SVG, PDF or PNG, depending on the file extension.
 
-        `save("lag.pdf", width="85 mm", title=False)` fits a column of a paper. Raises
-        `SettingError` and `OutputError`.
+        Without an extension, both SVG and PNG are written. `save("lag.pdf", width="85 mm",
+        title=False)` fits one column of a paper. Raises `SettingError` and `OutputError`.
         """
         if Path(path).suffix:
             save_chart_as(self._chart, Path(path), width, title)
@@ -82,32 +79,32 @@ class Figure:
 
 
 class Replay:
-    """A run that can be watched in a notebook, or in a browser once it is saved."""
+    """An animated replay of a run, for display in a notebook or a browser."""
 
     def __init__(self, recording: bytes, title: str) -> None:
         self._recording = recording
         self._title = title
 
     def __repr__(self) -> str:
-        return f"{self._title}, to be watched"
+        return f"Replay of {self._title}"
 
     def _repr_html_(self) -> str:
-        return (
-            f'<iframe srcdoc="{escape(render_player(self._recording, self._title))}" width="100%" '
-            'height="700" frameborder="0"></iframe>'
-        )
+        page = escape(render_player(self._recording, self._title))
+        return f'<iframe srcdoc="{page}" width="100%" height="700" frameborder="0"></iframe>'
 
     def save(self, path: str | Path) -> None:
-        """Write it as an HTML file that works by itself. Raises `OutputError`."""
+        """Save the replay as a self-contained HTML file. Raises `OutputError`."""
         write_player(self._recording, self._title, Path(path))
 
 
 class Run:
-    """The result of a run. Its measures are attributes; `run.summary` has them all, under the names
-    of `--json`.
+    """The result of one simulation run.
 
-    `run.db` is a `sqlite_utils.Database` with the tables and views of this run. It is a copy in
-    memory, so you can change it freely.
+    `run.summary` contains all measures, named as in the output of `--json`. Each is also an
+    attribute, such as `run.lag_seconds`.
+
+    `run.db` is a `sqlite_utils.Database` with the tables and views of this run. It is an in-memory
+    copy, so you can change it freely.
     """
 
     def __init__(self, rows: RunRows, recording: bytes, db: Database | None = None) -> None:
@@ -121,32 +118,28 @@ class Run:
         try:
             return self.__dict__["summary"][name]
         except KeyError:
-            raise AttributeError(f"a run has no measure {name!r}; `run.summary` has all") from None
+            raise AttributeError(f"this run has no measure {name!r}; see `run.summary`") from None
 
     def __dir__(self) -> list[str]:
         return [*super().__dir__(), *self.summary]
 
     def __repr__(self) -> str:
-        return " ".join(
-            [*sentences(self._rows.run), *(f"Note: {note}." for note in self._rows.run.notes)]
-        )
+        notes = [f"Note: {note}." for note in self._rows.run.notes]
+        return " ".join([*sentences(self._rows.run), *notes])
 
     def _repr_html_(self) -> str:
-        return _page(repr(self), [], main_rows(self._rows.run))
+        return _render_html_table(repr(self), [], overview_rows(self._rows.run))
 
     def table(self, name: str) -> Frame:
-        """Return a table or view, such as "sample"; docs/settings.md lists them.
+        """Return a table or view of this run, such as "sample".
 
-        Raises `StoreError` for an unknown one.
+        Raises `StoreError`, which lists the valid names, if `name` is unknown.
         """
         if name in VIEWS:
-            rows = list(self.db.view(name).rows)
-            return to_data_frame(
-                {
-                    column.name: [row[column.name] for row in rows]
-                    for column in self.db.view(name).columns
-                }
-            )
+            view = self.db.view(name)
+            rows = list(view.rows)
+            columns = {column.name: [row[column.name] for row in rows] for column in view.columns}
+            return to_data_frame(columns)
         if name not in TABLES:
             raise StoreError(
                 f"there is no table {name!r}; expected one of {', '.join([*TABLES, *VIEWS])}"
@@ -154,10 +147,9 @@ class Run:
         return to_data_frame(self._rows.rows(name))
 
     def plot(self, name: str, *others: Run) -> Figure:
-        """Draw a plot of the report, such as "lag", or a custom measure, with other runs beside
-        this one.
+        """Return one of the report's plots, such as "lag", or the plot of a custom measure.
 
-        Raises `SettingError`.
+        The runs in `others` are included for comparison. Raises `SettingError` for an unknown name.
         """
         runs = [self._rows, *(run._rows for run in others)]
         plots = {plot.name: plot for plot in PLOTS}
@@ -171,58 +163,60 @@ class Run:
         return Figure(plots[name].draw(runs))
 
     def play(self) -> Replay:
-        """The run to watch: how news travels from node to node."""
+        """Return an animated replay that shows updates spreading from node to node."""
         return Replay(self._recording, self._rows.run.scenario)
 
 
 class Sweep:
-    """What many runs came to, as `table`: a row per point and measure, with median, quartiles and
-    95 % interval over the seeds.
+    """The results of a sweep.
 
-    `runs` has a row per point and seed instead, with a column per measure. `db` is a copy of the
-    store as a `sqlite_utils.Database`.
+    `table` has one row per point and measure, with the median, the quartiles and the 95% confidence
+    interval over the seeds. `runs` has one row per point and seed, and one column per measure. `db`
+    is an in-memory copy of the database, as a `sqlite_utils.Database`.
     """
 
     def __init__(self, store: Store) -> None:
         self.db = MemoryStore(store).db
-        self._found = read_table(store)
-        self.table: Frame = to_data_frame(table_columns(self._found))
+        self._results = read_table(store)
+        self.table: Frame = to_data_frame(table_columns(self._results))
         self.runs: Frame = to_data_frame(read_runs(store))
 
     def __repr__(self) -> str:
-        return (
-            f"{format_count(len(self._found.points()), 'point')} with "
-            f"{format_count(self._found.seeds, 'seed')} each; `table` has all measures"
-        )
+        points = format_count(len(self._results.points()), "point")
+        seeds = format_count(self._results.seeds, "seed")
+        return f"{points} with {seeds} each; `table` has all measures"
 
     def _repr_html_(self) -> str:
-        section = point_section(self._found, MAX_NOTEBOOK_POINTS)
-        return _page(f"{section.title}. {section.note}", section.headings, section.rows)
+        section = point_section(self._results, MAX_NOTEBOOK_POINTS)
+        caption = f"{section.title}. {section.note}"
+        return _render_html_table(caption, section.headings, section.rows)
 
     def plot(self, x: str = "", y: str = "", by: str | None = None) -> Figure:
-        """An overview, or a measure over a setting: `plot("gossip.fanout", "lag p99",
-        by="network.loss")`.
+        """Plot the measure `y` against the setting `x`, or an overview if they are omitted.
+
+        Example: `sweep.plot("gossip.fanout", "lag p99", by="network.loss")`.
         """
-        return Figure(
-            plot_measure(self._found, x, y, by) if x and y else plot_overview(self._found)
-        )
+        if x and y:
+            return Figure(plot_measure(self._results, x, y, by))
+        return Figure(plot_overview(self._results))
 
 
-def _page(text: str, headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """A text above a table, as notebooks show them."""
-    lines = ["".join(f"<th>{escape(name)}</th>" for name in headings)]
-    lines += (
-        "".join(f"<td style='text-align: left'>{escape(cell)}</td>" for cell in row) for row in rows
-    )
-    return f"<p>{escape(text)}</p><table>{''.join(f'<tr>{line}</tr>' for line in lines if line)}</table>"
+def _render_html_table(caption: str, headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    """Return a paragraph followed by a table, as HTML for notebooks."""
+    lines = ["".join(f"<th>{escape(heading)}</th>" for heading in headings)]
+    for row in rows:
+        lines.append("".join(f"<td style='text-align: left'>{escape(cell)}</td>" for cell in row))
+    body = "".join(f"<tr>{line}</tr>" for line in lines if line)
+    return f"<p>{escape(caption)}</p><table>{body}</table>"
 
 
 def load(file: str | Path | Scenario | None = None, /, **settings: Any) -> Scenario:
-    """Return the scenario of a file, or a loaded one, with `settings` applied.
+    """Load a scenario from a file or from another scenario, and apply `settings` to it.
 
-    Raises `ScenarioError` that lists every problem.
+    Without `file`, the scenario consists of `settings` and a synthetic workload. Raises
+    `ScenarioError`, which lists every problem.
     """
-    source, folder = _written(file, settings)
+    source, folder = _merge_settings(file, settings)
     return validate_source(source, folder)
 
 
@@ -236,22 +230,31 @@ def run(
     quiet: bool = False,
     **settings: Any,
 ) -> Run:
-    """Run the scenario that `load` returns. With a `folder`, the run is stored there for `reopen`.
-    Raises `PriomonError`.
+    """Run a scenario and return its result.
 
-    `topology` may be a networkx graph. `processes` are SimPy generator functions of `(env,
-    cluster)`; they may restart each node up to `restarts` times. See docs/python.md.
+    `file` and `settings` are as for `load`; `topology` can be a networkx graph. With `folder`, the
+    run is saved there and can be loaded again with `reopen`.
+
+    `processes` are SimPy generator functions that take `(env, cluster)`. They can restart each node
+    up to `restarts` times. See docs/python.md.
+
+    Raises `PriomonError`.
     """
     if not isinstance(processes, Sequence) or not isinstance(restarts, int) or restarts < 0:
         raise SettingError(
             "expected processes as a list of generator functions, "
-            "and restarts as a whole number from 0"
+            "and restarts as an integer of at least 0"
         )
-    chosen = file if isinstance(file, Scenario) and not settings else load(file, **settings)
-    with _kept(folder, f"{chosen.name}.db") as store, run_progress(chosen, quiet) as progress:
-        started = Processes(processes, restarts) if processes else None
-        number, _ = execute(chosen, store, progress, witness=ReplayRecorder(), processes=started)
-        return _held(store, number)
+    scenario = file if isinstance(file, Scenario) and not settings else load(file, **settings)
+    with (
+        _open_store(folder, f"{scenario.name}.db") as store,
+        run_progress(scenario, quiet) as progress,
+    ):
+        user_processes = Processes(processes, restarts) if processes else None
+        run_id, _ = execute(
+            scenario, store, progress, witness=ReplayRecorder(), processes=user_processes
+        )
+        return _load_run(store, run_id)
 
 
 def sweep(
@@ -265,95 +268,96 @@ def sweep(
     quiet: bool = False,
     **settings: Any,
 ) -> Sweep:
-    """Run every combination of the values in `grid`, by the paths of settings: {"gossip.fanout":
-    [1, 2]}.
+    """Run every combination of the values in `grid`, such as `{"gossip.fanout": [1, 2]}`.
 
-    Medians have 95 % intervals from six `seeds` on.
+    `file` and `settings` are as for `load`. Each combination runs `seeds` times; with six or more,
+    medians have 95% confidence intervals.
 
-    With a `folder` it is kept there, for `reopen`; the same call goes on after an interruption, and
-    runs only what is missing.
+    With `folder`, the sweep is saved there and can be loaded again with `reopen`. The same call
+    then computes only the missing runs, for example after an interruption.
 
-    Raises `PriomonError`, also if all runs failed. If only some did, they are missing in the
-    result, and stderr says why.
+    With `jobs` above 1, the runs are spread over worker processes. The workers import the calling
+    script, so put the call under `if __name__ == "__main__":`. They cannot use classes that are
+    defined in a notebook.
 
-    With more than one of `jobs`, processes share the runs. They import the script that asks for it,
-    which must therefore do so below `if __name__ == "__main__":`, and know no classes of a
-    notebook.
+    Failed runs are reported on stderr and left out of the result. Raises `PriomonError` if all runs
+    fail, or if the scenario is invalid.
     """
-    named = {path: [_plain(value) for value in values] for path, values in grid.items()}
-    planned = make_plan(*_written(file, settings | {"sweep": {"grid": named, "seeds": seeds}}))
-    with _kept(folder, f"{planned.scenario.name}-sweep.db") as store:
-        if not quiet and (reason := explain_restart(planned, store)):
-            print(f"note: {reason}", file=sys.stderr)
-        number = store_plan(planned, store)
-        with (
-            closing(make_pool(planned.base, "processes" if jobs > 1 else "serial", jobs)) as pool,
-            sweep_progress(planned.scenario.name, quiet) as progress,
-        ):
-            state = run_sweep(number, store, pool, progress)
-        if failures := planned_points(store, number, ["failed"]):
-            told = "\n".join(
-                [f"{state.failed:,} of {state.total:,} runs failed:", *describe_failures(failures)]
-            )
-            if state.failed == state.total:
-                raise FailedRunsError(told)
-            print(told, file=sys.stderr)
+    yaml_grid = {path: [_to_yaml_value(value) for value in values] for path, values in grid.items()}
+    source, base_folder = _merge_settings(
+        file, settings | {"sweep": {"grid": yaml_grid, "seeds": seeds}}
+    )
+    plan = make_plan(source, base_folder)
+    with _open_store(folder, f"{plan.scenario.name}-sweep.db") as store:
+        on = "processes" if jobs > 1 else "serial"
+        sweep_id, counts = run_plan(plan, store, on, jobs, quiet=quiet)
+        if failures := planned_points(store, sweep_id, ["failed"]):
+            heading = f"{counts.failed:,} of {counts.total:,} runs failed:"
+            message = "\n".join([heading, *describe_failures(failures)])
+            if counts.failed == counts.total:
+                raise FailedRunsError(message)
+            print(message, file=sys.stderr)
         return Sweep(store)
 
 
 def reopen(path: str | Path) -> Run | Sweep:
-    """What a database holds that `run`, `sweep` or the command line wrote: the sweep that was begun
-    last, or else the last complete run.
+    """Load results from a database that `run`, `sweep` or the command line wrote.
 
-    Raises `StoreError`.
+    Returns the latest sweep if there is one, and otherwise the latest complete run. Raises
+    `StoreError`.
     """
     with Store(path, readonly=True) as store:
-        return Sweep(store) if store.query("SELECT 1 FROM sweep") else _held(store, store.run().id)
+        if store.query("SELECT 1 FROM sweep"):
+            return Sweep(store)
+        return _load_run(store, store.run().id)
 
 
-def _held(store: Store, number: int) -> Run:
-    """A run with all its rows, which outlive the store."""
-    copy = MemoryStore(store, number)
-    return Run(copy.load(number), store.recording(number) or b"", copy.db)
+def _load_run(store: Store, run_id: int) -> Run:
+    """Copy a run into memory, so that it can be used after the store is closed."""
+    copy = MemoryStore(store, run_id)
+    return Run(copy.load(run_id), store.recording(run_id) or b"", copy.db)
 
 
 @contextmanager
-def _kept(folder: str | Path | None, name: str) -> Iterator[Store]:
-    """The database `name` in a folder that is made if it is missing, or in one that is forgotten
-    afterwards.
-    """
-    with ExitStack() as opened:
-        place = Path(opened.enter_context(TemporaryDirectory()) if folder is None else folder)
-        place.mkdir(parents=True, exist_ok=True)
-        yield opened.enter_context(Store(place / name))
+def _open_store(folder: str | Path | None, name: str) -> Iterator[Store]:
+    """Open the database `name` in `folder`, or in a temporary folder if that is None."""
+    with ExitStack() as stack:
+        if folder is None:
+            folder = stack.enter_context(TemporaryDirectory())
+        Path(folder).mkdir(parents=True, exist_ok=True)
+        yield stack.enter_context(Store(Path(folder) / name))
 
 
-def _written(
+def _merge_settings(
     file: str | Path | Scenario | None, settings: Mapping[str, Any]
 ) -> tuple[Source, Path]:
-    """Return the settings of a file or scenario with `settings` applied, and the folder that their
-    paths are relative to.
+    """Apply `settings` to a file or scenario, without validating the result.
+
+    Also returns the folder that the scenario's file paths are relative to.
     """
+    location = Location("settings")
     if isinstance(file, Scenario):
-        source, folder = file.source(), file.locate("")
+        source = file.source()
+        folder = file.locate("")
     elif file is None:
-        source, folder = Source({"name": "notebook"}, {}, {(): Location("settings")}), Path()
+        source = Source({"name": "notebook"}, {}, {(): location})
         source.put(("workload",), {"kind": "synthetic"}, Location("workload"), Location("workload"))
+        folder = Path()
     else:
-        source, folder = read_yaml(Path(file)), Path(file).parent
+        source = read_yaml(Path(file))
         source.data.setdefault("name", Path(file).stem)
-    for path, value in _leaves((), _with_graph(settings)):
-        source.put(
-            cast(tuple[str, ...], path), _plain(value), Location("settings"), Location("settings")
-        )
+        folder = Path(file).parent
+    for path, value in _flatten((), _inline_graph(settings)):
+        source.put(path, _to_yaml_value(value), location, location)
     warn_about_units(source)
     return source, folder
 
 
-def _with_graph(settings: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Write out a networkx graph, given as `topology=G` or `topology={"graph": G, ...}`.
+def _inline_graph(settings: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Replace a networkx graph in `settings` with an equivalent topology of the kind `graph`.
 
-    It also sets the default for `nodes`.
+    The graph is given as `topology=G` or `topology={"graph": G, ...}`. Its size becomes the default
+    for `nodes`.
     """
     topology = settings.get("topology")
     options = dict(topology) if isinstance(topology, Mapping) else {"graph": topology}
@@ -368,38 +372,42 @@ def _with_graph(settings: Mapping[str, Any]) -> Mapping[str, Any]:
             for name, value in data.items()
         }
         edges.append([names[a], names[b], attributes])
-    written = {
+    inline = {
         "kind": "graph",
-        "vertices": [*names.values()],
+        "vertices": list(names.values()),
         "edges": edges,
         "directed": graph.is_directed(),
     }
-    return {"nodes": len(graph), **settings, "topology": written | options}
+    return {"nodes": len(graph), **settings, "topology": inline | options}
 
 
-def _leaves(path: YamlPath, settings: Any) -> Iterator[tuple[YamlPath, Any]]:
-    """Every setting with its path.
+def _flatten(path: tuple[str, ...], value: Any) -> Iterator[tuple[tuple[str, ...], Any]]:
+    """Yield the path and the value of each nested setting, so that mappings are merged key by key.
 
-    A mapping with a `kind` replaces what was there, others change it key by key.
+    A nested mapping that is empty or has a `kind` is yielded whole, and replaces the old value.
     """
-    if isinstance(settings, Mapping) and (settings or not path) and "kind" not in settings:
-        for name, value in settings.items():
-            yield from _leaves((*path, name), value)
+    if isinstance(value, Mapping) and (value or not path) and "kind" not in value:
+        for key, inner in value.items():
+            yield from _flatten((*path, key), inner)
     else:
-        yield path, settings
+        yield path, value
 
 
-def _plain(value: Any) -> Any:
-    """A value as YAML has it."""
+def _to_yaml_value(value: Any) -> Any:
+    """Convert classes, paths, numpy scalars and sequences to the types that a YAML file gives."""
     if isclass(value):
         module, name = value.__module__, value.__qualname__
         if getattr(sys.modules[module], name, None) is not value:
-            raise SettingError(f"{name}: expected a class at the top of its module or notebook")
+            raise SettingError(
+                f"{name}: expected a class at the top level of its module or notebook"
+            )
         return f"{module}:{name}"
     if isinstance(value, Mapping):
-        return {name: _plain(inner) for name, inner in value.items()}
+        return {key: _to_yaml_value(inner) for key, inner in value.items()}
     if isinstance(value, (list, tuple, range)):
-        return [_plain(inner) for inner in value]
-    return (
-        value.item() if hasattr(value, "item") else str(value) if isinstance(value, Path) else value
-    )
+        return [_to_yaml_value(inner) for inner in value]
+    if isinstance(value, Path):
+        return str(value)
+    if hasattr(value, "item"):  # a numpy scalar
+        return value.item()
+    return value

@@ -1,3 +1,5 @@
-"""The command line of the simulator: `main` is its entry, each other file a verb or what verbs
-share.
+"""The simulator's command line. The entry point is `main.main`.
+
+Subcommands import the simulator only when they run, so that `--help` is fast and works without
+the simulator's dependencies.
 """

@@ -1,4 +1,4 @@
-"""The verb `compare`: two groups of runs in overlaid pictures and in a table with tolerances."""
+"""The subcommand `compare`, which compares two groups of runs or two sweeps."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ import click
 
 from priomon_sim.cli.options import JSON_OPTION
 
-EXIT_DIFFERENT, EXIT_INCONCLUSIVE = 1, 3  # exit codes
+EXIT_DIFFERENT = 1
+EXIT_INCONCLUSIVE = 3
 
 
 @click.command()
@@ -16,16 +17,16 @@ EXIT_DIFFERENT, EXIT_INCONCLUSIVE = 1, 3  # exit codes
 @click.argument("second", type=click.Path(path_type=Path), required=False)
 @click.option(
     "--run",
-    "numbers",
+    "run_ids",
     type=int,
     multiple=True,
-    help="Id of a run of the only store; repeated: compare no others.",
+    help="Compare only the runs with these IDs. Repeat it for each run. Needs a single database.",
 )
 @click.option(
     "-o",
     "--output",
     type=click.Path(path_type=Path),
-    help="Folder of the pictures. [default: compare beside the first store]",
+    help="Folder for the plots. [default: compare/ next to the first database]",
 )
 @JSON_OPTION
 @click.pass_context
@@ -33,31 +34,32 @@ def compare(
     context: click.Context,
     first: Path,
     second: Path | None,
-    numbers: tuple[int, ...],
+    run_ids: tuple[int, ...],
     output: Path | None,
     as_json: bool,
 ) -> None:
-    """Compare the runs of two groups, in one store or with those of a SECOND one.
+    """Compare two groups of runs, or two sweeps.
 
-    In one store, live runs are compared with simulated ones of the same scenario if it has both,
-    else the two scenarios or code versions that were run last. Of two stores, each gives the
-    scenario that was run last. A group is all complete runs that differ in the seed alone. Of two
-    stores of sweeps, the sweeps that were begun last are compared run by run: what differs by more
-    than chance explains is shown.
+    A group consists of all complete runs that differ only in their seed.
+
+    With one database, live runs are compared with simulated runs of the same scenario, if it has
+    both. Otherwise, the two latest scenarios or code versions are compared.
+
+    With two databases, the latest scenario of each is compared. If both contain sweeps, their
+    latest sweeps are compared run by run, and the significant differences are listed.
 
     \b
     python -m priomon_sim compare results/loss20/loss20.db
-    python -m priomon_sim compare results/before/quick.db results/after/quick.db --json
+    python -m priomon_sim compare before/quick.db after/quick.db --json
 
-    Exit codes: 0 all measures inside their tolerances, 1 one is outside, 2 there is nothing that
-    can be compared, 3 one is beyond its tolerance, but so few seeds may differ as much by chance,
-    or the host of a live run was overloaded.
+    Exit codes: 0 all measures are within their tolerances, 1 a measure is not, 2 the runs cannot
+    be compared, 3 inconclusive (too few seeds, or the host of a live run was overloaded).
     """
-    if second is not None and numbers:
-        raise click.UsageError("--run chooses runs of one store; with two stores leave it out")
+    if second is not None and run_ids:
+        raise click.UsageError("--run works only with a single database")
     if second is not None and second.resolve() == first.resolve():
         raise click.UsageError(
-            f"{second}: both stores are the same; give it once to compare the runs in it"
+            f"{second}: both databases are the same file; give it once to compare the runs in it"
         )
     from priomon_results.compare import compare_stores
     from priomon_results.store import Store
@@ -70,8 +72,9 @@ def compare(
                 sweeps = compare_sweeps(a, b)
                 print_findings(sweeps.findings(), as_json)
                 context.exit(EXIT_DIFFERENT if sweeps.significant else 0)
-    found = compare_stores(first, second, numbers, output or first.parent / "compare")
-    print_findings(found.findings(), as_json)
-    if found.outside and found.inconclusive:
+    comparison = compare_stores(first, second, run_ids, output or first.parent / "compare")
+    print_findings(comparison.findings(), as_json)
+    if comparison.outside:
+        context.exit(EXIT_INCONCLUSIVE if comparison.inconclusive else EXIT_DIFFERENT)
+    if comparison.unsure:
         context.exit(EXIT_INCONCLUSIVE)
-    context.exit(EXIT_DIFFERENT if found.outside else EXIT_INCONCLUSIVE if found.unsure else 0)

@@ -1,11 +1,8 @@
-"""The verbs of the checkers: `check` examines a scenario, `fuzz` the random scenarios of many
-seeds.
-"""
+"""The subcommands `check` and `fuzz`, which run scenarios under the invariant checkers."""
 
 from __future__ import annotations
 
 import json
-import os
 import time
 from pathlib import Path
 from typing import Any
@@ -13,15 +10,18 @@ from typing import Any
 import click
 
 from priomon_sim.cli.options import (
+    JOBS_OPTION,
     JSON_OPTION,
+    NO_PROGRESS_OPTION,
     SCENARIO_ARGUMENT,
     SET_OPTION,
+    count_workers,
     make_folder,
     parse_overrides,
     parse_seed_range,
 )
 
-EXIT_VIOLATION = 1  # exit code
+EXIT_VIOLATION = 1
 
 
 @click.command()
@@ -32,22 +32,23 @@ EXIT_VIOLATION = 1  # exit code
 def check(
     context: click.Context, scenario: Path, overrides: tuple[str, ...], as_json: bool
 ) -> None:
-    """Run SCENARIO while checkers look for what must never happen; store nothing.
+    """Run a scenario and check the protocol's invariants.
 
-    The run ends early if the cluster has converged after its last fault and stayed so for a while.
-    Convergence is not checked if the scenario ends amid faults or soon after.
+    Nothing is stored. The run ends early once the cluster has converged after the last fault and
+    stayed converged for a while. Convergence is not checked if the scenario ends during a fault or
+    soon after one.
 
-    Exit codes: 0 all is well, 1 a checker objects, 2 usage or a bad scenario.
+    Exit codes: 0 passed, 1 an invariant was violated, 2 invalid usage or scenario.
     """
     from priomon_sim.invariants.check import check_scenario
     from priomon_sim.scenario.document import load
 
-    examination = check_scenario(load(scenario, parse_overrides(overrides)))
+    result = check_scenario(load(scenario, parse_overrides(overrides)))
     if as_json:
-        click.echo(json.dumps(examination.to_dict()))
+        click.echo(json.dumps(result.to_dict()))
     else:
-        click.echo(f"{scenario}: {examination}")
-    if examination.finding is not None:
+        click.echo(f"{scenario}: {result}")
+    if result.finding is not None:
         context.exit(EXIT_VIOLATION)
 
 
@@ -57,93 +58,85 @@ def check(
     metavar="FIRST..LAST",
     default="1..100",
     show_default=True,
-    help="Seeds of the scenarios, such as 1..1000.",
+    help="Seeds to test. Each seed generates one scenario.",
 )
-@click.option("--jobs", type=click.IntRange(min=1), help="Processes. [default: one per core]")
+@JOBS_OPTION
 @click.option(
     "-o",
     "--output",
     type=click.Path(path_type=Path),
     default=Path("results/fuzz"),
     show_default=True,
-    help="Folder for what fails.",
+    help="Folder for failing scenarios.",
 )
 @JSON_OPTION
-@click.option("--quiet", is_flag=True, help="No progress.")
+@NO_PROGRESS_OPTION
 @click.pass_context
 def fuzz(
     context: click.Context, seeds: str, jobs: int | None, output: Path, as_json: bool, quiet: bool
 ) -> None:
-    """Examine random scenarios, one per seed: random graphs, networks, settings and faults, a phase
-    of chaos, then calm.
+    """Check the protocol's invariants on random scenarios.
 
-    For each failure it prints the seed and what was found, and writes a small scenario that fails
-    alike, for `check`.
+    Each seed generates a topology, a network, settings, and a phase of random faults followed by
+    time to recover. For each failure, the violation is printed, and a reduced scenario that
+    reproduces it is saved for `check`.
 
     \b
     python -m priomon_sim fuzz --seeds 1..1000
     python -m priomon_sim check results/fuzz/seed-17.yaml
 
-    Exit codes: 0 all is well, 1 a checker objects, 2 usage, 130 interrupted.
+    Exit codes: 0 passed, 1 an invariant was violated, 2 invalid usage, 130 interrupted.
     """
     from priomon_results.stats.quantiles import finite_or_none, median
-    from priomon_sim.invariants.fuzz import fuzz as examine_all
+    from priomon_sim.invariants.fuzz import fuzz as check_seeds
     from priomon_sim.runner.experiment import write_settings
-    from priomon_sim.runner.progress import sweep_progress
-    from priomon_sim.sweeps.run import RunCounts
+    from priomon_sim.runner.progress import RunCounts, sweep_progress
 
-    chosen = parse_seed_range(seeds)
-    began = time.perf_counter()
+    seed_range = parse_seed_range(seeds)
+    started = time.perf_counter()
     failures: list[dict[str, Any]] = []
-    took: list[float] = []
+    convergence_times: list[float] = []
     messages = 0
     with sweep_progress("seeds", quiet or as_json) as progress:
-        for done, outcome in enumerate(
-            examine_all(chosen, jobs or len(os.sched_getaffinity(0))), 1
-        ):
-            messages += outcome.result.messages
-            if outcome.result.converged_after is not None:
-                took.append(outcome.result.converged_after)
+        outcomes = check_seeds(seed_range, count_workers("processes", jobs))
+        for done, outcome in enumerate(outcomes, 1):
+            result = outcome.result
+            messages += result.messages
+            if result.converged_after is not None:
+                convergence_times.append(result.converged_after)
             if outcome.smallest is not None:
-                found, (scenario, smallest) = outcome.result.finding, outcome.smallest
+                scenario, violation = outcome.smallest
                 make_folder(output)
                 path = output / f"seed-{outcome.seed}.yaml"
-                write_settings(
-                    scenario, path, [f"python -m priomon_sim check {path.name}", str(smallest)]
-                )
-                failures.append(
-                    {
-                        "seed": outcome.seed,
-                        **outcome.result.to_dict()["finding"],
-                        "scenario": str(path),
-                    }
-                )
+                comments = [f"python -m priomon_sim check {path.name}", str(violation)]
+                write_settings(scenario, path, comments)
+                finding = result.to_dict()["finding"]
+                failures.append({"seed": outcome.seed, **finding, "scenario": str(path)})
                 if not as_json:
-                    click.echo(f"seed {outcome.seed}: {found}\n  smallest: {smallest}\n  {path}")
-            progress(RunCounts(len(chosen), done, len(failures)))
-    seconds = time.perf_counter() - began
+                    click.echo(f"seed {outcome.seed}: {result.finding}")
+                    click.echo(f"  after shrinking: {violation}\n  {path}")
+            progress(RunCounts(len(seed_range), done, len(failures)))
+    seconds = time.perf_counter() - started
+
+    median_time = finite_or_none(median(convergence_times))
+    max_time = max(convergence_times, default=None)
     if as_json:
-        figures = {"median_s": finite_or_none(median(took)), "most_s": max(took, default=None)}
-        click.echo(
-            json.dumps(
-                {
-                    "seeds": len(chosen),
-                    "failures": failures,
-                    "messages": messages,
-                    "converged_after": figures,
-                    "wall_seconds": seconds,
-                }
-            )
-        )
+        document = {
+            "seeds": len(seed_range),
+            "failures": failures,
+            "messages": messages,
+            "converged_after": {"median_s": median_time, "most_s": max_time},
+            "wall_seconds": seconds,
+        }
+        click.echo(json.dumps(document))
     else:
         click.echo(
-            f"{len(chosen):,} seeds in {seconds:.0f} s, {messages:,} messages: "
+            f"{len(seed_range):,} seeds in {seconds:.0f} s, {messages:,} messages: "
             f"{len(failures) or 'none'} failed"
         )
-        if took:
+        if convergence_times:
             click.echo(
-                f"converged after the last fault: median {median(took):.1f} s, "
-                f"most {max(took):.1f} s"
+                f"converged after the last fault: median {median_time:.1f} s, max {max_time:.1f} s"
             )
     if failures:
         context.exit(EXIT_VIOLATION)

@@ -1,13 +1,22 @@
-"""The verb `incidents`: how reliably a cluster tells people what happened to it."""
+"""The subcommand `incidents`, a chaos test of alert notifications."""
 
 from __future__ import annotations
 
 import json
-import os
+from typing import TYPE_CHECKING
 
 import click
 
-from priomon_sim.cli.options import JSON_OPTION, parse_seed_range
+from priomon_sim.cli.options import (
+    JOBS_OPTION,
+    JSON_OPTION,
+    NO_PROGRESS_OPTION,
+    count_workers,
+    parse_seed_range,
+)
+
+if TYPE_CHECKING:
+    from priomon_sim.invariants.alerting import AlertingResult
 
 
 @click.command()
@@ -16,78 +25,81 @@ from priomon_sim.cli.options import JSON_OPTION, parse_seed_range
     metavar="FIRST..LAST",
     default="1..10",
     show_default=True,
-    help="Seeds of the runs. Each has about 30 incidents.",
+    help="Seeds to run. Each run has about 30 incidents.",
 )
-@click.option("--jobs", type=click.IntRange(min=1), help="Processes. [default: one per core]")
+@JOBS_OPTION
 @JSON_OPTION
-@click.option("--quiet", is_flag=True, help="No progress.")
+@NO_PROGRESS_OPTION
 def incidents(seeds: str, jobs: int | None, as_json: bool, quiet: bool) -> None:
-    """Find out how truthfully a cluster tells people what happens to it.
+    """Measure how reliably notifications are sent during faults.
 
-    Each run is a cluster whose nodes crash, are cut off from each other, restart for an upgrade,
-    and die while they tell people. At last its power fails, and some nodes do not come back.
+    Each run simulates a cluster in which nodes crash, are partitioned, restart for an upgrade, and
+    die while sending a notification. It ends with a power failure, after which some nodes do not
+    come back.
     """
-    from priomon_results.stats.quantiles import percentiles
-    from priomon_sim.invariants.alerting import (
-        FALSE_DEATHS,
-        FLAWS,
-        LOSS,
-        NODES,
-        AlertingResult,
-        run_chaos_test,
-    )
+    from priomon_sim.invariants.alerting import AlertingResult, run_chaos_test
     from priomon_sim.runner.pools import compute_all
-    from priomon_sim.runner.progress import sweep_progress
-    from priomon_sim.sweeps.run import RunCounts
+    from priomon_sim.runner.progress import RunCounts, sweep_progress
 
-    chosen, heard = parse_seed_range(seeds), AlertingResult()
+    seed_range = parse_seed_range(seeds)
+    total = AlertingResult()
     with sweep_progress("runs", quiet or as_json) as progress:
-        for done, one in enumerate(
-            compute_all(run_chaos_test, chosen, jobs or len(os.sched_getaffinity(0))), 1
-        ):
-            heard.add(one)
-            progress(RunCounts(len(chosen), done))
-    delays, direct, powerless = map(
-        percentiles, (heard.delays, heard.first_try_delays, heard.outage_delays)
-    )
-    count = len(heard.delays) + len(heard.outage_delays)
+        results = compute_all(run_chaos_test, seed_range, count_workers("processes", jobs))
+        for done, result in enumerate(results, 1):
+            total.add(result)
+            progress(RunCounts(len(seed_range), done))
     if as_json:
-        answer = {
-            "counts": {"incidents": count, **heard.counts},
-            "delays": delays,
-            "direct_delays": direct,
-            "powerless_delays": powerless,
-        }
-        click.echo(
-            json.dumps(
-                answer
-                | {
-                    "longest_fine_seconds": heard.max_false_ok_seconds,
-                    "findings": sorted(heard.findings),
-                }
-            )
-        )
-        return
-    for finding in sorted(heard.findings):
+        _print_json(total)
+    else:
+        _print_text(total, len(seed_range))
+
+
+def _count_incidents(result: AlertingResult) -> int:
+    return len(result.delays) + len(result.outage_delays)
+
+
+def _print_json(result: AlertingResult) -> None:
+    from priomon_results.stats.quantiles import percentiles
+
+    document = {
+        "counts": {"incidents": _count_incidents(result), **result.counts},
+        "delays": percentiles(result.delays),
+        "direct_delays": percentiles(result.first_try_delays),
+        "powerless_delays": percentiles(result.outage_delays),
+        "longest_fine_seconds": result.max_false_ok_seconds,
+        "findings": sorted(result.findings),
+    }
+    click.echo(json.dumps(document))
+
+
+def _print_text(result: AlertingResult, runs: int) -> None:
+    from priomon_results.stats.quantiles import percentiles
+    from priomon_sim.invariants.alerting import FALSE_DEATHS, FLAWS, LOSS, NODES
+
+    for finding in sorted(result.findings):
         click.echo(finding)
     click.echo(
-        f"{count:,} incidents in {len(chosen):,} clusters of {NODES} nodes that lose "
-        f"{LOSS * 100:g} % of their datagrams"
+        f"{_count_incidents(result):,} incidents in {runs:,} clusters of {NODES} nodes with "
+        f"{LOSS * 100:g}% packet loss"
     )
-    told = {
-        "people heard after": delays,
-        "where no message failed": direct,
-        "of who did not come back with the power": powerless,
+    delays_by_label = {
+        "notification delay": result.delays,
+        "delay if the first attempt to send succeeded": result.first_try_delays,
+        "delay for nodes lost in the power failure": result.outage_delays,
     }
-    for what, found in [each for each in told.items() if each[1]["max"] is not None]:
+    for label, delays in delays_by_label.items():
+        stats = percentiles(delays)
+        if stats["max"] is not None:
+            click.echo(
+                f"{label}: median {stats['p50']:.1f} s, p99 {stats['p99']:.1f} s, "
+                f"max {stats['max']:.1f} s"
+            )
+    for flaw, label in FLAWS.items():
         click.echo(
-            f"{what}: median {found['p50']:.1f} s, 99 % {found['p99']:.1f} s, "
-            f"longest {found['max']:.1f} s"
+            f"{label}: {result.counts[flaw]} alerts, {result.counts[f'end {flaw}']} recoveries"
         )
-    for flaw, meaning in FLAWS.items():
-        click.echo(f"{meaning}: {heard.counts[flaw]}, ends {heard.counts[f'end {flaw}']}")
     click.echo(
-        "a page showed all as fine while a node was missing: "
-        f"for at most {heard.max_false_ok_seconds:.1f} s"
+        "longest time that a dashboard showed no problem while a node was down: "
+        f"{result.max_false_ok_seconds:.1f} s"
     )
-    click.echo(f"held dead though nothing was wrong: {heard.counts[FALSE_DEATHS]}")
+    click.echo(f"healthy nodes declared dead: {result.counts[FALSE_DEATHS]}")

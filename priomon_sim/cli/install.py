@@ -1,15 +1,11 @@
-"""What an installation may lack for simulations, and the command that adds it: libraries, and
-compiled modules.
-"""
+"""Install advice for missing dependencies, and the subcommand `compile`."""
 
 from __future__ import annotations
 
 import json
-import os
 import shlex
 import sys
 import tomllib
-from functools import cache
 from importlib.machinery import PathFinder
 from importlib.metadata import PackageNotFoundError, distribution
 from pathlib import Path
@@ -18,26 +14,24 @@ from urllib.parse import unquote, urlsplit
 
 import click
 
-from priomon_core import IS_COMPILED, ROOT
+from priomon_core import ROOT
 
 
 class SimulatorGroup(click.Group):
-    """Verbs that need more libraries than an agent does."""
+    """A group of subcommands that need the optional dependencies of the extra `sim`."""
 
     def invoke(self, context: click.Context) -> Any:
-        """Call a verb. Raises `click.ClickException` that tells how to install what is missing."""
+        """Run a subcommand, and turn a missing module into an error with install advice."""
         try:
             return super().invoke(context)
         except ModuleNotFoundError as error:
             raise click.ClickException(
-                f"{error.name} is not installed; simulations need it: {_how()}"
+                f"{error.name} is not installed; simulations need it: {_install_command()}"
             ) from error
 
 
-def _how() -> str:
-    """The command that installs the libraries of the simulator, from where PrioMon itself was
-    installed (PEP 610).
-    """
+def _install_command() -> str:
+    """Return the command that installs the extra `sim` from PrioMon's own source (PEP 610)."""
     try:
         source = json.loads(distribution("priomon").read_text("direct_url.json") or "{}")
     except PackageNotFoundError:
@@ -48,64 +42,50 @@ def _how() -> str:
         return "in a clone of PrioMon: pip install '.[sim]'"
     if "vcs_info" in source:
         url = f"{source['vcs_info']['vcs']}+{url}"
-        # Without it, the installer would fetch the default branch.
+        # Without the revision, the installer would fetch the default branch.
         if revision := source["vcs_info"].get("commit_id"):
             url += f"@{revision}"
-    installer, extras = _installer()
+    installer, extras = _find_installer()
     if source.get("dir_info", {}).get("editable"):
         return shlex.join([*installer, "--editable", f"{folder}[{extras}]"])
     return shlex.join([*installer, f"priomon[{extras}] @ {url}"])
 
 
-def _installer() -> tuple[list[str], str]:
-    """Return the command that installs into this environment, and the extras to ask for."""
+def _find_installer() -> tuple[list[str], str]:
+    """Return the command that installs into this environment, and the extras to request."""
     receipt = Path(sys.prefix, "uv-receipt.toml")
-    if receipt.is_file():  # `uv tool install` removes the extras that it is not asked for again
-        requirements = (
-            tomllib.loads(receipt.read_text("utf-8")).get("tool", {}).get("requirements", [])
-        )
-        extras = {
-            extra
-            for one in requirements
-            if isinstance(one, dict) and one["name"] == "priomon"
-            for extra in one.get("extras", [])
-        }
-        return ["uv", "tool", "install"], ",".join(sorted({"sim", *extras}))
-    if PathFinder.find_spec("pip") is None:  # as in an environment made by `uv venv`
+    if receipt.is_file():
+        # `uv tool install` removes any installed extras that are not requested again.
+        extras = {"sim"}
+        tool = tomllib.loads(receipt.read_text("utf-8")).get("tool", {})
+        for requirement in tool.get("requirements", []):
+            if isinstance(requirement, dict) and requirement["name"] == "priomon":
+                extras.update(requirement.get("extras", []))
+        return ["uv", "tool", "install"], ",".join(sorted(extras))
+    if PathFinder.find_spec("pip") is None:  # `uv venv` creates environments without pip
         return ["uv", "pip", "install", "--python", sys.executable], "sim"
     return [sys.executable, "-m", "pip", "install"], "sim"
 
 
-@cache
-def warn_if_not_compiled() -> None:
-    """Say once on stderr how to make simulations faster, if they run as plain Python though nobody
-    asked for that.
-    """
-    if not (IS_COMPILED or os.environ.get("PRIOMON_PURE")):
-        print(
-            (
-                "note: simulations run as plain Python here, several times slower than compiled; "
-                "once: priomon sim compile"
-            ),
-            file=sys.stderr,
-        )
-
-
 @click.command("compile")
 def compile_() -> None:
-    """Compile the simulator, which makes it several times as fast.
+    """Compile the simulator to make it several times faster.
 
-    It takes minutes, needs a C compiler, and changes no result.
+    This takes a few minutes and needs a C compiler. The results of simulations stay the same.
     """
     for library in ("Cython", "setuptools"):
         if PathFinder.find_spec(library) is None:
-            raise click.ClickException(f"{library} is not installed; compiling needs it: {_how()}")
+            raise click.ClickException(
+                f"{library} is not installed; compiling needs it: {_install_command()}"
+            )
 
     from priomon_sim.compiling import compile_in_place
 
-    click.echo("compiling; this takes some minutes", err=True)
+    click.echo("compiling; this takes a few minutes", err=True)
     try:
         count = compile_in_place(ROOT)
-    except Exception as error:  # of setuptools, Cython or the compiler, which share no base class
-        raise click.ClickException(f"the simulator stays plain Python: {error}") from error
-    click.echo(f"{count} modules are compiled")
+    except Exception as error:  # errors of setuptools, Cython and the compiler have no common base
+        raise click.ClickException(
+            f"compiling failed, so the simulator will run as plain Python: {error}"
+        ) from error
+    click.echo(f"compiled {count} modules")

@@ -1,8 +1,4 @@
-"""The command line: `python -m priomon_sim SCENARIO` runs a scenario; verbs look at what runs have
-stored.
-
-Verbs import what they need when they are called, so that `--help` answers at once.
-"""
+"""The entry point of `python -m priomon_sim`, and the subcommands for single runs."""
 
 from __future__ import annotations
 
@@ -14,7 +10,6 @@ import sys
 import warnings
 from collections.abc import Sequence
 from dataclasses import asdict
-from difflib import get_close_matches
 from math import ceil
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -23,6 +18,7 @@ import click
 
 from priomon_core import __version__
 from priomon_core.errors import PriomonError
+from priomon_sim.cli.bench import bench
 from priomon_sim.cli.compare import compare
 from priomon_sim.cli.fuzz import check, fuzz
 from priomon_sim.cli.incidents import incidents
@@ -31,8 +27,11 @@ from priomon_sim.cli.options import (
     DATABASE_ARGUMENT,
     JSON_OPTION,
     OUTPUT_OPTION,
+    PLOTS_FOLDER_OPTION,
     QUIET_OPTION,
+    RUN_OPTION,
     SCENARIO_ARGUMENT,
+    SEED_OPTION,
     SET_OPTION,
     figure_options,
     make_folder,
@@ -43,12 +42,16 @@ from priomon_sim.cli.play import play
 from priomon_sim.cli.sweep import points, saving, sweep, sweep_plot, tournament
 from priomon_sim.cli.tune import tune
 from priomon_sim.cli.why import why
+from priomon_sim.suggestions import did_you_mean
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
 
-EXIT_FAILED, EXIT_USAGE, EXIT_INTERRUPTED = 1, 2, 130
-EXIT_CODES = {  # by name, so that no module is imported for an error that did not happen
+EXIT_FAILED = 1
+EXIT_USAGE = 2
+EXIT_INTERRUPTED = 130
+# Keyed by class name, because importing the classes would load the whole simulator.
+EXIT_CODES = {
     "CompareError": EXIT_USAGE,
     "CodeMismatchError": EXIT_USAGE,
     "ScenarioError": EXIT_USAGE,
@@ -59,83 +62,80 @@ EXIT_CODES = {  # by name, so that no module is imported for an error that did n
     "TraceError": EXIT_USAGE,
     "InterruptedRunError": EXIT_INTERRUPTED,
 }
+GROUP_OPTIONS = ("--help", "--version", "--debug")
+HELP_SECTIONS = {
+    "Run a scenario": ("run", "validate", "play", "why", "saving"),
+    "Read results": ("show", "report", "plot", "export", "compare"),
+    "Run many variants": ("sweep", "points", "sweep-plot", "tournament", "tune"),
+    "Test the protocol": ("check", "fuzz", "incidents"),
+    "Other commands": ("compile", "schema", "bench"),
+}
+
+RUNS_OPTION = click.option(
+    "--run",
+    "run_ids",
+    type=int,
+    multiple=True,
+    help="ID of a run. Repeat it to compare several. [default: the latest complete run]",
+)
 
 
 class MainGroup(SimulatorGroup):
-    """A group of verbs in which a first word that is no verb means `run` that scenario."""
+    """The top-level command group, whose default subcommand is `run`."""
 
     def parse_args(self, context: click.Context, args: list[str]) -> list[str]:
-        """Put `run` before what is neither a verb nor an option of the group.
+        """Insert `run` unless the first argument is a subcommand or an option of the group.
 
-        Raises `click.UsageError` for a verb with a typing error.
+        Raises `click.UsageError` if the first argument looks like a misspelled subcommand.
         """
-        typed = args[0] if args else ""
-        is_name = (
-            typed
-            and typed not in self.commands
-            and not Path(typed).suffix
-            and not Path(typed).exists()
-        )
-        if is_name and (meant := get_close_matches(typed, self.commands, 1)):
-            raise click.UsageError(
-                f"{typed!r} is neither a verb nor a scenario; did you mean {meant[0]}?", context
-            )
-        if (
-            args
-            and args[0] not in self.commands
-            and args[0] not in ("--help", "--version", "--debug")
-        ):
+        if args and args[0] not in self.commands and args[0] not in GROUP_OPTIONS:
+            first = args[0]
+            is_file = Path(first).suffix or Path(first).exists()
+            if not is_file and (hint := did_you_mean(first, self.commands)):
+                raise click.UsageError(
+                    f"{first!r} is neither a subcommand nor a scenario file; {hint}", context
+                )
             args.insert(0, "run")
         return super().parse_args(context, args)
 
+    def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the subcommands by topic instead of alphabetically."""
+        name_width = max(map(len, self.commands))
+        for title, names in HELP_SECTIONS.items():
+            rows = [
+                (name.ljust(name_width), self.commands[name].get_short_help_str(sys.maxsize))
+                for name in names
+            ]
+            with formatter.section(title):
+                formatter.write_dl(rows)
+
     def invoke(self, context: click.Context) -> Any:
-        """Tell errors of ours in one line and with their exit code; a traceback is for `--debug`."""
-        # Starting more takes numpy longer than they save.
+        """Run a subcommand, and report expected errors without a traceback unless `--debug` is set."""
+        # numpy takes longer to start more threads than they would save.
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
         warnings.showwarning = lambda message, *_: click.echo(f"warning: {message}", err=True)
         try:
             return super().invoke(context)
         except BrokenPipeError:
-            # The reader, such as `head`, has seen enough; click ends the program in silence.
+            # The reader, such as `head`, has exited. click handles this silently.
             raise
         except (PriomonError, OSError) as error:
             if context.params["debug"]:
                 raise
-            told = (
-                str(error)
-                if isinstance(error, PriomonError)
-                else f"{error}; check the file or pipe that this command reads or writes"
-            )
-            click.echo(told if "\n" in told else f"error: {told}", err=True)
+            message = str(error)
+            if not isinstance(error, PriomonError):
+                message += "; check the file or pipe that this command reads or writes"
+            if "\n" not in message:  # a list of problems has a location at the start of each line
+                message = f"error: {message}"
+            click.echo(message, err=True)
             context.exit(EXIT_CODES.get(type(error).__name__, EXIT_FAILED))
         except MemoryError:
-            click.echo(
-                (
-                    "error: out of memory; use fewer nodes or a shorter duration (`validate` "
-                    "estimates what a run needs)"
-                ),
-                err=True,
-            )
+            advice = "use fewer nodes or a shorter duration (`validate` estimates the memory)"
+            click.echo(f"error: out of memory; {advice}", err=True)
             context.exit(EXIT_FAILED)
         except KeyboardInterrupt:
             click.echo("interrupted", err=True)
             context.exit(EXIT_INTERRUPTED)
-
-
-RUN_OPTION = click.option(
-    "--run",
-    "number",
-    type=int,
-    help="Id of a run in the store, as `show` lists them. [default: the latest complete one]",
-)
-
-RUNS_OPTION = click.option(
-    "--run",
-    "numbers",
-    type=int,
-    multiple=True,
-    help="Id of a run; repeated: compare them. [default: the latest complete one]",
-)
 
 
 @click.group(
@@ -143,35 +143,34 @@ RUNS_OPTION = click.option(
     context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110},
 )
 @click.version_option(__version__, prog_name="priomon")
-@click.option("--debug", is_flag=True, help="Show the traceback of an error.")
+@click.option("--debug", is_flag=True, help="Show a traceback for errors.")
 def main(debug: bool) -> None:
-    """Simulate clusters of up to thousands of machines.
+    """Simulate clusters with up to thousands of machines.
+
+    To run a scenario, give its file as the first argument:
 
     \b
-    python -m priomon_sim scenarios/quick.yaml           run a scenario, results in results/quick/
-    python -m priomon_sim scenarios/quick.yaml --seeds 1..5 --set gossip.fanout=2
-    python -m priomon_sim show results/quick/quick.db    list the runs in a store
+    python -m priomon_sim scenarios/quick.yaml
+    python -m priomon_sim scenarios/quick.yaml --seeds 1..5 --set nodes=200
+    python -m priomon_sim show results/quick/quick.db
 
-    A first word that is no verb is a scenario to run. Exit codes: 0 done, 1 failed, 2 usage or a
-    bad scenario, 130 interrupted.
+    Exit codes: 0 success, 1 failure, 2 invalid usage or scenario, 130 interrupted.
     """
-    # Else Python takes a large world apart before it ends, which takes seconds.
+    # Skip the garbage collection at exit, which takes seconds after a large simulation.
     atexit.register(gc.freeze)
 
 
 @main.command()
 @SCENARIO_ARGUMENT
 @SET_OPTION
+@SEED_OPTION
 @click.option(
-    "--seed", type=click.IntRange(min=0), help="Seed of the run. [default: the scenario's]"
-)
-@click.option(
-    "--seeds", metavar="FIRST..LAST", help="Run once for each seed of a range, such as 1..5."
+    "--seeds", metavar="FIRST..LAST", help="Run once for each seed in a range, such as 1..5."
 )
 @click.option(
     "--baseline",
     type=click.Path(path_type=Path),
-    help="Compare bytes, lag and error with this scenario, which runs first unless stored.",
+    help="Scenario to compare traffic, lag and error with. It runs first, unless it is stored.",
 )
 @OUTPUT_OPTION
 @click.option("--details", is_flag=True, help="Print all measures instead of the short summary.")
@@ -188,34 +187,46 @@ def run(
     quiet: bool,
     details: bool = False,
 ) -> None:
-    """Run SCENARIO (the default verb): rows into a store, plots, a report, and a summary on the
-    screen.
+    """Run a scenario (the default subcommand).
+
+    Prints a summary, and writes a database, plots and an HTML report.
 
     \b
     python -m priomon_sim scenarios/loss20.yaml
     python -m priomon_sim run scenarios/loss20.yaml --baseline scenarios/baseline-demon.yaml
     """
-    if seed is not None and seeds is not None:
-        raise click.UsageError("--seed and --seeds exclude each other")
-    chosen = load_scenarios(
-        scenario, overrides if seed is None else (*overrides, f"seed={seed}"), seeds
-    )
-    baselines = (
-        [] if baseline is None else [_load(baseline, [("seed", str(one.seed))]) for one in chosen]
-    )
-    folder = output or Path("results") / chosen[0].name
-    make_folder(folder)
+    if seed is not None:
+        if seeds is not None:
+            raise click.UsageError("--seed and --seeds cannot be used together")
+        overrides = (*overrides, f"seed={seed}")
+    scenarios = load_scenarios(scenario, overrides, seeds)
 
     from priomon_sim.runner.experiment import run_all
     from priomon_sim.runner.progress import run_progress
+    from priomon_sim.scenario.document import load
 
-    again = [str(folder / "scenario.yaml"), *(["--seeds", seeds] if seeds else [])]
-    command = ["python", "-m", "priomon_sim", *(sys.argv[1:] if baselines else again)]
-    summaries = run_all(chosen, baselines, folder, lambda one: run_progress(one, quiet), command)
+    baselines = []
+    if baseline is not None:
+        baselines = [load(baseline, [("seed", str(each.seed))]) for each in scenarios]
+    folder = output or Path("results") / scenarios[0].name
+    make_folder(folder)
+
+    # The report shows this command for reproducing the run. The saved scenario.yaml includes all
+    # overrides, but not the baseline.
+    command = ["python", "-m", "priomon_sim"]
+    if baselines:
+        command += sys.argv[1:]
+    else:
+        command.append(str(folder / "scenario.yaml"))
+        if seeds:
+            command += ["--seeds", seeds]
+
+    summaries = run_all(
+        scenarios, baselines, folder, lambda each: run_progress(each, quiet), command
+    )
     if as_json:
-        click.echo(
-            json.dumps(summaries[0] if seeds is None else {"runs": summaries}, allow_nan=False)
-        )
+        document = summaries[0] if seeds is None else {"runs": summaries}
+        click.echo(json.dumps(document, allow_nan=False))
     elif not quiet:
         from priomon_sim.cli.tables import print_details, print_overview
 
@@ -226,23 +237,38 @@ def run(
         click.echo(f"report: {summaries[0]['report']}")
 
 
+def load_scenarios(path: Path, overrides: Sequence[str], seeds: str | None) -> list[Scenario]:
+    """Load a scenario once, or once per seed if `seeds` is a range FIRST..LAST.
+
+    Raises `ScenarioError` and `click.UsageError`.
+    """
+    from priomon_sim.scenario.document import load
+
+    if not seeds:
+        return [load(path, parse_overrides(overrides))]
+    return [load(path, parse_overrides(overrides, seed)) for seed in parse_seed_range(seeds)]
+
+
 @main.command()
 @SCENARIO_ARGUMENT
 @SET_OPTION
 def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
-    """Check SCENARIO and what it refers to (graph, trace) without running it."""
-    from priomon_sim.runner.build import available_memory, plan_cluster
+    """Check a scenario and its files without running it.
 
-    checked = _load(scenario, parse_overrides(overrides))
-    plan = plan_cluster(checked)
-    size = f"{checked.nodes:,} nodes, {plan.graph.edge_count:,} edges, {checked.duration / 1e9:g} s"
-    click.echo(
-        f"{scenario}: ok: {size}, {ceil(plan.peak_memory / 1e6):,} MB of memory, "
-        f"hash {checked.hash}"
-    )
-    if plan.peak_memory > (left := available_memory()):
+    Also estimates how much memory the run needs.
+    """
+    from priomon_sim.runner.build import available_memory, plan_cluster
+    from priomon_sim.scenario.document import load
+
+    loaded = load(scenario, parse_overrides(overrides))
+    plan = plan_cluster(loaded)
+    size = f"{loaded.nodes:,} nodes, {plan.graph.edge_count:,} edges, {loaded.duration / 1e9:g} s"
+    megabytes = ceil(plan.peak_memory / 1e6)
+    click.echo(f"{scenario}: ok: {size}, {megabytes:,} MB of memory, hash {loaded.hash}")
+    available = available_memory()
+    if plan.peak_memory > available:
         click.echo(
-            f"note: it cannot run here: this machine has {left / 1e6:,.0f} MB of memory left"
+            f"note: too large for this machine, which has {available / 1e6:,.0f} MB of free memory"
         )
     for note in plan.notes:
         click.echo(f"note: {note}")
@@ -252,7 +278,7 @@ def validate(scenario: Path, overrides: tuple[str, ...]) -> None:
 @DATABASE_ARGUMENT
 @JSON_OPTION
 def show(database: Path, as_json: bool) -> None:
-    """List the runs in a store."""
+    """List the runs in a database."""
     from priomon_results.store import Store
     from priomon_sim.cli.tables import print_runs
 
@@ -267,15 +293,10 @@ def show(database: Path, as_json: bool) -> None:
 @main.command()
 @DATABASE_ARGUMENT
 @RUNS_OPTION
-@click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path),
-    help="Folder of the pictures. [default: plots beside the store]",
-)
+@PLOTS_FOLDER_OPTION
 @figure_options
-def plot(database: Path, numbers: tuple[int, ...], output: Path | None, **how: Any) -> None:
-    """Draw the plots of stored runs as PNG and SVG, or for a paper.
+def plot(database: Path, run_ids: tuple[int, ...], output: Path | None, **style: Any) -> None:
+    """Plot stored runs as PNG, SVG or PDF.
 
     \b
     python -m priomon_sim plot results/quick/quick.db --width "85 mm" --no-title
@@ -286,8 +307,8 @@ def plot(database: Path, numbers: tuple[int, ...], output: Path | None, **how: A
     folder = output or database.parent / "plots"
     make_folder(folder)
     with Store(database, readonly=True) as store:
-        for picture in draw_all(store, numbers or [store.run().id], folder, **how):
-            click.echo(picture)
+        for path in draw_all(store, run_ids or [store.run().id], folder, **style):
+            click.echo(path)
 
 
 @main.command()
@@ -297,24 +318,18 @@ def plot(database: Path, numbers: tuple[int, ...], output: Path | None, **how: A
     "-o",
     "--output",
     type=click.Path(path_type=Path),
-    help="Folder of the report. [default: the store's]",
+    help="Folder for the report. [default: the database's folder]",
 )
-def report(database: Path, numbers: tuple[int, ...], output: Path | None) -> None:
-    """Draw the plots of stored runs and write their report, one self-contained HTML file."""
+def report(database: Path, run_ids: tuple[int, ...], output: Path | None) -> None:
+    """Write a self-contained HTML report of stored runs."""
     from priomon_results.store import Store
     from priomon_sim.runner.experiment import write_outputs
 
     folder = output or database.parent
     make_folder(folder)
+    command = ["python", "-m", "priomon_sim", *sys.argv[1:]]
     with Store(database, readonly=True) as store:
-        click.echo(
-            write_outputs(
-                store,
-                numbers or [store.run().id],
-                folder,
-                ["python", "-m", "priomon_sim", *sys.argv[1:]],
-            )
-        )
+        click.echo(write_outputs(store, run_ids or [store.run().id], folder, command))
 
 
 @main.command()
@@ -323,138 +338,50 @@ def report(database: Path, numbers: tuple[int, ...], output: Path | None) -> Non
 @RUN_OPTION
 @click.option(
     "--format",
-    "form",
+    "file_format",
     type=click.Choice(["csv", "json", "parquet"]),
     default="csv",
     show_default=True,
-    help="Format of the rows.",
+    help="Output format.",
 )
 @click.option("-o", "--output", default="-", show_default="standard output", help="File to write.")
-def export(database: Path, table: str, number: int | None, form: Any, output: str) -> None:
-    """Write a TABLE of a run as CSV, JSON or Parquet.
+def export(database: Path, table: str, run_id: int | None, file_format: Any, output: str) -> None:
+    """Export a table of a run as CSV, JSON or Parquet.
 
     \b
     python -m priomon_sim export results/loss20/loss20.db sample -o sample.csv
     """
-    from priomon_results.files import export_table as write
+    from priomon_results.files import export_table
     from priomon_results.store import Store
 
     with Store(database, readonly=True) as store:
-        rows = write(store, store.run(number).id, table, form, output)
+        rows = export_table(store, store.run(run_id).id, table, file_format, output)
     if output != "-":
-        click.echo(f"{rows} rows in {output}", err=True)
-
-
-for verb in (
-    compare,
-    sweep,
-    points,
-    sweep_plot,
-    tournament,
-    tune,
-    saving,
-    check,
-    fuzz,
-    incidents,
-    why,
-    play,
-    compile_,
-):
-    main.add_command(verb)
+        click.echo(f"wrote {rows} rows to {output}", err=True)
 
 
 @main.command()
 def schema() -> None:
-    """Print the JSON Schema of a scenario file, for editors."""
-    from priomon_sim.scenario.document import schema as describe
+    """Print the JSON Schema of scenario files, for editors."""
+    from priomon_sim.scenario import document
 
-    click.echo(json.dumps(describe(), indent=2))
-
-
-@main.group()
-def bench() -> None:
-    """Measure how fast the simulator is."""
+    click.echo(json.dumps(document.schema(), indent=2))
 
 
-NODES_OPTION = click.option(
-    "--nodes", type=click.IntRange(min=2), default=1000, show_default=True, help="Number of nodes."
-)
-SECONDS_OPTION = click.option(
-    "--seconds", type=click.IntRange(min=1), default=60, show_default=True, help="Virtual time."
-)
-LOSS_OPTION = click.option(
-    "--loss",
-    type=click.FloatRange(0, 1),
-    default=0.2,
-    show_default=True,
-    help="Share of datagrams that are lost.",
-)
-
-
-@bench.command()
-@NODES_OPTION
-@SECONDS_OPTION
-@LOSS_OPTION
-@JSON_OPTION
-def exchange(as_json: bool, **size: Any) -> None:
-    """Time bare exchanges: every node publishes in every round, nothing is filtered, measured or
-    stored.
-    """
-    _measure("exchange", as_json, **size)
-
-
-@bench.command()
-@NODES_OPTION
-@SECONDS_OPTION
-@LOSS_OPTION
-@JSON_OPTION
-def clock(as_json: bool, **size: Any) -> None:
-    """Time the same events with nothing in them: what the clock costs before the protocol runs."""
-    _measure("clock", as_json, **size)
-
-
-@bench.command()
-@NODES_OPTION
-@SECONDS_OPTION
-@JSON_OPTION
-def store(as_json: bool, **size: Any) -> None:
-    """Time the store: one row per node and second, in batches as runs do it, and with a commit for
-    each.
-    """
-    from tempfile import TemporaryDirectory
-
-    with TemporaryDirectory() as folder:
-        _measure("store", as_json, folder=Path(folder), **size)
-
-
-def _measure(name: str, as_json: bool, **arguments: Any) -> None:
-    """Run a benchmark and print its figures."""
-    from priomon_sim.runner import bench
-
-    figures = getattr(bench, name)(**arguments)
-    if as_json:
-        click.echo(json.dumps(figures))
-        return
-    for key, value in figures.items():
-        click.echo(
-            f"{key.replace('_', ' '):26} {f'{value:,.4g}' if isinstance(value, float) else value}"
-        )
-
-
-def load_scenarios(path: Path, overrides: Sequence[str], seeds: str | None) -> list[Scenario]:
-    """The scenario at `path`, once for each seed of a range FIRST..LAST if there is one.
-
-    Raises `ScenarioError`, `click.UsageError`.
-    """
-    settings = parse_overrides(overrides)
-    return (
-        [_load(path, [*settings, ("seed", str(seed))]) for seed in parse_seed_range(seeds)]
-        if seeds
-        else [_load(path, settings)]
-    )
-
-
-def _load(path: Path, overrides: Sequence[tuple[str, str]]) -> Scenario:
-    from priomon_sim.scenario.document import load
-
-    return load(path, overrides)
+for _command in (
+    bench,
+    check,
+    compare,
+    compile_,
+    fuzz,
+    incidents,
+    play,
+    points,
+    saving,
+    sweep,
+    sweep_plot,
+    tournament,
+    tune,
+    why,
+):
+    main.add_command(_command)

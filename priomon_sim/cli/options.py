@@ -1,4 +1,4 @@
-"""What verbs of the command line share: arguments, options, and how they are read."""
+"""Arguments, options and parsers that several subcommands share."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ import click
 POOL_KINDS = ("processes", "serial", "dask")
 
 
-def _where(context: click.Context, parameter: click.Parameter, value: str) -> str:
-    if value in POOL_KINDS or (value.startswith("dask://") and len(value) > len("dask://")):
+def _check_pool_kind(context: click.Context, parameter: click.Parameter, value: str) -> str:
+    is_dask_address = value.startswith("dask://") and value != "dask://"
+    if value in POOL_KINDS or is_dask_address:
         return value
     raise click.BadParameter(
         f"found {value!r}, expected {', '.join(POOL_KINDS)} or dask://HOST:PORT"
@@ -22,97 +23,109 @@ def _where(context: click.Context, parameter: click.Parameter, value: str) -> st
 
 
 SCENARIO_ARGUMENT = click.argument("scenario", type=click.Path(path_type=Path))
+DATABASE_ARGUMENT = click.argument("database", type=click.Path(path_type=Path))
 SET_OPTION = click.option(
     "--set",
     "overrides",
     multiple=True,
     metavar="PATH=VALUE",
-    help="Change a setting, such as gossip.fanout=3. May be repeated.",
+    help="Override a setting, such as gossip.fanout=3. Can be repeated.",
 )
-DATABASE_ARGUMENT = click.argument("database", type=click.Path(path_type=Path))
-JSON_OPTION = click.option(
-    "--json", "as_json", is_flag=True, help="Print one JSON document on stdout instead of a table."
+SEED_OPTION = click.option(
+    "--seed", type=click.IntRange(min=0), help="Random seed. [default: the scenario's seed]"
 )
+RUN_OPTION = click.option(
+    "--run",
+    "run_id",
+    type=int,
+    help="ID of a run, as listed by `show`. [default: the latest complete run]",
+)
+JOBS_OPTION = click.option(
+    "--jobs",
+    type=click.IntRange(min=1),
+    help="Number of worker processes on this machine. [default: one per core]",
+)
+JSON_OPTION = click.option("--json", "as_json", is_flag=True, help="Print JSON instead of text.")
 OUTPUT_OPTION = click.option(
     "-o",
     "--output",
     type=click.Path(path_type=Path),
-    help="Folder of the results. [default: results/NAME]",
+    help="Folder for the results. [default: results/NAME]",
 )
-QUIET_OPTION = click.option(
-    "--quiet", is_flag=True, help="No progress and no table; errors still show."
+PLOTS_FOLDER_OPTION = click.option(
+    "-o",
+    "--output",
+    type=click.Path(path_type=Path),
+    help="Folder for the plots. [default: plots/ next to the database]",
 )
+QUIET_OPTION = click.option("--quiet", is_flag=True, help="Print only errors.")
+NO_PROGRESS_OPTION = click.option("--quiet", is_flag=True, help="Hide the progress bar.")
 
 
-def sweep_options(verb: Callable[..., None]) -> Callable[..., None]:
-    """The options of a verb that runs the points of a sweep."""
-    for option in (
-        QUIET_OPTION,
-        JSON_OPTION,
-        OUTPUT_OPTION,
-        click.option(
-            "--jobs",
-            type=click.IntRange(min=1),
-            help="Workers on this machine. [default: one per core]",
-        ),
-        click.option(
-            "--on",
-            default="processes",
-            show_default=True,
-            metavar="WHERE",
-            callback=_where,
-            help="Where to run: processes (of this machine), serial (in this process), "
-            "dask (a local cluster) or dask://HOST:PORT (any "
-            "cluster).",
-        ),
-    ):
-        verb = option(verb)
-    return verb
+def sweep_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options of subcommands that run many simulations."""
+    on_option = click.option(
+        "--on",
+        default="processes",
+        show_default=True,
+        metavar="WHERE",
+        callback=_check_pool_kind,
+        help="Where to run: processes (on this machine), serial (in this process), "
+        "dask (a local Dask cluster) or dask://HOST:PORT (an existing Dask cluster).",
+    )
+    for option in (QUIET_OPTION, JSON_OPTION, OUTPUT_OPTION, JOBS_OPTION, on_option):
+        command = option(command)
+    return command
 
 
-def figure_options(verb: Callable[..., None]) -> Callable[..., None]:
-    """The options of a verb that draws pictures, as `save` has them."""
-    width = click.option(
+def figure_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the options `width` and `title`, which are passed on to `save_chart`."""
+    width_option = click.option(
         "--width",
         default="",
         metavar="WIDTH",
-        help="Width on paper, such as '85 mm' for a column: writes PDF and SVG.",
+        help="Printed width, such as '85 mm' for one column of a paper. Writes PDF and SVG.",
     )
-    return width(
-        click.option(
-            "--title/--no-title",
-            default=True,
-            help="Title and caption in the picture. [default: with them]",
-        )(verb)
+    title_option = click.option(
+        "--title/--no-title",
+        default=True,
+        help="Include the title and the caption. [default: --title]",
     )
+    return width_option(title_option(command))
 
 
 def count_workers(on: str, jobs: int | None) -> int:
-    """How many runs are computed at a time on this machine."""
-    return 1 if on == "serial" else jobs or len(os.sched_getaffinity(0))
+    """Return how many runs to compute in parallel on this machine."""
+    if on == "serial":
+        return 1
+    return jobs or len(os.sched_getaffinity(0))
 
 
 def start_workers(on: str) -> None:
-    """Start the process that workers are forked from, if runs will be there: it loads the simulator
-    while this one does the same.
-    """
+    """Start the fork server early, so that it imports the simulator while this process does."""
     if on == "processes":
         from priomon_sim.runner.pools import start_fork_server
 
         start_fork_server()
 
 
-def parse_overrides(overrides: Sequence[str]) -> list[tuple[str, str]]:
-    """(Path, value) of what was given as PATH=VALUE."""
-    split = [override.partition("=")[::2] for override in overrides]
-    for (path, _), text in zip(split, overrides, strict=True):
-        if not path or "=" not in text:
-            raise click.UsageError(f"--set {text}: expected PATH=VALUE, such as gossip.fanout=3")
-    return split
+def parse_overrides(overrides: Sequence[str], seed: int | None = None) -> list[tuple[str, str]]:
+    """Split each `--set PATH=VALUE` into a pair, and add a pair for `--seed` if it was given."""
+    pairs = []
+    for override in overrides:
+        path, equals, value = override.partition("=")
+        if not path or not equals:
+            raise click.UsageError(
+                f"--set {override}: expected PATH=VALUE, such as gossip.fanout=3"
+            )
+        pairs.append((path, value))
+    if seed is not None:
+        pairs.append(("seed", str(seed)))
+    return pairs
 
 
 def parse_seed_range(text: str) -> range:
-    """The seeds that were given as FIRST..LAST."""
+    """Parse `--seeds FIRST..LAST`. Both ends are included."""
     first, dots, last = text.partition("..")
     if not (dots and first.isdecimal() and last.isdecimal() and int(first) <= int(last)):
         raise click.UsageError(f"--seeds {text}: expected FIRST..LAST, such as 1..5")
@@ -120,17 +133,17 @@ def parse_seed_range(text: str) -> range:
 
 
 def current_command() -> str:
-    """The command that was typed, for reports that tell how to repeat it."""
+    """Return the current command line, which reports show so that a result can be reproduced."""
     return shlex.join(["python", "-m", "priomon_sim", *sys.argv[1:]])
 
 
 def make_folder(folder: Path) -> None:
-    """Make a folder for results. Raises `OutputError`."""
+    """Create an output folder and its parents. Raises `OutputError`."""
     from priomon_results.files import OutputError
 
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise OutputError(
-            f"{folder}: cannot make this folder ({error.strerror}); choose another with -o"
+            f"{folder}: cannot create this folder ({error.strerror}); choose another with -o"
         ) from error

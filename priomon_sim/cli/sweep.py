@@ -1,12 +1,12 @@
-"""The verbs of many runs: `sweep`, `tournament` and `saving` run them, `points` writes their table,
-`sweep-plot` draws it.
+"""The subcommands for sweeps.
+
+`sweep`, `tournament` and `saving` run a sweep. `points` and `sweep-plot` read its results.
 """
 
 from __future__ import annotations
 
 import json
 import re
-from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -14,6 +14,7 @@ import click
 
 from priomon_sim.cli.options import (
     DATABASE_ARGUMENT,
+    PLOTS_FOLDER_OPTION,
     SCENARIO_ARGUMENT,
     SET_OPTION,
     count_workers,
@@ -26,15 +27,20 @@ from priomon_sim.cli.options import (
 )
 
 if TYPE_CHECKING:
+    from priomon_results.formatting import Findings
+    from priomon_results.plots.chart import Chart
+    from priomon_results.store import Store
+    from priomon_results.sweep.table import SweepTable
+    from priomon_sim.runner.progress import RunCounts
     from priomon_sim.sweeps.plan import Plan
 
-EXIT_RUNS_FAILED = 3  # exit code
-MAX_LISTED_POINTS = 20  # lines of a list that may be long
+EXIT_RUNS_FAILED = 3
+MAX_LISTED_POINTS = 20
 SWEEP_OPTION = click.option(
     "--sweep",
-    "number",
+    "sweep_id",
     type=int,
-    help="Id of a sweep in the store. [default: the one that was begun last]",
+    help="ID of a sweep in the database. [default: the one that was started last]",
 )
 
 
@@ -44,15 +50,11 @@ SWEEP_OPTION = click.option(
 @click.option(
     "--dry-run",
     is_flag=True,
-    help="List the points and estimate the time from one pilot run; store nothing.",
+    help="List the points and estimate the time from one pilot run. Nothing is stored.",
 )
+@click.option("--only-failed", is_flag=True, help="Retry the failed runs and nothing else.")
 @click.option(
-    "--only-failed", is_flag=True, help="Run the points again that failed, and no others."
-)
-@click.option(
-    "--limit",
-    type=click.IntRange(min=1),
-    help="Plan this many points at most, drawn evenly from all.",
+    "--limit", type=click.IntRange(min=1), help="Run a random sample of at most this many points."
 )
 @sweep_options
 @click.pass_context
@@ -64,45 +66,50 @@ def sweep(
     dry_run: bool,
     only_failed: bool,
     limit: int | None,
-    **how: Any,
+    **options: Any,
 ) -> None:
-    """Run the variants of SCENARIO that its key `sweep` describes, each with several seeds.
+    """Run a parameter sweep.
 
-    What is stored is not run again: after an interruption, a crash or a change of the values the
-    same command goes on. Where strategies vary, the report tells which one wins (see `tournament`).
+    The section `sweep` of SCENARIO defines the points, and each point runs with several seeds.
+    Stored runs are not repeated, so the same command resumes after an interruption or after you add
+    values. If the sweep varies the strategy, the report names the best one (see `tournament`).
 
     \b
     python -m priomon_sim sweep scenarios/fanout-loss.yaml --dry-run
     python -m priomon_sim sweep scenarios/fanout-loss.yaml
     python -m priomon_sim sweep scenarios/fanout-loss.yaml --on dask://10.0.0.1:8786
 
-    Exit codes: 0 done, 1 it could not go on (disk, cluster), 2 usage or a bad scenario, 3 done but
-    some points failed, 130 interrupted.
+    Exit codes: 0 success, 1 aborted (full disk, lost cluster), 2 invalid usage or scenario, 3 some
+    runs failed, 130 interrupted.
     """
     if not dry_run:
-        start_workers(how["on"])
+        start_workers(options["on"])
     from priomon_sim.sweeps.plan import load_plan
 
-    planned = load_plan(scenario, parse_overrides(overrides), limit)
+    plan = load_plan(scenario, parse_overrides(overrides), limit)
     if dry_run:
-        _dry_run(planned, count_workers(how["on"], how["jobs"]), how["as_json"])
+        _dry_run(plan, count_workers(options["on"], options["jobs"]), options["as_json"])
     else:
-        _run(context, planned, f"{planned.scenario.name}-sweep.db", only_failed=only_failed, **how)
+        _run_and_report(
+            context, plan, f"{plan.scenario.name}-sweep.db", only_failed=only_failed, **options
+        )
 
 
 tournament = click.Command(
     "tournament",
     params=sweep.params,
     callback=sweep.callback,
-    help="""Run the sweep of SCENARIO, whose points differ in their strategy, and tell which strategy wins where, and overall.
+    help="""Run a sweep over strategies and rank them.
 
-    The goal (key `sweep.goal`) says what is good enough. Of the strategies that hold it in a setting, the one with the fewest bytes wins
-    there; overall, of those that hold it in every setting, the one with the fewest bytes over the winner's, as a geometric mean.
-    It is a `sweep` like any other, with the same store and options.
+    The setting `sweep.goal` of SCENARIO defines what a strategy must achieve. For each combination
+    of the other varied settings, the winner is the strategy that meets the goal with the least
+    traffic. The overall winner must meet the goal everywhere, and has the lowest geometric mean of
+    its traffic relative to each local winner. The database and the options are those of `sweep`.
 
     \b
     python -m priomon_sim tournament scenarios/tournament.yaml
-    python -m priomon_sim tournament scenarios/tournament.yaml --set 'sweep.goal=lag_p99 <= 3 s'""",
+    python -m priomon_sim tournament scenarios/tournament.yaml --set 'sweep.goal=lag_p99 <= 3 s'
+    """,
 )
 
 
@@ -112,31 +119,30 @@ tournament = click.Command(
 @sweep_options
 @click.pass_context
 def saving(
-    context: click.Context, /, scenario: Path, overrides: tuple[str, ...], **how: Any
+    context: click.Context, /, scenario: Path, overrides: tuple[str, ...], **options: Any
 ) -> None:
-    """Measure how much of the bandwidth saving of SCENARIO comes from the encoding, the protocol
-    and the priority filter.
+    """Break down a scenario's bandwidth saving by its causes.
 
-    Runs the scenario with and without the filter, and the baseline, on the same workload and seed.
-    Prints each factor with the accuracy and the lag. Stored runs are not repeated, and later
-    reports of the scenario include the result.
+    Runs SCENARIO with and without the priority filter, and with the baseline protocol, on the same
+    workload and seed. Prints the factors saved by the encoding, the protocol and the filter, with
+    accuracy and lag. Stored runs are not repeated, and later reports include the result.
 
     \b
     python -m priomon_sim saving scenarios/loss20.yaml
     python -m priomon_sim saving scenarios/loss20.yaml --set gossip.strategy=scuttlebutt
     """
-    start_workers(how["on"])
+    start_workers(options["on"])
     from priomon_sim.scenario.document import load
     from priomon_sim.sweeps.plan import load_plan, saving_sweep
 
     settings = parse_overrides(overrides)
-    planned = load_plan(scenario, [*settings, saving_sweep(load(scenario, settings))])
-    _run(context, planned, f"{planned.scenario.name}.db", **how)
+    plan = load_plan(scenario, [*settings, saving_sweep(load(scenario, settings))])
+    _run_and_report(context, plan, f"{plan.scenario.name}.db", **options)
 
 
-def _run(
+def _run_and_report(
     context: click.Context,
-    planned: Plan,
+    plan: Plan,
     database: str,
     *,
     on: str,
@@ -146,130 +152,131 @@ def _run(
     quiet: bool,
     only_failed: bool = False,
 ) -> None:
-    """Run what is missing of a sweep, or what failed, write its report and print what it came to."""
-    folder = output or Path("results") / planned.scenario.name
+    """Compute the missing or failed runs of a sweep, write its report, and print its results."""
+    folder = output or Path("results") / plan.scenario.name
     make_folder(folder)
+    from priomon_results.formatting import Findings, format_count
     from priomon_results.store import Store
-    from priomon_sim.runner.pools import make_pool
-    from priomon_sim.runner.progress import sweep_progress
-    from priomon_sim.sweeps.resume import explain_restart
-    from priomon_sim.sweeps.run import describe_failures, run_sweep, store_plan
+    from priomon_results.sweep.store import planned_points
+    from priomon_results.sweep.table import point_section, read_table
+    from priomon_sim.sweeps.run import describe_failures, run_plan
 
+    subcommand = context.info_name
+    report = folder / f"{subcommand}.html"
     with Store(folder / database) as store:
-        if not quiet and (reason := explain_restart(planned, store)):
-            click.echo(f"note: {reason}", err=True)
-        number = store_plan(planned, store)
-        with (
-            closing(make_pool(planned.base, on, count_workers(on, jobs))) as pool,
-            sweep_progress(planned.scenario.name, quiet) as progress,
-        ):
-            state = run_sweep(
-                number, store, pool, progress, ["failed"] if only_failed else ["pending", "failed"]
-            )
-        from priomon_results.formatting import NO_FINDINGS, Findings
-        from priomon_results.measure.saving import find_saving, load_saving_runs, saving_findings
-        from priomon_results.plots.saving import saving_chart
-        from priomon_results.sweep.frontier import tournament_charts
+        sweep_id, counts = run_plan(
+            plan, store, on, count_workers(on, jobs), quiet=quiet, only_failed=only_failed
+        )
+        # Imported after the runs, so that loading the plotting code does not delay their start.
         from priomon_results.sweep.report import write_sweep_report
-        from priomon_results.sweep.store import planned_points
-        from priomon_results.sweep.table import point_section, read_table
-        from priomon_results.sweep.tournament import STRATEGY_PATH, rank_strategies
 
-        verb, scenario, table = context.info_name, planned.scenario, read_table(store, number)
-        findings, charts = NO_FINDINGS, {}
-        if verb == "saving":
-            beside = load_saving_runs(
-                store, scenario.hash, planned.base.code_version, scenario.seed
-            )
-            findings = saving_findings(scenario.gossip.strategy, beside) or findings
-            if found := find_saving(scenario.gossip.strategy, beside):
-                charts = {
-                    "saving": saving_chart(
-                        found, f"{scenario.name} · {scenario.nodes:,} nodes · seed {scenario.seed}"
-                    )
-                }
-        elif verb == "tournament" or len(table.levels(STRATEGY_PATH)) > 1:
-            verdict = rank_strategies(table, planned.goals)
-            findings, charts = verdict.findings(), tournament_charts(verdict)
-        shown = findings.sections or [point_section(table, MAX_LISTED_POINTS)]
-        failures, report = planned_points(store, number, ["failed"]), folder / f"{verb}.html"
+        table = read_table(store, sweep_id)
+        findings, charts = _analyse(subcommand, plan, store, table)
+        failures = planned_points(store, sweep_id, ["failed"])
         write_sweep_report(store, table, report, current_command(), findings, charts)
+
     if as_json or not quiet:
         from priomon_sim.cli.tables import print_findings
 
-        told = [
-            {"axes": point.axes, "seed": point.seed, "error": point.error} for point in failures
-        ]
-        count, runs = sum(not point.is_baseline for point in planned.points), state.total
-        failed = f"{state.failed:,} failed, " if state.failed else ""
-        done = (
-            f"{runs - state.failed:,} runs done now, {failed}{len([*planned.runs()]) - runs:,} "
-            "were stored already"
-        )
-        about = {
-            "sweep": number,
-            "points": count,
-            "runs": runs,
-            "failures": told,
+        document = {
+            "sweep": sweep_id,
+            "points": sum(not point.is_baseline for point in plan.points),
+            "runs": counts.total,
+            "failures": [
+                {"axes": point.axes, "seed": point.seed, "error": point.error} for point in failures
+            ],
             "database": str(store.path),
             "report": str(report),
         }
-        sentences = [*findings.sentences, done, f"report: {report}"]
-        print_findings(Findings(sentences, shown, about | findings.document), as_json)
+        sentences = [*findings.sentences, _describe_counts(plan, counts), f"report: {report}"]
+        sections = findings.sections or [point_section(table, MAX_LISTED_POINTS)]
+        print_findings(Findings(sentences, sections, document | findings.document), as_json)
     if failures:
         click.echo(
-            (
-                f"{len(failures):,} runs failed; they are kept as failed, "
-                "and --only-failed repeats them:"
-            ),
-            err=True,
+            f"{format_count(len(failures), 'run')} failed; retry with --only-failed:", err=True
         )
         click.echo("\n".join(describe_failures(failures)), err=True)
         context.exit(EXIT_RUNS_FAILED)
 
 
-def _dry_run(planned: Plan, jobs: int, as_json: bool) -> None:
+def _analyse(
+    subcommand: str | None, plan: Plan, store: Store, table: SweepTable
+) -> tuple[Findings, dict[str, Chart]]:
+    """Return the findings and charts of a saving breakdown or a tournament, if the sweep is one."""
+    from priomon_results.formatting import NO_FINDINGS
+    from priomon_results.measure.saving import find_saving, load_saving_runs, saving_findings
+    from priomon_results.plots.saving import saving_chart
+    from priomon_results.sweep.frontier import tournament_charts
+    from priomon_results.sweep.tournament import STRATEGY_PATH, rank_strategies
+
+    if subcommand == "saving":
+        scenario = plan.scenario
+        runs = load_saving_runs(store, scenario.hash, plan.base.code_version, scenario.seed)
+        charts = {}
+        if breakdown := find_saving(scenario.gossip.strategy, runs):
+            caption = f"{scenario.name} · {scenario.nodes:,} nodes · seed {scenario.seed}"
+            charts["saving"] = saving_chart(breakdown, caption)
+        return saving_findings(scenario.gossip.strategy, runs) or NO_FINDINGS, charts
+    if subcommand == "tournament" or len(table.levels(STRATEGY_PATH)) > 1:
+        ranking = rank_strategies(table, plan.goals)
+        return ranking.findings(), tournament_charts(ranking)
+    return NO_FINDINGS, {}
+
+
+def _describe_counts(plan: Plan, counts: RunCounts) -> str:
+    parts = [f"{counts.total - counts.failed:,} completed"]
+    if counts.failed:
+        parts.append(f"{counts.failed:,} failed")
+    if reused := plan.count_runs() - counts.total:
+        parts.append(f"{reused:,} reused from the database")
+    return f"runs: {', '.join(parts)}"
+
+
+def _dry_run(plan: Plan, jobs: int, as_json: bool) -> None:
+    """Print the points of a sweep and an estimate of its duration."""
     from priomon_results.formatting import Section, format_count, format_duration
     from priomon_sim.cli.tables import print_section
     from priomon_sim.sweeps.run import estimate_duration
 
-    runs = len([*planned.runs()])
-    pilot, pilot_seconds, seconds = estimate_duration(planned, jobs)
+    runs = plan.count_runs()
+    pilot, pilot_seconds, seconds = estimate_duration(plan, jobs)
     if as_json:
-        points = [
-            {"point": point.number, "is_baseline": point.is_baseline, "parameters": point.values}
-            for point in planned.points
-        ]
-        figures = {
+        document = {
+            "points": [
+                {
+                    "point": point.number,
+                    "is_baseline": point.is_baseline,
+                    "parameters": point.values,
+                }
+                for point in plan.points
+            ],
+            "seeds": list(plan.seeds),
             "runs": runs,
             "workers": jobs,
             "pilot_seconds": pilot_seconds,
             "seconds": seconds,
         }
-        click.echo(json.dumps({"points": points, "seeds": list(planned.seeds)} | figures))
+        click.echo(json.dumps(document))
         return
-    rows = [
-        (str(point.number), str(point) + (" (baseline)" if point.is_baseline else ""))
-        for point in planned.points
-    ]
-    listed = (
-        f"the first {MAX_LISTED_POINTS} of {len(rows):,} points"
-        if len(rows) > MAX_LISTED_POINTS
-        else format_count(len(rows), "point")
-    )
+
+    rows = []
+    for point in plan.points[:MAX_LISTED_POINTS]:
+        suffix = " (baseline)" if point.is_baseline else ""
+        rows.append((str(point.number), f"{point}{suffix}"))
+    point_count = format_count(len(plan.points), "point")
+    title = point_count
+    if len(plan.points) > MAX_LISTED_POINTS:
+        title = f"the first {MAX_LISTED_POINTS} of {point_count}"
     print_section(
-        Section(
-            f"{planned.scenario.name}: {listed}",
-            ("point", "values"),
-            rows[:MAX_LISTED_POINTS],
-            text_columns=2,
-        )
+        Section(f"{plan.scenario.name}: {title}", ("point", "values"), rows, text_columns=2)
     )
-    click.echo(f"{len(planned.points):,} points, {len(planned.seeds)} seeds each: {runs:,} runs")
     click.echo(
-        f"about {format_duration(seconds)} on {format_count(jobs, 'worker')}: "
-        f"the pilot ({pilot}) took {pilot_seconds:.2g} s, "
-        "the others are scaled by nodes, rounds and fan-out"
+        f"{point_count}, {format_count(len(plan.seeds), 'seed')} each: {format_count(runs, 'run')}"
+    )
+    click.echo(f"estimated time: {format_duration(seconds)} on {format_count(jobs, 'worker')}")
+    click.echo(
+        f"based on a pilot run ({pilot}) that took {pilot_seconds:.2g} s, scaled by nodes, "
+        "rounds and fan-out"
     )
 
 
@@ -278,16 +285,18 @@ def _dry_run(planned: Plan, jobs: int, as_json: bool) -> None:
 @SWEEP_OPTION
 @click.option(
     "--format",
-    "form",
+    "file_format",
     type=click.Choice(["table", "csv", "json", "parquet"]),
     default="table",
     show_default=True,
-    help="Format: a table on the screen has the main measures, the others all.",
+    help="Output format. A table shows only the main measures; the other formats have all.",
 )
 @click.option("-o", "--output", default="-", show_default="standard output", help="File to write.")
-def points(database: Path, number: int | None, form: Any, output: str) -> None:
-    """Write the points of a sweep: a row per point and measure, with median, quartiles and interval
-    over the seeds.
+def points(database: Path, sweep_id: int | None, file_format: Any, output: str) -> None:
+    """Print or export the results of a sweep.
+
+    An export has one row per point and measure, with the median, the quartiles and the confidence
+    interval over the seeds.
 
     \b
     python -m priomon_sim points results/fanout-loss/fanout-loss-sweep.db
@@ -298,56 +307,46 @@ def points(database: Path, number: int | None, form: Any, output: str) -> None:
     from priomon_results.sweep.table import point_section, read_table, table_columns
     from priomon_sim.cli.tables import print_section
 
-    if form == "table" and output != "-":
-        raise click.UsageError(
-            "a table is for the screen; choose --format csv, json or parquet for a file"
-        )
+    if file_format == "table" and output != "-":
+        raise click.UsageError("--output needs --format csv, json or parquet")
     with Store(database, readonly=True) as store:
-        table = read_table(store, number)
-    if form == "table":
+        table = read_table(store, sweep_id)
+    if file_format == "table":
         print_section(point_section(table))
     else:
-        write_columns(table_columns(table), form, output)
+        write_columns(table_columns(table), file_format, output)
 
 
 @click.command("sweep-plot")
 @DATABASE_ARGUMENT
 @SWEEP_OPTION
+@click.option("--x", metavar="PATH", help="Setting on the x axis. Needs --y.")
 @click.option(
-    "--x",
-    metavar="PATH",
-    help="The setting along the axis; with --y, one picture of these instead of the overview.",
-)
-@click.option(
-    "--y", metavar="MEASURE", help="The measure, as `points` names it, such as 'lag p99'."
+    "--y", metavar="MEASURE", help="Measure on the y axis, as named by `points`, such as 'lag p99'."
 )
 @click.option(
     "--by",
     metavar="PATH",
-    help="A second setting: a colour for each of its values, or a heat map where they are many.",
+    help="Second setting: one line per value, or a heat map if it has many values.",
 )
-@click.option(
-    "-o",
-    "--output",
-    type=click.Path(path_type=Path),
-    help="Folder of the pictures. [default: plots beside the store]",
-)
+@PLOTS_FOLDER_OPTION
 @figure_options
 def sweep_plot(
     database: Path,
-    number: int | None,
+    sweep_id: int | None,
     x: str | None,
     y: str | None,
     by: str | None,
     output: Path | None,
-    **how: Any,
+    **style: Any,
 ) -> None:
-    """Draw a sweep as PNG and SVG, or for a paper: an overview that suits its shape, or a measure
-    over the settings that you choose.
+    """Plot a sweep as PNG, SVG or PDF.
+
+    Draws an overview of the main measures, or with --x and --y, one measure against one setting.
 
     \b
-    python -m priomon_sim sweep-plot results/fanout-loss/fanout-loss-sweep.db --width "85 mm"
-    python -m priomon_sim sweep-plot results/fanout-loss/fanout-loss-sweep.db --x network.loss --y "lag p99" --by gossip.fanout
+    python -m priomon_sim sweep-plot first-sweep.db --width "85 mm"
+    python -m priomon_sim sweep-plot first-sweep.db --x network.loss --y "lag p99" --by nodes
     """
     from priomon_results.plots.render import save_chart
     from priomon_results.store import Store
@@ -355,16 +354,18 @@ def sweep_plot(
     from priomon_results.sweep.table import read_table
 
     if (x is None) != (y is None) or (by is not None and x is None):
-        raise click.UsageError("--x and --y go together, and --by needs both")
+        raise click.UsageError("--x and --y must be used together, and --by needs both")
     folder = output or database.parent / "plots"
     make_folder(folder)
     with Store(database, readonly=True) as store:
-        table = read_table(store, number)
-    chart = plot_measure(table, x, y, by) if x and y else plot_overview(table)
-    name = (
-        re.sub(r"[^\w-]+", "-", f"sweep {y} over {x}" + (f" by {by}" if by else ""))
-        if x
-        else "sweep"
-    )
-    for picture in save_chart(chart, folder / name, **how):
-        click.echo(picture)
+        table = read_table(store, sweep_id)
+    if x and y:
+        chart = plot_measure(table, x, y, by)
+        name = f"sweep {y} over {x}"
+        if by:
+            name += f" by {by}"
+    else:
+        chart = plot_overview(table)
+        name = "sweep"
+    for path in save_chart(chart, folder / re.sub(r"[^\w-]+", "-", name), **style):
+        click.echo(path)

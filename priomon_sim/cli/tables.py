@@ -1,4 +1,4 @@
-"""Tables on the screen."""
+"""Prints results as tables in the terminal."""
 
 from __future__ import annotations
 
@@ -21,19 +21,19 @@ from priomon_results.measure.saving import with_saving_runs
 from priomon_results.schema import Run
 from priomon_results.store import Store
 
-DEFAULT_WIDTH = 120  # characters, where no terminal says how many it has
+DEFAULT_WIDTH = 120  # in characters, if the output is not a terminal
 
 
 def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
-    """Print the short summary of a run that was just stored.
+    """Print the short summary of the run that was stored last.
 
-    For several seeds, add the medians of the main measures.
+    If there are several summaries, one per seed, also print the medians of the main measures.
     """
     from priomon_results.report import seeds_section
 
     with Store(summaries[-1]["database"], readonly=True) as store:
         run = with_saving_runs(store.run(), store)
-    console = _console()
+    console = _make_console()
     for line in wrap(" ".join(overview.sentences(run)), console.width):
         click.echo(line)
     table = Table(box=box.SIMPLE_HEAD, pad_edge=False)
@@ -52,7 +52,7 @@ def print_overview(summaries: Sequence[dict[str, Any]]) -> None:
 
 
 def print_details(summaries: Sequence[dict[str, Any]]) -> None:
-    """Print all measures of a run, or of the runs of several seeds."""
+    """Print all measures of one run, or of several runs that differ only in their seed."""
     from priomon_results.report import seeds_section
 
     first = summaries[0]
@@ -60,35 +60,54 @@ def print_details(summaries: Sequence[dict[str, Any]]) -> None:
         f"{first['scenario']}: {first['nodes']:,} nodes, {first['virtual_seconds']:g} s, "
         f"{first['strategy']}"
     )
-    print_section(seeds_section(summaries, title) if len(summaries) > 1 else _of_run(title, first))
-    for told in dict.fromkeys(
-        describe_warmup(summary) for summary in summaries if summary["settled"] is False
-    ):
-        click.echo(told)
+    if len(summaries) > 1:
+        print_section(seeds_section(summaries, title))
+    else:
+        print_section(_details_section(title, first))
+    warnings = [describe_warmup(summary) for summary in summaries if summary["settled"] is False]
+    for warning in dict.fromkeys(warnings):
+        click.echo(warning)
     _print_notes(summaries)
 
 
 def _print_notes(summaries: Sequence[dict[str, Any]]) -> None:
-    for note in dict.fromkeys(note for summary in summaries for note in summary["notes"]):
+    notes = [note for summary in summaries for note in summary["notes"]]
+    for note in dict.fromkeys(notes):
         click.echo(f"note: {note}")
 
 
-def _of_run(title: str, summary: dict[str, Any]) -> Section:
-    """The measures of the report, then what the filter did and what it cost."""
-    rows = [[line.name, line.format(summary)] for line in reported_entries([summary])]
+def _details_section(title: str, summary: dict[str, Any]) -> Section:
+    """Return a table of the report's measures, the filter's effect per metric, and the wall time."""
+    rows = [[entry.name, entry.format(summary)] for entry in reported_entries([summary])]
     for metric in summary["published"]:
-        rows.append([f"{metric}: published", _published(summary, metric)])
-        rows.append([f"{metric}: error in bounds (p50, p99)", _error(summary, metric)])
+        rows.append([f"{metric}: published", _format_published(summary, metric)])
+        rows.append([f"{metric}: error in bounds (p50, p99)", _format_error(summary, metric)])
     if baseline := summary["saving_vs_baseline"]:
-        rows.append(
-            [f"bytes against {baseline['scenario']}", format_less_or_more(baseline["bytes_ratio"])]
-        )
+        ratio = format_less_or_more(baseline["bytes_ratio"])
+        rows.append([f"traffic compared with {baseline['scenario']}", ratio])
     rows.append(["wall time", f"{summary['wall_seconds']:.3g} s for {summary['events']:,} events"])
     return Section(title, ["measure", f"seed {summary['seed']}"], rows)
 
 
+def _format_published(summary: dict[str, Any], metric: str) -> str:
+    published = summary["published"][metric]
+    samples = published + summary["filtered"][metric]
+    return f"{published:,} of {samples:,} ({published / max(samples, 1):.1%})"
+
+
+def _format_error(summary: dict[str, Any], metric: str) -> str:
+    errors = summary["error_in_bounds"][metric]
+    if errors["p50"] is None:
+        return "no data"
+    text = f"{errors['p50']:.2g}, {errors['p99']:.2g}"
+    settled = summary["settled_error_in_bounds"][metric]["max"]
+    if settled is not None:
+        text += f"; at most {settled:.6g} once all updates have arrived"
+    return text
+
+
 def print_runs(runs: Sequence[Run]) -> None:
-    """Print the runs of a store, one per line, with the settings in which they differ."""
+    """Print one line per run, including the settings in which the runs differ."""
     headings = (
         "run",
         "scenario",
@@ -100,27 +119,26 @@ def print_runs(runs: Sequence[Run]) -> None:
         "started",
         "code",
     )
-    rows = [
-        (
+    rows = []
+    for run, settings in zip(runs, differing_settings(runs), strict=True):
+        started = run.started.partition("+")[0]
+        cells = (
             run.id,
             run.scenario,
-            apart,
+            settings,
             run.seed,
             run.strategy,
             run.nodes,
             run.status,
-            run.started.partition("+")[0],
+            started,
             run.code_version,
         )
-        for run, apart in zip(runs, differing_settings(runs), strict=True)
-    ]
-    print_section(
-        Section("", headings, [[*map(str, row)] for row in rows], text_columns=len(headings))
-    )
+        rows.append([str(cell) for cell in cells])
+    print_section(Section("", headings, rows, text_columns=len(headings)))
 
 
 def print_findings(findings: Findings, as_json: bool = False) -> None:
-    """Print findings: tables and sentences, or one JSON document."""
+    """Print findings as tables followed by sentences, or as one JSON document."""
     if as_json:
         click.echo(json.dumps(findings.document, allow_nan=False))
         return
@@ -131,45 +149,27 @@ def print_findings(findings: Findings, as_json: bool = False) -> None:
 
 
 def print_section(section: Section) -> None:
-    """Print a section of a report, without columns that say nothing; nothing if it is empty."""
+    """Print a section of a report as a table, without its empty columns."""
     if not section.rows:
         return
+    columns = []
+    for column in range(len(section.headings)):
+        if any(row[column] not in ("", PLACEHOLDER) for row in section.rows):
+            columns.append(column)
+    columns = columns[: section.terminal_columns]
+
     table = Table(title=escape(section.title), title_justify="left")
-    told = [
-        index
-        for index in range(len(section.headings))
-        if any(row[index] not in ("", PLACEHOLDER) for row in section.rows)
-    ]
-    told = told[: section.terminal_columns]
-    for index in told:
-        name = escape(section.headings[index])
+    for column in columns:
         table.add_column(
-            name,
-            justify="left" if index < section.text_columns else "right",
-            no_wrap=index == 0,
+            escape(section.headings[column]),
+            justify="left" if column < section.text_columns else "right",
+            no_wrap=column == 0,
             overflow="fold",
         )
     for row in section.rows:
-        table.add_row(*(escape(row[index]) for index in told))
-    _console().print(table)
+        table.add_row(*(escape(row[column]) for column in columns))
+    _make_console().print(table)
 
 
-def _console() -> Console:
+def _make_console() -> Console:
     return Console(width=None if Console().is_terminal else DEFAULT_WIDTH)
-
-
-def _published(summary: dict[str, Any], metric: str) -> str:
-    published, filtered = summary["published"][metric], summary["filtered"][metric]
-    return (
-        f"{published:,} of {published + filtered:,} ({published / (published + filtered or 1):.1%})"
-    )
-
-
-def _error(summary: dict[str, Any], metric: str) -> str:
-    errors = summary["error_in_bounds"][metric]
-    settled = summary["settled_error_in_bounds"][metric]["max"]
-    if errors["p50"] is None:
-        return "none known"
-    return f"{errors['p50']:.2g}, {errors['p99']:.2g}" + (
-        "" if settled is None else f"; at most {settled:.6g} where nothing is missed"
-    )

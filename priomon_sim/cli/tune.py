@@ -1,4 +1,4 @@
-"""The verb `tune`: searches for settings that meet goals at the least cost."""
+"""The subcommand `tune`, which searches for the cheapest settings that meet given goals."""
 
 from __future__ import annotations
 
@@ -21,18 +21,22 @@ from priomon_sim.cli.options import (
     sweep_options,
 )
 
-EXIT_GOALS_MISSED = 3  # exit code
+EXIT_GOALS_MISSED = 3
 DEFAULT_SEED_COUNT = 3
 
 
-def _duration(context: click.Context, parameter: click.Parameter, value: str | None) -> float:
-    """Seconds, infinitely many if nothing was given."""
+def _parse_time_limit(
+    context: click.Context, parameter: click.Parameter, value: str | None
+) -> float:
+    """Return the time limit in seconds, or infinity if there is none."""
+    if value is None:
+        return math.inf
     from priomon_core.config import SECOND
     from priomon_core.errors import SettingError
     from priomon_sim.scenario.units import POSITIVE_DURATION
 
     try:
-        return math.inf if value is None else POSITIVE_DURATION.parse(value) / SECOND
+        return POSITIVE_DURATION.parse(value) / SECOND
     except SettingError as error:
         raise click.BadParameter(str(error)) from None
 
@@ -46,44 +50,43 @@ def _duration(context: click.Context, parameter: click.Parameter, value: str | N
     multiple=True,
     required=True,
     metavar="GOALS",
-    help="What has to hold, such as 'lag_p99 <= 3 s'. May be repeated.",
+    help="Requirement to meet, such as 'lag_p99 <= 3 s'. Can be repeated.",
 )
 @click.option(
-    "--minimise",
-    default="bytes",
-    show_default=True,
-    metavar="MEASURE",
-    help="What is to be as small as the goals allow.",
+    "--minimise", default="bytes", show_default=True, metavar="MEASURE", help="Measure to minimise."
 )
 @click.option(
     "--keep",
-    "kept",
+    "fixed_axes",
     multiple=True,
     metavar="AXIS",
-    help="An axis that is not searched, such as strategy. May be repeated.",
+    help="Exclude an axis from the search, such as strategy. Can be repeated.",
 )
 @click.option(
     "--trials",
     type=click.IntRange(min=1),
     default=48,
     show_default=True,
-    help="How many candidates are tried.",
+    help="Maximum number of candidates to try.",
 )
 @click.option(
     "--seeds",
     metavar="FIRST..LAST",
-    help=f"Seeds of the best candidates. [default: {DEFAULT_SEED_COUNT}, from the scenario's on]",
+    help=(
+        f"Seeds for the best candidates. [default: {DEFAULT_SEED_COUNT} seeds, "
+        "starting with the scenario's]"
+    ),
 )
 @click.option(
     "--sampler",
     type=click.Choice(["tpe", "latin"]),
-    help="Where candidates come from. [default: tpe if Optuna is installed, else latin]",
+    help="Method for choosing candidates. [default: tpe if Optuna is installed, otherwise latin]",
 )
 @click.option(
     "--time-limit",
     metavar="TIME",
-    callback=_duration,
-    help="Try nothing new after this wall time, such as 10min. [default: none]",
+    callback=_parse_time_limit,
+    help="Start no new candidates after this much wall time, such as 10min. [default: none]",
 )
 @sweep_options
 @click.pass_context
@@ -93,7 +96,7 @@ def tune(
     overrides: tuple[str, ...],
     goals: tuple[str, ...],
     minimise: str,
-    kept: tuple[str, ...],
+    fixed_axes: tuple[str, ...],
     trials: int,
     seeds: str | None,
     sampler: str | None,
@@ -104,60 +107,59 @@ def tune(
     as_json: bool,
     quiet: bool,
 ) -> None:
-    """Search for settings of SCENARIO that meet all goals and cost least.
+    """Search for the cheapest settings that meet your goals.
 
-    Shows the frontier, and writes the chosen settings as a scenario and as a settings file of
-    agents. Every trial is stored at once: after an interruption the same command goes on.
+    Prints the best trade-offs, and saves the chosen settings as a scenario and as a settings file
+    for agents. Each trial is stored immediately, so the same command resumes after an interruption.
 
     \b
-    python -m priomon_sim tune scenarios/quick.yaml --goal 'lag_p99 <= 3 s, error_max <= 1 bound' --minimise bytes
-    python -m priomon_sim tune scenarios/quick.yaml --goal 'bytes <= 300 B/s' --minimise lag_p99 --keep strategy
+    python -m priomon_sim tune scenarios/quick.yaml --goal 'lag_p99 <= 3 s, error_max <= 1 bound'
+    python -m priomon_sim tune scenarios/quick.yaml --goal 'bytes <= 300 B/s' --minimise lag_p99
 
-    Exit codes: 0 done, 1 it could not go on, 2 usage or a bad scenario, 3 done but no trial met all
-    goals, 130 interrupted.
+    Exit codes: 0 success, 1 aborted, 2 invalid usage or scenario, 3 no trial met all goals, 130
+    interrupted.
     """
-    began = time.monotonic()
+    deadline = time.monotonic() + time_limit
     start_workers(on)
     from priomon_results.store import Store
     from priomon_sim.cli.tables import print_findings
-    from priomon_sim.runner.pools import make_pool
     from priomon_sim.runner.progress import sweep_progress
-    from priomon_sim.sweeps.resume import explain_restart
+    from priomon_sim.sweeps.resume import print_restart_note
+    from priomon_sim.sweeps.run import make_pool
     from priomon_sim.tune.report import TuningResult
     from priomon_sim.tune.samplers import propose_candidates
     from priomon_sim.tune.search import load_problem, search
 
-    posed = load_problem(
-        scenario,
-        parse_overrides(overrides),
-        goals,
-        minimise,
-        kept,
-        DEFAULT_SEED_COUNT if seeds is None else parse_seed_range(seeds),
+    seed_range = DEFAULT_SEED_COUNT if seeds is None else parse_seed_range(seeds)
+    problem = load_problem(
+        scenario, parse_overrides(overrides), goals, minimise, fixed_axes, seed_range
     )
-    own = posed.plan.scenario
-    folder = output or Path("results") / own.name
+    original = problem.plan.scenario
+    folder = output or Path("results") / original.name
     make_folder(folder)
-    with (
-        Store(folder / f"{own.name}-tune.db") as store,
-        closing(make_pool(posed.plan.base, on, count_workers(on, jobs))) as pool,
-        sweep_progress(own.name, quiet) as progress,
-    ):
-        if not quiet and (reason := explain_restart(posed.plan, store)):
-            click.echo(f"note: {reason}", err=True)
-        ranked, runs = search(
-            posed,
-            lambda scores: propose_candidates(sampler, posed.space, trials, own.seed, scores),
-            *(store, pool, progress),
-            more=lambda: time.monotonic() - began < time_limit,
-        )
-    found = TuningResult(posed, ranked, current_command())
-    files = found.write(folder)
+    with Store(folder / f"{original.name}-tune.db") as store:
+        if not quiet:
+            print_restart_note(problem.plan, store)
+        with (
+            closing(make_pool(problem.plan.base, on, count_workers(on, jobs))) as pool,
+            sweep_progress(original.name, quiet) as progress,
+        ):
+            ranked, runs = search(
+                problem,
+                lambda scores: propose_candidates(
+                    sampler, problem.space, trials, original.seed, scores
+                ),
+                store,
+                pool,
+                progress,
+                has_time=lambda: time.monotonic() < deadline,
+            )
+    result = TuningResult(problem, ranked, current_command())
+    files = result.write(folder)
     if as_json or not quiet:
-        told = found.findings(runs, files)
-        print_findings(
-            told._replace(document=told.document | {"database": str(store.path)}), as_json
-        )
-    if not found.best.feasible:
-        click.echo(found.describe_misses(), err=True)
+        findings = result.findings(runs, files)
+        document = findings.document | {"database": str(store.path)}
+        print_findings(findings._replace(document=document), as_json)
+    if not result.best.feasible:
+        click.echo(result.describe_misses(), err=True)
         context.exit(EXIT_GOALS_MISSED)

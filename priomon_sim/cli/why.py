@@ -1,27 +1,40 @@
-"""The verb `why`: what one simulated node held of another at a time, and for which reasons."""
+"""The subcommand `why`, which explains a simulated node's view of another node's state."""
 
 from __future__ import annotations
 
 import json
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from priomon_core.errors import SettingError
-from priomon_sim.cli.options import JSON_OPTION, SCENARIO_ARGUMENT, SET_OPTION, parse_overrides
+from priomon_sim.cli.options import (
+    JSON_OPTION,
+    SCENARIO_ARGUMENT,
+    SEED_OPTION,
+    SET_OPTION,
+    parse_overrides,
+)
+
+if TYPE_CHECKING:
+    from priomon_sim.scenario.document import Scenario
 
 
 @click.command()
 @SCENARIO_ARGUMENT
 @click.argument("node")
 @SET_OPTION
-@click.option("--by", "observer", required=True, metavar="NODE", help="The node that is asked.")
 @click.option(
-    "--at", "when", metavar="TIME", help='Time of the run, such as "30 s". [default: its end]'
+    "--by", "observer", required=True, metavar="NODE", help="Node whose view is explained."
 )
 @click.option(
-    "--seed", type=click.IntRange(min=0), help="Seed of the run. [default: the scenario's]"
+    "--at",
+    "when",
+    metavar="TIME",
+    help='Virtual time, such as "30 s". [default: the end of the run]',
 )
+@SEED_OPTION
 @JSON_OPTION
 def why(
     scenario: Path,
@@ -32,60 +45,75 @@ def why(
     seed: int | None,
     as_json: bool,
 ) -> None:
-    """Explain why another node considered NODE alive, suspect or dead in a run of SCENARIO.
+    """Explain why a node was considered alive, suspect or dead.
 
-    The run is a function of scenario and seed, so it is simply run again, up to that time.
+    Runs are deterministic, so SCENARIO is simply run again up to the given time.
 
     \b
     python -m priomon_sim why scenarios/partition.yaml node07 --by node12 --at "30 s"
     """
-    from priomon_core.explain import explain_state as reasons_of
-    from priomon_core.explain import format_explanation
+    from priomon_core.explain import explain_state, format_explanation
     from priomon_sim.runner.build import build_simulation
     from priomon_sim.runner.experiment import run_to
     from priomon_sim.scenario.document import load
     from priomon_sim.scenario.units import DURATION
 
-    chosen = load(
-        scenario, parse_overrides(overrides if seed is None else (*overrides, f"seed={seed}"))
-    )
-    try:
-        at = chosen.duration if when is None else int(DURATION.parse(when))
-    except SettingError as error:
-        raise SettingError(f"--at: {error}") from None
-    if at > chosen.duration:
-        raise SettingError(
-            f"--at: found {when}, expected at most {DURATION.format(chosen.duration)}, "
-            f"the end of {chosen.name}"
-        )
-    world = build_simulation(chosen)
-    driver, names = world.driver, world.driver.generations.names
+    loaded = load(scenario, parse_overrides(overrides, seed))
+    time = _parse_time(when, loaded)
+    simulation = build_simulation(loaded)
+    driver = simulation.driver
+    names = driver.generations.names
     for name in (node, observer):
         if name not in names:
             raise SettingError(
-                f"{chosen.name}: there is no node {name!r}; expected a name from {min(names)} to "
+                f"{loaded.name}: there is no node {name!r}; expected a name from {min(names)} to "
                 f"{max(names)}"
             )
-    index = names.index(observer)
-    run_to(world, at)
-    watch = driver.nodes[index].detection
-    if watch is None:
+    observer_index = names.index(observer)
+    run_to(simulation, time)
+    detection = driver.nodes[observer_index].detection
+    if detection is None:
         raise SettingError(
-            f"{chosen.name}: its nodes do not judge each other; set detection.detector, "
-            "for example to swim"
+            f"{loaded.name}: failure detection is off; set detection.detector, for example to swim"
         )
-    if not driver.running[index]:
+    if not driver.running[observer_index]:
         raise SettingError(
-            f"{observer} does not run at {DURATION.format(at)}; ask another node, "
-            "or at another time"
+            f"{observer} is down at {DURATION.format(time)}; choose another node or time"
         )
-    identity_names = driver.generations.identity_names
-    reasons = reasons_of(
-        watch, identity_names[names.index(node)], driver.clocks.to_local(index, driver.now)
-    )
-    shown = dict(zip(identity_names, names, strict=True))
-    for entry in (reasons, *reasons.get("accusers", ()), *reasons.get("contacts", ())):
-        entry |= {
-            key: shown.get(entry[key], entry[key]) for key in ("name", "path") if key in entry
-        }
-    click.echo(json.dumps(reasons) if as_json else "\n".join(format_explanation(reasons)))
+
+    # The protocol's node names can differ from the scenario's, for example in an imported graph.
+    protocol_names = driver.generations.identity_names
+    local_time = driver.clocks.to_local(observer_index, driver.now)
+    explanation = explain_state(detection, protocol_names[names.index(node)], local_time)
+    scenario_names = dict(zip(protocol_names, names, strict=True))
+    entries = [explanation, *explanation.get("accusers", ()), *explanation.get("contacts", ())]
+    for entry in entries:
+        for key in ("name", "path"):
+            if key in entry:
+                entry[key] = scenario_names.get(entry[key], entry[key])
+
+    if as_json:
+        click.echo(json.dumps(explanation))
+    else:
+        click.echo("\n".join(format_explanation(explanation)))
+
+
+def _parse_time(text: str | None, scenario: Scenario) -> int:
+    """Return the value of `--at` in nanoseconds.
+
+    Raises `SettingError` if it is not within the run.
+    """
+    from priomon_sim.scenario.units import DURATION
+
+    if text is None:
+        return scenario.duration
+    try:
+        time = int(DURATION.parse(text))
+    except SettingError as error:
+        raise SettingError(f"--at: {error}") from None
+    if time > scenario.duration:
+        raise SettingError(
+            f"--at: found {text}, expected at most {DURATION.format(scenario.duration)}, "
+            f"the duration of {scenario.name}"
+        )
+    return time

@@ -1,28 +1,6 @@
-"""A pool on Dask: a cluster of this machine, or any whose scheduler can be reached.
+"""A pool that computes the runs of a sweep on a local or remote Dask cluster.
 
-On Kubernetes, with the Dask operator (helm install --repo https://helm.dask.org --create-namespace
--n dask-operator --generate-name dask-kubernetes-operator) and an image that has PrioMon, `pip
-install dask-kubernetes` and run:
-
-    from dask_kubernetes.operator import KubeCluster
-
-    KubeCluster(name="priomon", image="registry.example/priomon-dask:0.2.0", n_workers=16,
-                resources={"requests": {"cpu": "1", "memory": "1Gi"}}, shutdown_on_close=False)
-
-Then `kubectl port-forward service/priomon-scheduler 8786:8786` and sweep with `--on
-dask://127.0.0.1:8786`.
-
-On SLURM, `pip install dask-jobqueue` and run this from a login node. It must run as long as the
-sweep; jobs that the queue ends and starts again lose only the runs in progress:
-
-    from dask_jobqueue import SLURMCluster
-
-    with SLURMCluster(cores=32, processes=32, memory="64GB", walltime="02:00:00", queue="compute") as cluster:
-        cluster.scale(jobs=4)
-        address = cluster.scheduler_address.replace("tcp://", "dask://")
-        subprocess.run([sys.executable, "-m", "priomon_sim", "sweep", "scenarios/fanout-loss.yaml", "--on", address])
-
-Both follow Dask's documentation and were not run.
+docs/sweeps.md has examples for SSH, Kubernetes and SLURM.
 """
 
 from __future__ import annotations
@@ -38,127 +16,123 @@ from priomon_sim.runner.experiment import code_version
 from priomon_sim.runner.pools import WorkerDiedError, WorkerPool
 
 CONNECT_TIMEOUT_SECONDS = 10
-WORKER_TIMEOUT_SECONDS = 60  # within which the first worker has to appear
+WORKER_TIMEOUT_SECONDS = 60  # how long to wait for the first worker
 
 
 class ClusterError(PriomonError):
-    """There is no Dask cluster to run on, or no longer one."""
+    """The Dask cluster cannot be reached or cannot run PrioMon."""
 
 
 class CodeMismatchError(PriomonError):
-    """A worker would compute something else, because it runs another version of the code."""
+    """A worker runs a different version of PrioMon, so its results would not be comparable."""
 
 
 class DaskPool(WorkerPool[Point, Outcome]):
-    """A Dask cluster, which replaces lost workers by itself and repeats their runs, three times at
-    most.
-    """
+    """A pool on a Dask cluster. Dask replaces lost workers and retries their runs three times."""
 
     def __init__(
         self,
-        code: str,
+        version: str,
         work: Callable[[Point], Outcome],
         on: str,
         jobs: int,
-        patience: float | None,
+        timeout: float | None,
     ) -> None:
-        """Connect to the scheduler at `dask://host:port`, or start `jobs` workers here for `dask`.
+        """Connect to a scheduler if `on` is `dask://host:port`, or start `jobs` local workers.
 
-        Raises `ClusterError`, and `CodeMismatchError` if a worker runs another version than `code`.
+        Raises `ClusterError`, and `CodeMismatchError` if a worker's code is not `version`.
         """
-        self._on, self._code = on, code
-        with self._told(
-            ImportError,
-            "dask.distributed is not installed; in a clone of PrioMon: pip install '.[dask]'",
-        ):
+        self._on = on
+        self._version = version
+        advice = "dask.distributed is not installed; in a clone of PrioMon: pip install '.[dask]'"
+        with self._translate_errors(ImportError, advice):
             self._dask = import_module("distributed")
-        with ExitStack() as opened:
-            address = on.replace("dask://", "tcp://", 1)
+        with ExitStack() as stack:
             if on == "dask":
-                local = self._dask.LocalCluster(
+                cluster = self._dask.LocalCluster(
                     n_workers=jobs, threads_per_worker=1, dashboard_address="127.0.0.1:0"
                 )
-                address = opened.enter_context(local)
-            with self._told(
-                (OSError, ValueError),
-                (
-                    f"no Dask scheduler answers within {CONNECT_TIMEOUT_SECONDS} s; start one: "
-                    "dask scheduler"
-                ),
-            ):
+                address = stack.enter_context(cluster)
+            else:
+                address = on.replace("dask://", "tcp://", 1)
+
+            advice = (
+                f"no Dask scheduler answered within {CONNECT_TIMEOUT_SECONDS} s; "
+                "start one with `dask scheduler`"
+            )
+            with self._translate_errors((OSError, ValueError), advice):
                 self._client = self._dask.Client(
                     address, timeout=CONNECT_TIMEOUT_SECONDS, set_as_default=False
                 )
-            opened.enter_context(self._client)
-            with self._told(
-                TimeoutError,
-                (
-                    f"the scheduler has no workers after {WORKER_TIMEOUT_SECONDS} s; start some: "
-                    "dask worker"
-                ),
-            ):
+            stack.enter_context(self._client)
+
+            advice = (
+                f"the scheduler has no workers after {WORKER_TIMEOUT_SECONDS} s; "
+                "start some with `dask worker`"
+            )
+            with self._translate_errors(TimeoutError, advice):
                 self._client.wait_for_workers(1, timeout=WORKER_TIMEOUT_SECONDS)
-            with self._told(
-                Exception,
-                (
-                    "a worker cannot run PrioMon; where workers run, in a clone of PrioMon: "
-                    "pip install '.[sim,dask]'"
-                ),
-            ):
-                self._client.run(_check_code, code)
-            super().__init__(work, sum(self._client.nthreads().values()), patience)
-            self._opened = opened.pop_all()
+
+            advice = (
+                "a worker cannot run PrioMon; on each worker, in a clone of PrioMon: "
+                "pip install '.[sim,dask]'"
+            )
+            with self._translate_errors(Exception, advice):
+                self._client.run(_check_version, version)
+
+            super().__init__(work, sum(self._client.nthreads().values()), timeout)
+            self._resources = stack.pop_all()
 
     @contextmanager
-    def _told(
-        self, errors: type[Exception] | tuple[type[Exception], ...], message: str
+    def _translate_errors(
+        self, errors: type[Exception] | tuple[type[Exception], ...], advice: str
     ) -> Iterator[None]:
-        """Turn Dask's errors into one that says what to do."""
+        """Turn the given errors from Dask into a `ClusterError` that says what to do."""
         try:
             yield
         except PriomonError:
             raise
         except errors as error:
-            raise ClusterError(f"--on {self._on}: {message} ({error})") from None
+            raise ClusterError(f"--on {self._on}: {advice} ({error})") from None
 
     def compute(self, task: Point) -> Outcome:
-        """Hand a run to the scheduler.
+        """Submit a run to the scheduler and wait for the result.
 
-        Raises also `ClusterError` if that is gone, and `CodeMismatchError`.
+        Also raises `CodeMismatchError`, and `ClusterError` if the scheduler is lost.
         """
-        with self._told(
-            (CancelledError, RuntimeError),
-            "the Dask scheduler is gone; what was done is stored: repeat this command",
-        ):
-            future = self._client.submit(_compute, self._code, self.work, task, pure=False)
+        advice = (
+            "lost the connection to the Dask scheduler; finished runs are saved, "
+            "so repeat the command to resume"
+        )
+        with self._translate_errors((CancelledError, RuntimeError), advice):
+            future = self._client.submit(_run_on_worker, self._version, self.work, task, pure=False)
             try:
                 outcome: Outcome = future.result(self.timeout)
                 return outcome
             except self._dask.KilledWorker:
                 raise WorkerDiedError(
-                    "its Dask workers ended again and again; their logs say why, "
-                    "often that memory ran out"
+                    "Dask workers died repeatedly on this run, perhaps because memory ran out; "
+                    "see their logs"
                 ) from None
             except TimeoutError:
-                # Dask cannot stop what a worker has begun; it stays busy until that ends.
+                # Dask cannot interrupt a running task, so the worker stays busy until it ends.
                 future.cancel()
                 raise self.timeout_error() from None
 
     def close(self) -> None:
-        """Leave the cluster, and stop it if it was started here."""
+        """Disconnect, and stop the cluster if this pool started it."""
         self.threads.shutdown(wait=False, cancel_futures=True)
-        self._opened.close()
+        self._resources.close()
 
 
-def _compute(code: str, work: Callable[[Point], Outcome], task: Point) -> Outcome:
-    _check_code(code)
+def _run_on_worker(version: str, work: Callable[[Point], Outcome], task: Point) -> Outcome:
+    _check_version(version)  # this worker may have joined after the check at the start
     return work(task)
 
 
-def _check_code(wanted: str) -> None:
-    if code_version() != wanted:
+def _check_version(expected: str) -> None:
+    if code_version() != expected:
         raise CodeMismatchError(
-            f"a worker runs PrioMon {code_version()}, this sweep is of {wanted}; "
-            "their results cannot be mixed: "
-            "install the same code on all workers and start them again"
+            f"a worker runs PrioMon {code_version()}, but this sweep uses {expected}; "
+            "install the same version on all workers and restart them"
         )

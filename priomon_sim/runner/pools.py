@@ -1,7 +1,7 @@
-"""Where runs are computed: in this process, in processes of this machine, or on a Dask cluster.
+"""Pools that compute tasks in this process or in worker processes. See also dask_pool.py.
 
-The simulator is imported by workers only, so that a verb can start them before it loads anything
-itself.
+This module does not import the simulator, so a subcommand can start the fork server before it
+loads anything else.
 """
 
 from __future__ import annotations
@@ -11,55 +11,52 @@ import signal
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed
 from contextlib import closing, suppress
-from functools import partial
 from multiprocessing import forkserver, get_context
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from queue import SimpleQueue
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from priomon_core.errors import PriomonError
-
-if TYPE_CHECKING:
-    from priomon_results.sweep.store import Outcome, Point
-    from priomon_sim.sweeps.plan import BaseScenario
 
 T = TypeVar("T")
 R = TypeVar("R")
 
-# Of libraries; one worker takes one core.
+# These limit the threads of numerical libraries, so that each worker uses one core.
 THREAD_COUNT_VARIABLES = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
-GRACE_SECONDS = 30.0  # seconds beyond the time limit, in which a worker should notice it by itself
-
+# The fork server imports these once, so that workers start with the simulator loaded.
+PRELOADED_MODULES = ["priomon_sim.sweeps.worker"]
+# A worker has this long after a run's time limit to stop the run itself.
+GRACE_SECONDS = 30.0
+# The likely cause of a worker's death, by exit code.
 EXIT_CODE_HINTS = {
-    -signal.SIGKILL: ", as when memory runs out",
-    1: """, as when a script starts runs outside of `if __name__ == "__main__":`""",
+    -signal.SIGKILL: "; it may have run out of memory",
+    1: '; if a script starts the sweep, it must do so under `if __name__ == "__main__":`',
 }
-"""What a worker may have died of, by its exit code."""
 
 
 class WorkerDiedError(PriomonError):
-    """A worker ended before its run did."""
+    """A worker exited before it finished its task."""
 
 
 class RunTimeoutError(PriomonError):
-    """A run exceeded the time limit and did not notice."""
+    """A worker did not return a result within the pool's timeout."""
 
 
 class Pool(Generic[T, R]):
-    """Does one kind of work in this process, a task at a time."""
+    """A pool that applies `work` to one task at a time, in this process."""
 
-    slots = 1
+    slots = 1  # the number of tasks that can run at the same time
 
     def __init__(self, work: Callable[[T], R]) -> None:
         self.work = work
 
     def compute(self, task: T) -> R:
-        """Do a task and wait for it. Raises `WorkerDiedError` and `RunTimeoutError`."""
+        """Run a task and return its result. Raises `WorkerDiedError` and `RunTimeoutError`."""
         return self.work(task)
 
     def submit(self, task: T) -> Future[R]:
-        """Begin a task, of at most `slots` at a time. The future gives what `compute` does."""
+        """Start a task, and return a future with the result or the error of `compute`."""
         future: Future[R] = Future()
         try:
             future.set_result(self.compute(task))
@@ -68,67 +65,67 @@ class Pool(Generic[T, R]):
         return future
 
     def close(self) -> None:
-        """Stop everything that still runs."""
+        """Stop all running tasks."""
 
 
 class WorkerPool(Pool[T, R]):
-    """Workers elsewhere, with a thread here for each that waits for its answers, at most `patience`
-    seconds (None: for ever).
+    """The base class of pools whose workers are other processes.
+
+    One local thread per worker waits for its result, for at most `timeout` seconds if that is set.
     """
 
-    def __init__(self, work: Callable[[T], R], slots: int, patience: float | None = None) -> None:
+    def __init__(self, work: Callable[[T], R], slots: int, timeout: float | None = None) -> None:
         super().__init__(work)
         self.slots = slots
         self.threads = ThreadPoolExecutor(slots)
-        self.timeout = patience
+        self.timeout = timeout
 
     def submit(self, task: T) -> Future[R]:
         return self.threads.submit(self.compute, task)
 
     def timeout_error(self) -> RunTimeoutError:
-        """The error for a run that takes longer than `patience`."""
+        """Return the error for a task that exceeded `timeout`."""
         return RunTimeoutError(
-            f"gave no sign of life for {self.timeout:g} s, {GRACE_SECONDS:g} s more than "
-            "sweep.time_limit, and was given up"
+            f"the worker did not respond for {self.timeout:g} s (sweep.time_limit plus "
+            f"{GRACE_SECONDS:g} s)"
         )
 
 
 def start_fork_server() -> None:
-    """Start the process that workers are forked from, unless it runs.
+    """Start the process that workers are forked from, unless it is running already.
 
-    It loads the simulator once for all, while the caller goes on.
+    This returns immediately. The server imports the simulator in the background.
     """
     for name in THREAD_COUNT_VARIABLES:
         os.environ.setdefault(name, "1")
-    get_context("forkserver").set_forkserver_preload(["priomon_sim.sweeps.worker"])
+    get_context("forkserver").set_forkserver_preload(PRELOADED_MODULES)
     forkserver.ensure_running()
 
 
 class ProcessPool(WorkerPool[T, R]):
-    """Processes of this machine."""
+    """A pool of worker processes on this machine. A worker that dies or hangs is replaced."""
 
-    def __init__(self, work: Callable[[T], R], jobs: int, patience: float | None = None) -> None:
-        super().__init__(work, jobs, patience)
+    def __init__(self, work: Callable[[T], R], jobs: int, timeout: float | None = None) -> None:
+        super().__init__(work, jobs, timeout)
         start_fork_server()
         self.processes: list[BaseProcess] = []
+        # None stands for a free slot whose worker has not been started yet.
         self._idle: SimpleQueue[tuple[BaseProcess, Connection] | None] = SimpleQueue()
         for _ in range(jobs):
-            self._idle.put(None)  # to be started
+            self._idle.put(None)
 
-    def _start(self) -> tuple[BaseProcess, Connection]:
+    def _start_worker(self) -> tuple[BaseProcess, Connection]:
         context = get_context("forkserver")
-        ours, theirs = context.Pipe()
-        process = context.Process(target=_work, args=(theirs, self.work), daemon=True)
+        parent_end, child_end = context.Pipe()
+        process = context.Process(target=_serve_tasks, args=(child_end, self.work), daemon=True)
         process.start()
-        theirs.close()
+        child_end.close()
         self.processes.append(process)
-        return process, ours
+        return process, parent_end
 
     def compute(self, task: T) -> R:
-        """Hand a task to an idle worker; another one takes the place of a worker that dies or
-        hangs.
-        """
-        worker = self._idle.get() or self._start()
+        """Send a task to an idle worker and wait for the result."""
+        worker = self._idle.get() or self._start_worker()
         process, pipe = worker
         answered = False
         try:
@@ -140,17 +137,19 @@ class ProcessPool(WorkerPool[T, R]):
             return result
         except (EOFError, OSError):
             process.join()
-            advice = EXIT_CODE_HINTS.get(process.exitcode or 0, "")
+            hint = EXIT_CODE_HINTS.get(process.exitcode or 0, "")
             raise WorkerDiedError(
-                f"its process ended with exit code {process.exitcode}{advice}"
+                f"the process exited with code {process.exitcode}{hint}"
             ) from None
         finally:
-            if not answered:
+            if answered:
+                self._idle.put(worker)
+            else:
                 process.kill()
-            self._idle.put(worker if answered else None)
+                self._idle.put(None)
 
     def close(self) -> None:
-        """Kill all workers: whatever they still do is not wanted any more."""
+        """Kill all workers and discard their unfinished tasks."""
         self.threads.shutdown(wait=False, cancel_futures=True)
         for process in self.processes:
             process.kill()
@@ -158,43 +157,27 @@ class ProcessPool(WorkerPool[T, R]):
 
 
 def compute_all(work: Callable[[T], R], tasks: Sequence[T], jobs: int) -> Iterator[R]:
-    """Do many tasks, `jobs` at a time; results come as they are there. Raises `WorkerDiedError`."""
+    """Run `jobs` tasks at a time, and yield the results as they complete.
+
+    Raises `WorkerDiedError`.
+    """
     if jobs == 1:
         yield from map(work, tasks)
         return
     with closing(ProcessPool(work, jobs)) as pool:
         try:
-            for done in as_completed([pool.submit(task) for task in tasks]):
-                yield done.result()
+            for future in as_completed([pool.submit(task) for task in tasks]):
+                yield future.result()
         except WorkerDiedError as error:
-            advice = "perhaps because memory ran out; try again with fewer --jobs"
-            raise WorkerDiedError(f"a process was ended from outside, {advice}") from error
+            raise WorkerDiedError(
+                "a worker process died, perhaps because memory ran out; try again with fewer --jobs"
+            ) from error
 
 
-def _work(pipe: Connection, work: Callable[[Any], Any]) -> None:
-    """The life of a worker process: it ends when its pipe does, as when the sweep was killed."""
-    # Ctrl-C reaches the whole group; the sweep decides what becomes of its workers.
+def _serve_tasks(pipe: Connection, work: Callable[[Any], Any]) -> None:
+    """Run a worker's main loop until the pipe closes, which also happens if the parent is killed."""
+    # Ctrl-C reaches the whole process group, but only the parent should handle it.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     with suppress(EOFError, OSError):
         while True:
             pipe.send(work(pipe.recv()))
-
-
-def make_pool(base: BaseScenario, on: str, jobs: int) -> Pool[Point, Outcome]:
-    """Where to compute variants of `base`: `serial`, `processes`, `dask`, or `dask://host:port`.
-
-    Raises `ClusterError` and `CodeMismatchError`.
-    """
-    from priomon_sim.sweeps.worker import run_point
-
-    work, patience = (
-        partial(run_point, base),
-        None if base.time_limit is None else base.time_limit / 1e9 + GRACE_SECONDS,
-    )
-    if on == "serial":
-        return Pool(work)
-    if on == "processes":
-        return ProcessPool(work, jobs, patience)
-    from priomon_sim.runner.dask_pool import DaskPool
-
-    return DaskPool(base.code_version, work, on, jobs, patience)

@@ -1,35 +1,42 @@
-"""Progress on stderr, and how long it will still take.
-
-Nothing is shown where stderr is no terminal, or `quiet` is true.
-"""
+"""Progress bars on stderr. They are hidden if `quiet` is set or stderr is not a terminal."""
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import partial
+from dataclasses import dataclass
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
-from priomon_sim.cli.install import warn_if_not_compiled
+from priomon_core import IS_COMPILED
 
 if TYPE_CHECKING:
     from priomon_sim.scenario.document import Scenario
-    from priomon_sim.sweeps.run import RunCounts
+
+
+@dataclass(slots=True)
+class RunCounts:
+    """The progress of a batch of runs. `done` includes the `failed` ones."""
+
+    total: int
+    done: int = 0
+    failed: int = 0
 
 
 @contextmanager
 def sweep_progress(name: str, quiet: bool) -> Iterator[Callable[[RunCounts], None]]:
-    """A function to call with the state of many runs."""
-    with _bar(name, quiet) as update:
+    """Show a progress bar for a batch of runs, and yield the callback that updates it."""
+    with _progress_bar(name, quiet) as update:
 
-        def show(state: RunCounts) -> None:
-            failed = f" ({state.failed:,} failed)" if state.failed else ""
+        def show(counts: RunCounts) -> None:
+            failed = f" ({counts.failed:,} failed)" if counts.failed else ""
             update(
-                total=state.total,
-                completed=state.done,
+                total=counts.total,
+                completed=counts.done,
                 description=name + failed,
-                figures=f"{state.done:,} of {state.total:,}",
+                status=f"{counts.done:,} of {counts.total:,}",
             )
 
         yield show
@@ -39,40 +46,53 @@ def sweep_progress(name: str, quiet: bool) -> Iterator[Callable[[RunCounts], Non
 def run_progress(
     scenario: Scenario, quiet: bool, doing: str = ""
 ) -> Iterator[Callable[[int], None]]:
-    """A function to call now and then with the run's time (ns), after its nodes are made."""
-    what, duration = (
-        f"{scenario.name} (seed {scenario.seed}) {doing}".rstrip(),
-        scenario.duration / 1e9,
-    )
+    """Show a progress bar for one run, and yield a callback that takes the run's time in ns.
 
-    def show(now: int) -> None:
-        update(
-            total=duration,
-            completed=now / 1e9,
-            description=what,
-            figures=f"{now / 1e9:.0f} of {duration:g} s",
-        )
+    Until the first call, the bar says that the nodes are being created. `doing` extends its label.
+    """
+    label = f"{scenario.name} (seed {scenario.seed}) {doing}".rstrip()
+    duration = scenario.duration / 1e9
+    with _progress_bar(f"{label}: creating {scenario.nodes:,} nodes", quiet) as update:
 
-    with _bar(f"{what}: making {scenario.nodes:,} nodes", quiet) as update:
+        def show(now: int) -> None:
+            update(
+                total=duration,
+                completed=now / 1e9,
+                description=label,
+                status=f"{now / 1e9:.0f} of {duration:g} s",
+            )
+
         yield show
 
 
 @contextmanager
-def _bar(what: str, quiet: bool) -> Iterator[Callable[..., None]]:
-    """A bar that moves until its total is known, and the function that updates it."""
+def _progress_bar(label: str, quiet: bool) -> Iterator[Callable[..., None]]:
+    """Show a bar that pulses until its total is known, and yield the function that updates it."""
     if not quiet:
         warn_if_not_compiled()
     if quiet or not sys.stderr.isatty():
-        yield lambda **state: None
+        yield lambda **fields: None
         return
-    from rich.console import Console  # a short run would wait for it
+    # Imported here because loading rich would noticeably delay a short run.
+    from rich.console import Console
     from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 
     columns = (
         TextColumn("{task.description}"),
         BarColumn(),
-        TextColumn("{task.fields[figures]}"),
+        TextColumn("{task.fields[status]}"),
         TimeRemainingColumn(),
     )
     with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
-        yield partial(bar.update, bar.add_task(what, total=None, figures=""))
+        yield partial(bar.update, bar.add_task(label, total=None, status=""))
+
+
+@cache
+def warn_if_not_compiled() -> None:
+    """Print a note once if the simulator is not compiled, unless PRIOMON_PURE asks for that."""
+    if not (IS_COMPILED or os.environ.get("PRIOMON_PURE")):
+        note = (
+            "note: the simulator is running as plain Python; to make it several times faster, "
+            "run: priomon sim compile"
+        )
+        print(note, file=sys.stderr)

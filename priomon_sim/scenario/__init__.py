@@ -1,1 +1,1 @@
-"""Scenarios: what a user writes in YAML, checked."""
+"""Scenarios: reading and validating the YAML files, and the traces and graphs that they use."""

@@ -1,4 +1,4 @@
-"""The `data` of a scenario: which nodes are on metered lines, and what they may spend."""
+"""The section `data` of a scenario: monthly data budgets for nodes on metered connections."""
 
 from __future__ import annotations
 
@@ -14,25 +14,24 @@ from priomon_sim.scenario.units import Budget
 
 
 class Data(Settings):
-    """A data budget, as an agent has with its setting `data`."""
+    """A monthly data budget, like the agent setting `data`."""
 
     budget: Budget
-    """Bytes a month that a node may spend, both ways and with all headers, such as 10 MB/month.
+    """The traffic that each node may use per month, such as 10 MB/month.
 
-    No default.
+    It counts both directions and all headers. No default.
     """
     nodes: Targets = "all"
-    """Who has it: as in faults. Default: all."""
+    """The nodes that have this budget, selected as in faults. Default: all."""
 
     def budgets_by_node(self, names: Sequence[str], seed: int) -> list[int]:
-        """The budget of each node in bytes a month, 0 if it has none.
+        """Return each node's budget in bytes per month, or 0 if it has none.
 
-        Raises `SettingError` if there are no such nodes.
+        Raises `SettingError` if `nodes` matches no node.
         """
-        chosen = parse_targets(str(self.nodes)).choose(
-            names, [True] * len(names), Random(f"{seed} data")
-        )
-        return [self.budget if node in chosen else 0 for node in range(len(names))]
+        running = [True] * len(names)
+        metered = parse_targets(str(self.nodes)).choose(names, running, Random(f"{seed} data"))
+        return [self.budget if node in metered else 0 for node in range(len(names))]
 
 
 DataOrBudget = Annotated[Data, Shorthand("budget", Annotated[str, Field()])]

@@ -1,10 +1,9 @@
-"""What no single value can tell: settings of a scenario that do not go together."""
+"""Checks for settings that are valid on their own, but conflict with each other."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from priomon_core.errors import QueryError, SettingError
 from priomon_core.metrics import MAX_METRICS
@@ -14,78 +13,78 @@ from priomon_sim.network.latency import CONSTANT
 from priomon_sim.network.links import LinkModel
 from priomon_sim.network.topology import TopologyError
 from priomon_sim.scenario.errors import unknown_name_message
+from priomon_sim.scenario.model import Scenario
 from priomon_sim.scenario.network import QUEUE_NEEDS_BANDWIDTH
+from priomon_sim.scenario.timeline import Timeline, TimelineError
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import ColumnMap, Columns, MetricModel, Synthetic, Trace
 from priomon_sim.scenario.yaml_source import YamlPath
 
-if TYPE_CHECKING:
-    from priomon_sim.scenario.document import Scenario
+RESERVED_METRIC_NAMES = ("kind", "node", "time")  # the workload uses these as keys
 
-Conflict = tuple[YamlPath, str]
-Rule = Callable[["Scenario"], Iterator[Conflict]]
+Conflict = tuple[YamlPath, str]  # the path of a setting, and a message
+Rule = Callable[[Scenario], Iterator[Conflict]]
 CHECKS: list[tuple[set[str], Rule]] = []
 
 
-def check(*needs: str) -> Callable[[Rule], Rule]:
-    """Register a rule and the keys of a scenario that it looks at."""
+def check(*keys: str) -> Callable[[Rule], Rule]:
+    """Return a decorator that registers a rule. The rule is skipped if one of `keys` is invalid."""
 
     def register(rule: Rule) -> Rule:
-        CHECKS.append(({*needs}, rule))
+        CHECKS.append((set(keys), rule))
         return rule
 
     return register
 
 
-def find_conflicts(scenario: Scenario, wrong: set[str]) -> Iterator[Conflict]:
-    """All contradictions of `scenario`, save those at or because of the keys `wrong`, whose values
-    are not the user's.
+def find_conflicts(scenario: Scenario, invalid_keys: set[str]) -> Iterator[Conflict]:
+    """Yield all conflicts in a scenario that do not involve the top-level `invalid_keys`.
+
+    Those keys hold placeholders instead of the user's values, so conflicts with them mean nothing.
     """
-    for needs, rule in CHECKS:
-        if not needs & wrong:
-            # A bad graph has no names to check; it is reported when the run is built.
-            with suppress(TopologyError):
-                yield from (finding for finding in rule(scenario) if finding[0][0] not in wrong)
+    for keys, rule in CHECKS:
+        if keys & invalid_keys:
+            continue
+        # An invalid graph has no node names to check. It is reported when the run is built.
+        with suppress(TopologyError):
+            for path, message in rule(scenario):
+                if path[0] not in invalid_keys:
+                    yield path, message
 
 
 @check("topology", "nodes")
-def _graph_fits(scenario: Scenario) -> Iterator[Conflict]:
-    if misfit := scenario.topology.find_size_conflict(scenario.nodes):
-        name, message = misfit
+def _check_topology_size(scenario: Scenario) -> Iterator[Conflict]:
+    if conflict := scenario.topology.find_size_conflict(scenario.nodes):
+        name, message = conflict
         yield ("topology", name), message
 
 
 @check("topology", "nodes", "gossip")
-def _fanout_fits(scenario: Scenario) -> Iterator[Conflict]:
-    graph, fanout = scenario.topology, scenario.gossip.fanout
-    most = graph.max_neighbours(scenario.nodes) if graph.role == "overlay" else scenario.nodes - 1
-    if fanout > most:
-        yield (
-            ("gossip", "fanout"),
-            f"found {fanout}, expected at most {most}, the neighbours that a node can have here",
-        )
+def _check_fanout(scenario: Scenario) -> Iterator[Conflict]:
+    fanout = scenario.gossip.fanout
+    limit = scenario.nodes - 1
+    if scenario.topology.role == "overlay":
+        limit = scenario.topology.max_neighbours(scenario.nodes)
+    if fanout > limit:
+        message = f"found {fanout}, expected at most {limit}, the maximum number of neighbours"
+        yield ("gossip", "fanout"), message
 
 
 @check("topology")
-def _hops_exist(scenario: Scenario) -> Iterator[Conflict]:
+def _check_hop_latency(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.topology.hop_latency is not None and scenario.topology.role == "overlay":
-        yield (
-            ("topology", "hop_latency"),
-            (
-                "found a latency per hop of an overlay, expected role: "
-                "underlay (or the delay as network.latency)"
-            ),
-        )
+        message = "only applies with role: underlay; for an overlay, set network.latency"
+        yield ("topology", "hop_latency"), message
 
 
 @check("network")
-def _queue_fed(scenario: Scenario) -> Iterator[Conflict]:
+def _check_queue(scenario: Scenario) -> Iterator[Conflict]:
     if "queue" in scenario.network.model_fields_set and scenario.network.bandwidth is None:
         yield ("network", "queue"), QUEUE_NEEDS_BANDWIDTH
 
 
 @check("network", "nodes", "topology")
-def _somebody_behind_routers(scenario: Scenario) -> Iterator[Conflict]:
+def _check_routers(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.network.routers:
         try:
             scenario.network.nat_groups(scenario.node_names(), scenario.seed)
@@ -94,30 +93,30 @@ def _somebody_behind_routers(scenario: Scenario) -> Iterator[Conflict]:
 
 
 @check("network", "nodes", "topology")
-def _groups_have_members(scenario: Scenario) -> Iterator[Conflict]:
-
+def _check_loss_groups(scenario: Scenario) -> Iterator[Conflict]:
+    loss = scenario.network.loss
+    names = scenario.node_names() if loss.kind == "bursts" else []
     try:
-        scenario.network.loss.model(
-            scenario.node_names() if scenario.network.loss.kind == "bursts" else []
-        )
+        loss.model(names)
     except SettingError as error:
         yield ("network", "loss", "of"), str(error)
 
 
 @check("network", "nodes", "topology")
-def _links_join_somebody(scenario: Scenario) -> Iterator[Conflict]:
-    if scenario.network.links:
-        names = scenario.node_names()
-        for number, link in enumerate(scenario.network.links):
-            for end, name in (("from", link.source), ("to", link.target)):
-                try:
-                    match_nodes(name, names)
-                except SettingError as error:
-                    yield ("network", "links", number, end), str(error)
+def _check_link_ends(scenario: Scenario) -> Iterator[Conflict]:
+    if not scenario.network.links:
+        return
+    names = scenario.node_names()
+    for number, link in enumerate(scenario.network.links):
+        for key, pattern in (("from", link.source), ("to", link.target)):
+            try:
+                match_nodes(pattern, names)
+            except SettingError as error:
+                yield ("network", "links", number, key), str(error)
 
 
 @check("older", "network", "nodes", "seed", "topology")
-def _somebody_older(scenario: Scenario) -> Iterator[Conflict]:
+def _check_older_nodes(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.older is not None:
         names = scenario.node_names()
         try:
@@ -127,29 +126,30 @@ def _somebody_older(scenario: Scenario) -> Iterator[Conflict]:
 
 
 @check("duration", "gossip", "measure")
-def _long_enough(scenario: Scenario) -> Iterator[Conflict]:
-    for name, span in (
-        ("gossip.period", scenario.gossip.period),
-        ("measure.every", scenario.measure.every),
-    ):
-        if scenario.duration < span:
-            found, least = DURATION.format(scenario.duration), DURATION.format(span)
-            yield ("duration",), f"found {found}, expected at least {least}, the {name}"
-    if scenario.measure.after is not None and scenario.measure.after >= scenario.duration:
+def _check_duration(scenario: Scenario) -> Iterator[Conflict]:
+    duration = DURATION.format(scenario.duration)
+    intervals = {"gossip.period": scenario.gossip.period, "measure.every": scenario.measure.every}
+    for name, interval in intervals.items():
+        if scenario.duration < interval:
+            yield (
+                ("duration",),
+                f"found {duration}, expected at least {DURATION.format(interval)} ({name})",
+            )
+    warmup = scenario.measure.after
+    if warmup is not None and warmup >= scenario.duration:
         yield (
             ("measure", "after"),
-            f"found {DURATION.format(scenario.measure.after)}, expected less than the duration",
+            f"found {DURATION.format(warmup)}, expected less than the duration",
         )
 
 
 @check("faults", "nodes", "duration", "seed", "topology")
-def _faults_can_strike(scenario: Scenario) -> Iterator[Conflict]:
+def _check_faults(scenario: Scenario) -> Iterator[Conflict]:
     if not scenario.faults:
         return
-    from priomon_sim.scenario.timeline import Timeline, TimelineError
-
     names = scenario.node_names()
     try:
+        # Only the schedule matters here, so degraded links get a dummy model.
         Timeline(
             scenario.faults,
             names,
@@ -158,21 +158,19 @@ def _faults_can_strike(scenario: Scenario) -> Iterator[Conflict]:
             lambda conditions: LinkModel((CONSTANT, 0)),
         )
     except TimelineError as error:
-        yield from ((("faults", number), message) for number, message in error.findings.items())
+        for number, message in error.findings.items():
+            yield ("faults", number), message
 
 
 @check("data", "gossip", "nodes", "seed", "topology")
-def _budgets_can_hold(scenario: Scenario) -> Iterator[Conflict]:
+def _check_data_budget(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.data is None:
         return
-
-    if scenario.gossip.strategy != "tree":
+    strategy = scenario.gossip.strategy
+    if strategy != "tree":
         yield (
             ("data",),
-            (
-                f"found a data budget with the strategy {scenario.gossip.strategy}, "
-                "expected tree, which alone keeps to one"
-            ),
+            f"a data budget needs gossip.strategy: tree, but the strategy is {strategy}",
         )
     try:
         scenario.data.budgets_by_node(scenario.node_names(), scenario.seed)
@@ -181,7 +179,7 @@ def _budgets_can_hold(scenario: Scenario) -> Iterator[Conflict]:
 
 
 @check("queries", "nodes")
-def _enough_to_ask(scenario: Scenario) -> Iterator[Conflict]:
+def _check_query_level(scenario: Scenario) -> Iterator[Conflict]:
     if scenario.queries is not None:
         try:
             parse_level(scenario.queries.level).others(scenario.nodes)
@@ -190,60 +188,44 @@ def _enough_to_ask(scenario: Scenario) -> Iterator[Conflict]:
 
 
 @check("metrics", "filter")
-def _metrics_sound(scenario: Scenario) -> Iterator[Conflict]:
+def _check_metrics(scenario: Scenario) -> Iterator[Conflict]:
     enabled = [name for name, settings in scenario.metrics.items() if settings.enabled]
     if not 0 < len(enabled) <= MAX_METRICS:
-        yield (
-            ("metrics",),
-            f"found {len(enabled)} metrics that are switched on, expected 1 to {MAX_METRICS}",
-        )
+        yield ("metrics",), f"found {len(enabled)} enabled metrics, expected 1 to {MAX_METRICS}"
     for name in enabled:
         if name in RESERVED_METRIC_NAMES:
-            yield (
-                ("metrics", name),
-                (
-                    f"found a metric called {name!r}, expected another name: "
-                    "the workload uses this one as a key"
-                ),
-            )
+            yield ("metrics", name), f"{name!r} is reserved by the workload; choose another name"
         try:
             scenario.metrics[name].metric(name)
         except SettingError as error:
             yield ("metrics", name), str(error)
 
 
-RESERVED_METRIC_NAMES = ("kind", "node", "time")
-
-
 @check("metrics")
-def _every_metric_has_data(scenario: Scenario) -> Iterator[Conflict]:
-    given: Mapping[str, Columns | MetricModel]
+def _check_workload_covers_metrics(scenario: Scenario) -> Iterator[Conflict]:
+    sources: Mapping[str, Columns | MetricModel]
     path: YamlPath
     match scenario.workload:
-        case None | Trace(columns=None):  # the latter is told when the recording is read
+        case None | Trace(columns=None):  # automatic columns are checked when the trace is read
             return
         case Trace(columns=ColumnMap() as columns):
-            given, path, what = columns.metrics, ("workload", "columns"), "no column"
+            sources = columns.metrics
+            path = ("workload", "columns")
+            source_kind = "column"
         case Synthetic(metrics=models):
-            given, path, what = models, ("workload",), "no model"
-    for name in given:
+            sources = models
+            path = ("workload",)
+            source_kind = "model"
+    for name in sources:
         if name not in scenario.metrics:
             yield (*path, name), unknown_name_message("metric", name, sorted(scenario.metrics))
     for name, settings in scenario.metrics.items():
-        source = given.get(name)
-        if settings.enabled and source is None:
-            advice = f"expected one here, or metrics.{name}.enabled: false"
-            yield (*path, name), f"found {what} for the metric {name!r}; {advice}"
-        if (
-            settings.enabled
-            and isinstance(source, MetricModel)
-            and source.lowest < 0
-            and not settings.signed
-        ):
-            yield (
-                (*path, name),
-                (
-                    f"found values down to {source.lowest:g}, expected none below 0, "
-                    f"or metrics.{name}.signed: true"
-                ),
-            )
+        if not settings.enabled:
+            continue
+        source = sources.get(name)
+        if source is None:
+            advice = f"add one here, or set metrics.{name}.enabled: false"
+            yield (*path, name), f"found no {source_kind} for the metric {name!r}; {advice}"
+        elif isinstance(source, MetricModel) and source.lowest < 0 and not settings.signed:
+            advice = f"to allow negative values, set metrics.{name}.signed: true"
+            yield (*path, name), f"found values down to {source.lowest:g}; {advice}"

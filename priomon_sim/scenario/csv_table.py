@@ -1,11 +1,11 @@
-"""CSV files as people, programs and spreadsheets save them.
+"""A tolerant reader for CSV files from programs and spreadsheets.
 
-Cells are separated by commas, semicolons, tabs or bars. Numbers may have a decimal comma, thousands
-apart, and a unit; times are seconds or dates. There may be titles above the line of column names,
-and units below it; comments and empty lines are skipped. What could be read in two ways is refused.
+Cells can be separated by commas, semicolons, tabs or `|`. Numbers can have a decimal comma,
+thousands separators and a unit. Times can be seconds or dates. Title lines above the header, a line
+of units below it, comments and empty lines are skipped. Ambiguous input is rejected.
 
-Errors never repeat what a file holds: it may be something else than a table, and the reader of the
-error somebody else than its owner.
+Errors never quote the file's content. The file may be a secret rather than a table, and the person
+who sees the error may not be allowed to read it.
 """
 
 from __future__ import annotations
@@ -21,18 +21,19 @@ from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
-from typing import IO
+from typing import IO, Any, NamedTuple
 from unicodedata import normalize
 
 from priomon_core.errors import PriomonError
 
-SAMPLE_LINES = 200  # lines from which a file is understood
-SEPARATORS = "\t;|,"  # a comma last, for it may be in numbers
+SAMPLE_LINES = 200  # the format is detected from this many lines
+SEPARATORS = "\t;|,"  # the first wins a tie; the comma is last because numbers can contain it
 MISSING_VALUES = {"", "nan", "na", "n/a", "null", "none", "-", "--"}
+# The groups are the digits, the exponent and the unit.
 NUMBER = re.compile(
     r"([-+]?(?:\d[\d.,]*|[.,]\d+))(e[-+]?\d+)?\s*([^\d\s].*)?", re.ASCII | re.IGNORECASE
 )
-# Thousands, as in 1 234.
+# A space or an apostrophe between groups of digits, as in 1 234.
 THOUSANDS_SEPARATOR = re.compile(r"(?<=\d)[ '\N{RIGHT SINGLE QUOTATION MARK}](?=\d{3})")
 PREFIXES = {
     "": 1.0,
@@ -45,88 +46,96 @@ PREFIXES = {
     "Gi": 2.0**30,
 }
 BYTES_PER_UNIT = {"B": 1.0, "B/s": 1.0, "Bps": 1.0, "b/s": 0.125, "bit/s": 0.125, "bps": 0.125}
+# The factor for each unit that a cell can have. Sizes and rates are converted to bytes.
 UNITS = {
-    prefix + unit: factor * worth
+    prefix + unit: factor * size
     for prefix, factor in PREFIXES.items()
-    for unit, worth in BYTES_PER_UNIT.items()
+    for unit, size in BYTES_PER_UNIT.items()
 }
 UNITS |= {"%": 1.0, "s": 1.0, "ms": 1.0, "\N{DEGREE SIGN}C": 1.0}
-# So many seconds are nano-, micro- or milliseconds.
+# (threshold, divisor): a Unix time above the threshold is in nano-, micro- or milliseconds.
 TIMESTAMP_SCALES = ((1e17, 1e9), (1e14, 1e6), (1e11, 1e3))
 DATE_TIME = re.compile(
-    r"""(?: (?P<year>\d{4}) [-/.] (?P<month>\d\d?) [-/.] (?P<day>\d\d?)
-    | (?P<one>\d\d?) (?P<sign>[-/.]) (?P<other>\d\d?) (?P=sign) (?P<ad>\d{4}) )?
-    [T,\s]* (?: (?P<hour>\d\d?) : (?P<minute>\d\d) (?: : (?P<second>\d\d (?:[.,]\d+)?) )? \s* (?P<half>[ap]m)? )?
-    \s* (?P<zone>Z | UTC | GMT | [-+]\d\d:?\d\d)?""",
+    r"""
+    (?: (?P<year>\d{4}) [-/.] (?P<month>\d\d?) [-/.] (?P<day>\d\d?)
+      | (?P<first>\d\d?) (?P<separator>[-/.]) (?P<middle>\d\d?) (?P=separator) (?P<year_last>\d{4})
+    )?
+    [T,\s]*
+    (?: (?P<hour>\d\d?) : (?P<minute>\d\d) (?: : (?P<second>\d\d (?:[.,]\d+)?) )?
+        \s* (?P<am_pm>[ap]m)?
+    )?
+    \s* (?P<zone>Z | UTC | GMT | [-+]\d\d:?\d\d)?
+    """,
     re.ASCII | re.IGNORECASE | re.VERBOSE,
 )
 
 
 class TraceError(PriomonError, ValueError):
-    """A recording cannot be read; the text starts with the file and, where known, the line."""
+    """A recording cannot be read. The message starts with the file and, if known, the line."""
 
 
 def column_key(name: str) -> str:
-    """What names of a column have in common that differ in letter case, blanks and signs only."""
+    """Normalise a column name, so that case, spaces and punctuation do not matter."""
     return re.sub(r"[\W_]+", "_", name.lower()).strip("_")
 
 
 def _decimal_mark(digits: str) -> str:
-    """The decimal mark of a number: a point or a comma, or "" if nothing tells, as in 1234 and
-    1,234.
-    """
-    commas, points = digits.count(","), digits.count(".")
-    if commas and points:
-        return max(",.", key=digits.rindex)
-    mark, other = (",", ".") if commas else (".", ",")
+    """Return a number's decimal mark, "." or ",", or "" if it is unclear, as in 1234 and 1,234."""
+    if "," in digits and "." in digits:
+        return max(",.", key=digits.rindex)  # the last one
+    mark, other_mark = (",", ".") if "," in digits else (".", ",")
     head, *groups = digits.lstrip("+-").split(mark)
-    in_thousands = (
+    could_be_thousands = (
         head.isdigit()
         and len(head) <= 3
         and head[0] != "0"
         and all(len(group) == 3 for group in groups)
     )
     if len(groups) == 1:
-        return "" if in_thousands else mark
-    return other if groups and in_thousands else ""
+        return "" if could_be_thousands else mark
+    # A mark that occurs several times separates thousands.
+    return other_mark if groups and could_be_thousands else ""
 
 
 def _decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
-    """The decimal mark of each column, or that of all others where its own numbers do not tell; ""
-    if these do not either.
-    """
-    found = [
-        {_decimal_mark(match[1]) for cell in column if (match := NUMBER.fullmatch(cell))} - {""}
-        for column in zip(*rows, strict=True)
-    ]
-    everywhere = set[str]().union(*found)
-    return [
-        next((*marks,) for marks in (own, everywhere, {""}) if len(marks) == 1)[0] for own in found
-    ]
+    """Return each column's decimal mark, or "" if neither it nor the whole table has a clear one."""
+    marks_by_column = []
+    for column in zip(*rows, strict=True):
+        matches = filter(None, map(NUMBER.fullmatch, column))
+        marks_by_column.append({_decimal_mark(match[1]) for match in matches} - {""})
+    all_marks = set[str]().union(*marks_by_column)
+    fallback = next(iter(all_marks)) if len(all_marks) == 1 else ""
+    return [next(iter(marks)) if len(marks) == 1 else fallback for marks in marks_by_column]
+
+
+def _normalise_number(cell: str) -> str:
+    """Convert full-width digits and the like to ASCII, and remove spaces between digit groups."""
+    return THOUSANDS_SEPARATOR.sub("", normalize("NFKC", cell))
 
 
 class CsvFile:
-    """A text file, plain or gzipped, whose lines have cells.
+    """A CSV file, optionally gzipped, of which at most `max_lines` lines are read.
 
-    Only the first `max_lines` count. All its methods raise `TraceError`.
+    `sample` holds its first lines. All methods raise `TraceError`.
     """
 
     def __init__(self, path: Path, max_lines: int | None = None) -> None:
         self._path = path
         self._max_lines = max_lines
-        self._encoding = self._guessed_encoding()
-        with self._opened() as text:
+        self._encoding = self._guess_encoding()
+        with self._open_text() as text:
             self.sample = list(islice(text, SAMPLE_LINES))
         if not "".join(self.sample).strip():
-            raise self.error(1, "the file is empty; expected a line of column names")
+            raise self.error(1, "the file is empty; expected a header with column names")
 
     def error(self, line: int, message: str) -> TraceError:
-        """The error for a line, or for the whole file (0)."""
-        return TraceError(f"{self._path}:{line}: {message}" if line else f"{self._path}: {message}")
+        """Return an error for a line, or for the whole file if `line` is 0."""
+        location = f"{self._path}:{line}" if line else str(self._path)
+        return TraceError(f"{location}: {message}")
 
     def records(self, separator: str) -> Iterator[tuple[int, list[str]]]:
-        """All lines with anything in them."""
-        with self._opened() as text:
+        """Yield the line number and the cells of each non-empty record."""
+        with self._open_text() as text:
             reader = csv.reader(text, delimiter=separator, skipinitialspace=True, strict=True)
             try:
                 for record in islice(reader, self._max_lines):
@@ -134,140 +143,127 @@ class CsvFile:
                     if any(cells):
                         yield reader.line_num, cells
             except csv.Error as error:
-                raise self.error(
-                    reader.line_num, f"not CSV ({error}); expected cells separated by commas"
-                ) from error
+                message = f"not CSV ({error}); expected cells separated by commas"
+                raise self.error(reader.line_num, message) from error
 
-    def _guessed_encoding(self) -> str:
-        with (
-            self._read_errors(),
-            (gzip.open if self._path.suffix == ".gz" else open)(self._path, "rb") as file,
-        ):
+    def _guess_encoding(self) -> str:
+        with self._open("rb") as file:
             start = file.read(1 << 16)
         if start[:2] in (b"\xff\xfe", b"\xfe\xff"):
             return "utf-16"
         if b"\0" in start:
-            raise self.error(
-                0, "this is no text; expected CSV, as which a spreadsheet can be saved"
-            )
-        decoder = codecs.getincrementaldecoder("utf-8")()
+            raise self.error(0, "not a text file; if it is a spreadsheet, save it as CSV")
         try:
-            decoder.decode(start)
+            # The incremental decoder accepts a character that is cut off at the end.
+            codecs.getincrementaldecoder("utf-8")().decode(start)
         except UnicodeDecodeError:
-            return "cp1252"  # as Windows has it in the west
+            return "cp1252"  # the default of Windows in Western locales
         return "utf-8-sig"
 
     @contextmanager
-    def _opened(self) -> Iterator[IO[str]]:
-        with (
-            self._read_errors(),
-            (gzip.open if self._path.suffix == ".gz" else open)(
-                self._path, "rt", encoding=self._encoding, errors="replace", newline=""
-            ) as text,
-        ):
+    def _open_text(self) -> Iterator[IO[str]]:
+        with self._open("rt", encoding=self._encoding, errors="replace", newline="") as text:
             yield text
 
     @contextmanager
-    def _read_errors(self) -> Iterator[None]:
+    def _open(self, mode: str, **options: Any) -> Iterator[Any]:
+        """Open the file, and convert errors while opening or reading it to `TraceError`."""
+        opener = gzip.open if self._path.suffix == ".gz" else open
         try:
-            yield
+            with opener(self._path, mode, **options) as file:
+                yield file
         except EOFError as error:
-            raise self.error(0, "the gzip file ends too early; copy it again") from error
-        except (gzip.BadGzipFile, zlib.error) as error:  # the former is an OSError
-            raise self.error(
-                0, f"not a gzip file or a damaged one ({error}); expected one because of its name"
-            ) from error
+            raise self.error(0, "the gzip file is truncated; copy it again") from error
+        except (gzip.BadGzipFile, zlib.error) as error:  # BadGzipFile is an OSError
+            message = f"the name ends in .gz, but the file is damaged or not a gzip file ({error})"
+            raise self.error(0, message) from error
         except OSError as error:
-            raise self.error(
-                0, f"cannot be read ({error.strerror}); expected a CSV or CSV.gz file"
-            ) from error
+            message = f"cannot be read ({error.strerror}); expected a .csv or .csv.gz file"
+            raise self.error(0, message) from error
 
 
-def _header(
+class _Header(NamedTuple):
+    line: int
+    separator: str
+    names: list[str]
+
+
+def _find_header(
     sample: Sequence[str], separator: str, is_header: Callable[[Set[str]], bool]
-) -> tuple[int, str, list[str]]:
-    """The number of the line with the column names, the separator, and the names; no names if there
-    is no such line.
-    """
+) -> _Header:
+    """Find the header, assuming the given separator. The result has no names if there is none."""
     reader = csv.reader(sample, delimiter=separator, skipinitialspace=True)
     for cells in reader:
         names = [cell.strip().lstrip("# ") for cell in cells]
         if is_header({column_key(name) for name in names}):
-            return reader.line_num, separator, names
-    return 0, separator, []
+            return _Header(reader.line_num, separator, names)
+    return _Header(0, separator, [])
 
 
 class CsvTable:
-    """A CSV file. Its line of column names is the first one whose keys `is_header` accepts;
-    `expected` says in errors what these are.
+    """A CSV file with a header, whose cells can be parsed as numbers and times.
 
-    Raises `TraceError`, as all its methods do.
+    The header is the first line whose column keys `is_header` accepts. `expected` describes such a
+    line for the error message. All methods raise `TraceError`.
     """
 
     def __init__(self, file: CsvFile, is_header: Callable[[Set[str]], bool], expected: str) -> None:
         self.error = file.error
         self._file = file
-        sample = file.sample
-        stated = re.fullmatch(r'"?sep=(.)"?\s*', sample[0])
-        headers = [
-            _header(sample, separator, is_header)
-            for separator in (stated[1] if stated else SEPARATORS)
-        ]
-        self.header_line, self._separator, self.names = max(
-            headers, key=lambda header: sum(map(bool, header[2]))
-        )
-        if not self.names:
-            raise self.error(1, f"there is no line of column names with {expected}")
+        declared = re.fullmatch(r'"?sep=(.)"?\s*', file.sample[0])  # Excel's convention
+        separators = declared[1] if declared else SEPARATORS
+        headers = [_find_header(file.sample, separator, is_header) for separator in separators]
+        header = max(headers, key=lambda header: sum(map(bool, header.names)))
+        if not header.names:
+            raise self.error(1, f"found no header with {expected}")
+        self.header_line = header.line
+        self.names = header.names
+        self._separator = header.separator
+
         rows = [cells for _, cells in islice(self.rows(), SAMPLE_LINES)]
         if not rows:
             raise self.error(0, "the file has a header but no rows; expected one row per sample")
         self._marks = _decimal_marks(rows)
-        # What programs write, and spreadsheets where a point is the decimal mark.
-        self._has_points = self._separator in ",\t"
-        self._day_first: bool | None = None  # in dates such as 1/2/2026
-        self._date: tuple[int, int] | None = None  # one that could be either
+        # Files with commas or tabs as separators normally come from a locale with a decimal point.
+        self._default_mark = "." if self._separator in ",\t" else ""
+        # For dates such as 1/2/2026: whether the day comes first, and the first such date seen.
+        self._day_first: bool | None = None
+        self._first_date: tuple[int, int] | None = None
 
     def find_column(self, column: str) -> int | None:
-        """Where a column is, by its exact name or else its key; None if there is none."""
-        for names, name in (
-            (self.names, column),
-            ([*map(column_key, self.names)], column_key(column)),
-        ):
-            if (count := names.count(name)) > 1:
+        """Return the index of the column with this exact name, or else with the same key, or None."""
+        keys = [column_key(name) for name in self.names]
+        for names, name in ((self.names, column), (keys, column_key(column))):
+            count = names.count(name)
+            if count > 1:
                 raise self.error(
-                    self.header_line,
-                    f"there are {count} columns {column!r}; expected each name once",
+                    self.header_line, f"found {count} columns named {column!r}, expected one"
                 )
             if count:
                 return names.index(name)
         return None
 
-    def has_unit(self, at: int) -> bool:
-        """Return whether the cells of a column state their unit, as in 25.6 kB/s."""
-        cells = (row[at] for _, row in self.rows() if row[at].lower() not in MISSING_VALUES)
-        match = NUMBER.fullmatch(THOUSANDS_SEPARATOR.sub("", normalize("NFKC", next(cells, ""))))
+    def has_unit(self, index: int) -> bool:
+        """Return whether the cells of a column include a unit, as in 25.6 kB/s."""
+        cells = (row[index] for _, row in self.rows() if row[index].lower() not in MISSING_VALUES)
+        match = NUMBER.fullmatch(_normalise_number(next(cells, "")))
         return bool(match and match[3])
 
     def missing_column_error(self, column: str) -> TraceError:
-        """The error for a column that is not there."""
+        """Return the error for a required column that is missing."""
         return self.error(
             self.header_line,
-            f"there is no column {column!r}; the line of column names has {len(self.names)}",
+            f"there is no column {column!r} among the {len(self.names)} in the header",
         )
 
     def rows(self) -> Iterator[tuple[int, list[str]]]:
-        """The rows below the column names, each with the line on which it ends and as wide as
-        these.
-        """
-        width, is_first = len(self.names), True
+        """Yield the line number and the cells of each data row, padded to the header's width."""
+        width = len(self.names)
+        is_first = True
         for line, cells in self._file.records(self._separator):
             is_comment = cells[0].startswith("#") and (len(cells) != width or not any(cells[1:]))
-            # units.
-            if (
-                line <= self.header_line
-                or is_comment
-                or (is_first and not any(map(str.isdigit, "".join(cells))))
-            ):
+            is_unit_row = is_first and not any(map(str.isdigit, "".join(cells)))
+            if line <= self.header_line or is_comment or is_unit_row:
                 continue
             if len(cells) < width - self.names.count("") or any(cells[width:]):
                 raise self.error(
@@ -276,98 +272,114 @@ class CsvTable:
             is_first = False
             yield line, (cells + [""] * width)[:width]
 
-    def parse_number(self, line: int, column: str, at: int, cell: str) -> float:
-        """The finite number in a cell, NaN if it is empty or says so.
+    def parse_number(self, line: int, column: str, index: int, cell: str) -> float:
+        """Parse a cell in the column `index` as a finite number, or NaN if the value is missing.
 
-        `column` is what errors call it.
+        `line` and `column` are only used in error messages.
         """
-        usual = self._marks[at] or "." * self._has_points
-        if usual == "." and "_" not in cell:
+        likely_mark = self._marks[index] or self._default_mark
+        if likely_mark == "." and "_" not in cell:  # the fast path; float() would accept 1_000
             with suppress(ValueError):
-                if math.isfinite(value := float(cell)):
+                value = float(cell)
+                if math.isfinite(value):
                     return value
-        text = THOUSANDS_SEPARATOR.sub("", normalize("NFKC", cell))
-        if text.lower() in MISSING_VALUES or text.startswith("#"):  # #DIV/0! and the like
+
+        text = _normalise_number(cell)
+        if text.lower() in MISSING_VALUES or text.startswith("#"):  # such as #DIV/0!
             return math.nan
         match = NUMBER.fullmatch(text)
-        if not match or (match[3] or "%") not in UNITS:
+        if not match or (match[3] and match[3] not in UNITS):
             raise self.error(line, f"column {column!r}: expected a finite number")
-        digits, power, unit = match.groups()
-        mark = _decimal_mark(digits) or self._marks[at] or (usual if "," not in digits else "")
+        digits, exponent, unit = match.groups()
+
+        mark = _decimal_mark(digits) or self._marks[index]
+        if not mark and "," not in digits:
+            mark = likely_mark
         if not mark and not digits.lstrip("+-").isdecimal():
-            advice = "without thousands apart, or with a point and not three digits behind it"
             raise self.error(
                 line,
                 (
-                    f"column {column!r}: found a number that may have decimals or thousands; "
-                    f"write it {advice}"
+                    f"column {column!r}: cannot tell a decimal mark from a thousands separator; "
+                    "remove thousands separators, or do not use exactly three decimals"
                 ),
             )
-        whole, _, rest = digits.partition(mark or ".")
-        first, *thousands = whole.split("," if mark == "." else ".")
-        if (thousands and (len(first) > 4 or any(len(group) != 3 for group in thousands))) or (
-            rest and not rest.isdecimal()
-        ):
+        integer, _, fraction = digits.partition(mark or ".")
+        first_group, *groups = integer.split("," if mark == "." else ".")
+        has_bad_groups = groups and (
+            len(first_group) > 4 or any(len(group) != 3 for group in groups)
+        )
+        if has_bad_groups or (fraction and not fraction.isdecimal()):
             raise self.error(line, f"column {column!r}: expected a finite number")
-        return float(f"{first}{''.join(thousands)}.{rest}{power or ''}") * UNITS[unit or "%"]
+        value = float(f"{first_group}{''.join(groups)}.{fraction}{exponent or ''}")
+        return value * UNITS[unit] if unit else value
 
-    def parse_time(self, line: int, column: str, at: int, cell: str) -> float:
-        """The time in a cell in seconds, since 1970 if it is a date."""
-        match = None if cell.replace(".", "", 1).isdecimal() else DATE_TIME.fullmatch(cell)
-        if match and (match["hour"] or match["year"] or match["ad"]):
+    def parse_time(self, line: int, column: str, index: int, cell: str) -> float:
+        """Parse a cell as a time in seconds. A date becomes a Unix time."""
+        is_plain_number = cell.replace(".", "", 1).isdecimal()
+        match = None if is_plain_number else DATE_TIME.fullmatch(cell)
+        if match and (match["hour"] or match["year"] or match["year_last"]):
             try:
-                return self._instant(line, column, at, match)
-            except TraceError:
+                return self._to_unix_time(line, column, index, match)
+            except TraceError:  # a subclass of ValueError
                 raise
             except ValueError:
-                raise self.error(
-                    line,
-                    f"column {column!r}: expected seconds, or a time such as 2026-01-31 14:05:00",
-                ) from None
-        value = self.parse_number(line, column, at, cell)
+                message = "expected seconds, or a time such as 2026-01-31 14:05:00"
+                raise self.error(line, f"column {column!r}: {message}") from None
+        value = self.parse_number(line, column, index, cell)
         if math.isnan(value):
             raise self.error(line, f"column {column!r}: found no time, expected seconds")
-        return next(
-            (value / fraction for least, fraction in TIMESTAMP_SCALES if value > least), value
-        )
+        for threshold, divisor in TIMESTAMP_SCALES:
+            if value > threshold:
+                return value / divisor
+        return value
 
-    def _instant(self, line: int, column: str, at: int, match: re.Match[str]) -> float:
-        year, month, day = (
-            int(match[name] or usual) for name, usual in (("year", 1970), ("month", 1), ("day", 1))
-        )
-        if match["ad"]:
-            year, month, day = int(match["ad"]), int(match["one"]), int(match["other"])
-            if match["sign"] == "." or self._is_day_first(line, column, at, month, day):
+    def _to_unix_time(self, line: int, column: str, index: int, match: re.Match[str]) -> float:
+        if match["year_last"]:
+            year = int(match["year_last"])
+            month, day = int(match["first"]), int(match["middle"])
+            if match["separator"] == "." or self._is_day_first(line, column, index, (month, day)):
                 month, day = day, month
+        else:
+            year = int(match["year"] or 1970)
+            month = int(match["month"] or 1)
+            day = int(match["day"] or 1)
         hour = int(match["hour"] or 0)
-        if match["half"]:
-            hour = hour % 12 + 12 * (match["half"].lower() == "pm")
-        offset = 0
-        if (zone := match["zone"] or "Z")[0] in "+-":
-            offset = int(f"{zone[0]}1") * (int(zone[1:3]) * 3600 + int(zone[-2:]) * 60)
-        start = datetime(year, month, day, hour, int(match["minute"] or 0), tzinfo=UTC).timestamp()
-        return start + float((match["second"] or "0").replace(",", ".")) - offset
+        if match["am_pm"]:
+            hour %= 12
+            if match["am_pm"].lower() == "pm":
+                hour += 12
+        minute = datetime(year, month, day, hour, int(match["minute"] or 0), tzinfo=UTC)
+        seconds = float((match["second"] or "0").replace(",", "."))
+        return minute.timestamp() + seconds - _utc_offset(match["zone"] or "Z")
 
-    def _is_day_first(self, line: int, column: str, at: int, one: int, other: int) -> bool:
+    def _is_day_first(self, line: int, column: str, index: int, date: tuple[int, int]) -> bool:
         """Return whether dates such as 1/2/2026 start with the day.
 
-        Any row may settle that; if none does, only one date may occur.
+        Any row with a number above 12 decides this. Without one, the order is irrelevant only if
+        all rows have the same date.
         """
-        if self._day_first is None and self._date is None:
-            self._date = one, other
-            dates = (DATE_TIME.fullmatch(cells[at]) for _, cells in self.rows())
-            pairs = (
-                (int(date["one"]), int(date["other"])) for date in dates if date and date["ad"]
-            )
-            self._day_first = next(
-                (first > 12 for first, second in pairs if max(first, second) > 12), None
-            )
-        if self._day_first is None and self._date != (one, other):
+        if self._first_date is None:
+            self._first_date = date
+            for _, cells in self.rows():
+                match = DATE_TIME.fullmatch(cells[index])
+                if (
+                    match
+                    and match["year_last"]
+                    and max(int(match["first"]), int(match["middle"])) > 12
+                ):
+                    self._day_first = int(match["first"]) > 12
+                    break
+        if self._day_first is None and date != self._first_date:
             raise self.error(
                 line,
-                (
-                    f"column {column!r}: found dates in which day and month may be either; "
-                    "write them as 2026-01-31"
-                ),
+                f"column {column!r}: cannot tell the day from the month; write dates as 2026-01-31",
             )
         return bool(self._day_first)
+
+
+def _utc_offset(zone: str) -> int:
+    """Return the offset in seconds of a zone such as +01:00. It is 0 for Z, UTC and GMT."""
+    if zone[0] not in "+-":
+        return 0
+    seconds = int(zone[1:3]) * 3600 + int(zone[-2:]) * 60
+    return -seconds if zone[0] == "-" else seconds

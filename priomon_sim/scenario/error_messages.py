@@ -1,4 +1,4 @@
-"""From pydantic's findings to problems with a place and plain words."""
+"""Converts pydantic's validation errors into readable problems with source locations."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ from priomon_sim.scenario.errors import Problem, describe_value, join_words, unk
 from priomon_sim.scenario.yaml_source import Source, YamlPath, parse_scalar
 
 Schema = Mapping[str, Any]
-TAG_KEYS = ("kind", "model")  # keys that choose between several shapes of a mapping
+TAG_KEYS = ("kind", "model")  # the keys that select one model of a tagged union
 
+# The text after "expected", by pydantic's error type.
 EXPECTED = {
     "int_type": "a whole number",
     "float_type": "a number",
     "finite_number": "a finite number",
     "string_type": "text",
-    "string_too_short": "some text",
-    "string_pattern_mismatch": "letters, digits, '.', '_' or '-', the first a letter or digit",
+    "string_too_short": "non-empty text",
+    "string_pattern_mismatch": "letters, digits, '.', '_' or '-', starting with a letter or digit",
     "bool_type": "true or false",
     "dict_type": "a mapping (key: value)",
     "model_type": "a mapping (key: value)",
@@ -36,149 +37,143 @@ EXPECTED = {
 
 
 def explain_errors(error: ValidationError, source: Source, schema: Schema) -> list[Problem]:
-    """What is wrong in `source`. `schema` is the JSON Schema of what was validated."""
+    """Return one problem per validation error. `schema` is the JSON Schema of the model."""
     problems = []
     for detail in error.errors(include_url=False):
         path = error_path(detail, source.data)
-        place = source.location_of(path, key=detail["type"] == "extra_forbidden")
-        problems.append(place.problem(path, _message(detail, path, source, schema)))
+        location = source.location_of(path, key=detail["type"] == "extra_forbidden")
+        problems.append(location.problem(path, _format_error(detail, path, source, schema)))
     return problems
 
 
 def fix_quotes_and_case(error: ValidationError, source: Source) -> bool:
-    """Put numbers in the place of those in quotes, and words in that of those in another letter
-    case; whether there were any.
+    """Repair quoted numbers and keywords in the wrong case, and return whether any were found.
+
+    The models are strict, but `'2'` for 2 and `Crash` for crash are unambiguous.
     """
-    found = False
+    changed = False
     for detail in error.errors(include_url=False):
-        path, context = error_path(detail, source.data), detail.get("ctx", {})
-        words = re.findall(
-            "'([^']*)'", str(context.get("expected_tags") or context.get("expected") or "")
-        )
+        path = error_path(detail, source.data)
         try:
-            *around, last = path
-            holder: Any = source.data
-            for step in around:
-                holder = holder[step]
-            given = holder[last]
-        except (ValueError, LookupError, TypeError):  # it is inside of a shorthand, or missing
+            value = source.value_at(path)
+        except (LookupError, TypeError):  # the value is missing, or is inside a shorthand
             continue
-        if not isinstance(given, str):
+        if not isinstance(value, str):
             continue
-        meant = next((word for word in words if word.lower() == given.lower()), None)
         if detail["type"] in ("int_type", "float_type", "bool_type"):
-            meant = parse_scalar(given.strip().lower())
-        if meant is not None and meant != given:
-            holder[last], found = meant, True
-    return found
+            fixed = parse_scalar(value.strip().lower())
+        else:
+            context = detail.get("ctx", {})
+            expected = str(context.get("expected_tags") or context.get("expected") or "")
+            keywords = re.findall("'([^']*)'", expected)
+            fixed = next((word for word in keywords if word.lower() == value.lower()), None)
+        if fixed is not None and fixed != value:
+            source.value_at(path[:-1])[path[-1]] = fixed
+            changed = True
+    return changed
 
 
 def error_path(detail: ErrorDetails, data: Any) -> YamlPath:
-    """Where in `data` an error is: pydantic's location without the names of the shapes that it
-    passed through.
+    """Convert pydantic's location of an error to a path in `data`.
+
+    pydantic inserts the tag of each union, such as "crash", which is not a key in the file.
     """
     path: list[str | int] = []
-    tagged = False
+    skipped_tag = False
     for step in detail["loc"]:
-        if step == "[key]":  # the key itself is wrong, and it is named already
+        if step == "[key]":  # the error is about the key that was just added to the path
             break
         if isinstance(data, dict):
-            if not tagged and step in (data.get(tag) for tag in TAG_KEYS):
-                tagged = True
+            # Skip only one tag per mapping, because a metric can have the same name as the tag.
+            if not skipped_tag and step in (data.get(tag) for tag in TAG_KEYS):
+                skipped_tag = True
                 continue
             path.append(step)
             data = data.get(step)
         elif isinstance(data, list) and isinstance(step, int):
             path.append(step)
             data = data[step]
-        else:  # inside of a shorthand, which has no places of its own
+        else:  # the rest is inside an expanded shorthand, which has no locations
             break
-        tagged = False
+        skipped_tag = False
     if detail["type"].startswith("union_tag"):
         path.append(detail["ctx"]["discriminator"].strip("'"))
     return tuple(path)
 
 
-def _message(detail: ErrorDetails, path: YamlPath, source: Source, schema: Schema) -> str:
-    kind, context = detail["type"], detail.get("ctx", {})
-    if kind == "value_error":
+def _format_error(detail: ErrorDetails, path: YamlPath, source: Source, schema: Schema) -> str:
+    error_type = detail["type"]
+    context = detail.get("ctx", {})
+    if error_type == "value_error":
         return str(context["error"])
-    if kind == "extra_forbidden":
-        known = _properties(schema, source.data, path[:-1])
-        if inside := [
-            name
-            for name, part in known.items()
-            if any(path[-1] in shape.get("properties", {}) for shape in _mappings(part, schema))
-        ]:
-            return (
-                f"unknown key {describe_value(path[-1])}; did you mean it to be below "
-                f"{join_words(inside)}? Then indent it more"
-            )
-        return unknown_name_message("key", str(path[-1]), sorted(known))
-    if kind == "missing":
-        description = (
-            _properties(schema, source.data, path[:-1])
-            .get(str(path[-1]), {})
-            .get("description", "a value")
-        )
-        first = description.partition(". ")[0]
-        return f"missing; expected {first[0].lower()}{first[1:]}"
-    if kind.startswith("union_tag"):
-        choices = sorted(
-            shape["properties"][path[-1]]["const"]
-            for shape in _shapes(schema, source.data, path[:-1])[0]
-        )
-        if kind == "union_tag_not_found":
-            return f"missing; expected {join_words(choices)}"
-        return unknown_name_message(str(path[-1]), str(context["tag"]), choices)
-    expected = EXPECTED.get(kind)
-    wanted = (
-        expected.format(**context) if expected else detail["msg"].removeprefix("Input should be ")
-    )
-    return f"found {describe_value(detail['input'])}, expected {wanted}"
+    if error_type == "extra_forbidden":
+        return _format_unknown_key(path, source, schema)
+    if error_type == "missing":
+        field = _properties_at(schema, source.data, path[:-1]).get(str(path[-1]), {})
+        first_sentence = field.get("description", "a value").partition(". ")[0]
+        return f"missing; expected {first_sentence[0].lower()}{first_sentence[1:]}"
+    if error_type.startswith("union_tag"):
+        models, _ = _models_at(schema, source.data, path[:-1])
+        tags = sorted(model["properties"][path[-1]]["const"] for model in models)
+        if error_type == "union_tag_not_found":
+            return f"missing; expected {join_words(tags)}"
+        return unknown_name_message(str(path[-1]), str(context["tag"]), tags)
+    if error_type in EXPECTED:
+        expected = EXPECTED[error_type].format(**context)
+    else:
+        expected = detail["msg"].removeprefix("Input should be ")
+    return f"found {describe_value(detail['input'])}, expected {expected}"
 
 
-def _shapes(schema: Schema, data: Any, path: YamlPath) -> tuple[list[Schema], Any]:
-    """The schemas of the mappings that may stand at `path` (or in the list there), and what stands
-    there.
-    """
-    shapes = _mappings(schema, schema)
+def _format_unknown_key(path: YamlPath, source: Source, schema: Schema) -> str:
+    """Return the message for an unknown key, which is either misspelled or indented too little."""
+    key = path[-1]
+    known = _properties_at(schema, source.data, path[:-1])
+    sections = []
+    for name, section in known.items():
+        if any(key in model.get("properties", {}) for model in _object_schemas(section, schema)):
+            sections.append(name)
+    if sections:
+        return (
+            f"unknown key {describe_value(key)}; if it belongs under {join_words(sections)}, "
+            "indent it further"
+        )
+    return unknown_name_message("key", str(key), sorted(known))
+
+
+def _models_at(schema: Schema, data: Any, path: YamlPath) -> tuple[list[Schema], Any]:
+    """Return the object schemas that are allowed at `path` or in the list there, and its value."""
+    models = _object_schemas(schema, schema)
     for step in path:
         if isinstance(step, str):
-            shape = _fitting(shapes, data)
-            shapes = _mappings(
-                shape.get("properties", {}).get(step) or shape.get("additionalProperties") or {},
-                schema,
-            )
+            model = _select_by_tag(models, data)
+            field = model.get("properties", {}).get(step) or model.get("additionalProperties")
+            models = _object_schemas(field or {}, schema)
         data = data[step]
-    return shapes, data
+    return models, data
 
 
-def _properties(schema: Schema, data: Any, path: YamlPath) -> dict[str, Any]:
-    """The schemas of the keys of the mapping at `path`."""
-    return dict(_fitting(*_shapes(schema, data, path)).get("properties", {}))
+def _properties_at(schema: Schema, data: Any, path: YamlPath) -> dict[str, Any]:
+    """Return the schema of each key that the mapping at `path` can have."""
+    models, value = _models_at(schema, data, path)
+    return dict(_select_by_tag(models, value).get("properties", {}))
 
 
-def _fitting(shapes: list[Schema], data: Mapping[str, Any]) -> Schema:
-    """The schema whose tags agree with `data`; an empty one if none does."""
-
-    def fits(shape: Schema) -> bool:
-        tags = {
-            key: inner["const"]
-            for key, inner in shape.get("properties", {}).items()
-            if key in TAG_KEYS
-        }
-        return all(data.get(key) == tag for key, tag in tags.items())
-
-    return next(filter(fits, shapes), {})
+def _select_by_tag(models: list[Schema], data: Mapping[str, Any]) -> Schema:
+    """Return the first schema whose tags match `data`, or an empty schema if none does."""
+    for model in models:
+        properties = model.get("properties", {})
+        if all(data.get(key) == properties[key]["const"] for key in TAG_KEYS if key in properties):
+            return model
+    return {}
 
 
-def _mappings(schema: Schema, root: Schema) -> list[Schema]:
-    """The schemas of mappings among the alternatives of `schema`, references followed."""
+def _object_schemas(schema: Schema, root: Schema) -> list[Schema]:
+    """Return the object schemas that `schema` allows, following references, unions and arrays."""
     if "$ref" in schema:
-        return _mappings(root["$defs"][schema["$ref"].rpartition("/")[2]], root)
+        return _object_schemas(root["$defs"][schema["$ref"].rpartition("/")[2]], root)
     if options := schema.get("anyOf") or schema.get("oneOf"):
-        return [mapping for option in options for mapping in _mappings(option, root)]
+        return [model for option in options for model in _object_schemas(option, root)]
     if schema.get("type") == "array":
-        return _mappings(schema["items"], root)
+        return _object_schemas(schema["items"], root)
     return [schema] if schema.get("type") == "object" else []

@@ -1,23 +1,22 @@
-"""What can be wrong with a scenario: problems with their place, and the one error that carries all
-of them.
-"""
+"""Scenario errors with their source locations, and helpers for their messages."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from difflib import get_close_matches
 
 from priomon_core.errors import PriomonError
+from priomon_sim.suggestions import did_you_mean
 
-MAX_VALUE_CHARS = 60  # characters of a value that a message repeats
+MAX_VALUE_CHARS = 60  # a longer value is shortened in messages
 
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """One thing that is wrong.
+    """One mistake in a scenario.
 
-    `line` and `column` count from 1; line 0 means that the place is not in a file (`--set`).
+    `line` and `column` count from 1. Line 0 means that the value is not from a file, as with
+    `--set`.
     """
 
     file: str
@@ -27,14 +26,15 @@ class Problem:
     message: str
 
     def __str__(self) -> str:
-        place = f"{self.file}:{self.line}:{self.column}" if self.line else self.file
-        # "--set gossip.fanout" has named its path already.
-        named = self.path and not place.endswith(f" {self.path}")
-        return f"{place}: {self.path}: {self.message}" if named else f"{place}: {self.message}"
+        location = f"{self.file}:{self.line}:{self.column}" if self.line else self.file
+        # A location such as "--set gossip.fanout" already names the path.
+        if not self.path or location.endswith(f" {self.path}"):
+            return f"{location}: {self.message}"
+        return f"{location}: {self.path}: {self.message}"
 
 
 class ScenarioError(PriomonError):
-    """A scenario cannot be used. `problems` holds all that is wrong with it, in order of line."""
+    """A scenario is invalid. `problems` lists all of its mistakes, sorted by line."""
 
     def __init__(self, problems: Iterable[Problem]) -> None:
         self.problems = sorted(set(problems), key=lambda p: (p.line, p.column, p.path, p.message))
@@ -42,11 +42,11 @@ class ScenarioError(PriomonError):
 
 
 class ScenarioWarning(UserWarning):
-    """A scenario may mean something else than it says."""
+    """A value in a scenario is valid, but probably not what the user meant."""
 
 
 def describe_value(value: object) -> str:
-    """`value` as a message names it."""
+    """Describe a YAML value briefly, for an error message."""
     if value is None:
         return "nothing"
     if isinstance(value, bool):
@@ -60,20 +60,19 @@ def describe_value(value: object) -> str:
 
 
 def join_words(words: Sequence[str], last: str = "or") -> str:
-    """`a, b or c`."""
-    return f"{', '.join(words[:-1])} {last} {words[-1]}" if len(words) > 1 else "".join(words)
+    """Join words as in "a, b or c", with `last` before the final one."""
+    if len(words) <= 1:
+        return "".join(words)
+    return f"{', '.join(words[:-1])} {last} {words[-1]}"
 
 
-def unknown_name_message(what: str, name: str, known: Sequence[str]) -> str:
-    """The message for a name that is none of `known`: the nearest one if it looks like a slip, else
-    all of them.
+def unknown_name_message(kind: str, name: str, known: Sequence[str]) -> str:
+    """Return the message for an unknown name.
+
+    It suggests a close match, or lists all valid names.
     """
-    near = get_close_matches(name, known, n=1)
-    advice = (
-        f"did you mean {near[0]!r}?"
-        if near
-        else f"expected {join_words(sorted(known))}"
-        if known
-        else "expected none here"
-    )
-    return f"unknown {what} {describe_value(name)}; {advice}"
+    if known:
+        advice = did_you_mean(name, known) or f"expected {join_words(sorted(known))}"
+    else:
+        advice = "expected none here"
+    return f"unknown {kind} {describe_value(name)}; {advice}"

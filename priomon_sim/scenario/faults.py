@@ -1,6 +1,4 @@
-"""The `faults` and `queries` of a scenario: what goes wrong, when and for whom; who reads whose
-state, and how often.
-"""
+"""The sections `faults` and `queries` of a scenario."""
 
 from __future__ import annotations
 
@@ -15,110 +13,112 @@ from priomon_sim.scenario.units import Duration, PositiveDuration, Share
 
 
 class Fault(Settings):
-    """What all faults have."""
+    """The settings that all faults have."""
 
     at: Duration
-    """When it begins. No default."""
+    """The time at which the fault starts. No default."""
     nodes: Targets
-    """Whom it strikes: `node3`, `node1*, node2*`, `3` (as many, drawn among those that run), `20
-    %`, `20 % of node1*`, `not node3`, `all`, `down`. No default."""
+    """The affected nodes.
+
+    Select them by name (`node3`), by patterns (`node1*, node2*`), as a random sample of the running
+    nodes (`3`, `20%`, `20% of node1*`), by exclusion (`not node3`), or with `all` or `down`. No
+    default.
+    """
 
 
 class TimedFault(Fault):
-    """A fault that ends."""
+    """The settings of faults that can end."""
 
     lasts: OrNone[PositiveDuration] = yaml_default("none")
-    """How long it lasts; none: to the end of the run. Default: none."""
+    """The duration of the fault; none: until the end of the run. Default: none."""
 
 
 class Crash(Fault):
-    """Nodes stop without a word and lose what they know."""
+    """Nodes stop without warning and lose their state."""
 
     kind: Literal["crash"]
     back_after: OrNone[PositiveDuration] = yaml_default("none")
-    """When they start again, as the next generation; none: never. Default: none."""
+    """The time until they restart as a new generation; none: never. Default: none."""
 
 
 class Leave(Fault):
-    """Nodes say goodbye and stop."""
+    """Nodes announce that they are leaving, and then stop."""
 
     kind: Literal["leave"]
     back_after: OrNone[PositiveDuration] = yaml_default("none")
-    """When they start again, as the next generation; none: never. Default: none."""
+    """The time until they restart as a new generation; none: never. Default: none."""
 
 
 class Restart(Fault):
-    """Nodes that are down start again, as the next generation; nodes: down means all of them."""
+    """Nodes that are down restart as a new generation. `nodes: down` selects all of them."""
 
     kind: Literal["restart"]
 
 
 class Pause(TimedFault):
-    """Nodes are stopped as by SIGSTOP: they keep what they know, and find their datagrams when they
-    go on.
-    """
+    """Nodes are suspended, as by SIGSTOP. They keep their state and buffer incoming datagrams."""
 
     kind: Literal["pause"]
 
 
 class Starve(TimedFault):
-    """Nodes get the processor only now and then, as in the experiments of Lifeguard (Dadgar et al.,
-    2018).
-    """
+    """Nodes get CPU time only occasionally, as in the Lifeguard paper (Dadgar et al., 2018)."""
 
     kind: Literal["starve"]
     blocked: PositiveDuration
-    """Mean length of the times (exponential) in which they stand still. No default."""
+    """The mean time for which a node is blocked, exponentially distributed. No default."""
     running: PositiveDuration
-    """Mean length of the times (exponential) in which they run. No default."""
+    """The mean time for which it then runs, exponentially distributed. No default."""
 
 
 class Partition(TimedFault):
-    """No datagram passes between these nodes and all others."""
+    """All datagrams between the selected nodes and the others are dropped."""
 
     kind: Literal["partition"]
     direction: Literal["both", "out", "in"] = "both"
-    """Which ones: both; out: only those that these nodes send; in: only those that they should
-    receive.
+    """The direction to block. out: only datagrams from the selected nodes; in: only datagrams to
+    them.
 
     Default: both.
     """
     peers: Targets = "all"
-    """The others, if not all. Default: all."""
+    """The nodes on the other side of the partition. Default: all."""
 
 
 class Degrade(TimedFault):
-    """Links of these nodes, in both directions, get conditions of their own."""
+    """The links of the selected nodes get different network conditions, in both directions."""
 
     kind: Literal["degrade"]
     conditions: Conditions
-    """Latency, loss, bandwidth and so on, as under network; what it does not say has the network's
-    default.
+    """The latency, loss, bandwidth and so on, as under network.
 
-    No default.
+    Omitted keys take their default values. No default.
     """
 
 
 class Churn(TimedFault):
-    """Nodes come and go at random, as a Poisson process."""
+    """Nodes go down and come back at random times (a Poisson process)."""
 
     kind: Literal["churn"]
     nodes: Targets = "all"
-    """Who may be struck. Default: all."""
+    """The nodes that can go down. Default: all."""
     per_minute: float = Field(gt=0, le=1e6)
-    """Mean number of departures per minute, in all. No default."""
-    leave: Share = yaml_default("0 %")
-    """Share of departures that are announced; the others are crashes. Default: 0 %."""
+    """The mean number of departures per minute in the whole cluster. No default."""
+    leave: Share = yaml_default("0%")
+    """The share of departures that are announced. The others are crashes. Default: 0%."""
     down: PositiveDuration = yaml_default("30 s")
-    """Mean time (exponential) until a node is back, as the next generation. Default: 30 s."""
+    """The mean time until a node restarts as a new generation, exponentially distributed.
+
+    Default: 30 s.
+    """
 
 
 class Skew(Fault):
-    """The nodes' clocks run too fast or too slow from now on."""
+    """The clocks of the selected nodes run too fast or too slow from this time on."""
 
     kind: Literal["skew"]
     rate: float = Field(gt=0.5, lt=2)
-    """How fast: 1.01 gains a second in 100. No default."""
+    """The relative clock speed, where 1.01 gains one second in 100. No default."""
 
 
 Faults = Annotated[
@@ -134,27 +134,33 @@ Faults = Annotated[
 
 
 class Queries(Settings):
-    """Nodes read each other's state at random moments (a Poisson process), by asking several
-    others.
-    """
+    """Quorum reads: at random times (a Poisson process), a node asks others for a node's state."""
 
     rate: float = Field(default=1.0, gt=0, le=1e5)
-    """Mean number of reads per second, in all. Default: 1."""
+    """The mean number of reads per second in the whole cluster. Default: 1."""
     level: str = "from(3)"
-    """When a read has succeeded. local: at once, with what the reader holds; from(3): three others
-    have answered; majority, all: so many of all nodes that the reader knows and that have not left;
-    agree(3): three others hold the same. Default: from(3)."""
+    """The consistency level. local: use the reader's own copy; from(3): wait for three other nodes
+    to answer; agree(3): wait for three identical answers; majority, all: wait for that share of the
+    known nodes that have not left.
+
+    Default: from(3).
+    """
     targets: Targets = "all"
-    """Whose state is read: as in faults, those of them that run. Default: all."""
+    """The nodes whose state is read, selected as in faults.
+
+    Only running nodes are used. Default: all.
+    """
     readers: Targets = Field(default="all", alias="from")
-    """Who reads: likewise. Default: all."""
+    """The nodes that read, selected in the same way. Default: all."""
     deadline: PositiveDuration = yaml_default("2 s")
-    """When a read that has not met its level ends with what it has; none begins so late that this
-    would be after the run. Default: 2 s."""
+    """The timeout, after which a read returns what it has.
+
+    No read starts later than this before the end of the run. Default: 2 s.
+    """
     after: Duration = yaml_default("0 s")
-    """When the first read may come. Default: 0 s."""
+    """The time at which reads begin. Default: 0 s."""
 
     @field_validator("level")
     @classmethod
-    def _known(cls, level: str) -> str:
+    def _normalise_level(cls, level: str) -> str:
         return str(parse_level(level))

@@ -1,6 +1,4 @@
-"""What all parts of a scenario share: strict models, words that stand for "no value", shorthands,
-paths of other files.
-"""
+"""Building blocks for the scenario's pydantic models: a strict base class and custom field types."""
 
 from __future__ import annotations
 
@@ -10,7 +8,7 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from functools import cache, partial
 from hashlib import blake2b, file_digest
-from inspect import cleandoc, getsource
+from inspect import getsource
 from itertools import pairwise
 from pathlib import Path
 from typing import Annotated, Any, TypeVar
@@ -40,11 +38,10 @@ T = TypeVar("T")
 
 
 class Settings(BaseModel):
-    """A mapping of the scenario: unknown keys are refused, nothing is converted in silence, nothing
-    changes afterwards.
+    """The base class of scenario sections. They are immutable and strict, and reject unknown keys.
 
-    Defaults are `yaml_default` as in a file and validated like it. The text below a field is its
-    description.
+    Defaults are validated like values from a file; see `yaml_default`. The string below a field is
+    its description in the JSON Schema and in the reference.
     """
 
     model_config = ConfigDict(
@@ -60,68 +57,62 @@ class Settings(BaseModel):
     def __get_pydantic_json_schema__(
         cls, schema: CoreSchema, handler: GetJsonSchemaHandler
     ) -> dict[str, Any]:
-        described = handler(schema)
-        properties = handler.resolve_ref_schema(described)["properties"]
+        json_schema = handler(schema)
+        properties = handler.resolve_ref_schema(json_schema)["properties"]
         for name, text in field_descriptions(cls).items():
             properties[cls.model_fields[name].alias or name]["description"] = text
-        return described
+        return json_schema
 
 
 def field_descriptions(model: type[BaseModel]) -> dict[str, str]:
-    """The description of every field that has one.
+    """Return the description of each field that has one.
 
-    Pydantic can read them too, but does so when it makes the model, and all runs would wait for
-    what few of them show.
+    pydantic can read attribute docstrings too, but only when it creates the model. That would slow
+    down the start of every run, and few runs need them.
     """
-    found = {
+    descriptions = {
         name: field.description for name, field in model.model_fields.items() if field.description
     }
-    for kind in reversed(model.mro()):
-        found |= (
-            _described(kind.__module__).get(kind.__name__, {}) if issubclass(kind, Settings) else {}
-        )
-    return found
+    for base in reversed(model.mro()):
+        if issubclass(base, Settings):
+            descriptions |= _attribute_docstrings(base.__module__).get(base.__name__, {})
+    return descriptions
 
 
 @cache
-def _described(module: str) -> dict[str, dict[str, str]]:
-    """The texts below the fields of all classes in a module."""
-    classes = [
-        node
-        for node in ast.parse(getsource(sys.modules[module])).body
-        if isinstance(node, ast.ClassDef)
-    ]
-    return {
-        node.name: {
-            field.target.id: cleandoc(below.value.value)
-            for field, below in pairwise(node.body)
-            if isinstance(field, ast.AnnAssign) and isinstance(field.target, ast.Name)
-            if isinstance(below, ast.Expr)
-            and isinstance(below.value, ast.Constant)
-            and isinstance(below.value.value, str)
-        }
-        for node in classes
-    }
+def _attribute_docstrings(module: str) -> dict[str, dict[str, str]]:
+    """Return the string below each field in a module, as one line, by class name and field name."""
+    docstrings: dict[str, dict[str, str]] = {}
+    for node in ast.parse(getsource(sys.modules[module])).body:
+        if not isinstance(node, ast.ClassDef):
+            continue
+        docstrings[node.name] = {}
+        for pair in pairwise(node.body):
+            match pair:
+                case ast.AnnAssign(target=ast.Name(id=name)), ast.Expr(ast.Constant(str(text))):
+                    docstrings[node.name][name] = " ".join(text.split())
+    return docstrings
 
 
 def yaml_default(default: Any) -> Any:
-    """A field's default as a file would give it: `written("1 s")`."""
+    """Declare a field's default in the form that a file would use, such as `yaml_default("1 s")`."""
     return Field(default=default)
 
 
 def at_least(
-    other: str, write: Callable[[Any], str] = "{:g}".format, above: bool = False
+    other: str, format_value: Callable[[Any], str] = "{:g}".format, above: bool = False
 ) -> AfterValidator:
-    """Metadata of a field that must not be less than an `other` one that stands before it, or must
-    be `above` it.
+    """Return a validator that requires a field to be at least the earlier field `other`.
+
+    With `above`, the field must be strictly greater.
     """
 
     def check(value: Any, info: ValidationInfo) -> Any:
         limit = info.data.get(other)
-        if limit is not None and (value <= limit if above else value < limit):
-            wanted = "more than" if above else "at least"
+        if limit is not None and (value < limit or (above and value == limit)):
+            relation = "more than" if above else "at least"
             raise SettingError(
-                f"found {write(value)}, expected {wanted} {other}, which is {write(limit)}"
+                f"found {format_value(value)}, expected {relation} {format_value(limit)} ({other})"
             )
         return value
 
@@ -130,9 +121,9 @@ def at_least(
 
 @dataclass(frozen=True)
 class Keyword:
-    """Metadata of an optional type: this word stands for None in files, an empty value does not.
+    """Metadata for an optional type: in files, None is written as `word`, not as an empty value.
 
-    `others` stand for other values.
+    `others` lists further keywords and the values that they stand for.
     """
 
     word: str
@@ -144,38 +135,33 @@ class Keyword:
         values = {self.word: None, **dict(self.others)}
         words = {value: word for word, value in values.items()}
 
-        def read(value: Any, inner: core_schema.ValidatorFunctionWrapHandler) -> Any:
+        def validate(value: Any, inner: core_schema.ValidatorFunctionWrapHandler) -> Any:
             if value is None:
                 raise SettingError(f"found nothing, expected a value or the word {self.word}")
-            return (
-                values[value.lower()]
-                if isinstance(value, str) and value.lower() in values
-                else inner(value)
-            )
+            if isinstance(value, str) and value.lower() in values:
+                return values[value.lower()]
+            return inner(value)
 
-        def write(value: Any, inner: core_schema.SerializerFunctionWrapHandler) -> Any:
-            return words[value] if isinstance(value, Hashable) and value in words else inner(value)
+        def serialize(value: Any, inner: core_schema.SerializerFunctionWrapHandler) -> Any:
+            if isinstance(value, Hashable) and value in words:
+                return words[value]
+            return inner(value)
 
         schema = handler(source)
-        writer = core_schema.wrap_serializer_function_ser_schema(
-            write, schema=schema, when_used="json"
+        serializer = core_schema.wrap_serializer_function_ser_schema(
+            serialize, schema=schema, when_used="json"
         )
-        return core_schema.no_info_wrap_validator_function(read, schema, serialization=writer)
+        return core_schema.no_info_wrap_validator_function(
+            validate, schema, serialization=serializer
+        )
 
     def __get_pydantic_json_schema__(
         self, schema: CoreSchema, handler: GetJsonSchemaHandler
     ) -> dict[str, Any]:
-        optional = handler(schema)
-        words = [{"const": word} for word, _ in self.others]
-        return {
-            "anyOf": [
-                *words,
-                *(
-                    {"const": self.word} if choice == {"type": "null"} else choice
-                    for choice in optional["anyOf"]
-                ),
-            ]
-        }
+        options = [{"const": word} for word, _ in self.others]
+        for option in handler(schema)["anyOf"]:
+            options.append({"const": self.word} if option == {"type": "null"} else option)
+        return {"anyOf": options}
 
 
 OrNone = Annotated[T | None, Keyword("none")]
@@ -186,9 +172,7 @@ OrPriority = Annotated[T | None, Keyword("priority")]
 
 @dataclass(frozen=True)
 class Shorthand:
-    """Metadata of a model or a union of models: a bare value of type `bare` means `{**rest, key:
-    value}`.
-    """
+    """Metadata for a model or a union: a value of type `bare` is short for `{**rest, key: value}`."""
 
     key: str
     bare: Any
@@ -197,14 +181,12 @@ class Shorthand:
     def __get_pydantic_core_schema__(
         self, source: Any, handler: GetCoreSchemaHandler
     ) -> CoreSchema:
-        def widen(value: Any) -> Any:
-            return (
-                value
-                if isinstance(value, (dict, BaseModel))
-                else {**dict(self.rest), self.key: value}
-            )
+        def expand(value: Any) -> Any:
+            if isinstance(value, (dict, BaseModel)):
+                return value
+            return {**dict(self.rest), self.key: value}
 
-        return core_schema.no_info_before_validator_function(widen, handler(source))
+        return core_schema.no_info_before_validator_function(expand, handler(source))
 
     def __get_pydantic_json_schema__(
         self, schema: CoreSchema, handler: GetJsonSchemaHandler
@@ -214,9 +196,10 @@ class Shorthand:
 
 @dataclass(frozen=True)
 class ClassName:
-    """Metadata of text that names a class of a `kind`.
+    """Metadata for a string that names a strategy, a detector or a filter.
 
-    Visitors of the orchestrator's pages may choose one, but not say what to import.
+    Untrusted input, such as a request to the orchestrator, can choose a known name but cannot
+    import a module with MODULE:CLASS.
     """
 
     kind: PluginKind
@@ -230,8 +213,9 @@ class ClassName:
                     "MODULE:CLASS can be named in the scenario file only, not in a request"
                 )
             if isinstance(name, str):
-                name = name.lower() if name.lower() in self.kind.built_in else name
-                self.kind.resolve(name)
+                if name.lower() in self.kind.built_in:
+                    name = name.lower()
+                self.kind.resolve(name)  # raises SettingError for an unknown name
             return name
 
         return core_schema.no_info_before_validator_function(check, handler(source))
@@ -239,41 +223,44 @@ class ClassName:
     def __get_pydantic_json_schema__(
         self, schema: CoreSchema, handler: GetJsonSchemaHandler
     ) -> dict[str, Any]:
-        return {
-            "anyOf": [
-                {"enum": [*self.kind.built_in, *self.kind.installed()]},
-                {"type": "string", "pattern": f"^{CLASS_PATH.pattern}$"},
-            ]
-        }
+        known_name = {"enum": [*self.kind.built_in, *self.kind.installed()]}
+        class_path = {"type": "string", "pattern": f"^{CLASS_PATH.pattern}$"}
+        return {"anyOf": [known_name, class_path]}
 
 
-def _trusted(path: object) -> object:
+def _reject_untrusted_path(path: object) -> object:
     if isinstance(path, UntrustedText):
         raise SettingError("a file can be named in the scenario file only, not in a request")
     return path
 
 
-def _existing(path: str, info: ValidationInfo) -> str:
-    folder = Path((info.context or {}).get("folder", ""))
-    if "\0" in path or not (folder / path).is_file():
+def _require_file(path: str, info: ValidationInfo) -> str:
+    full_path = Path((info.context or {}).get("folder", "")) / path
+    if "\0" in path or not full_path.is_file():
         raise SettingError(
-            f"found {describe_value(path)}, expected a file; "
-            f"there is none at {str(folder / path)!r}"
+            f"found {describe_value(path)}, expected a file; there is none at {str(full_path)!r}"
         )
     return path
 
 
-def _told(path: str, info: SerializationInfo) -> str:
-    """The path as written, or what the context makes of it: a function from one text to another."""
-    tell: Callable[[str], str] | None = info.context
-    return path if tell is None else tell(path)
+def _serialize_path(path: str, info: SerializationInfo) -> str:
+    """Return the path unchanged, or converted by the function in the serialization context."""
+    convert: Callable[[str], str] | None = info.context
+    return path if convert is None else convert(path)
+
+
+# A path relative to the scenario file. Every setting that names a file must have this type, because
+# it stops requests to the orchestrator from reading arbitrary files.
+FilePath = Annotated[
+    str,
+    BeforeValidator(_reject_untrusted_path),
+    AfterValidator(_require_file),
+    PlainSerializer(_serialize_path),
+]
 
 
 def hash_file(path: Path) -> str:
-    """12 hexadecimal digits that name the content of a file.
-
-    Raises `SettingError` if it cannot be read.
-    """
+    """Hash a file's content to twelve hex digits. Raises `SettingError` if it cannot be read."""
     try:
         with path.open("rb") as file:
             return file_digest(file, partial(blake2b, digest_size=6)).hexdigest()
@@ -283,20 +270,15 @@ def hash_file(path: Path) -> str:
         ) from error
 
 
-# A path as written in the scenario, relative to the folder of the scenario file. Every setting that
-# names a file has this type: it keeps visitors of the orchestrator's pages from reading files.
-FilePath = Annotated[
-    str, BeforeValidator(_trusted), AfterValidator(_existing), PlainSerializer(_told)
-]
-
-
-def _sound(nodes: Any) -> str:
+def _check_targets(nodes: Any) -> str:
     if isinstance(nodes, bool) or not isinstance(nodes, (str, int)):
-        raise SettingError(f"found {nodes!r}, expected nodes such as node3, node1*, 3 or 20 %")
+        raise SettingError(f"found {nodes!r}, expected nodes such as node3, node1*, 3 or 20%")
     parse_targets(str(nodes))
     return str(nodes)
 
 
-Targets = Annotated[str | int, Field(union_mode="left_to_right"), BeforeValidator(_sound)]
-"""Which nodes: a name or pattern (`node3`, `node1*`), several with commas, a number (`3`) or share
-(`20 %`) of those that run, drawn by the seed; `3 of node1*`; `not node3`; `all`, `down`."""
+Targets = Annotated[str | int, Field(union_mode="left_to_right"), BeforeValidator(_check_targets)]
+"""A selection of nodes, such as `node3`, `node1*` or `20%`.
+
+See faults/targets.py for the syntax.
+"""

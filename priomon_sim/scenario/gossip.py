@@ -1,7 +1,6 @@
-"""The `metrics`, `gossip`, `detection` and `measure` of a scenario: what is published, how it
-travels, who is alive, what is recorded.
+"""The sections `metrics`, `gossip`, `detection` and `measure` of a scenario.
 
-Defaults and reasons are the core's.
+Protocol settings take their defaults and descriptions from priomon_core.config.
 """
 
 from __future__ import annotations
@@ -34,109 +33,129 @@ from priomon_sim.scenario.fields import (
 )
 from priomon_sim.scenario.units import DURATION, SIZE, Duration, PositiveDuration, Size
 
-MAX_UDP_PAYLOAD_BYTES = 65_507  # bytes of one UDP datagram over IPv4
-# Strategies that only the simulator has.
-SIMULATOR_STRATEGIES = {"demon": "priomon_sim.strategies.demon:Demon"}
-Filter = Annotated[str, ClassName(FILTERS)]
+MAX_UDP_PAYLOAD_BYTES = 65_507  # over IPv4
+SIMULATOR_STRATEGIES = {"demon": "priomon_sim.strategies.demon:Demon"}  # not available to agents
 ALL_STRATEGIES = replace(STRATEGIES, built_in={**STRATEGIES.built_in, **SIMULATOR_STRATEGIES})
+Filter = Annotated[str, ClassName(FILTERS)]
 
 
 def _drop_required(schema: dict[str, Any]) -> None:
-    del schema["required"]  # only new metrics need a unit and a bound; the built-in ones have them
+    del schema["required"]  # only custom metrics need a unit and a bound
 
 
 class MetricSettings(Settings):
-    """One metric. What a built-in metric does not say stays as it is built in."""
+    """The settings of one metric.
+
+    For a built-in metric, omitted keys keep their built-in values.
+    """
 
     model_config = ConfigDict(json_schema_extra=_drop_required)
 
     enabled: bool = True
-    """Measure and publish it; false switches a built-in metric off. Default: true."""
+    """Whether to measure and publish the metric.
+
+    Use false to disable a built-in one. Default: true.
+    """
     unit: str = Field(min_length=1)
-    """Unit of its values, as shown in tables and plots. No default for new metrics."""
+    """The unit shown in tables and plots. No default for custom metrics."""
     bound: float = Field(gt=0)
-    """Error that observers accept: in the unit on a linear scale, a factor above 1 on a log scale.
-    It decides how much is published. No default for new metrics."""
+    """The largest acceptable error.
+
+    On a linear scale it is in the metric's unit, and on a log scale it is a factor above 1. A wider
+    bound means fewer updates. No default for custom metrics.
+    """
     priority: Literal["critical", "high", "medium", "low"] = "medium"
-    """How fast a change has to travel, and how old an unchanged value may look. Default: medium."""
+    """The priority, which determines how urgently a change is sent and how often an unchanged value
+    is republished.
+
+    Default: medium.
+    """
     scale: Scale = "linear"
-    """linear: errors are differences; log: errors are factors, for values over many magnitudes such
-    as rates.
+    """The way errors are measured. linear: as differences; log: as ratios, for values that span
+    several orders of magnitude, such as rates.
 
     Default: linear.
     """
     floor: float = Field(default=1.0, gt=0)
-    """On a log scale, values up to the floor are not told apart and are shown as 0, in the unit.
+    """On a log scale, values up to this one are treated as 0.
 
-    Default: 1.
+    It is in the metric's unit. Default: 1.
     """
     signed: bool = False
-    """Values may be negative (temperatures, offsets). Default: false."""
+    """Whether values can be negative, as with temperatures. Default: false."""
     silence: OrPriority[PositiveDuration] = yaml_default("priority")
-    """Longest time without a publication while the value stays within its bound; priority: 10 s, 30
-    s, 1 min or 5 min from critical to low. Default: priority."""
-    alarm: OrNone[float] = yaml_default("none")
-    """A sample that crosses this value is published whatever its error, in the unit; none: no
-    alarm.
+    """The maximum time between two publications of an unchanged value. priority: 10 s, 30 s, 1 min
+    or 5 min, from critical to low.
 
-    Default: none.
+    Default: priority.
+    """
+    alarm: OrNone[float] = yaml_default("none")
+    """An alarm threshold in the metric's unit.
+
+    A sample that crosses it is always published. Default: none.
     """
     filter: Filter
-    """Which samples are published (see the scenario's filter). Default: the scenario's filter."""
+    """The filter for this metric, with the same choices as the scenario's filter.
+
+    Default: the scenario's filter.
+    """
 
     def metric(self, name: str) -> Metric:
-        """The metric that the core knows.
-
-        Raises `SettingError` for values that do not go together.
-        """
-        values = {
-            field: getattr(self, field) for field in type(self).model_fields if field != "enabled"
-        }
-        silence = None if self.silence is None else self.silence / SECOND
-        return Metric(
-            name=name, **values | {"priority": Priority[self.priority.upper()], "silence": silence}
-        )
+        """Convert these settings to a core `Metric`. Raises `SettingError` if they conflict."""
+        values = {key: getattr(self, key) for key in type(self).model_fields if key != "enabled"}
+        values["priority"] = Priority[self.priority.upper()]
+        if self.silence is not None:
+            values["silence"] = self.silence / SECOND
+        return Metric(name=name, **values)
 
 
-# The fields of MetricSettings in which built-in metrics differ from its defaults.
+# The settings in which each built-in metric can differ from the defaults of `MetricSettings`.
 BUILT_IN_METRICS: dict[str, dict[str, Any]] = {
-    metric.name: {name: getattr(metric, name) for name in ("unit", "bound", "scale", "floor")}
-    | {"priority": metric.priority.name.lower()}
+    metric.name: {
+        "unit": metric.unit,
+        "bound": metric.bound,
+        "scale": metric.scale,
+        "floor": metric.floor,
+        "priority": metric.priority.name.lower(),
+    }
     for metric in BUILT_IN
 }
 
 
-def _from(core: Any) -> Callable[..., Any]:
-    """A function that makes a field with the default and the reason of a setting of the core's
-    dataclass `core`.
-    """
-    settings = {setting.name: setting for setting in fields(core)}
+def _field_factory(core_class: Any) -> Callable[..., Any]:
+    """Return a function that creates pydantic fields from the fields of a core settings class."""
+    settings = {setting.name: setting for setting in fields(core_class)}
 
-    def field(name: str, write: Callable[[Any], Any] = int, also: str = "", **limits: Any) -> Any:
-        default = write(settings[name].default)
-        return Field(
-            default,
-            description=f"{settings[name].metadata['reason']}{also} Default: {default}.",
-            **limits,
-        )
+    def make_field(
+        name: str, to_yaml: Callable[[Any], Any] = int, note: str = "", **limits: Any
+    ) -> Any:
+        default = to_yaml(settings[name].default)
+        description = f"{settings[name].metadata['reason']}{note} Default: {default}."
+        return Field(default, description=description, **limits)
 
-    return field
+    return make_field
 
 
-_gossip, _detection = _from(GossipSettings), _from(DetectionSettings)
+_gossip = _field_factory(GossipSettings)
+_detection = _field_factory(DetectionSettings)
 
 
 class Gossip(Settings):
-    """How knowledge travels. Defaults and reasons are the core's."""
+    """The settings of the gossip protocol."""
 
     strategy: Annotated[str, ClassName(ALL_STRATEGIES)] = _gossip(
-        "strategy", str, also=" demon: the prototype's (all counters, JSON over HTTP)."
+        "strategy",
+        str,
+        note=" demon: the baseline, which sends all version counters as JSON over HTTP.",
     )
     period: PositiveDuration = _gossip("period", DURATION.format)
     fanout: int = _gossip("fanout", ge=1)
     sealed: bool = False
-    """Encrypted datagrams, as agents with a key send them: 33 B more each, within the datagram
-    limit. Streams (demon) stay as they are. Default: false."""
+    """Whether datagrams are encrypted, as by agents with a key.
+
+    This adds 33 B to each, within the datagram limit. It does not affect the TCP streams of demon.
+    Default: false.
+    """
     datagram_limit: OrNone[Size] = _gossip("datagram_limit", SIZE.format)
     burst: OrAuto[Annotated[int, Field(ge=1)]] = _gossip("burst", lambda _: "auto")
     settling: int = _gossip("settling", ge=0)
@@ -148,44 +167,43 @@ class Gossip(Settings):
 
     @field_validator("datagram_limit")
     @classmethod
-    def _one_datagram(cls, limit: int | None, info: ValidationInfo) -> int | None:
-        if limit is not None:
-            seal = SEAL_OVERHEAD if info.data.get("sealed") else 0
-            try:
-                GossipSettings(datagram_limit=limit - seal)  # the core knows the smallest
-            except SettingError as error:
-                raise SettingError(
-                    f"{error} without the seal's {seal} B" if seal else str(error)
-                ) from None
-            if limit > MAX_UDP_PAYLOAD_BYTES:
-                raise SettingError(
-                    f"found {SIZE.format(limit)}, expected at most {MAX_UDP_PAYLOAD_BYTES} B, "
-                    "what UDP carries, or none"
-                )
+    def _check_datagram_limit(cls, limit: int | None, info: ValidationInfo) -> int | None:
+        if limit is None:
+            return None
+        overhead = SEAL_OVERHEAD if info.data.get("sealed") else 0
+        try:
+            GossipSettings(datagram_limit=limit - overhead)  # the core checks the minimum
+        except SettingError as error:
+            detail = f" after subtracting {overhead} B for encryption" if overhead else ""
+            raise SettingError(f"{error}{detail}") from None
+        if limit > MAX_UDP_PAYLOAD_BYTES:
+            raise SettingError(
+                f"found {SIZE.format(limit)}, expected at most {MAX_UDP_PAYLOAD_BYTES} B (the UDP "
+                "maximum), or none"
+            )
         return limit
 
     def settings(self) -> GossipSettings:
-        """These settings as the core has them."""
-        limit = NO_LIMIT if self.datagram_limit is None else self.datagram_limit
+        """Convert these settings to the core's `GossipSettings`."""
         values = {setting.name: getattr(self, setting.name) for setting in fields(GossipSettings)}
+        values["strategy"] = SIMULATOR_STRATEGIES.get(self.strategy, self.strategy)
+        if self.datagram_limit is None:
+            values["datagram_limit"] = NO_LIMIT
         if self.burst is None:
             del values["burst"]
-        return GossipSettings(
-            **values
-            | {
-                "datagram_limit": limit,
-                "strategy": SIMULATOR_STRATEGIES.get(self.strategy, self.strategy),
-            }
-        )
+        return GossipSettings(**values)
 
 
 class Detection(Settings):
-    """How nodes find out who is alive."""
+    """The settings of failure detection."""
 
     detector: Annotated[str, ClassName(DETECTORS)] = "none"
-    """swim probes in every exchange, and asks other nodes before it suspects; phi suspects unusual
-    silence; count counts failed exchanges in a row; MODULE:CLASS: your own; none: no detection.
-    Default: none."""
+    """The failure detector. swim: uses each exchange as a probe, and probes through other nodes
+    before it suspects one; phi: suspects a node that is silent for unusually long; count: counts
+    consecutive failed exchanges; MODULE:CLASS: your own detector; none: no detection.
+
+    Default: none.
+    """
     probe_timeout: PositiveDuration = _detection("probe_timeout", DURATION.format)
     indirect_probes: int = _detection("indirect_probes", ge=0)
     suspicion: int = _detection("suspicion", ge=1)
@@ -198,33 +216,43 @@ class Detection(Settings):
     tombstone: PositiveDuration = _detection("tombstone", DURATION.format)
 
     def settings(self) -> DetectionSettings:
-        """What the core is told."""
+        """Convert these settings to the core's `DetectionSettings`."""
         return DetectionSettings(**{name: getattr(self, name) for name in type(self).model_fields})
 
 
 class Measure(Settings):
-    """How closely a run is watched; it changes what is known of the run, not the run."""
+    """The settings for measuring a run. They do not affect the simulated nodes."""
 
     after: OrAuto[Duration] = yaml_default("auto")
-    """Length of the start, which all rates and percentiles leave out, up to the next probe. auto:
-    until traffic and lag have settled, but not beyond the first fault; 0 s: nothing is left out.
-    Default: auto."""
-    every: PositiveDuration = yaml_default("900 ms")
-    """Time between two probes of all nodes. Default: 900 ms, out of step with rounds of 1 s: probes
-    that always come as long after them would miss whatever is faster."""
-    spread_every: PositiveDuration = yaml_default("100 ms")
-    """Time between two looks at who holds which update in a live run: the resolution of its
-    dissemination times. Simulated ones are exact. Default: 100 ms."""
-    spread_origins: int = Field(default=32, ge=1)
-    """Origins whose updates are followed, evenly over all (all, if there are fewer): following more
-    costs time and says little new. Default: 32."""
-    alarm_within: PositiveDuration = yaml_default("5 s")
-    """Within which time operators want to know of an alarm: the results say how many were in time.
+    """The length of the warm-up, rounded up to the next probe.
 
-    Default: 5 s.
+    Rates and percentiles exclude it. auto: until traffic and lag have settled, but at most until
+    the first fault; 0 s: no warm-up. Default: auto.
+    """
+    every: PositiveDuration = yaml_default("900 ms")
+    """The interval between probes, which inspect all nodes.
+
+    Keep it out of step with the gossip period, or every probe sees the same phase of a round.
+    Default: 900 ms.
+    """
+    spread_every: PositiveDuration = yaml_default("100 ms")
+    """The resolution of dissemination times in a run with real agents.
+
+    Simulated times are exact. Default: 100 ms.
+    """
+    spread_origins: int = Field(default=32, ge=1)
+    """The maximum number of nodes whose updates are tracked, spread evenly over the cluster.
+
+    Tracking more is slower and adds little information. Default: 32.
+    """
+    alarm_within: PositiveDuration = yaml_default("5 s")
+    """The target delay for alarms.
+
+    The results show the share of alarms that met it. Default: 5 s.
     """
     deadline: PositiveDuration = yaml_default("5 s")
-    """The delivery rate is the share of updates that reach a node within this time.
+    """The deadline for the delivery rate, which is the share of updates that reach a node within
+    this time.
 
     Default: 5 s.
     """

@@ -1,4 +1,4 @@
-"""Reads edge lists, GML and GraphML, plain or gzipped, into networkx graphs."""
+"""Reads a topology from an edge list, a GML file or a GraphML file, optionally gzipped."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import ast
 import gzip
 import re
 import zlib
+from collections.abc import Mapping
 from io import BytesIO
 from pathlib import Path
 from typing import Any
@@ -13,9 +14,11 @@ from xml.etree.ElementTree import ParseError
 
 import networkx as nx
 
-from priomon_sim.network.topology import TopologyError
+from priomon_sim.network.topology import Graph, TopologyError
+from priomon_sim.scenario.graph_import import import_graph
 
 MAX_FILE_BYTES = 50_000_000
+# The first two cells of a header in an edge list.
 COLUMN_NAMES = {
     ("source", "target"),
     ("from", "to"),
@@ -26,21 +29,26 @@ COLUMN_NAMES = {
 GENERATED_ID = re.compile(r"n?\d+")
 
 
+def read_graph(path: Path, nodes: int, attributes: Mapping[str, str] | None = None) -> Graph:
+    """Read a topology from a file. See `import_graph` for `attributes`. Raises `TopologyError`."""
+    return import_graph(read_graph_file(path), nodes, str(path), attributes)
+
+
 def read_graph_file(path: Path) -> nx.Graph:
-    """Return the graph in a file.
+    """Read a file into a networkx graph.
 
     The extension selects GML or GraphML; anything else is an edge list. Raises `TopologyError`.
     """
-    content = _content(path)
+    content = _read_bytes(path)
     name = path.name.lower().removesuffix(".gz")
     if name.endswith(".graphml"):
-        return _with_labels(_parse_graphml(path, content))
+        return _apply_labels(_parse_graphml(path, content))
     if name.endswith(".gml"):
-        return _with_labels(_parse_gml(path, content))
-    return _parse_edge_list(path, _text(path, content))
+        return _apply_labels(_parse_gml(path, content))
+    return _parse_edge_list(path, _decode(path, content))
 
 
-def _content(path: Path) -> bytes:
+def _read_bytes(path: Path) -> bytes:
     opener = gzip.open if path.suffix.lower() == ".gz" else open
     try:
         with opener(path, "rb") as file:
@@ -58,7 +66,7 @@ def _content(path: Path) -> bytes:
     return content
 
 
-def _text(path: Path, content: bytes) -> str:
+def _decode(path: Path, content: bytes) -> str:
     encoding = "utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
     try:
         return content.decode(encoding)
@@ -76,13 +84,11 @@ def _parse_graphml(path: Path, content: bytes) -> nx.Graph:
             f"{path}:{error.position[0]}: not XML; expected a GraphML file"
         ) from error
     except (nx.NetworkXError, ValueError, KeyError) as error:
-        raise TopologyError(
-            f"{path}: not GraphML; expected nodes and links as GraphML has them"
-        ) from error
+        raise TopologyError(f"{path}: not GraphML; expected node and edge elements") from error
 
 
 def _parse_gml(path: Path, content: bytes) -> nx.Graph:
-    text = _text(path, content)
+    text = _decode(path, content)
     # The Topology Zoo has parallel edges in files that do not declare them.
     if not re.search(r"\bmultigraph\s+1", text):
         text = re.sub(r"\bgraph\s*\[", "graph [ multigraph 1 ", text, count=1)
@@ -94,37 +100,34 @@ def _parse_gml(path: Path, content: bytes) -> nx.Graph:
         ) from error
 
 
-def _with_labels(graph: nx.Graph) -> nx.Graph:
+def _apply_labels(graph: nx.Graph) -> nx.Graph:
     """Name the vertices by their labels, if every vertex has one and their ids are only numbers."""
     labels = nx.get_node_attributes(graph, "label")
     if len(labels) < len(graph) or not all(GENERATED_ID.fullmatch(str(vertex)) for vertex in graph):
         return graph
-    if all(str(label).isdecimal() for label in labels.values()) and len({*labels.values()}) == len(
-        graph
-    ):
-        # Networkx writes a numbered vertex as a label, beside a running id.
+    is_numeric = all(str(label).isdecimal() for label in labels.values())
+    if is_numeric and len(set(labels.values())) == len(graph):
+        # networkx writes a numbered vertex with its number as the label and a separate id.
         return nx.relabel_nodes(graph, labels)
     graph.graph["display_names"] = labels
     return graph
 
 
 def _parse_edge_list(path: Path, text: str) -> nx.Graph:
-    """Parse lines of two names, each optionally followed by a dict of attributes, a weight, or the
-    columns that a header names.
+    """Parse an edge list, with two node names per line.
+
+    The names can be followed by a dict of attributes, a weight, or the columns of a header.
     """
-    # SNAP's first line.
-    graph = nx.DiGraph() if re.match(r"#\s*Directed graph", text) else nx.Graph()
-    lines = [
-        (number, line.partition("#")[0].strip()) for number, line in enumerate(text.splitlines(), 1)
-    ]
-    lines = [
-        (number, line)
-        for number, line in lines
-        if line.strip(",; \t") and not line.startswith(("%", "sep="))
-    ]
-    separator = next(
-        (mark for mark in ";,\t" if all(mark in line.partition("{")[0] for _, line in lines)), None
-    )
+    is_directed = re.match(r"#\s*Directed graph", text)  # the first line of a SNAP data set
+    graph = nx.DiGraph() if is_directed else nx.Graph()
+    lines = []
+    for number, raw_line in enumerate(text.splitlines(), 1):
+        line = raw_line.partition("#")[0].strip()
+        if line.strip(",; \t") and not line.startswith(("%", "sep=")):
+            lines.append((number, line))
+    # The separator is a character that every line has before its attributes, or else whitespace.
+    heads = [line.partition("{")[0] for _, line in lines]
+    separator = next((mark for mark in ";,\t" if all(mark in head for head in heads)), None)
     columns = ["weight"]
     for number, line in lines:
         plain, brace, rest = line.partition("{")

@@ -1,6 +1,4 @@
-"""Turns a user's networkx graph into a topology: it numbers and names the vertices, and reads the
-attributes of the edges.
-"""
+"""Converts a networkx graph to a topology, with node names and per-edge network conditions."""
 
 from __future__ import annotations
 
@@ -27,8 +25,9 @@ DEFAULT_ATTRIBUTES = {name: name for name in QUANTITIES}
 def import_graph(
     source: nx.Graph, nodes: int, where: str, attributes: Mapping[str, str] | None
 ) -> Graph:
-    """Return the topology of a networkx graph. `where` names it in messages. Raises
-    `TopologyError`.
+    """Convert a networkx graph to a topology. Raises `TopologyError`.
+
+    `where` identifies the graph in error messages.
 
     `attributes` maps latency, loss and bandwidth to an edge attribute with an optional unit, such
     as "delay ms". If it is None, attributes and directions are ignored, with a note.
@@ -36,27 +35,26 @@ def import_graph(
     vertices = list(source)
     if {str(vertex) for vertex in vertices} == {str(number) for number in range(nodes)}:
         vertices.sort(key=int)
-    places = _places(source, vertices, where)
+    positions = _read_positions(source, vertices, where)
     if len(source) != nodes:
         raise TopologyError(
             f"{where}: found {len(source)} nodes, expected {nodes}; "
-            "make the scenario's number of nodes the same"
+            "set the scenario's nodes to match"
         )
     numbers = {vertex: number for number, vertex in enumerate(vertices)}
     edges = [(numbers[a], numbers[b], data) for a, b, data in source.edges(data=True) if a != b]
-    graph = Graph.from_edges(nodes, ((a, b) for a, b, _ in edges), places)
-    names = _names(source, vertices)
+    graph = Graph.from_edges(nodes, ((a, b) for a, b, _ in edges), positions)
+    names = _node_names(source, vertices)
     notes = []
     if loops := source.number_of_edges() - len(edges):
         notes.append(f"self-loops in the topology were ignored: {loops:,}")
     present = {str(name) for _, _, data in edges for name in data} - {"id", "key"}
 
     if attributes is None:
-        if ignored := sorted(present) + ["direction"] * source.is_directed():
-            notes.append(
-                f"edge attributes were ignored: {', '.join(ignored)} (see topology.edge_attributes)"
-            )
-        return replace(graph, names=names, notes=notes)
+        ignored = sorted(present)
+        if source.is_directed():
+            ignored.append("direction")
+        return replace(graph, names=names, notes=notes + _ignored_note(ignored))
 
     used = {text.partition(" ")[0] for text in attributes.values()}
     if missing := used - present - {*QUANTITIES}:
@@ -64,14 +62,11 @@ def import_graph(
             f"{where}: no edge has the attribute {min(missing)!r}, "
             "which topology.edge_attributes names"
         )
-    if ignored := sorted(present - used):
-        notes.append(
-            f"edge attributes were ignored: {', '.join(ignored)} (see topology.edge_attributes)"
-        )
+    notes += _ignored_note(sorted(present - used))
     conditions: dict[Edge, dict[str, float]] = {}
     for a, b, data in edges:
         if (a, b) not in conditions:
-            conditions[a, b] = _conditions(
+            conditions[a, b] = _parse_conditions(
                 data, attributes, f"{where}: edge from {names[a]} to {names[b]}"
             )
     if parallel := len(edges) - len(conditions):
@@ -93,9 +88,16 @@ def import_graph(
     return replace(graph, names=names, notes=notes, conditions=conditions, successors=successors)
 
 
-def _conditions(
+def _ignored_note(attributes: Sequence[str]) -> list[str]:
+    if not attributes:
+        return []
+    return [f"edge attributes were ignored: {', '.join(attributes)} (see topology.edge_attributes)"]
+
+
+def _parse_conditions(
     data: Mapping[str, Any], attributes: Mapping[str, str], where: str
 ) -> dict[str, float]:
+    """Parse the latency, loss and bandwidth of one edge into base units."""
     values = {}
     for condition, text in attributes.items():
         attribute, _, unit = text.partition(" ")
@@ -115,7 +117,8 @@ def vertex_name(vertex: object) -> str:
     return re.sub(r"[\s,%()'\"\[\]*?]+", "_", text).strip("_") or "unnamed"
 
 
-def _names(source: nx.Graph, vertices: Sequence[Any]) -> list[str]:
+def _node_names(source: nx.Graph, vertices: Sequence[Any]) -> list[str]:
+    """Return a unique name for each vertex. Duplicates get their index as a suffix."""
     labels = source.graph.get("display_names", {})
     names = [vertex_name(labels.get(vertex, vertex)) for vertex in vertices]
     if names == [f"node{number}" for number in range(len(names))]:
@@ -124,13 +127,15 @@ def _names(source: nx.Graph, vertices: Sequence[Any]) -> list[str]:
     return [name if counts[name] == 1 else f"{name}_{number}" for number, name in enumerate(names)]
 
 
-def _places(source: nx.Graph, vertices: Sequence[Any], where: str) -> Positions | None:
+def _read_positions(source: nx.Graph, vertices: Sequence[Any], where: str) -> Positions | None:
     """Return the attributes x and y of the vertices, or None unless all have them."""
-    places = []
+    positions = []
     for number, vertex in enumerate(vertices, 1):
         data = source.nodes[vertex]
         try:
-            places.append([float(data[axis]) for axis in "xy" if axis in data])
+            positions.append([float(data[axis]) for axis in "xy" if axis in data])
         except (ValueError, TypeError) as error:
-            raise TopologyError(f"{where}: node {number} has a place that is no number") from error
-    return np.array(places) if all(len(place) == 2 for place in places) else None
+            raise TopologyError(
+                f"{where}: node {number} has an x or y that is not a number"
+            ) from error
+    return np.array(positions) if all(len(place) == 2 for place in positions) else None

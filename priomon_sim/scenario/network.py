@@ -1,4 +1,4 @@
-"""The `network` of a scenario: what happens to a datagram on a link."""
+"""The section `network` of a scenario: latency, packet loss, bandwidth and NAT."""
 
 from __future__ import annotations
 
@@ -40,34 +40,35 @@ from priomon_sim.scenario.fields import (
 from priomon_sim.scenario.trace import read_delays
 from priomon_sim.scenario.units import DURATION, Duration, PositiveDuration, Rate, Share, Size
 
-QUEUE_NEEDS_BANDWIDTH = (
-    "found a queue without a bandwidth, expected both: without one nothing ever waits"
-)
+QUEUE_NEEDS_BANDWIDTH = "a queue has no effect without a bandwidth; set both or neither"
 
-Locate = Callable[[str], Path]  # from a file as the scenario names it to where it is
+Locate = Callable[[str], Path]  # resolves a file path that is relative to the scenario file
 
 
 class Delay(Settings):
     """A distribution of delays."""
 
     @abstractmethod
-    def row(self, locate: Locate) -> Distribution:
-        """The distribution as links read it. Raises `TraceError` for a bad file."""
+    def distribution(self, locate: Locate) -> Distribution:
+        """Return the distribution in the form that links use.
+
+        Raises `TraceError` for a bad file.
+        """
 
 
 class Constant(Delay):
-    """The same delay for every datagram; a plain duration means this."""
+    """The same delay for every datagram. A plain duration is short for this."""
 
     kind: Literal["constant"] = "constant"
     value: Duration
     """The delay. No default."""
 
-    def row(self, locate: Locate) -> Distribution:
+    def distribution(self, locate: Locate) -> Distribution:
         return CONSTANT, self.value
 
 
 class Uniform(Delay):
-    """Any delay between two limits, equally likely."""
+    """Uniformly distributed delays between two limits."""
 
     kind: Literal["uniform"]
     low: Duration
@@ -75,12 +76,12 @@ class Uniform(Delay):
     high: Annotated[Duration, at_least("low", DURATION.format)]
     """The longest delay. No default."""
 
-    def row(self, locate: Locate) -> Distribution:
+    def distribution(self, locate: Locate) -> Distribution:
         return UNIFORM, self.low, self.high - self.low
 
 
 class Normal(Delay):
-    """Delays around a mean, cut at a minimum."""
+    """Normally distributed delays with a lower limit."""
 
     kind: Literal["normal"]
     mean: Duration
@@ -88,41 +89,39 @@ class Normal(Delay):
     deviation: Duration
     """The standard deviation of the delay. No default."""
     minimum: Duration = yaml_default("0 s")
-    """Shorter delays become this one: no datagram outruns light. Default: 0 s."""
+    """The lower limit. Shorter delays are raised to it. Default: 0 s."""
 
-    def row(self, locate: Locate) -> Distribution:
+    def distribution(self, locate: Locate) -> Distribution:
         return NORMAL, self.mean, self.deviation, self.minimum
 
 
 class Lognormal(Delay):
-    """Mostly short delays with a long tail, as measured on wide-area paths."""
+    """Mostly short delays with a long tail, as is typical of wide-area networks."""
 
     kind: Literal["lognormal"]
     median: PositiveDuration
-    """Half of the datagrams are faster. No default."""
+    """The median delay. No default."""
     sigma: float = Field(gt=0, le=2)
-    """Standard deviation of the delay's natural logarithm: 0.5 puts 1 % of the datagrams above 3.2
-    medians.
+    """The standard deviation of the delay's natural logarithm.
 
-    No default.
+    With 0.5, 1% of the delays exceed 3.2 times the median. No default.
     """
 
-    def row(self, locate: Locate) -> Distribution:
+    def distribution(self, locate: Locate) -> Distribution:
         return LOGNORMAL, math.log(self.median), self.sigma
 
 
 class Empirical(Delay):
-    """Delays drawn from a measured list."""
+    """Delays sampled from a file of measurements."""
 
     kind: Literal["empirical"]
     file: FilePath
-    """A CSV file with a header and milliseconds in its column latency_ms, relative to the scenario
-    file.
+    """A CSV file with delays in milliseconds in the column latency_ms.
 
-    No default.
+    The path is relative to the scenario file. No default.
     """
 
-    def row(self, locate: Locate) -> Distribution:
+    def distribution(self, locate: Locate) -> Distribution:
         return EMPIRICAL, *read_delays(locate(self.file))
 
 
@@ -134,105 +133,91 @@ Latency = Annotated[
 
 
 class Bernoulli(Settings):
-    """Every datagram is lost with the same probability, whatever happened to the others; a plain
-    share means this.
-    """
+    """Independent losses with a fixed probability. A plain percentage is short for this."""
 
     kind: Literal["bernoulli"] = "bernoulli"
     share: Share
-    """Probability that a datagram is lost. No default."""
+    """The probability that a datagram is lost. No default."""
 
     def model(self, names: Sequence[str]) -> links.Loss:
-        """The loss as links know it; `names` are those of all nodes."""
+        """Return the loss model that links use. `names` lists all nodes."""
         return links.Loss(self.share)
 
 
 class Bursts(Settings):
-    """Losses in bursts, as on a bad access line: for a while, much of what crosses it is lost, and
-    then all is well again.
+    """Bursty loss, as on a bad connection: periods of heavy loss alternate with normal ones.
 
-    The bursts are the same whatever is sent, so strategies can be compared. Their lengths are
-    exponential (Gilbert 1960, Elliott 1963).
+    Their lengths are exponentially distributed (Gilbert 1960, Elliott 1963). They do not depend on
+    the traffic, so different strategies face the same bursts.
     """
 
     kind: Literal["bursts"]
     lasts: PositiveDuration
-    """How long a burst takes on average. No default."""
+    """The mean length of a burst. No default."""
     apart: PositiveDuration
-    """Time between two bursts, on average. No default."""
-    heavy: Share = yaml_default("100 %")
-    """Probability that a datagram is lost during a burst. Default: 100 %."""
-    usual: Share = yaml_default("0 %")
-    """Probability that a datagram is lost in any case. Default: 0 %."""
+    """The mean time between two bursts. No default."""
+    heavy: Share = yaml_default("100%")
+    """The probability that a datagram is lost during a burst. Default: 100%."""
+    usual: Share = yaml_default("0%")
+    """The background loss, which applies at all times. Default: 0%."""
     of: (
         Literal["node", "link"] | Annotated[tuple[Targets, ...], Field(strict=False, min_length=1)]
     ) = "node"
-    """What has bursts of its own. node: each node's line, so a burst hits all that the node sends
-    and receives; link: each link, in each direction; or a list of groups, such as [node1*, node2*]:
-    a burst hits all that any node of the group sends and receives. Default: node."""
+    """The scope of a burst. node: all traffic to and from one node; link: one direction of one
+    link; a list of groups, such as [node1*, node2*]: all traffic to and from one group.
+
+    Default: node.
+    """
     together: bool = False
-    """Whether all of them have their bursts at the same time. Default: false."""
+    """Whether all nodes, links or groups have their bursts at the same time. Default: false."""
 
     def model(self, names: Sequence[str]) -> links.Loss:
-        """The loss as links know it; `names` are those of all nodes.
-
-        Raises `SettingError` for names that nobody has.
-        """
-        rhythm = self.usual, self.heavy, self.lasts, self.apart
+        """Return the loss model that links use. Raises `SettingError` for an unknown node name."""
+        parameters = self.usual, self.heavy, self.lasts, self.apart
         if not isinstance(self.of, tuple):
-            return links.Loss(*rhythm, self.of, together=self.together)
-        return links.Loss(
-            *rhythm,
-            groups=tuple(self._members(group, names) for group in self.of),
-            together=self.together,
-        )
+            return links.Loss(*parameters, self.of, together=self.together)
+        groups = tuple(self._select_group(group, names) for group in self.of)
+        return links.Loss(*parameters, groups=groups, together=self.together)
 
     @staticmethod
-    def _members(group: str | int, names: Sequence[str]) -> frozenset[int]:
-        return frozenset(
-            parse_targets(str(group)).choose(names, [True] * len(names), Random(f"group {group}"))
-        )
+    def _select_group(group: str | int, names: Sequence[str]) -> frozenset[int]:
+        running = [True] * len(names)
+        return frozenset(parse_targets(str(group)).choose(names, running, Random(f"group {group}")))
 
 
 class GilbertElliott(Settings):
-    """Losses in bursts that are counted in datagrams: each link is good or bad, and may change with
-    every datagram that it gets.
+    """Bursty loss in which a link can switch between a good and a bad state with each datagram.
 
-    The more a protocol sends, the shorter its bursts, so strategies are compared better with
-    `bursts`.
+    The more a protocol sends, the sooner its bursts end. To compare strategies, use `bursts`.
     """
 
     kind: Literal["gilbert-elliott"]
-    good_loss: Share = yaml_default("0 %")
-    """Probability that a good link loses a datagram. Default: 0 %."""
-    bad_loss: Share = yaml_default("100 %")
-    """Probability that a bad link loses a datagram. Default: 100 %."""
+    good_loss: Share = yaml_default("0%")
+    """The probability that a datagram is lost in the good state. Default: 0%."""
+    bad_loss: Share = yaml_default("100%")
+    """The probability that a datagram is lost in the bad state. Default: 100%."""
     to_bad: Share
-    """Probability per datagram that a good link turns bad. No default."""
+    """The probability per datagram of switching to the bad state. No default."""
     to_good: Annotated[Share, Field(gt=0)]
-    """Probability per datagram that a bad link turns good; a burst lasts 1/to_good datagrams on
-    average.
+    """The probability per datagram of switching to the good state.
 
-    No default.
+    A burst lasts 1/to_good datagrams on average. No default.
     """
 
     def model(self, names: Sequence[str]) -> links.Loss:
-        """The loss as links know it: bursts in a time that a link's datagrams count.
-
-        It is at the same place in the same chain.
-        """
-        (usual, ends), (worst, returns) = sorted(
-            [(self.good_loss, self.to_bad), (self.bad_loss, self.to_good)]
-        )
-        if usual == worst or not ends or not returns:
-            return links.Loss(worst if ends else usual)
-        # A chance of change per datagram, as a rate: 1 - exp(-rate).
-        both = min(ends + returns, 0.999_999)
-        lasts, apart = (
-            round(links.NS_PER_DATAGRAM * (ends + returns) / each / -math.log1p(-both))
-            for each in (returns, ends)
-        )
-        return links.Loss(usual, 1 - (1 - worst) / (1 - usual), lasts, apart, "link", counted=True)
+        """Return the equivalent burst model, whose clock advances with each datagram on a link."""
+        # Order the two states by their loss, in case the "good" one loses more.
+        states = sorted([(self.good_loss, self.to_bad), (self.bad_loss, self.to_good)])
+        (low_loss, to_high), (high_loss, to_low) = states
+        if low_loss == high_loss or not to_high or not to_low:
+            return links.Loss(high_loss if to_high else low_loss)  # the loss ends up constant
+        # A chain that switches with probability p per step has the rate -ln(1 - p).
+        switching = to_high + to_low
+        rate = -math.log1p(-min(switching, 0.999_999))
+        lasts = round(links.NS_PER_DATAGRAM * switching / to_low / rate)
+        apart = round(links.NS_PER_DATAGRAM * switching / to_high / rate)
+        burst_loss = 1 - (1 - high_loss) / (1 - low_loss)  # applies on top of the low loss
+        return links.Loss(low_loss, burst_loss, lasts, apart, "link", counted=True)
 
 
 Loss = Annotated[
@@ -243,119 +228,130 @@ Loss = Annotated[
 
 
 class Reorder(Settings):
-    """Some datagrams are held back and so overtaken by later ones."""
+    """Reordering: some datagrams get an extra delay, so that later ones overtake them."""
 
     share: Share
-    """Probability that a datagram is held back. No default."""
+    """The probability that a datagram is delayed. No default."""
     extra: PositiveDuration
-    """How much later it arrives. No default."""
+    """The extra delay. No default."""
 
 
 class Conditions(Settings):
-    """How one direction of a link treats datagrams."""
+    """The network conditions in one direction of a link."""
 
     latency: Latency = yaml_default("1 ms")
-    """Delay of a datagram: a duration, or a distribution by its kind.
+    """The one-way delay: a duration, or a distribution selected by kind.
 
-    Default: 1 ms, a data centre.
+    Default: 1 ms, as in a data centre.
     """
-    loss: Loss = yaml_default("0 %")
-    """Datagrams lost: a share (each on its own), or a kind of bursts. Default: 0 %."""
+    loss: Loss = yaml_default("0%")
+    """The packet loss: a percentage for independent losses, or a burst model selected by kind.
+
+    Default: 0%.
+    """
     bandwidth: OrNone[Rate] = yaml_default("none")
-    """Rate of a node's line, in bit/s or B/s: all that it sends shares one, and all that it
-    receives another. Over an underlay: the rate of each cable, in each direction, shared by all
-    that crosses it. none: no limit. Default: none."""
-    queue: Size = yaml_default("256 kB")
-    """Bytes that may wait for a line; a datagram that finds the queue full is dropped.
+    """The bandwidth of each node's connection in each direction, in bit/s or B/s.
 
-    Default: 256 kB, a home router.
+    In an underlay, it is the bandwidth of each edge, shared by all traffic that crosses it. none:
+    unlimited. Default: none.
     """
-    duplicate: Share = yaml_default("0 %")
-    """Share of datagrams that arrive twice. Default: 0 %."""
+    queue: Size = yaml_default("256 kB")
+    """The size of the queue in front of a limited connection.
+
+    Datagrams that do not fit are dropped. Default: 256 kB, as in a home router.
+    """
+    duplicate: Share = yaml_default("0%")
+    """The share of datagrams that arrive twice. Default: 0%."""
     reorder: OrNone[Reorder] = yaml_default("none")
-    """Datagrams held back, as {share, extra}; none: only the latency's own spread reorders.
+    """Extra reordering, as {share, extra}. Variable latency also reorders datagrams.
 
     Default: none.
     """
 
     @model_serializer(mode="wrap")
-    def _without_idle_queue(self, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        # A queue without a bandwidth does nothing, so it is no part of what defines a run.
-        written: dict[str, Any] = handler(self)
+    def _omit_unused_queue(self, handler: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        # A queue without a bandwidth has no effect, so it is left out of dumps and the hash.
+        values: dict[str, Any] = handler(self)
         if self.bandwidth is None:
-            del written["queue"]
-        return written
+            del values["queue"]
+        return values
 
     def model(
         self, locate: Locate, hop: Latency | None = None, names: Sequence[str] = ()
     ) -> links.LinkModel:
-        """These conditions as links know them; `hop` replaces the latency, and `names` are those of
-        all nodes.
+        """Convert these conditions to a `LinkModel`. Raises `PriomonError`.
 
-        Raises `PriomonError`.
+        `hop` replaces the latency if it is given, and `names` lists all nodes.
         """
-        late = self.reorder
         return links.LinkModel(
-            latency=(hop or self.latency).row(locate),
+            latency=(hop or self.latency).distribution(locate),
             loss=self.loss.model(names),
             bandwidth=None if self.bandwidth is None else round(self.bandwidth * 8),
             queue=self.queue,
             duplicate=self.duplicate,
-            reorder=0.0 if late is None else late.share,
-            reorder_delay=0 if late is None else late.extra,
+            reorder=0.0 if self.reorder is None else self.reorder.share,
+            reorder_delay=0 if self.reorder is None else self.reorder.extra,
         )
 
 
 class Link(Conditions):
-    """Conditions of some links, in one direction. What it does not say is as in the network around
-    it.
+    """The conditions of particular links in one direction. Omitted keys come from the network.
 
-    With * at one end, its bandwidth is that of the other node's line; between two nodes, that of a
-    line which only this link uses.
+    With * at one end, the bandwidth applies to the other node's whole connection. Between two named
+    nodes, it applies to that link alone.
     """
 
     source: str = Field(alias="from", min_length=1)
-    """Name of the sending node, or * for any. No default."""
+    """The name of the sending node, or * for any. No default."""
     target: str = Field(alias="to", min_length=1)
-    """Name of the receiving node, or * for any. No default."""
+    """The name of the receiving node, or * for any. No default."""
 
 
 class Network(Conditions):
-    """Conditions of all links, and the exceptions."""
+    """The default conditions of all links, with exceptions and NAT routers."""
 
     links: Annotated[tuple[Link, ...], Field(strict=False)] = ()
-    """Exceptions, each for one direction: {from: NAME, to: NAME, loss: ...}; * stands for any node.
-    The last match counts. Default: none."""
+    """Exceptions for one direction each, such as {from: NAME, to: NAME, loss: 5%}. * matches any
+    node, and the last match wins.
+
+    Default: none.
+    """
     routers: Annotated[tuple[Targets, ...], Field(strict=False)] = ()
-    """Nodes that can only call out: whom each router has behind it, such as [node1*, 20 %]. They
-    reach each other, and from elsewhere only answers come in. Default: none."""
+    """NAT routers, each given by the nodes behind it, such as [node1*, 20%]. Nodes behind the same
+    router reach each other, but only replies get in from outside.
+
+    Default: none.
+    """
 
     def nat_groups(self, names: Sequence[str], seed: int) -> list[int] | None:
-        """Behind which router each node is (0: none); None without routers.
+        """Return the number of each node's router (0 for none), or None if there are no routers.
 
-        Raises `SettingError` for names that nobody has.
+        Raises `SettingError` for an unknown node name.
         """
-        homes = [0] * len(names)
-        for number, nodes in enumerate(self.routers, start=1):
-            for node in parse_targets(str(nodes)).choose(
-                names, [home == 0 for home in homes], Random(f"{seed} router {number}")
-            ):
-                homes[node] = number
-        return homes if self.routers else None
+        if not self.routers:
+            return None
+        groups = [0] * len(names)
+        for number, targets in enumerate(self.routers, start=1):
+            unassigned = [group == 0 for group in groups]
+            random = Random(f"{seed} router {number}")
+            for node in parse_targets(str(targets)).choose(names, unassigned, random):
+                groups[node] = number
+        return groups
 
     @field_validator("links")
     @classmethod
-    def _complete(cls, links: tuple[Link, ...], info: ValidationInfo) -> tuple[Link, ...]:
-        complete = []
+    def _inherit_conditions(cls, links: tuple[Link, ...], info: ValidationInfo) -> tuple[Link, ...]:
+        completed = []
         for link in links:
             inherited = {
                 name: value
                 for name, value in info.data.items()
                 if name not in link.model_fields_set
             }
-            complete.append(link.model_copy(update=inherited))
-            if "queue" in link.model_fields_set and inherited.get("bandwidth", ...) is None:
+            inherits_no_bandwidth = "bandwidth" in inherited and inherited["bandwidth"] is None
+            if "queue" in link.model_fields_set and inherits_no_bandwidth:
                 raise SettingError(
                     f"link from {link.source!r} to {link.target!r}: {QUEUE_NEEDS_BANDWIDTH}"
                 )
-        return tuple(complete)
+            completed.append(link.model_copy(update=inherited))
+        return tuple(completed)

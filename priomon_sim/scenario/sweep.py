@@ -1,8 +1,7 @@
-"""The `sweep` of a scenario: which of its settings take which values, and the points that this
-gives.
+"""The section `sweep` of a scenario, and its expansion into points.
 
-A part of a sweep (`grid`, `zip`, `list`, `random`, `latin`, `either`) is a set of points. Parts
-beside each other are combined: each point of one with each of the others.
+Each part of a sweep (`grid`, `zip`, `list`, `random`, `latin`, `either`) defines a set of points.
+Several parts are combined as a Cartesian product.
 """
 
 from __future__ import annotations
@@ -26,251 +25,256 @@ from priomon_sim.scenario.units import (
     to_plain_value,
 )
 
+# The top-level keys that a sweep cannot vary, with the reason.
 FIXED_KEYS = {
-    "seed": "the seeds of a sweep follow from its key `seeds`",
-    "sweep": "a sweep does not vary itself",
-    "name": "it changes no run",
+    "seed": "use sweep.seeds instead",
+    "sweep": "it defines the sweep itself",
+    "name": "it does not affect the results",
 }
-
-
-MAX_POINTS = 1_000_000  # of one range or one draw
+MAX_POINTS = 1_000_000  # in one range or one random sample
 
 
 def _check_count(points: int) -> None:
     if points > MAX_POINTS:
         raise SettingError(
-            f"found {points:,} points in one range or draw, expected at most {MAX_POINTS:,}"
+            f"found {points:,} points in one range or sample, expected at most {MAX_POINTS:,}"
         )
 
 
-def _may_vary(path: str) -> str:
-    first = path.partition(".")[0]
-    if not all(path.split(".")):
+def _check_path(path: str) -> str:
+    keys = path.split(".")
+    if not all(keys):
         raise SettingError(
             f"found {describe_value(path)}, expected keys joined by dots, such as gossip.fanout"
         )
-    if first in FIXED_KEYS:
-        raise SettingError(f"cannot be varied: {FIXED_KEYS[first]}")
+    if keys[0] in FIXED_KEYS:
+        raise SettingError(f"cannot be varied: {FIXED_KEYS[keys[0]]}")
     return path
 
 
-Path = Annotated[str, AfterValidator(_may_vary)]
+Path = Annotated[str, AfterValidator(_check_path)]
 
 
 class Axis(Settings):
-    """The values that one setting takes: a list of them, or a range."""
+    """The values of one setting in a sweep, as a list or a range."""
 
     values: Annotated[tuple[Any, ...], Field(strict=False)] = ()
-    """The values, as they would stand in the scenario. Default: empty."""
+    """A list of values, written as they would be in the scenario. Default: empty."""
     start: Any = Field(default="", alias="from")
-    """The first value of a range: a number or a quantity. Default: empty."""
+    """The first value of a range, with or without a unit. Default: empty."""
     stop: Any = Field(default="", alias="to")
     """The last value of a range. Default: empty."""
     points: OrNone[Annotated[int, Field(ge=2)]] = yaml_default("none")
-    """How many values a range has, both ends included; not given where points are drawn. Those
-    between the ends are rounded to four digits, or to whole numbers where both ends are whole.
-    Default: none."""
+    """The number of values in a range, including both ends.
+
+    Omit it under random and latin. Intermediate values are rounded to four significant digits, or
+    to integers if both ends are integers. Default: none.
+    """
     scale: Literal["linear", "log"] = "linear"
-    """Values at equal distances, or at equal ratios. Default: linear."""
+    """The spacing of a range. linear: equal differences; log: equal ratios. Default: linear."""
 
     @property
     def is_range(self) -> bool:
-        """Whether the values are a range."""
+        """Whether the axis is a range rather than a list."""
         return (self.start, self.stop) != ("", "")
 
     @model_validator(mode="after")
     def _check(self) -> Self:
         if self.values and (self.is_range or self.points is not None):
-            raise SettingError("found values and a range, expected one of them")
+            raise SettingError("found both values and a range, expected only one of them")
         if not self.values and not self.is_range:
             raise SettingError("found no values, expected at least one")
         if self.is_range:
-            self.value_at(0)
+            self.value_at(0)  # raises SettingError if the ends are invalid
         seen = set()
         for value in self.values:
             if to_plain_value(value) in seen:
-                raise SettingError(
-                    f"found {describe_value(value)} twice, expected every value once"
-                )
+                raise SettingError(f"found {describe_value(value)} twice, expected each value once")
             seen.add(to_plain_value(value))
         return self
 
-    def value_at(self, share: float) -> Any:
-        """The value at a share (0 to 1) of the way through the range or the list."""
-        return (
-            interpolate(self.start, self.stop, share, self.scale)
-            if self.is_range
-            else self.values[int(share * len(self.values))]
-        )
+    def value_at(self, fraction: float) -> Any:
+        """Return the value at a fraction (0 to 1) of the way through the range or list."""
+        if self.is_range:
+            return interpolate(self.start, self.stop, fraction, self.scale)
+        return self.values[int(fraction * len(self.values))]
 
     def steps(self) -> list[Any]:
-        """All values, in order.
+        """Return all distinct values in order.
 
-        Raises `SettingError` for a range that does not say how many it has.
+        Raises `SettingError` for a range without `points`.
         """
         if not self.is_range:
-            return [*self.values]
+            return list(self.values)
         if self.points is None:
             raise SettingError(
                 f"found a range from {describe_value(self.start)} to {describe_value(self.stop)} "
-                "without points, expected how many values it has"
+                "without points; set points to the number of values"
             )
         _check_count(self.points)
-        return list(
-            dict.fromkeys(self.value_at(step / (self.points - 1)) for step in range(self.points))
-        )
+        values = (self.value_at(step / (self.points - 1)) for step in range(self.points))
+        return list(dict.fromkeys(values))
 
 
 AxisOrList = Annotated[Axis, Shorthand("values", list[Any])]
 
 
 class Drawn(Settings):
-    """Points drawn at random."""
+    """A random sample of points."""
 
     points: int = Field(ge=1)
-    """How many points are drawn. No default."""
+    """The number of points to sample. No default."""
     seed: int = Field(default=1, ge=0)
-    """Where the draws come from. Default: 1."""
+    """The random seed of the sample. Default: 1."""
     over: dict[Path, AxisOrList] = Field(min_length=1)
-    """Ranges (without `points`) or lists to draw from, by the path of the setting. No default."""
+    """The ranges (without `points`) or lists to sample from, by setting path. No default."""
 
     def draw(self, *, latin: bool) -> list[Values]:
-        """The points. Raises `SettingError` for a range with points of its own."""
+        """Sample the points. Raises `SettingError` if a range sets its own `points`."""
         if any(axis.points for axis in self.over.values()):
             raise SettingError(
-                "found a range with points to draw from, expected none: "
-                "the part says how many are drawn"
+                "a range under `over` cannot set points; the sample's own points gives their number"
             )
         _check_count(self.points)
-        drawn = sample_unit_cube(self.over, self.points, self.seed, latin=latin)
-        return [
-            {path: self.over[path].value_at(share) for path, share in point.items()}
-            for point in drawn
-        ]
+        points = []
+        for fractions in sample_unit_cube(self.over, self.points, self.seed, latin=latin):
+            points.append(
+                {path: axis.value_at(fractions[path]) for path, axis in self.over.items()}
+            )
+        return points
 
 
 class Space(Settings):
-    """A set of points. Parts that stand beside each other are combined: each point of one with each
-    of the others.
-    """
+    """A set of points. If several of its keys are used, it is their Cartesian product."""
 
     grid: dict[Path, AxisOrList] = yaml_default({})
-    """Every combination of the values of these settings, named by their paths (`gossip.fanout`).
+    """Every combination of the values of these settings, which are named by path (`gossip.fanout`).
 
     Default: empty.
     """
     together: dict[Path, AxisOrList] = Field(default={}, alias="zip")
-    """Settings that change together: the first value of each, then the second of each.
+    """Settings that change together: the first value of each, then the second of each, and so on.
 
     Default: empty.
     """
     listed: Annotated[tuple[dict[Path, Any], ...], Field(strict=False)] = Field(
         default=(), alias="list"
     )
-    """Points one by one, each a mapping from paths to values. Default: empty."""
+    """An explicit list of points, each a mapping from paths to values. Default: empty."""
     random: OrNone[Drawn] = yaml_default("none")
-    """Points drawn independently and evenly (on the axis' scale). Default: none."""
+    """Independent random points, uniformly distributed on each axis's scale. Default: none."""
     latin: OrNone[Drawn] = yaml_default("none")
-    """A Latin hypercube: every range is cut into as many pieces as there are points, and each piece
-    is met once.
+    """A Latin hypercube: each range is split into as many parts as there are points, and each part
+    is sampled once.
 
     Default: none.
     """
     either: Annotated[tuple[Space, ...], Field(strict=False)] = ()
-    """The points of any of these sets.
+    """The union of several sets of points.
 
-    A setting that a point does not name keeps the scenario's value. Default: empty.
+    A setting that a point omits keeps the scenario's value. Default: empty.
     """
 
     @model_validator(mode="after")
     def _check(self) -> Self:
-        for one, other in combinations(self.paths(), 2):
-            if f"{one}.".startswith(f"{other}.") or f"{other}.".startswith(f"{one}."):
-                both = " and ".join(dict.fromkeys((one, other)))
+        for a, b in combinations(self.paths(), 2):
+            # Two paths overlap if they are equal, or if one is a section that contains the other.
+            if f"{a}.".startswith(f"{b}.") or f"{b}.".startswith(f"{a}."):
+                names = a if a == b else f"{a} and {b}"
                 raise SettingError(
-                    f"found {both} in two parts that are combined, "
-                    "expected one of them to decide this setting"
+                    f"found {names} in two parts that are combined; vary each setting in only one"
                 )
-        self.parts()
+        self.parts()  # raises SettingError if a part is invalid
         return self
 
     def paths(self) -> list[str]:
-        """The settings that vary, once for each part that varies them."""
-        drawn = [path for part in (self.random, self.latin) if part for path in part.over]
-        alternatives = [
-            [path for point in self.listed for path in point],
-            [path for one in self.either for path in one.paths()],
-        ]
-        return [
-            *self.grid,
-            *self.together,
-            *dict.fromkeys(alternatives[0]),
-            *drawn,
-            *dict.fromkeys(alternatives[1]),
-        ]
+        """Return the paths of the varied settings, once for each part that varies them."""
+        paths = [*self.grid, *self.together]
+        paths += dict.fromkeys(path for point in self.listed for path in point)
+        for sample in (self.random, self.latin):
+            if sample:
+                paths += sample.over
+        paths += dict.fromkeys(path for space in self.either for path in space.paths())
+        return paths
 
     def parts(self) -> list[list[Values]]:
-        """The points of each part but `either`. Raises `SettingError` for parts that make none."""
-        parts = [[{path: value} for value in axis.steps()] for path, axis in self.grid.items()]
+        """Return the factors of the Cartesian product, except `either`. Raises `SettingError`."""
+        parts = []
+        for path, axis in self.grid.items():
+            parts.append([{path: value} for value in axis.steps()])
         if self.together:
             columns = {path: axis.steps() for path, axis in self.together.items()}
             if len({len(values) for values in columns.values()}) > 1:
                 sizes = ", ".join(f"{path} has {len(values)}" for path, values in columns.items())
-                raise SettingError(
-                    f"found lists of several lengths ({sizes}), expected as many values of each"
-                )
-            parts.append(
-                [
-                    dict(zip(columns, row, strict=True))
-                    for row in zip(*columns.values(), strict=True)
-                ]
-            )
+                raise SettingError(f"the lists under zip must have the same length, but {sizes}")
+            rows = zip(*columns.values(), strict=True)
+            parts.append([dict(zip(columns, row, strict=True)) for row in rows])
         if self.listed:
-            parts.append([*self.listed])
-        return parts + [
-            drawn.draw(latin=drawn is self.latin) for drawn in (self.random, self.latin) if drawn
-        ]
+            parts.append(list(self.listed))
+        if self.random:
+            parts.append(self.random.draw(latin=False))
+        if self.latin:
+            parts.append(self.latin.draw(latin=True))
+        return parts
 
     def size(self) -> int:
-        """How many points there are."""
-        return math.prod(map(len, self.parts())) * (
-            sum(one.size() for one in self.either) if self.either else 1
-        )
+        """Return the number of points, without enumerating them."""
+        size = math.prod(map(len, self.parts()))
+        if self.either:
+            size *= sum(space.size() for space in self.either)
+        return size
 
     def points(self) -> Iterator[Values]:
-        """All points. The last part changes fastest."""
-        either = [[point for one in self.either for point in one.points()]] if self.either else []
-        for chosen in product(*self.parts(), *either):
-            yield {path: value for part in chosen for path, value in part.items()}
+        """Yield all points. The last part changes fastest."""
+        parts = self.parts()
+        if self.either:
+            parts.append([point for space in self.either for point in space.points()])
+        for combination in product(*parts):
+            point: Values = {}
+            for values in combination:
+                point |= values
+            yield point
 
     def sample(self, count: int, random: Random) -> Iterator[Values]:
-        """So many points, drawn evenly, each on its own."""
-        parts, sizes = self.parts(), [one.size() for one in self.either]
+        """Yield `count` points, sampled uniformly with replacement."""
+        parts = self.parts()
+        sizes = [space.size() for space in self.either]
         for _ in range(count):
-            point = {path: value for part in parts for path, value in random.choice(part).items()}
-            for one in random.choices(self.either, sizes) if sizes else ():
-                point |= next(one.sample(1, random))
+            point: Values = {}
+            for part in parts:
+                point |= random.choice(part)
+            if self.either:
+                (space,) = random.choices(self.either, sizes)
+                point |= next(space.sample(1, random))
             yield point
 
 
 class Sweep(Space):
-    """Points to run, and how."""
+    """A parameter sweep: a set of points, and the settings for running them."""
 
     seeds: int = Field(default=6, ge=1, le=10_000)
-    """How many times each point is run, with the scenario's seed and those that follow it: the same
-    ones for all points. Medians have 95 % intervals from six seeds on. Default: 6."""
+    """The number of runs per point.
+
+    All points use the same consecutive seeds, starting with the scenario's. With six or more,
+    medians have 95% confidence intervals. Default: 6.
+    """
     skip_where: str = ""
-    """Points to leave out: a condition on the settings that vary, such as `fanout > 2 and loss ==
-    0`. Names are paths or their last parts; quantities are numbers in s, B/s, B or fractions, or
-    quoted (`period < '1 s'`). Default: empty."""
+    """A condition for points to skip, such as `fanout > 2 and loss == 0`.
+
+    Name varied settings by their path or its last part. Quote values with units (`period < '1 s'`);
+    plain numbers are in s, B/s, B or fractions. Default: empty.
+    """
     baseline: OrNone[dict[Path, Any]] = yaml_default("none")
-    """Settings of a baseline, by their paths. It is run beside the points on each of their networks
-    and workloads, and the saving of bytes against it becomes a measure. Default: none."""
+    """The settings of a baseline, by path.
+
+    It runs on each network and workload in the sweep, and each point's traffic is compared with it
+    in the measure saving. Default: none.
+    """
     goal: str = ""
-    """What a strategy has to hold in a tournament, in the words of `tune --goal`, such as `lag_p99
-    <= 8 s`.
+    """The goal that a strategy must meet in a tournament, written as for `tune --goal`, such as
+    `lag_p99 <= 8 s`.
 
     Default: empty.
     """
     time_limit: OrNone[PositiveDuration] = yaml_default("1 h")
-    """Wall time after which a single run is given up as failed. Default: 1 h."""
+    """The wall time after which a single run is stopped and counts as failed. Default: 1 h."""

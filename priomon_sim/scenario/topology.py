@@ -1,7 +1,4 @@
-"""The `topology` of a scenario: who is whose neighbour.
-
-A graph is a function of its kind, parameters and seed.
-"""
+"""The section `topology` of a scenario. A graph depends only on its kind, parameters and seed."""
 
 from __future__ import annotations
 
@@ -24,90 +21,94 @@ from priomon_sim.network.topology import (
     circle_layout,
     disc_layout,
     distance_layout,
-    read_graph,
 )
 from priomon_sim.scenario.fields import FilePath, OrAuto, OrNone, Settings, yaml_default
 from priomon_sim.scenario.graph_import import DEFAULT_ATTRIBUTES, import_graph
 from priomon_sim.scenario.network import Latency, Locate
 from priomon_sim.scenario.units import Share
 
-MAX_GRID_ASPECT_RATIO = 4  # columns per row of a grid whose sides nobody named
+MAX_GRID_ASPECT_RATIO = 4  # columns per row, if the grid's shape is chosen automatically
 
 
 class BaseTopology(Settings):
-    """What every kind of topology has."""
+    """The settings that all topologies have."""
 
     role: Literal["overlay", "underlay"] = "overlay"
-    """What the graph means. overlay: nodes gossip with their neighbours only, and any two of them
-    are one link apart. underlay: nodes gossip with all, and a datagram crosses every link of the
-    shortest path. Default: overlay."""
-    hop_latency: OrNone[Latency] = yaml_default("none")
-    """Delay of one hop of an underlay, drawn for each hop; it takes the place of network.latency. A
-    duration or a distribution; none: each hop draws from network.latency. Default: none."""
-    allow_disconnected: bool = False
-    """Accept a graph in several pieces; an overlay in pieces can never converge, so it is refused
-    unless meant.
+    """The meaning of the graph. overlay: nodes gossip only with their neighbours, and every
+    datagram takes one hop; underlay: the graph is the physical network, any two nodes can gossip,
+    and a datagram follows the shortest path.
 
-    Default: false.
+    Default: overlay.
+    """
+    hop_latency: OrNone[Latency] = yaml_default("none")
+    """The delay of each hop in an underlay, as a duration or a distribution. none: each hop uses
+    network.latency.
+
+    Default: none.
+    """
+    allow_disconnected: bool = False
+    """Whether to accept a disconnected graph.
+
+    A disconnected overlay can never converge. Default: false.
     """
 
     def max_neighbours(self, nodes: int) -> int:
-        """The most neighbours that a node can have in such a graph."""
+        """Return an upper limit for the number of neighbours of a node."""
         return nodes - 1
 
     def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
-        """The parameter that does not fit this number of nodes and why, if one does not."""
+        """Return a parameter that does not fit the number of nodes and a message, or None."""
         return None
 
     def names(self, nodes: int, locate: Locate) -> Sequence[str]:
-        """Return the name of each vertex.
+        """Return the name of each vertex. Raises `TopologyError`.
 
-        In complete and random graphs, names are in the order of their keys. Raises `TopologyError`.
+        In complete and random graphs, the names are sorted by their protocol keys.
         """
         return [identity.name for identity in node_identities(nodes)]
 
     def graph(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        """The graph of so many nodes.
-
-        Raises `SettingError` if there is none, and `TopologyError` for a bad file.
-        """
-        if misfit := self.find_size_conflict(nodes):
-            raise SettingError(f"topology.{misfit[0]}: {misfit[1]}")
+        """Check the parameters and build the graph. Raises `SettingError` and `TopologyError`."""
+        if conflict := self.find_size_conflict(nodes):
+            name, message = conflict
+            raise SettingError(f"topology.{name}: {message}")
         return self.build(nodes, seed, locate)
 
     @abstractmethod
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        """The graph, of a number of nodes that fits."""
+        """Build the graph, assuming that the parameters fit the number of nodes."""
 
 
 class NumberedTopology(BaseTopology):
-    """A fixed shape in which the position of a vertex matters, so vertex i is called node<i>."""
+    """A regular shape in which positions matter, so vertex i is named node<i>."""
 
     def names(self, nodes: int, locate: Locate) -> Sequence[str]:
         return numbered_names(nodes)
 
 
 class Complete(BaseTopology):
-    """Every node is everybody's neighbour: the usual choice within one data centre."""
+    """Every node is a neighbour of every other node, as within one data centre."""
 
     kind: Literal["complete"] = "complete"
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return Graph(
-            [OtherNodes(nodes, node) for node in range(nodes)],
-            disc_layout(nodes) if nodes > MAX_CIRCLE_NODES else circle_layout(nodes),
-        )
+        positions = disc_layout(nodes) if nodes > MAX_CIRCLE_NODES else circle_layout(nodes)
+        return Graph([OtherNodes(nodes, node) for node in range(nodes)], positions)
+
+
+def _check_fewer_than_nodes(name: str, value: int, nodes: int) -> tuple[str, str] | None:
+    if value >= nodes:
+        return name, f"found {value}, expected less than the number of nodes ({nodes})"
+    return None
 
 
 class RandomRegular(BaseTopology):
-    """A random graph in which all nodes have equally many neighbours: the overlay that peer
-    sampling aims at.
-    """
+    """A random graph in which all nodes have the same degree, as with ideal peer sampling."""
 
     kind: Literal["random-regular"]
     degree: int = Field(ge=1)
-    """Neighbours of each node; degree times nodes must be even. 16 keeps a thousand nodes connected
-    at 20 % loss.
+    """The number of neighbours of each node. degree times nodes must be even. 16 keeps 1,000 nodes
+    connected at 20% packet loss.
 
     No default.
     """
@@ -116,97 +117,79 @@ class RandomRegular(BaseTopology):
         return self.degree
 
     def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
-        if self.degree >= nodes:
-            return (
-                "degree",
-                f"found {self.degree}, expected fewer neighbours than the {nodes} nodes",
-            )
+        if conflict := _check_fewer_than_nodes("degree", self.degree, nodes):
+            return conflict
         if self.degree * nodes % 2:
             return (
                 "degree",
-                (
-                    f"found {self.degree} for {nodes} nodes, expected an even product: "
-                    "every link has two ends"
-                ),
+                f"found {self.degree} for {nodes} nodes; degree times nodes must be even",
             )
         return None
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        graph = Graph.from_edges(
-            nodes, _networkx().random_regular_graph(self.degree, nodes, seed=seed).edges()
-        )
-        return (
-            replace(graph, positions=distance_layout(graph)) if nodes > MAX_CIRCLE_NODES else graph
-        )
+        edges = _networkx().random_regular_graph(self.degree, nodes, seed=seed).edges()
+        graph = Graph.from_edges(nodes, edges)
+        if nodes > MAX_CIRCLE_NODES:
+            return replace(graph, positions=distance_layout(graph))
+        return graph
 
 
 class WattsStrogatz(BaseTopology):
-    """A ring of near neighbours with some links rewired to random nodes: a small world."""
+    """A small-world graph: a ring of close neighbours, with some edges rewired to random nodes."""
 
     kind: Literal["watts-strogatz"]
     degree: int = Field(ge=2)
-    """Nearest neighbours on the ring before rewiring, half on each side, so an even number.
+    """The number of neighbours before rewiring.
 
-    No default.
+    It must be even, with half on each side. No default.
     """
-    rewire: Share = yaml_default("10 %")
-    """Share of links moved to a random node; 10 % gives short paths and keeps the clusters.
+    rewire: Share = yaml_default("10%")
+    """The share of edges that are rewired. 10% gives short paths and preserves clustering.
 
-    Default: 10 %.
+    Default: 10%.
     """
 
     @field_validator("degree")
     @classmethod
-    def _even(cls, degree: int) -> int:
+    def _check_even(cls, degree: int) -> int:
         if degree % 2:
             raise SettingError(
-                f"found {degree}, expected an even number: half of the neighbours on each side"
+                f"found {degree}, expected an even number, because half of the neighbours are on "
+                "each side"
             )
         return degree
 
     def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
-        if self.degree >= nodes:
-            return (
-                "degree",
-                f"found {self.degree}, expected fewer neighbours than the {nodes} nodes",
-            )
-        return None
+        return _check_fewer_than_nodes("degree", self.degree, nodes)
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return Graph.from_edges(
-            nodes,
-            _networkx().watts_strogatz_graph(nodes, self.degree, self.rewire, seed=seed).edges(),
-        )
+        graph = _networkx().watts_strogatz_graph(nodes, self.degree, self.rewire, seed=seed)
+        return Graph.from_edges(nodes, graph.edges())
 
 
 class BarabasiAlbert(BaseTopology):
-    """Grown by preferential attachment: few hubs, many leaves; with attach 1 a tree."""
+    """A graph grown by preferential attachment, with a few hubs and many leaves."""
 
     kind: Literal["barabasi-albert"]
     attach: int = Field(ge=1)
-    """Links that each new node makes. No default."""
+    """The number of edges that each new node adds. 1 gives a tree. No default."""
 
     def find_size_conflict(self, nodes: int) -> tuple[str, str] | None:
-        return (
-            ("attach", f"found {self.attach}, expected fewer links than the {nodes} nodes")
-            if self.attach >= nodes
-            else None
-        )
+        return _check_fewer_than_nodes("attach", self.attach, nodes)
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        return Graph.from_edges(
-            nodes, _networkx().barabasi_albert_graph(nodes, self.attach, seed=seed).edges()
-        )
+        graph = _networkx().barabasi_albert_graph(nodes, self.attach, seed=seed)
+        return Graph.from_edges(nodes, graph.edges())
 
 
 class Grid(NumberedTopology):
-    """A rectangular lattice: every node talks with up to four others beside it."""
+    """A rectangular grid, in which each node has up to four neighbours."""
 
     kind: Literal["grid"]
     rows: OrAuto[Annotated[int, Field(ge=1)]] = yaml_default("auto")
-    """Rows of the lattice; auto: what makes it most square. Default: auto."""
+    """The number of rows; auto: make the grid as square as possible. Default: auto."""
     columns: OrAuto[Annotated[int, Field(ge=1)]] = yaml_default("auto")
-    """Columns of the lattice; auto: what makes it most square. Default: auto."""
+    """The number of columns; auto: make the grid as square as possible. Default: auto."""
 
     def max_neighbours(self, nodes: int) -> int:
         return 4
@@ -216,69 +199,74 @@ class Grid(NumberedTopology):
             return (
                 "rows",
                 (
-                    f"found {self.rows} rows of {self.columns} columns, "
-                    f"expected a product of {nodes}, the number of nodes"
+                    f"found {self.rows} rows and {self.columns} columns; "
+                    f"their product must be the number of nodes ({nodes})"
                 ),
             )
         for name, side in (("rows", self.rows), ("columns", self.columns)):
             if side and nodes % side:
-                return name, f"found {side}, expected a divisor of {nodes}, the number of nodes"
-        if not (self.rows or self.columns or _most_square(nodes)):
-            near = " or ".join(
-                str(next(filter(_most_square, counts)))
-                for counts in (range(nodes, 0, -1), range(nodes, 2 * nodes))
-            )
+                return name, f"found {side}, expected a divisor of the number of nodes ({nodes})"
+        if not (self.rows or self.columns or _square_rows(nodes)):
+            smaller = next(filter(_square_rows, range(nodes, 0, -1)))
+            larger = next(filter(_square_rows, range(nodes, 2 * nodes)))
             return (
                 "rows",
-                f"{nodes} nodes fill no grid that is nearly square; {near} would, or name the rows",
+                (
+                    f"{nodes} nodes do not fill a roughly square grid; "
+                    f"use {smaller} or {larger} nodes, or set rows"
+                ),
             )
         return None
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        columns = self.columns or nodes // (self.rows or _most_square(nodes))
+        columns = self.columns or nodes // (self.rows or _square_rows(nodes))
         lattice = _networkx().grid_2d_graph(nodes // columns, columns)
         edges = _networkx().convert_node_labels_to_integers(lattice, ordering="sorted").edges()
         row, column = np.divmod(np.arange(nodes), columns)
         return Graph.from_edges(nodes, edges, np.column_stack((column, -row)).astype(np.float64))
 
 
+def _square_rows(nodes: int) -> int:
+    """Return the number of rows of the most square grid, or 0 if even that grid is too narrow."""
+    rows = next(side for side in range(math.isqrt(nodes), 0, -1) if nodes % side == 0)
+    return rows if nodes <= MAX_GRID_ASPECT_RATIO * rows**2 else 0
+
+
 class RandomGeometric(BaseTopology):
-    """Nodes at random places of a unit square, linked when near: radio meshes, sites of a region."""
+    """Nodes at random positions in a unit square, linked if they are close, as in a radio mesh."""
 
     kind: Literal["random-geometric"]
     radius: OrAuto[Annotated[float, Field(gt=0, le=1.5)]] = yaml_default("auto")
-    """Longest link, in sides of the unit square; auto: far enough that the graph is almost surely
-    connected.
+    """The maximum length of an edge, where the square's side is 1; auto: long enough that the graph
+    is almost surely connected.
 
     Default: auto.
     """
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        # Gupta and Kumar (1998).
+        # The default is above the connectivity threshold of Gupta and Kumar (1998).
         radius = self.radius or math.sqrt(2 * math.log(nodes) / (math.pi * nodes))
-        places = np.random.default_rng(seed).random((nodes, 2))
+        positions = np.random.default_rng(seed).random((nodes, 2))
         graph = _networkx().random_geometric_graph(
-            nodes, radius, pos=dict(enumerate(places.tolist()))
+            nodes, radius, pos=dict(enumerate(positions.tolist()))
         )
-        return Graph.from_edges(nodes, graph.edges(), places)
+        return Graph.from_edges(nodes, graph.edges(), positions)
 
 
 class Star(NumberedTopology):
-    """One hub that all others are linked to."""
+    """One hub, to which all other nodes are linked."""
 
     kind: Literal["star"]
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
-        places = (
-            np.vstack((np.zeros((1, 2)), circle_layout(nodes - 1)))
-            if nodes <= MAX_CIRCLE_NODES
-            else None
-        )
-        return Graph.from_edges(nodes, _networkx().star_graph(nodes - 1).edges(), places)
+        positions = None
+        if nodes <= MAX_CIRCLE_NODES:
+            positions = np.vstack((np.zeros((1, 2)), circle_layout(nodes - 1)))
+        return Graph.from_edges(nodes, _networkx().star_graph(nodes - 1).edges(), positions)
 
 
 class Ring(NumberedTopology):
-    """Every node has one neighbour on each side: the slowest connected graph, for comparison."""
+    """A ring, in which each node has two neighbours. It serves as a worst case for gossip."""
 
     kind: Literal["ring"]
 
@@ -292,44 +280,44 @@ class Ring(NumberedTopology):
 EdgeAttributes = bool | dict[Literal["latency", "loss", "bandwidth"], str]
 
 
-def _attribute_names(chosen: EdgeAttributes) -> dict[str, str] | None:
-    if chosen is False:
-        return None
-    renamed = {} if chosen is True else chosen
-    return DEFAULT_ATTRIBUTES | {str(condition): text for condition, text in renamed.items()}
+def _attribute_names(setting: EdgeAttributes) -> dict[str, str] | None:
+    """Convert the setting `edge_attributes` to the argument `attributes` of `import_graph`."""
+    if isinstance(setting, bool):
+        return DEFAULT_ATTRIBUTES if setting else None
+    return DEFAULT_ATTRIBUTES | {str(condition): text for condition, text in setting.items()}
 
 
 class GraphFile(BaseTopology):
-    """A graph from a file, with as many vertices as the scenario has nodes."""
+    """A graph from a file. It must have as many vertices as the scenario has nodes."""
 
     kind: Literal["file"]
     path: FilePath
-    """An edge list, a GML file (.gml) or a GraphML file (.graphml), plain or gzipped, relative to
-    the scenario file.
+    """An edge list, a GML file (.gml) or a GraphML file (.graphml), optionally gzipped.
 
-    No default.
+    The path is relative to the scenario file. No default.
     """
     edge_attributes: EdgeAttributes = False
-    """Whether to use the edges' direction and their attributes latency, loss and bandwidth. A
-    mapping names other attributes, each with an optional unit: {latency: delay ms, bandwidth:
-    LinkSpeedRaw bit/s}. Default: false."""
+    """Whether to use the edges' direction and their attributes latency, loss and bandwidth.
+
+    To use other attributes, give a mapping with optional units: {latency: delay ms, bandwidth:
+    LinkSpeedRaw bit/s}. Default: false.
+    """
 
     def names(self, nodes: int, locate: Locate) -> Sequence[str]:
         return self.build(nodes, 0, locate).names or ()
 
     def build(self, nodes: int, seed: int, locate: Locate) -> Graph:
+        from priomon_sim.scenario.graph_files import read_graph  # slow, because it loads networkx
+
         return read_graph(locate(self.path), nodes, _attribute_names(self.edge_attributes))
 
 
 class InlineGraph(BaseTopology):
-    """A graph that is written out in the scenario.
-
-    `sim.run(topology=G)` turns a networkx graph into one.
-    """
+    """A graph that is listed in the scenario. `sim.run(topology=G)` makes one from networkx."""
 
     kind: Literal["graph"]
     vertices: list[str | int] = yaml_default([])
-    """The vertices in order. Default: those of the edges, as they appear."""
+    """The vertices in order. Default: the vertices of the edges, in order of appearance."""
     edges: list[Any]
     """The edges, each [a, b] or [a, b, {latency: 20 ms, loss: 1%, bandwidth: 10 Mbit/s}]. No
     default.
@@ -340,11 +328,11 @@ class InlineGraph(BaseTopology):
     Default: false.
     """
     edge_attributes: EdgeAttributes = True
-    """As for a file. Default: true."""
+    """The edge attributes to use, as for a graph from a file. Default: true."""
 
     @field_validator("edges")
     @classmethod
-    def _well_formed(cls, edges: list[Any]) -> list[Any]:
+    def _check_edges(cls, edges: list[Any]) -> list[Any]:
         for number, edge in enumerate(edges):
             match edge:
                 case [str() | int(), str() | int()] | [str() | int(), str() | int(), dict()]:
@@ -352,7 +340,7 @@ class InlineGraph(BaseTopology):
                 case _:
                     raise SettingError(
                         f"edge {number}: expected two vertices and optional attributes, "
-                        f"such as [rome, oslo, {{loss: 1%}}]"
+                        "such as [rome, oslo, {loss: 1%}]"
                     )
         return edges
 
@@ -382,16 +370,7 @@ Topology = Annotated[
 
 
 def _networkx() -> Any:
-    """Import networkx on first use.
-
-    The default, a complete graph, is never built edge by edge and does not need it.
-    """
+    """Import networkx on first use. The default topology, a complete graph, does not need it."""
     import networkx
 
     return networkx
-
-
-def _most_square(nodes: int) -> int:
-    """Rows of the most square grid of so many nodes; 0 if even that is a strip."""
-    rows = next(side for side in range(math.isqrt(nodes), 0, -1) if nodes % side == 0)
-    return rows if nodes <= MAX_GRID_ASPECT_RATIO * rows**2 else 0

@@ -1,15 +1,13 @@
-"""Recorded measurements: a CSV file, plain or gzipped, becomes one regular series per recorded
-machine.
+"""Reads recorded metrics from a CSV file into one regular time series per machine.
 
-A row holds what one machine measured at one time. Rows of several machines may alternate; those of
-one machine are in order of time, or all in the reverse order. The interval is the median step
-between its rows, and a *slot* is one interval long. A recording is never quite regular, so a step
-between half an interval and one and a half counts as one slot. What is further off (missing rows,
-rows too close together, empty or NaN cells) is a gap: refused, or bridged by holding the last good
-value, and then counted.
+Each row holds one machine's values at one time. Rows of different machines can be interleaved, but
+each machine's rows must be sorted by time, in either direction.
 
-What PrioMon, sysstat (`sadf -d`), Netdata and Grafana export is understood by itself. Measured
-delays are such a file without times: each row is one throw of the dice.
+The *interval* is the median time step, and a *slot* is one interval long. Real recordings jitter,
+so a step of 0.5 to 1.5 intervals counts as one slot. Missing rows, rows that are too close together
+and empty cells are *gaps*. They are either rejected, or filled with the last value and counted.
+
+Exports from PrioMon, sysstat (`sadf -d`), Netdata and Grafana are recognised automatically.
 """
 
 from __future__ import annotations
@@ -32,19 +30,18 @@ from priomon_sim.scenario.csv_table import TraceError as TraceError
 from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.workload import RECORDED_COLUMNS, Columns
 
-# Slots; a longer one is two recordings, and bridging it would invent most of the series.
-MAX_GAP_SLOTS = 10_000
+MAX_GAP_SLOTS = 10_000  # filling a longer gap would invent most of the series
 
 Gaps = Literal["refuse", "hold"]
 
 
 class ExportColumns(NamedTuple):
-    """Columns that other programs write for a metric, by their keys; what there is of them is added
-    up, without signs, and scaled.
+    """The columns that another program writes for a metric, as column keys.
 
-    Of several rows of one time, for network interfaces or file systems, `several` makes one value.
-    With the `rest` that is free, the value is the share of the columns in all; with a `total`, it
-    is their share of that. A unit in the cells replaces the `scale`.
+    The absolute values of those that are present are summed and multiplied by `scale`, unless the
+    cells have their own unit. With `total`, the sum is divided by those columns. With `rest`, it is
+    divided by itself plus those columns. `combine` merges rows with the same time, such as one row
+    per network interface or file system.
     """
 
     columns: Set[str]
@@ -74,7 +71,7 @@ EXPORT_COLUMNS = {
                 "guest_nice",
             }
         ),
-        # Grafana's Node Exporter Full; waiting for I/O is idle time.
+        # Grafana's dashboard Node Exporter Full. I/O wait counts as idle time.
         ExportColumns({"busy_system", "busy_user", "busy_irqs", "busy_other"}),
     ),
     "memory": (
@@ -104,10 +101,11 @@ EXPORT_COLUMNS = {
         ExportColumns({"used"}, 100.0, total={"total", "size"}),
     ),
 }
-SADF_HEADER = "# hostname;interval;timestamp;"  # how each part of its output begins
-# A boot or a comment, which may come before the first header.
+SADF_HEADER = "# hostname;interval;timestamp;"  # the start of each table in the output of sadf
+# A boot or a comment, which can come before the first header.
 SADF_EVENT = re.compile(r"[^;]*;-1;[^;]*;(LINUX-RESTART|COM )")
 ZONE_NAME = re.compile(r" [A-Za-z]{2,5}$")
+# A column name with one of these words is a component of a metric, not the name of a machine.
 COMPONENT_WORDS = {
     "idle",
     "iowait",
@@ -124,20 +122,16 @@ COMPONENT_WORDS = {
     "rx",
     "tx",
 }
-"""Words in a column's name which show that the columns are parts of one machine's metric, and not
-several machines.
-"""
-# Some tools add up the load of all cores.
+# Larger values cannot be percentages. Some tools add up the load of all cores.
 MAX_PERCENT = {"cpu": 100_000.0, "memory": 200.0, "storage": 200.0}
 
 
 @dataclass(frozen=True, slots=True)
 class Trace:
-    """`series[i]` holds what `nodes[i]` measured, float64 [steps, metrics], one row per `interval`
-    seconds.
+    """A recording as regular time series.
 
-    `held` counts the values that repeat an earlier one because the recording had a gap. `notes` say
-    which columns became which metric.
+    `series[i]` belongs to `nodes[i]`. It has one row per `interval` seconds and one column per
+    metric. `filled` counts the values that fill gaps. `notes` explain how the file was read.
     """
 
     nodes: list[str]
@@ -148,7 +142,7 @@ class Trace:
 
 
 class MachineRows:
-    """What one machine measured: lines, times and the values of each metric, as plain numbers."""
+    """The parsed rows of one machine: their line numbers, times, and values for each metric."""
 
     def __init__(self, metrics: int) -> None:
         self.lines = array("q")
@@ -156,14 +150,14 @@ class MachineRows:
         self.values = [array("d") for _ in range(metrics)]
 
     def add(self, line: int, time: float, values: Sequence[float]) -> None:
-        """Take one more row."""
+        """Append a row."""
         self.lines.append(line)
         self.times.append(time)
         for column, value in zip(self.values, values, strict=True):
             column.append(value)
 
     def drop_incomplete_start(self) -> int:
-        """Remove the rows before the first one that has every value, and return how many they were."""
+        """Remove the rows before the first one that has every value, and return their number."""
         complete = ~np.isnan(np.array(self.values)).any(axis=0)
         first = int(complete.argmax())
         del self.lines[:first]
@@ -172,7 +166,7 @@ class MachineRows:
         return first
 
     def reverse(self) -> None:
-        """Put the last row first."""
+        """Reverse the order of the rows."""
         self.lines.reverse()
         for column in (self.times, *self.values):
             column.reverse()
@@ -188,226 +182,266 @@ def read_trace(
     percentages: Collection[str] = (*MAX_PERCENT,),
     max_lines: int | None = None,
 ) -> Trace:
-    """The recording in `path`, its metrics in the order of `metrics`; None: found by the names of
-    its columns.
+    """Read a recording. Raises `TraceError`.
 
-    `time` names the column of times, `node` that of machine names (None: the file records one
-    machine). Metrics in `percentages` are refused if the columns found for them cannot be
-    percentages. Raises `TraceError`.
+    `metrics` maps each metric to its columns, or to None to detect them by name. `time` and `node`
+    name the columns with the time and the machine. For the metrics in `percentages`, detected
+    columns are rejected if their values cannot be percentages.
     """
     file = CsvFile(path, max_lines)
     notes: list[str] = []
     if file.sample[0].startswith(SADF_HEADER) or SADF_EVENT.match(file.sample[0]):
-        machines = _sadf(file, [*metrics], notes)
+        machines = _read_sadf(file, list(metrics), notes)
     else:
-        machines = _plain(file, metrics, time, node, path.name, notes)
-    for at, (metric, columns) in enumerate(metrics.items()):
+        machines = _read_table(file, metrics, time, node, path.name, notes)
+    for index, (metric, columns) in enumerate(metrics.items()):
         if columns is None and metric in percentages and metric in MAX_PERCENT:
-            _check_percentages(file, machines, at, metric)
+            _check_percentages(file, machines, index, metric)
     for rows in machines.values():
-        if len(rows.times) > 1 and rows.times[0] > rows.times[-1]:  # newest first
-            rows.reverse()
-        for index in np.flatnonzero(np.diff(rows.times) < 0).tolist():
-            before = (
-                f"the time is before that of line {rows.lines[index]}; "
-                "expected the rows of a machine in order of time"
+        _put_oldest_first(file, rows)
+    if gaps == "hold":
+        skipped = sum(rows.drop_incomplete_start() for rows in machines.values())
+        if skipped:
+            notes.append(
+                f"rows with empty cells at the start of the recording were skipped: {skipped:,}"
             )
-            raise file.error(rows.lines[index + 1], before)
-    if gaps == "hold" and (
-        skipped := sum(rows.drop_incomplete_start() for rows in machines.values())
-    ):
-        notes.append(
-            f"rows with empty cells at the start of the recording were skipped: {skipped:,}"
-        )
+
     steps = np.concatenate([np.diff(rows.times) for rows in machines.values()])
     interval = median(steps) if len(steps) else 0.0
     if interval <= 0:
         raise file.error(
             0,
-            "no interval to be found; expected at least two rows of one machine at different times",
+            (
+                "cannot determine the interval; expected at least two rows of one machine at "
+                "different times"
+            ),
         )
-    regular = [_regular(file, rows, [*metrics], interval, gaps) for rows in machines.values()]
-    return Trace(
-        [*machines],
-        [series for series, _ in regular],
-        interval,
-        sum(held for _, held in regular),
-        notes,
-    )
+    all_series = []
+    filled = 0
+    for rows in machines.values():
+        series, count = _resample(file, rows, list(metrics), interval, gaps)
+        all_series.append(series)
+        filled += count
+    return Trace(list(machines), all_series, interval, filled, notes)
 
 
 def _check_percentages(
-    file: CsvFile, machines: Mapping[str, MachineRows], at: int, metric: str
+    file: CsvFile, machines: Mapping[str, MachineRows], index: int, metric: str
 ) -> None:
     for rows in machines.values():
-        for index in np.flatnonzero(np.array(rows.values[at]) > MAX_PERCENT[metric])[:1].tolist():
-            advice = (
-                "export it in percent or together with a column Total, "
-                "or give its column a scale in workload.columns"
-            )
+        too_large = np.flatnonzero(np.array(rows.values[index]) > MAX_PERCENT[metric])
+        if len(too_large):
             raise file.error(
-                rows.lines[index],
-                f"{metric} is far above 100%, so it is not a percentage; {advice}",
+                rows.lines[too_large[0]],
+                (
+                    f"{metric} is far above 100%, so it is not a percentage; "
+                    "export it in percent or together with a column Total, "
+                    "or give its column a scale in workload.columns"
+                ),
             )
 
 
-class _Source(NamedTuple):
-    """Where a metric stands in a row: places and names of the cells that are added up, and what
-    makes its unit of the sum.
+def _put_oldest_first(file: CsvFile, rows: MachineRows) -> None:
+    """Reverse rows that start with the newest.
 
-    With a `rest`, the sum is a share of all.
+    Raises `TraceError` if they are not sorted at all.
     """
+    if len(rows.times) > 1 and rows.times[0] > rows.times[-1]:
+        rows.reverse()
+    backward_steps = np.flatnonzero(np.diff(rows.times) < 0)
+    if len(backward_steps):
+        index = backward_steps[0]
+        raise file.error(
+            rows.lines[index + 1],
+            (
+                f"the time is earlier than in line {rows.lines[index]}; "
+                "sort each machine's rows by time"
+            ),
+        )
 
-    cells: Sequence[tuple[int, str]]
+
+_Column = tuple[int, str]  # the index and the name of a column
+
+
+class _Formula(NamedTuple):
+    """The calculation of one metric from the cells of a row. See `ExportColumns` for the fields."""
+
+    columns: Sequence[_Column]
     scale: float = 1.0
     is_signed: bool = True
-    rest: Sequence[tuple[int, str]] = ()
-    total: Sequence[tuple[int, str]] = ()
+    rest: Sequence[_Column] = ()
+    total: Sequence[_Column] = ()
 
-    def formula(self) -> str:
-        """Return how the value follows from the columns, such as "100 x used / total"."""
-        text = _sum_of([title for _, title in self.cells])
-        if whole := self.total or (self.rest and [*self.cells, *self.rest]):
-            text += f" / {_sum_of([title for _, title in whole])}"
+    def __str__(self) -> str:
+        text = _format_sum(self.columns)
+        if self.total:
+            text += f" / {_format_sum(self.total)}"
+        elif self.rest:
+            text += f" / {_format_sum([*self.columns, *self.rest])}"
         return text if self.scale == 1 else f"{self.scale:g} x {text}"
 
+    def evaluate(self, table: CsvTable, line: int, cells: Sequence[str]) -> float:
+        """Return the metric's value in a row, or NaN if a cell is empty or the divisor is 0."""
 
-def _sum_of(titles: Sequence[str]) -> str:
-    return titles[0] if len(titles) == 1 else f"({' + '.join(titles)})"
+        def read(columns: Sequence[_Column]) -> list[float]:
+            return [table.parse_number(line, name, index, cells[index]) for index, name in columns]
+
+        parts = read(self.columns)
+        value = sum(parts if self.is_signed else map(abs, parts))
+        if self.total:
+            value /= sum(read(self.total)) or math.nan
+        elif self.rest:
+            value /= value + sum(read(self.rest)) or math.nan
+        return self.scale * value
 
 
-def _plain(
+def _format_sum(columns: Sequence[_Column]) -> str:
+    names = [name for _, name in columns]
+    return names[0] if len(names) == 1 else f"({' + '.join(names)})"
+
+
+def _format_formulas(formulas: Mapping[str, _Formula]) -> str:
+    return "columns: " + ", ".join(f"{metric} = {formula}" for metric, formula in formulas.items())
+
+
+def _find_first_column(table: CsvTable, names: Sequence[str]) -> _Column | None:
+    """Return the first of the named columns that the table has, or None."""
+    for name in names:
+        index = table.find_column(name)
+        if index is not None:
+            return index, name
+    return None
+
+
+def _read_table(
     file: CsvFile,
     metrics: Mapping[str, Columns | None],
     time: str,
     node: str | None,
-    name: str,
+    default_machine: str,
     notes: list[str],
 ) -> dict[str, MachineRows]:
-    """The rows of each machine in a table with a line for each time.
-
-    `name` is that of a machine without one. Adds to `notes`.
-    """
-    times = {column_key(time), *TIME_COLUMNS}
+    """Read an ordinary CSV table, and return the rows of each machine. Appends to `notes`."""
+    time_keys = {column_key(time), *TIME_COLUMNS}
     table = CsvTable(
         file,
-        lambda keys: len(keys) > 1 and not keys.isdisjoint(times),
-        f"{time!r} among them; name yours in workload.columns",
+        lambda keys: len(keys) > 1 and not keys.isdisjoint(time_keys),
+        f"the column {time!r}; name your time column in workload.columns",
     )
-    time, when = next(
-        (title, at)
-        for title in (time, *TIME_COLUMNS)
-        if (at := table.find_column(title)) is not None
-    )
-    owners = (node,) if node else NODE_COLUMNS if None in metrics.values() else ()
-    owner = next((at for title in owners if (at := table.find_column(title)) is not None), None)
-    if node and owner is None:
-        raise table.missing_column_error(node)
-    sources = {metric: _source(table, metric, columns) for metric, columns in metrics.items()}
-    machines: dict[str, MachineRows] = {}
-    if len(metrics) == 1 and None in sources.values():  # Grafana has a column for each machine
-        others = [
-            (at, title) for at, title in enumerate(table.names) if title and at not in (when, owner)
-        ]
-        (metric,) = metrics
-        if not others or any(
-            not COMPONENT_WORDS.isdisjoint(column_key(title).split("_")) for _, title in others
-        ):
-            raise file.error(
-                table.header_line,
-                f"cannot tell which columns make up {metric}; name them in workload.columns",
-            )
-        notes.append(f"each of the {len(others):,} columns was read as the {metric} of one machine")
-        machines = {title: MachineRows(1) for _, title in others}
-        for line, cells in table.rows():
-            moment = table.parse_time(line, time, when, cells[when])
-            for at, title in others:
-                machines[title].add(
-                    line, moment, [table.parse_number(line, f"number {at + 1}", at, cells[at])]
-                )
-        return machines
-    known = [source for source in sources.values() if source]
-    if len(known) < len(metrics):
-        lacking = [metric for metric, source in sources.items() if source is None]
-        advice = f"name them in workload.columns, or set metrics.{lacking[0]}.enabled to false"
+    time_column = _find_first_column(table, (time, *TIME_COLUMNS))
+    assert time_column is not None  # the header was recognised by this column
+    time_index, time_name = time_column
+
+    node_index = None
+    if node:
+        node_index = table.find_column(node)
+        if node_index is None:
+            raise table.missing_column_error(node)
+    elif None in metrics.values() and (node_column := _find_first_column(table, NODE_COLUMNS)):
+        node_index, _ = node_column
+
+    formulas = {}
+    for metric, columns in metrics.items():
+        if formula := _find_formula(table, metric, columns):
+            formulas[metric] = formula
+    missing = [metric for metric in metrics if metric not in formulas]
+    if missing and len(metrics) == 1:
+        return _read_column_per_machine(table, missing[0], time_column, node_index, notes)
+    if missing:
         raise file.error(
-            table.header_line, f"there is no column for {join_words(lacking, 'and')}; {advice}"
+            table.header_line,
+            (
+                f"there is no column for {join_words(missing, 'and')}; "
+                f"name them in workload.columns, or set metrics.{missing[0]}.enabled to false"
+            ),
         )
-    notes.append(
-        "columns: "
-        + ", ".join(
-            f"{metric} = {source.formula()}" for metric, source in zip(metrics, known, strict=True)
-        )
-    )
+    notes.append(_format_formulas(formulas))
+
+    machines: dict[str, MachineRows] = {}
     for line, cells in table.rows():
-        values = []
-        for source in known:
-            parts, rest = (
-                [table.parse_number(line, title, at, cells[at]) for at, title in some]
-                for some in (source.cells, source.rest)
-            )
-            found = sum(parts if source.is_signed else map(abs, parts))
-            if source.total:
-                found /= (
-                    sum(
-                        table.parse_number(line, title, at, cells[at]) for at, title in source.total
-                    )
-                    or math.nan
-                )
-            elif rest:
-                found /= found + sum(rest) or math.nan
-            values.append(source.scale * found)
-        machine = name if owner is None else cells[owner]
+        values = [formula.evaluate(table, line, cells) for formula in formulas.values()]
+        machine = default_machine if node_index is None else cells[node_index]
         if machine not in machines:
             machines[machine] = MachineRows(len(metrics))
-        machines[machine].add(line, table.parse_time(line, time, when, cells[when]), values)
+        seconds = table.parse_time(line, time_name, time_index, cells[time_index])
+        machines[machine].add(line, seconds, values)
     return machines
 
 
-def _source(table: CsvTable, metric: str, columns: Columns | None) -> _Source | None:
-    """Where a metric stands, in these columns or in those that are known to hold it.
+def _read_column_per_machine(
+    table: CsvTable, metric: str, time_column: _Column, node_index: int | None, notes: list[str]
+) -> dict[str, MachineRows]:
+    """Read a table with one metric and one column per machine, as Grafana exports it."""
+    time_index, time_name = time_column
+    columns = [
+        (index, name)
+        for index, name in enumerate(table.names)
+        if name and index not in (time_index, node_index)
+    ]
+    words = {word for _, name in columns for word in column_key(name).split("_")}
+    if not columns or words & COMPONENT_WORDS:
+        raise table.error(
+            table.header_line,
+            f"cannot tell which columns make up {metric}; name them in workload.columns",
+        )
+    notes.append(f"each of the {len(columns):,} columns was read as the {metric} of one machine")
+    machines = {name: MachineRows(1) for _, name in columns}
+    for line, cells in table.rows():
+        seconds = table.parse_time(line, time_name, time_index, cells[time_index])
+        for index, name in columns:
+            # Errors use the column's number, because its name is part of the file's content.
+            value = table.parse_number(line, f"number {index + 1}", index, cells[index])
+            machines[name].add(line, seconds, [value])
+    return machines
 
-    Raises `TraceError` if a given one is missing.
+
+def _find_formula(table: CsvTable, metric: str, columns: Columns | None) -> _Formula | None:
+    """Return the formula for a metric, from the given `columns` or from well-known column names.
+
+    Returns None if nothing is recognised. Raises `TraceError` if a given column is missing.
     """
     if columns is not None:
-        cells = [(table.find_column(title), title) for title in columns.columns]
-        for at, title in cells:
-            if at is None:
-                raise table.missing_column_error(title)
-        return _Source([(at, title) for at, title in cells if at is not None], columns.scale)
-    for title in (RECORDED_COLUMNS.get(metric, metric), metric, f"{metric}_percent"):
-        if (at := table.find_column(title)) is not None:
-            return _Source([(at, title)])
-    for known in EXPORT_COLUMNS.get(metric, ()):
-        found, rest, total = (
-            [
-                (at, column_key(title))
-                for at, title in enumerate(table.names)
-                if column_key(title) in some
-            ]
-            for some in (known.columns, known.rest, known.total)
-        )
-        if not found:
+        given = []
+        for name in columns.columns:
+            index = table.find_column(name)
+            if index is None:
+                raise table.missing_column_error(name)
+            given.append((index, name))
+        return _Formula(given, columns.scale)
+
+    own_names = (RECORDED_COLUMNS.get(metric, metric), metric, f"{metric}_percent")
+    if column := _find_first_column(table, own_names):
+        return _Formula([column])
+
+    keys = [column_key(name) for name in table.names]
+    for export in EXPORT_COLUMNS.get(metric, ()):
+        present = _select_columns(keys, export.columns)
+        if not present:
             continue
+        rest = _select_columns(keys, export.rest)
+        total = _select_columns(keys, export.total)
         if rest or total:
-            return _Source(found, known.scale, is_signed=False, rest=rest, total=total)
-        if not known.rest and not known.total:
-            states_unit = known.scale != 1 and any(table.has_unit(at) for at, _ in found)
-            return _Source(found, 1.0 if states_unit else known.scale, is_signed=False)
+            return _Formula(present, export.scale, is_signed=False, rest=rest, total=total)
+        if not export.rest and not export.total:
+            has_unit = export.scale != 1 and any(table.has_unit(index) for index, _ in present)
+            return _Formula(present, 1.0 if has_unit else export.scale, is_signed=False)
     return None
 
 
-def _sadf(file: CsvFile, metrics: Sequence[str], notes: list[str]) -> dict[str, MachineRows]:
-    """The rows of each machine in the output of `sadf -d`, which has a table for each kind of
-    activity.
+def _select_columns(keys: Sequence[str], wanted: Set[str]) -> list[_Column]:
+    return [(index, key) for index, key in enumerate(keys) if key in wanted]
 
-    Adds to `notes`.
+
+def _read_sadf(file: CsvFile, metrics: Sequence[str], notes: list[str]) -> dict[str, MachineRows]:
+    """Read the output of `sadf -d`, and return the rows of each machine. Appends to `notes`.
+
+    The output has one table per activity, such as CPU or memory. They are joined by host and time.
     """
     machines: dict[str, MachineRows] = {}
-    places: dict[tuple[str, float], int] = {}
-    titles: list[str] = []
-    formulas: dict[str, str] = {}
-    sources: list[tuple[int, ExportColumns, list[int]]] = []
+    row_indexes: dict[tuple[str, float], int] = {}
+    formulas: dict[str, _Formula] = {}
+    keys: list[str] = []  # the column keys of the current table
+    sources: list[tuple[int, ExportColumns, list[_Column]]] = []  # the metrics in that table
     for line, cells in file.records(";"):
         if cells[0].startswith("#"):
             if any("[...]" in cell for cell in cells):
@@ -418,146 +452,158 @@ def _sadf(file: CsvFile, metrics: Sequence[str], notes: list[str]) -> dict[str, 
                         "write the file without -h"
                     ),
                 )
-            titles = [column_key(cell) for cell in cells]
-            found = [
-                (at, known)
-                for at, metric in enumerate(metrics)
-                for known in EXPORT_COLUMNS.get(metric, ())
-                if not known.total
-            ]
-            sources = [
-                (at, known, [place for place, title in enumerate(titles) if title in known.columns])
-                for at, known in found
-            ]
-            sources = [source for source in sources if source[2]]
-            for at, known, where in sources:
-                formulas[metrics[at]] = _Source(
-                    [(place, titles[place]) for place in where], known.scale
-                ).formula()
-        elif SADF_EVENT.match(";".join(cells)):
-            continue
-        elif (
-            len(cells) == len(titles)
-            and cells[3] != "lo"
-            and (titles[3] != "cpu" or cells[3] in ("-1", "all"))
-        ):
-            # Not each processor.
+            keys = [column_key(cell) for cell in cells]
+            sources = _find_sadf_sources(keys, metrics)
+            for index, export, columns in sources:
+                formulas[metrics[index]] = _Formula(columns, export.scale)
+        elif _is_sadf_sample(cells, keys):
             try:
-                moment = _sadf_time(cells[2])
+                seconds = _parse_sadf_time(cells[2])
                 values = [
-                    known.scale * sum(float(cells[place].replace(",", ".")) for place in where)
-                    for _, known, where in sources
+                    export.scale
+                    * sum(float(cells[index].replace(",", ".")) for index, _ in columns)
+                    for _, export, columns in sources
                 ]
             except ValueError:
                 raise file.error(
                     line, "expected times and numbers as sadf -d writes them"
                 ) from None
             rows = machines.setdefault(cells[0], MachineRows(len(metrics)))
-            place = places.setdefault((cells[0], moment), len(rows.times))
-            if place == len(rows.times):
-                rows.add(line, moment, [math.nan] * len(metrics))
-            for (at, known, _), value in zip(sources, values, strict=True):
-                there = rows.values[at][place]
-                rows.values[at][place] = (
-                    value if math.isnan(there) else known.combine((there, value))
+            row = row_indexes.setdefault((cells[0], seconds), len(rows.times))
+            if row == len(rows.times):
+                rows.add(line, seconds, [math.nan] * len(metrics))
+            for (index, export, _), value in zip(sources, values, strict=True):
+                earlier = rows.values[index][row]
+                rows.values[index][row] = (
+                    value if math.isnan(earlier) else export.combine((earlier, value))
                 )
+
+    if not machines:
+        raise file.error(0, "the output of sadf has no samples; expected at least two")
     for rows in machines.values():
         for metric, column in zip(metrics, rows.values, strict=True):
             if all(map(math.isnan, column)):
-                advice = (
-                    "write the file with sadf -d FILE -- -u -r -n DEV -F, "
-                    f"or set metrics.{metric}.enabled to false"
+                raise file.error(
+                    0,
+                    (
+                        f"there is no data for {metric}; write the file with sadf -d FILE -- -u "
+                        f"-r -n DEV -F, or set metrics.{metric}.enabled to false"
+                    ),
                 )
-                raise file.error(0, f"there is nothing about {metric}; {advice}")
-    if not machines:
-        raise file.error(0, "the output of sadf has no samples; expected at least two")
-    notes.append(
-        "columns: " + ", ".join(f"{metric} = {formula}" for metric, formula in formulas.items())
-    )
+    notes.append(_format_formulas(formulas))
     return machines
 
 
-def _sadf_time(cell: str) -> float:
-    """Return a time of `sadf` in seconds.
+def _find_sadf_sources(
+    keys: Sequence[str], metrics: Sequence[str]
+) -> list[tuple[int, ExportColumns, list[_Column]]]:
+    """Return the index, the export format and the columns of each metric in one table of sadf."""
+    sources = []
+    for index, metric in enumerate(metrics):
+        for export in EXPORT_COLUMNS.get(metric, ()):
+            columns = _select_columns(keys, export.columns)
+            if columns and not export.total:
+                sources.append((index, export, columns))
+    return sources
 
-    The name of its zone is ignored, because only the steps between times matter.
-    """
+
+def _is_sadf_sample(cells: Sequence[str], keys: Sequence[str]) -> bool:
+    """Return whether a row is a sample, and not an event, the loopback interface or one CPU core."""
+    if SADF_EVENT.match(";".join(cells)) or len(cells) != len(keys):
+        return False
+    is_single_core = keys[3] == "cpu" and cells[3] not in ("-1", "all")
+    return cells[3] != "lo" and not is_single_core
+
+
+def _parse_sadf_time(cell: str) -> float:
+    """Parse a timestamp of sadf. Its zone name is ignored, because only time differences matter."""
     if cell.isdecimal():
         return float(cell)
-    moment = datetime.fromisoformat(ZONE_NAME.sub("", cell))
-    return moment.replace(tzinfo=moment.tzinfo or UTC).timestamp()
+    time = datetime.fromisoformat(ZONE_NAME.sub("", cell))
+    return time.replace(tzinfo=time.tzinfo or UTC).timestamp()
 
 
-def read_delays(path: Path, column: str = "latency_ms") -> list[int]:
-    """The delays (ns) in a CSV file, in ascending order; `column` holds milliseconds.
-
-    Raises `TraceError` with file and line.
-    """
-    table = CsvTable(
-        CsvFile(path), lambda keys: column_key(column) in keys, f"{column!r} among them"
-    )
-    at = table.find_column(column)
-    assert at is not None
-    values = [
-        (line, table.parse_number(line, column, at, cells[at])) for line, cells in table.rows()
-    ]
-    for line, value in values:
-        if not value >= 0:
-            raise table.error(line, f"column {column!r}: expected milliseconds of at least 0")
-    if len(values) < 2:
-        raise table.error(0, f"found {len(values)} delay; expected at least two")
-    return sorted(round(value * 1e6) for _, value in values)
-
-
-def _regular(
+def _resample(
     file: CsvFile, rows: MachineRows, metrics: Sequence[str], interval: float, gaps: Gaps
 ) -> tuple[NDArray[np.float64], int]:
-    """One row per slot, and how many values were held.
-
-    Of several rows in a slot the last counts.
-    """
-    values = np.column_stack([np.frombuffer(column) for column in rows.values])
-    lacking = np.isnan(values)
-    if lacking[0].any() or (gaps == "refuse" and lacking.any()):
-        row, at = np.argwhere(lacking)[0]
-        found = (
-            f"{metrics[at]} is empty or NaN, expected a number; "
-            "repair the recording or set gaps to hold"
-        )
-        if gaps == "hold":
-            found = (
-                f"{metrics[at]} of a machine starts empty or NaN, and no row has all values; "
-                "remove its column or its rows"
-            )
-        raise file.error(rows.lines[row], found)
-    if held := int(lacking.sum()):
-        values = np.take_along_axis(
-            values,
-            np.maximum.accumulate(np.where(lacking, 0, np.arange(len(values))[:, None])),
-            axis=0,
-        )
-    played = array("q")  # the row of each slot
-    # When the newest slot began: measuring from there keeps jitter from adding up.
-    opened = rows.times[0] - interval
-    for index, moment in enumerate(rows.times):
-        slots = (moment - opened) / interval
+    """Return one row of values per slot, and the number of values that fill gaps."""
+    values, filled = _fill_empty_cells(file, rows, metrics, gaps)
+    row_of_slot = array("q")
+    # Each step is measured from the previous slot, so that jitter does not accumulate.
+    slot_start = rows.times[0] - interval
+    for index, time in enumerate(rows.times):
+        slots = (time - slot_start) / interval
         if gaps == "refuse" and not 0.5 <= slots <= 1.5:
-            found = f"found a step of {slots * interval:g} s, expected {interval:g} s"
             raise file.error(
-                rows.lines[index], f"{found}; repair the recording or set gaps to hold"
+                rows.lines[index],
+                (
+                    f"found a step of {slots * interval:g} s, expected {interval:g} s; "
+                    "repair the recording or set gaps to hold"
+                ),
             )
         if slots > MAX_GAP_SLOTS:
             raise file.error(
                 rows.lines[index],
                 f"found a gap of {slots * interval:g} s; expected at most {MAX_GAP_SLOTS} samples",
             )
-        if slots < 0.5:
-            played[-1] = index
+        if slots < 0.5:  # of several rows in one slot, the last wins
+            row_of_slot[-1] = index
             continue
         if slots > 1.5:
             missing = round(slots) - 1
-            held += missing * len(metrics)
-            played.extend([played[-1]] * missing)
-        played.append(index)
-        opened = moment
-    return values[np.frombuffer(played, np.int64)], held
+            filled += missing * len(metrics)
+            row_of_slot.extend([row_of_slot[-1]] * missing)
+        row_of_slot.append(index)
+        slot_start = time
+    return values[np.frombuffer(row_of_slot, np.int64)], filled
+
+
+def _fill_empty_cells(
+    file: CsvFile, rows: MachineRows, metrics: Sequence[str], gaps: Gaps
+) -> tuple[NDArray[np.float64], int]:
+    """Return the values with each NaN replaced by the value above it, and the number replaced."""
+    values = np.column_stack([np.frombuffer(column) for column in rows.values])
+    missing = np.isnan(values)
+    if not missing.any():
+        return values, 0
+    row, column = np.argwhere(missing)[0]
+    if gaps == "refuse":
+        raise file.error(
+            rows.lines[row],
+            (
+                f"{metrics[column]} is empty or NaN, expected a number; "
+                "repair the recording or set gaps to hold"
+            ),
+        )
+    if row == 0:  # incomplete rows at the start remain only if no row is complete
+        raise file.error(
+            rows.lines[row],
+            (
+                f"{metrics[column]} is empty or NaN, and no row of this machine has all values; "
+                "remove the column or the machine's rows"
+            ),
+        )
+    valid_rows = np.where(missing, 0, np.arange(len(values))[:, None])
+    last_valid_rows = np.maximum.accumulate(valid_rows)
+    return np.take_along_axis(values, last_valid_rows, axis=0), int(missing.sum())
+
+
+def read_delays(path: Path, column: str = "latency_ms") -> list[int]:
+    """Read delays in milliseconds from a CSV column, and return them sorted, in nanoseconds.
+
+    Raises `TraceError`.
+    """
+    table = CsvTable(
+        CsvFile(path), lambda keys: column_key(column) in keys, f"the column {column!r}"
+    )
+    index = table.find_column(column)
+    assert index is not None  # the header was recognised by this column
+    delays = []
+    for line, cells in table.rows():
+        milliseconds = table.parse_number(line, column, index, cells[index])
+        if not milliseconds >= 0:  # also true for NaN
+            raise table.error(line, f"column {column!r}: expected a delay of at least 0 ms")
+        delays.append(round(milliseconds * 1e6))
+    if len(delays) < 2:
+        raise table.error(0, f"found {len(delays)} delay; expected at least two")
+    return sorted(delays)

@@ -1,9 +1,7 @@
-"""Quantities as people write them in a scenario: `250 ms`, `20 %`, `10 Mbit/s`, `64 kB`. Read,
-between two others, and drawn at random.
+"""Parses, formats and interpolates quantities such as `250 ms`, `20%`, `10 Mbit/s` and `64 kB`.
 
-Inside, a duration is an integer of nanoseconds, a share a float from 0 to 1, a rate a float of
-bytes per second and a size an integer of bytes. The arithmetic is decimal, so that `0.1 s` is
-100,000,000 ns exactly and what is formatted parses back to the same number.
+The base units are integer nanoseconds, a fraction from 0 to 1, bytes per second, and integer bytes.
+Parsing uses decimal arithmetic, so `0.1 s` is exactly 100,000,000 ns and formatting round-trips.
 """
 
 from __future__ import annotations
@@ -26,18 +24,17 @@ from priomon_sim.scenario.errors import describe_value, join_words
 
 NUMBER = r"[-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?"
 QUANTITY = re.compile(rf"\s*({NUMBER})\s*([^\s\d]*)\s*")
-# With three digits behind it, it could part thousands.
+# A comma before exactly three digits is not matched, because it could be a thousands separator.
 DECIMAL_COMMA = re.compile(r"^(\s*[-+]?\d+),(\d{1,2}|\d{4,})(?!\d)")
 
 
 @dataclass(frozen=True, eq=False)
 class Quantity:
-    """A kind of number with units; as metadata of an `Annotated` type it teaches pydantic to read,
-    write and describe it.
+    """A kind of number with units. As `Annotated` metadata, it defines a pydantic field type.
 
-    `units` says how many base units each one is worth, the most usual first; `bare` the same for a
-    number without a unit (None: the unit must be given). Values outside `least` to `most` (in base
-    units) are refused; `whole` rounds to an integer.
+    `units` gives the size of each unit in base units, with the most common unit first.
+    `default_factor` applies to a number without a unit; None makes the unit mandatory. `minimum`
+    and `maximum` are in base units. With `is_integer`, values are rounded to whole base units.
     """
 
     name: str
@@ -48,83 +45,90 @@ class Quantity:
     is_integer: bool
 
     def parse(self, value: object) -> float:
-        """`value` in base units (an `int` if `whole`).
-
-        Raises `SettingError` that says what would be right.
-        """
-        if isinstance(value, bool) or not isinstance(value, (int, float, str)):
-            raise SettingError(f"found {describe_value(value)}, expected {self._example()}")
-        match = QUANTITY.fullmatch(DECIMAL_COMMA.sub(r"\1.\2", str(value)))
+        """Convert a number or a string with a unit to base units. Raises `SettingError`."""
+        match = None
+        if isinstance(value, (int, float, str)) and not isinstance(value, bool):
+            match = QUANTITY.fullmatch(DECIMAL_COMMA.sub(r"\1.\2", str(value)))
         if not match:
             raise SettingError(f"found {describe_value(value)}, expected {self._example()}")
         number, unit = match.groups()
-        if "b" not in unit.lower():  # bits or bytes?
+        # Units are case-insensitive, except where the case distinguishes bits from bytes.
+        if "b" not in unit.lower():
             unit = next((known for known in self.units if known.lower() == unit.lower()), unit)
-        worth = self.units.get(unit) if unit else self.default_factor
-        if worth is None:
+        factor = self.units.get(unit) if unit else self.default_factor
+        found = str(value).strip()
+        if factor is None:
             raise SettingError(
-                f"found {str(value).strip()}, expected {self.name} in "
-                f"{join_words(list(self.units))}"
+                f"found {found}, expected {self.name} in {join_words(list(self.units))}"
             )
-        exact = Decimal(number) * worth
+        exact = Decimal(number) * factor
         if not self.minimum <= exact <= self.maximum:
-            limits = f"from {self._text(self.minimum)} to {self._text(self.maximum)}"
-            raise SettingError(f"found {str(value).strip()}, expected {self.name} {limits}")
+            limits = (
+                f"from {self._format_exact(self.minimum)} to {self._format_exact(self.maximum)}"
+            )
+            raise SettingError(f"found {found}, expected {self.name} {limits}")
         return int(exact.to_integral_value()) if self.is_integer else float(exact)
 
     def format(self, value: float) -> str:
-        """The shortest exact text, with a whole number if some unit allows one: 90 s rather than
-        1.5 min.
-        """
-        return self._text(Decimal(repr(value)))
+        """Format a value exactly and briefly, preferring whole numbers: 90 s rather than 1.5 min."""
+        return self._format_exact(Decimal(repr(value)))
 
-    def _text(self, exact: Decimal) -> str:
-        texts = []
-        for unit, worth in self.units.items():
-            number = exact / worth
-            if number * worth == exact:
-                text = f"{number.normalize():f} {unit}"
-                texts.append((number < 1, "." in text, len(text), text))
-        return min(texts, key=lambda candidate: candidate[:3])[3]
+    def _format_exact(self, exact: Decimal) -> str:
+        candidates = []
+        for unit, factor in self.units.items():
+            number = exact / factor
+            if number * factor == exact:
+                space = "" if unit == "%" else " "
+                candidates.append((number, f"{number.normalize():f}{space}{unit}"))
+        _, text = min(candidates, key=lambda pair: (pair[0] < 1, "." in pair[1], len(pair[1])))
+        return text
+
+    def _serialize(self, value: float) -> str:
+        # Scenario hashes are computed from this text and are stored with results, so it has to keep
+        # the space before the percent sign.
+        return self.format(value).replace("%", " %")
 
     def _example(self) -> str:
-        return (
-            f"{self.name} such as "
-            f"{self._text(max(self.minimum, 20 * next(iter(self.units.values()))))}"
-        )
+        common_unit = next(iter(self.units.values()))
+        return f"{self.name} such as {self._format_exact(max(self.minimum, 20 * common_unit))}"
 
     def __get_pydantic_core_schema__(
         self, source: Any, handler: GetCoreSchemaHandler
     ) -> CoreSchema:
-        write = core_schema.plain_serializer_function_ser_schema(self.format, when_used="json")
-        return core_schema.no_info_plain_validator_function(self.parse, serialization=write)
+        serializer = core_schema.plain_serializer_function_ser_schema(
+            self._serialize, when_used="json"
+        )
+        return core_schema.no_info_plain_validator_function(self.parse, serialization=serializer)
 
     def __get_pydantic_json_schema__(
         self, schema: CoreSchema, handler: GetJsonSchemaHandler
     ) -> dict[str, Any]:
-        unit = f"({'|'.join(self.units)})" + ("" if self.default_factor is None else "?")
-        return {
-            "type": ["string"] if self.default_factor is None else ["string", "number"],
-            "pattern": rf"^\s*{NUMBER}\s*{unit}\s*$",
-        }
+        types = ["string"]
+        unit = f"({'|'.join(self.units)})"
+        if self.default_factor is not None:
+            types.append("number")
+            unit += "?"
+        return {"type": types, "pattern": rf"^\s*{NUMBER}\s*{unit}\s*$"}
 
 
-def _worth(**units: int | str) -> dict[str, Decimal]:
-    return {unit: Decimal(worth) for unit, worth in units.items()}
+def _factors(**units: int) -> dict[str, Decimal]:
+    return {unit: Decimal(factor) for unit, factor in units.items()}
 
+
+_PREFIXES = _factors(M=10**6, k=10**3, G=10**9)
+_RATE_PREFIXES = _PREFIXES | {"": Decimal(1)}
 
 DURATION = Quantity(
     name="a duration",
-    units=_worth(s=SECOND, ms=10**6, us=1000, ns=1, min=60 * SECOND, h=3600 * SECOND),
+    units=_factors(s=SECOND, ms=10**6, us=1000, ns=1, min=60 * SECOND, h=3600 * SECOND),
     default_factor=Decimal(SECOND),
     minimum=Decimal(0),
-    # Ten years: far inside 64 bits, so that sums of durations are too.
-    maximum=Decimal(87_600 * 3600 * SECOND),
+    maximum=Decimal(87_600 * 3600 * SECOND),  # ten years, so that sums of durations fit in 64 bits
     is_integer=True,
 )
 POSITIVE_DURATION = replace(DURATION, minimum=Decimal(1))
 SHARE = Quantity(
-    name="a share",
+    name="a percentage",
     units={"%": Decimal("0.01")},
     default_factor=Decimal(1),
     minimum=Decimal(0),
@@ -134,33 +138,25 @@ SHARE = Quantity(
 RATE = Quantity(
     name="a rate",
     units={
-        f"{prefix}bit/s": Decimal(worth) / 8
-        for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9), ("", 1))
-    }
-    | {
-        f"{prefix}B/s": Decimal(worth)
-        for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9), ("", 1))
+        **{f"{prefix}bit/s": factor / 8 for prefix, factor in _RATE_PREFIXES.items()},
+        **{f"{prefix}B/s": factor for prefix, factor in _RATE_PREFIXES.items()},
     },
-    default_factor=None,  # bits or bytes? A factor of eight must not hang on a guess
+    default_factor=None,  # a plain number could mean bits or bytes
     minimum=Decimal("0.125"),
     maximum=Decimal(125 * 10**12),
     is_integer=False,
 )
 SIZE = Quantity(
     name="a size",
-    units=_worth(kB=10**3, B=1, KiB=2**10, MB=10**6, MiB=2**20, GB=10**9, GiB=2**30),
+    units=_factors(kB=10**3, B=1, KiB=2**10, MB=10**6, MiB=2**20, GB=10**9, GiB=2**30),
     default_factor=Decimal(1),
     minimum=Decimal(1),
     maximum=Decimal(10**12),
     is_integer=True,
 )
-
 BUDGET = Quantity(
     name="a data budget",
-    units={
-        f"{prefix}B/month": Decimal(worth)
-        for prefix, worth in (("M", 10**6), ("k", 10**3), ("G", 10**9))
-    },
+    units={f"{prefix}B/month": factor for prefix, factor in _PREFIXES.items()},
     default_factor=None,
     minimum=Decimal(10**4),
     maximum=Decimal(10**15),
@@ -174,79 +170,94 @@ Rate = Annotated[float, RATE]
 Size = Annotated[int, SIZE]
 Budget = Annotated[int, BUDGET]
 
-
-# A base unit in the unit of tables.
+# For each quantity: the factor from its base unit to the unit in result tables, and that unit.
 TABLE_UNITS = {DURATION: (1 / SECOND, "s"), SHARE: (1.0, ""), RATE: (1.0, "B/s"), SIZE: (1.0, "B")}
-RANGE_DIGITS = 4  # of a value between the ends of a range
+RANGE_DIGITS = 4  # significant digits of an interpolated value
 
 PlainValue = float | int | bool | str
 Values = dict[str, Any]
-"""Values of settings, as a scenario has them, by the settings' paths."""
+"""Values of settings as they are written in a scenario, keyed by dotted path."""
 
 
 def to_plain_value(value: Any) -> tuple[PlainValue, str]:
-    """A number and its unit (s, B/s, B or none) if `value` is one or a quantity such as `250 ms`,
-    else its text.
+    """Convert a setting's value to a scalar and a unit, for result tables and conditions.
+
+    A quantity becomes a number: `250 ms` gives (0.25, "s"). Lists and mappings become JSON. Other
+    values are returned unchanged, with an empty unit.
     """
     if isinstance(value, (bool, int, float)):
         return value, ""
     if not isinstance(value, str):
         return json.dumps(value), ""
-    kind = _kind(value)
-    if kind is None:
+    quantity = _quantity_of(value)
+    if quantity is None:
         return value, ""
-    factor, unit = TABLE_UNITS[kind]
+    factor, unit = TABLE_UNITS[quantity]
     try:
-        return kind.parse(value) * factor, unit
-    except SettingError:  # outside the range of every setting; the setting itself will say so
+        return quantity.parse(value) * factor, unit
+    except SettingError:  # out of range, which the setting's own validation will report
         return value, ""
 
 
-def interpolate(start: Any, stop: Any, share: float, scale: str) -> Any:
-    """The value at a share (0 to 1) of the way from `start` to `stop`, written as those are.
+def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
+    """Return the value at a fraction (0 to 1) of the way from `start` to `stop`, in their notation.
 
-    Raises `SettingError` unless they are two different numbers or quantities of one kind, and
-    positive on a log scale.
+    Raises `SettingError` unless the ends are two different numbers or quantities of the same kind.
+    On a log scale, they must also be positive.
     """
-    found = f"found a range from {describe_value(start)} to {describe_value(stop)}, expected"
-    kinds = [_kind(end) for end in (start, stop)]
-    if not all(kind or _is_finite(end) for end, kind in zip((start, stop), kinds, strict=True)):
-        raise SettingError(f"{found} numbers or quantities such as 100 ms")
-    if kinds[0] is not kinds[1]:
-        raise SettingError(f"{found} both in units of one kind")
-    kind = kinds[0]
-    a, b = (kind.parse(end) if kind else end for end in (start, stop))
-    if a == b:
-        raise SettingError(f"{found} two different ends")
-    if scale == "log" and min(a, b) <= 0:
-        raise SettingError(f"{found} both above 0 on a log scale")
-    if share in (0, 1):
-        return stop if share else start
-    exact = a * (b / a) ** share if scale == "log" else a + (b - a) * share
+
+    def invalid(expected: str) -> SettingError:
+        return SettingError(
+            f"found a range from {describe_value(start)} to {describe_value(stop)}, "
+            f"expected {expected}"
+        )
+
+    if not all(_quantity_of(end) or _is_finite_number(end) for end in (start, stop)):
+        raise invalid("numbers or quantities such as 100 ms")
+    quantity = _quantity_of(start)
+    if _quantity_of(stop) is not quantity:
+        raise invalid("the same kind of unit at both ends")
+    first = quantity.parse(start) if quantity else start
+    last = quantity.parse(stop) if quantity else stop
+    if first == last:
+        raise invalid("two different ends")
+    if scale == "log" and min(first, last) <= 0:
+        raise invalid("both ends above 0 on a log scale")
+
+    if fraction == 0:
+        return start
+    if fraction == 1:
+        return stop
+    if scale == "log":
+        exact = first * (last / first) ** fraction
+    else:
+        exact = first + (last - first) * fraction
     rounded = float(f"{exact:.{RANGE_DIGITS}g}")
-    whole = isinstance(a, int) and isinstance(b, int)
-    if kind:
-        return kind.format(round(rounded) if whole else rounded)
-    return round(exact) if whole else rounded
+    is_integer = isinstance(first, int) and isinstance(last, int)
+    if quantity:
+        return quantity.format(round(rounded) if is_integer else rounded)
+    return round(exact) if is_integer else rounded
 
 
-def _is_finite(value: object) -> bool:
+def _is_finite_number(value: object) -> bool:
     return isinstance(value, (int, float)) and not isinstance(value, bool) and math.isfinite(value)
 
 
-def _kind(value: Any) -> Quantity | None:
-    """The kind of quantity that a text with a unit is."""
+def _quantity_of(value: Any) -> Quantity | None:
+    """Return the quantity that the unit in a string belongs to, or None if there is none."""
     match = QUANTITY.fullmatch(value) if isinstance(value, str) else None
-    return next((kind for kind in TABLE_UNITS if match and match[2] in kind.units), None)
+    if match is None:
+        return None
+    return next((quantity for quantity in TABLE_UNITS if match[2] in quantity.units), None)
 
 
 def sample_unit_cube(
     names: Iterable[str], count: int, seed: int, *, latin: bool
 ) -> list[dict[str, float]]:
-    """`count` points of a cube with sides from 0 to 1, drawn evenly.
+    """Return `count` uniformly distributed points, each with a coordinate from 0 to 1 per name.
 
-    Each is drawn on its own, or all as a Latin hypercube: every side is cut into `count` pieces,
-    and each piece has one point.
+    With `latin`, they form a Latin hypercube: each axis is split into `count` equal parts, and each
+    part contains one point. Otherwise, the points are independent.
     """
     random = Random(seed)
     columns = {}
@@ -254,7 +265,7 @@ def sample_unit_cube(
         column = [random.random() for _ in range(count)]
         if latin:
             keys = [random.random() for _ in range(count)]
-            pieces = sorted(range(count), key=keys.__getitem__)
-            column = [(piece + share) / count for piece, share in zip(pieces, column, strict=True)]
+            parts = sorted(range(count), key=keys.__getitem__)  # a random permutation
+            column = [(part + offset) / count for part, offset in zip(parts, column, strict=True)]
         columns[name] = column
     return [dict(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True)]

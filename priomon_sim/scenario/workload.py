@@ -1,6 +1,4 @@
-"""The `workload` of a scenario: what the nodes measure, replayed from a recording or drawn from
-models.
-"""
+"""The section `workload` of a scenario: metric values from a recording or from random models."""
 
 from __future__ import annotations
 
@@ -30,23 +28,24 @@ from priomon_sim.scenario.units import PositiveDuration
 Positive = Annotated[float, Field(gt=0)]
 NotNegative = Annotated[float, Field(ge=0)]
 Series = NDArray[np.float64]
-# Purpose -> random numbers of this node and metric, used for nothing else.
+# Returns an independent random generator for one node, one metric and the given stream number.
 Streams = Callable[[int], np.random.Generator]
-VALUE_STREAM, STATE_STREAM = range(2)  # the purposes
-AS_RECORDED = 0  # ns that a row lasts: as many as when it was recorded
+VALUE_STREAM = 0
+STATE_STREAM = 1
+AS_RECORDED = 0  # the value of `Trace.every` that replays at the original speed
 
 
 class Columns(Settings):
-    """Where a metric comes from: the sum of some columns times a factor."""
+    """The columns of a trace that make up one metric. They are summed and then scaled."""
 
     columns: Annotated[
         Annotated[tuple[str, ...], Field(strict=False, min_length=1)],
         BeforeValidator(lambda names: (names,) if isinstance(names, str) else names),
     ]
-    """Names of the columns that are added up, such as bytes received and bytes sent. No default."""
+    """The names of the columns to sum, such as bytes received and bytes sent. No default."""
     scale: Positive = 1.0
-    """Factor that turns the sum into the metric's unit: 0.0167 makes bytes per second of bytes per
-    minute.
+    """The factor that converts the sum to the metric's unit, such as 0.0167 from bytes per minute
+    to bytes per second.
 
     Default: 1.
     """
@@ -56,20 +55,21 @@ MetricColumns = Annotated[Columns, Shorthand("columns", str | list[str])]
 
 
 class ColumnMap(Settings, extra="allow"):
-    """Which columns of a trace hold what. Keys beside `node` and `time` are names of metrics."""
+    """The mapping from a trace's columns to metrics. Keys except `node` and `time` name metrics."""
 
     node: OrNone[str] = yaml_default("none")
-    """Column with the name of the machine; none: the trace records one machine. Default: none."""
+    """The column with the machine's name; none: the trace has only one machine. Default: none."""
     time: str = "time_s"
-    """Column with the time in seconds. Default: time_s."""
+    """The column with the time in seconds. Default: time_s."""
     __pydantic_extra__: dict[str, MetricColumns]
 
     @property
     def metrics(self) -> Mapping[str, Columns]:
-        """The columns of each metric by its name."""
+        """The columns of each metric, by metric name."""
         return self.__pydantic_extra__
 
 
+# The column names that `priomon lab record` writes.
 RECORDED_COLUMNS = {
     "cpu": "cpu_percent",
     "memory": "memory_percent",
@@ -79,49 +79,57 @@ RECORDED_COLUMNS = {
 
 
 class Trace(Settings):
-    """What real machines measured, replayed; nodes beyond the trace reuse it from random offsets."""
+    """A recording of real machines. If it has too few, nodes reuse them from random offsets."""
 
     kind: Literal["trace"]
     path: FilePath
-    """The recording, .csv or .csv.gz, relative to the scenario file. No default."""
+    """The recording, a .csv or .csv.gz file.
+
+    The path is relative to the scenario file. No default.
+    """
     columns: OrAuto[ColumnMap] = yaml_default("auto")
-    """Which column holds what; auto: found by the names that `priomon lab record`, `priomon history
-    --csv`, `sadf -d`, Netdata and Grafana write. Default: auto."""
+    """The mapping from columns to metrics. auto: recognise the column names of `priomon lab
+    record`, `priomon history --csv`, `sadf -d`, Netdata and Grafana.
+
+    Default: auto.
+    """
     every: Annotated[PositiveDuration | None, Keyword("period", (("recorded", AS_RECORDED),))] = (
         yaml_default("period")
     )
-    """Virtual time that one row of the trace lasts; period: one gossip period, so that every round
-    sees a fresh sample. A row held over many rounds would flatter every filter. recorded: as long
-    as it did. Default: period."""
+    """The virtual time per row. period: one gossip period, so that every round has a new sample
+    (repeated samples would make any filter look good); recorded: the original interval.
+
+    Default: period.
+    """
     gaps: Literal["hold", "refuse"] = "hold"
-    """Rows or cells that are missing. hold: repeat the last good value, and count them; refuse: an
-    error.
+    """The handling of missing rows and cells. hold: repeat the last value, and report how often;
+    refuse: stop with an error.
 
     Default: hold.
     """
     whole_file: bool = False
     """Whether to read all of a recording above 50 MB (10 MB if gzipped), which takes minutes per
-    GB. Otherwise only its first 100,000 lines are used, and the run says so. Default: false."""
+    GB. Otherwise, only its first 100,000 lines are used, with a note.
+
+    Default: false.
+    """
 
 
 class MetricModel(Settings):
-    """A model of one metric; values are in the metric's unit."""
+    """A random process that generates the values of one metric, in the metric's unit."""
 
     @property
     def lowest(self) -> float:
-        """No value is below this one."""
+        """A lower limit for the generated values."""
         return 0.0
 
     @abstractmethod
     def series(self, steps: int, interval: float, streams: Streams) -> Series:
-        """float64 [steps], one value per `interval` seconds.
-
-        More steps begin with the same values.
-        """
+        """Generate `steps` values, `interval` seconds apart. A longer series has the same start."""
 
 
 class Constant(MetricModel):
-    """Always the same value: what a perfect filter publishes once."""
+    """A value that never changes."""
 
     model: Literal["constant"]
     value: float
@@ -136,20 +144,21 @@ class Constant(MetricModel):
 
 
 class BoundedModel(MetricModel):
-    """A model whose values stay between two limits."""
+    """The settings of models whose values stay between two limits."""
 
     low: float = 0.0
-    """No value is below. Default: 0."""
+    """The lower limit. Default: 0."""
     high: Annotated[float, at_least("low", above=True)] = 100.0
-    """No value is above. Default: 100, for shares in percent."""
+    """The upper limit. Default: 100, which suits percentages."""
 
     @field_validator("mean", check_fields=False)
     @classmethod
-    def _inside(cls, mean: float, info: ValidationInfo) -> float:
-        low, high = info.data.get("low", mean), info.data.get("high", mean)
+    def _check_mean(cls, mean: float, info: ValidationInfo) -> float:
+        low = info.data.get("low", mean)
+        high = info.data.get("high", mean)
         if not low <= mean <= high:
             raise SettingError(
-                f"found {mean:g}, expected a mean from low to high, {low:g} to {high:g}"
+                f"found {mean:g}, expected a mean between low ({low:g}) and high ({high:g})"
             )
         return mean
 
@@ -159,104 +168,97 @@ class BoundedModel(MetricModel):
 
 
 class RandomWalk(BoundedModel):
-    """Slow drift without a mean, as of memory and disks: it starts anywhere between the limits and
-    is reflected there.
-    """
+    """A slow drift, like memory or disk usage. It starts at random and bounces off the limits."""
 
     model: Literal["random-walk"]
     deviation: NotNegative
-    """Standard deviation of one step, from sample to sample. No default."""
+    """The standard deviation of the step from one sample to the next. No default."""
 
     def series(self, steps: int, interval: float, streams: Streams) -> Series:
         moves = streams(VALUE_STREAM).standard_normal(steps) * self.deviation
         width = self.high - self.low
         moves[:1] = streams(STATE_STREAM).uniform(self.low, self.high) - self.low
-        # Unfolded, a reflected walk is a free one; folding a free one is a triangle wave of it.
+        # Applying a triangle wave to an unbounded walk reflects it at both limits.
         return self.high - np.abs(np.cumsum(moves) % (2 * width) - width)
 
 
 class OrnsteinUhlenbeck(BoundedModel):
-    """Noise around a mean that it keeps returning to, as processor load does."""
+    """Noise that keeps returning to a mean, like CPU load."""
 
     model: Literal["ornstein-uhlenbeck"]
     mean: float
-    """The value it returns to. No default."""
+    """The long-term mean. No default."""
     deviation: NotNegative
-    """Standard deviation in the long run. No default."""
+    """The long-term standard deviation. No default."""
     relaxation: PositiveDuration = yaml_default("20 s")
-    """Time after which 63 % of a deviation is forgotten.
-
-    Default: 20 s, a job that comes and goes.
+    """The time in which a deviation from the mean decays by 63%. Default: 20 s, the length of a
+    short job.
     """
 
     def series(self, steps: int, interval: float, streams: Streams) -> Series:
-        # Exact for any interval (Gillespie, 1996).
-        keep = math.exp(-interval / (self.relaxation / 1e9))
+        # This update is exact for any interval (Gillespie, 1996).
+        decay = math.exp(-interval / (self.relaxation / 1e9))
         noise = streams(VALUE_STREAM).standard_normal(steps)
-        # The first is drawn from the stationary law itself.
-        noise[1:] *= math.sqrt(1.0 - keep * keep)
-        path = np.fromiter(
-            accumulate(noise.tolist(), lambda value, kick: keep * value + kick), np.float64, steps
-        )
-        return np.clip(self.mean + self.deviation * path, self.low, self.high)
+        noise[1:] *= math.sqrt(1.0 - decay * decay)  # the first value has the stationary variance
+        values = accumulate(noise.tolist(), lambda value, shock: decay * value + shock)
+        standardised = np.fromiter(values, np.float64, steps)
+        return np.clip(self.mean + self.deviation * standardised, self.low, self.high)
 
 
 class Diurnal(BoundedModel):
-    """Day and night: a sine with noise, the same hour on all nodes, as users of one time zone cause
-    it.
-    """
+    """A daily cycle: a sine wave with noise. All nodes are in phase, as within one time zone."""
 
     model: Literal["diurnal"]
     mean: float
-    """The middle of the day's swing. No default."""
+    """The daily mean. No default."""
     amplitude: NotNegative
-    """How far the day goes above and the night below the mean. No default."""
+    """The distance from the mean to the daily peak. No default."""
     period: PositiveDuration = yaml_default("24 h")
-    """Length of a day. Default: 24 h."""
+    """The length of one cycle. Default: 24 h."""
     noise: NotNegative = 0.0
-    """Standard deviation of the noise on top. Default: 0."""
+    """The standard deviation of the added noise. Default: 0."""
 
     def series(self, steps: int, interval: float, streams: Streams) -> Series:
         wave = np.sin(2 * np.pi * (np.arange(steps) * interval / (self.period / 1e9)))
-        levels: Series = (
-            self.mean
-            + self.amplitude * wave
-            + self.noise * streams(VALUE_STREAM).standard_normal(steps)
-        )
-        return levels.clip(self.low, self.high)
+        noise = self.noise * streams(VALUE_STREAM).standard_normal(steps)
+        values: Series = self.mean + self.amplitude * wave + noise
+        return values.clip(self.low, self.high)
 
 
 class Bursts(MetricModel):
-    """Quiet, and at times busy, as network traffic is; both levels with a lognormal spread."""
+    """Quiet and busy periods, like network traffic, with lognormal noise around each level."""
 
     model: Literal["bursts"]
     base: Positive
-    """Median of the quiet level. No default."""
+    """The median in quiet periods. No default."""
     peak: Annotated[Positive, at_least("base")]
-    """Median of the busy level. No default."""
+    """The median in busy periods. No default."""
     on: PositiveDuration = yaml_default("5 s")
-    """Mean length of a busy spell. Default: 5 s."""
+    """The mean length of a busy period. Default: 5 s."""
     off: PositiveDuration = yaml_default("30 s")
-    """Mean length of a quiet spell. Default: 30 s."""
+    """The mean length of a quiet period. Default: 30 s."""
     spread: NotNegative = 0.3
-    """Standard deviation of the natural logarithm around either level.
+    """The standard deviation of the value's natural logarithm.
 
-    Default: 0.3, a third up or down.
+    Default: 0.3, about a third up or down.
     """
 
     def series(self, steps: int, interval: float, streams: Streams) -> Series:
-        on, off = self.on / 1e9, self.off / 1e9
-        share = on / (on + off)
-        memory = math.exp(-interval * (1 / on + 1 / off))
-        stay, enter = share + (1 - share) * memory, share * (1 - memory)
+        # The periods have exponential lengths, so the state is a two-state Markov chain. These are
+        # its exact transition probabilities over one interval.
+        on = self.on / 1e9
+        off = self.off / 1e9
+        busy_share = on / (on + off)
+        correlation = math.exp(-interval * (1 / on + 1 / off))
+        stay_busy = busy_share + (1 - busy_share) * correlation
+        become_busy = busy_share * (1 - correlation)
 
-        def turn(state: float, drawn: float) -> float:
-            return float(drawn < (stay if state else enter))
+        def next_state(is_busy: float, draw: float) -> float:
+            return float(draw < (stay_busy if is_busy else become_busy))
 
-        # Spells last exponential times, and their state at each sample is exact.
-        drawn = streams(STATE_STREAM).random(steps)
-        drawn[:1] = drawn[:1] < share
-        busy = np.fromiter(accumulate(drawn.tolist(), turn), np.float64, steps)
+        draws = streams(STATE_STREAM).random(steps)
+        draws[:1] = draws[:1] < busy_share  # the initial state
+        busy = np.fromiter(accumulate(draws.tolist(), next_state), np.float64, steps)
         median = np.where(busy > 0, self.peak, self.base)
         return median * np.exp(self.spread * streams(VALUE_STREAM).standard_normal(steps))
 
@@ -274,9 +276,9 @@ DEFAULT_MODELS: dict[str, dict[str, Any]] = {
 
 
 class Synthetic(Settings, extra="allow"):
-    """Values drawn from one model per metric; the built-in metrics have realistic ones.
+    """Random values from one model per metric. Every key except `kind` names a metric.
 
-    Keys beside `kind` are names of metrics.
+    The built-in metrics have realistic default models.
     """
 
     kind: Literal["synthetic"]
@@ -284,12 +286,12 @@ class Synthetic(Settings, extra="allow"):
 
     @model_validator(mode="before")
     @classmethod
-    def _with_usual(cls, data: Any) -> Any:
+    def _add_default_models(cls, data: Any) -> Any:
         return {**DEFAULT_MODELS, **data} if isinstance(data, dict) else data
 
     @property
     def metrics(self) -> Mapping[str, MetricModel]:
-        """The model of each metric by its name."""
+        """The model of each metric, by metric name."""
         return self.__pydantic_extra__
 
 

@@ -1,9 +1,8 @@
-"""YAML read strictly, with the place of every key and value.
+"""A strict YAML reader that records the location of every key and value.
 
-PyYAML follows YAML 1.1, where `no` is false, `1e-3` is text, `010` is eight, `1:30` is ninety and
-the second of two equal keys wins in silence. Here scalars follow the core schema of YAML 1.2 and
-equal keys are refused. Values are built from PyYAML's node graph, because only nodes know their
-line and column.
+PyYAML implements YAML 1.1, in which `no` is false, `1e-3` is a string, `010` is 8, `1:30` is 90,
+and a duplicate key silently wins. This reader uses the core schema of YAML 1.2 and rejects
+duplicate keys. It builds values from PyYAML's node graph, because only nodes have line numbers.
 """
 
 from __future__ import annotations
@@ -18,10 +17,10 @@ import yaml
 
 from priomon_sim.scenario.errors import Problem, ScenarioError, describe_value
 
-MAX_VALUES = 100_000  # a few nested aliases can stand for billions of values
+MAX_VALUES = 100_000  # a few nested aliases can expand to billions of values
+MAX_FILE_BYTES = 4_000_000
 TAG_PREFIX = "tag:yaml.org,2002:"
-PLAIN_TAG = "plain"  # our tag for a scalar without quotes or tag: what it is depends on its text
-MAX_FILE_BYTES = 4_000_000  # bytes; a scenario is text that a person wrote
+PLAIN_TAG = "plain"  # marks a scalar without quotes or tag, whose type depends on its text
 
 INTEGER = re.compile(r"[-+]?[0-9]{1,300}")
 OCTAL_OR_HEX = re.compile(r"0o[0-7]{1,300}|0x[0-9a-fA-F]{1,300}")
@@ -37,43 +36,63 @@ KEYWORDS = {
     ".nan": math.nan,
 }
 
+# Clearer replacements for the PyYAML errors that contain these substrings.
+SYNTAX_HINTS = {
+    "\\t": "found a tab; indent with spaces",
+    "mapping values": (
+        "found a second colon; put a space after a key's colon (nodes: 10), "
+        "and quote text that contains a colon"
+    ),
+}
+KEY_BEFORE_NO_BREAK_SPACE = re.compile(
+    r"^(?:[ -]*[\w.-]+:| *)[\N{NO-BREAK SPACE}\N{NARROW NO-BREAK SPACE}]", re.MULTILINE
+)
+NO_BREAK_SPACE = (
+    "found a no-break space, as in text copied from a web page; replace it with an ordinary space"
+)
+
 Step = str | int
 YamlPath = tuple[Step, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class Location:
-    """Where something was written; line 0 means outside of any file."""
+    """A position in a file. With line 0, `file` names another origin, such as a `--set` option."""
 
     file: str
     line: int = 0
     column: int = 0
 
     def problem(self, path: YamlPath, message: str) -> Problem:
-        """A problem at this place."""
+        """Return a problem with the setting `path` at this location."""
         return Problem(self.file, self.line, self.column, format_path(path), message)
 
     def error(self, message: str) -> ScenarioError:
-        """The error for a problem at this place that belongs to no setting."""
+        """Return an error at this location that is not about a particular setting."""
         return ScenarioError([self.problem((), message)])
 
 
 class UntrustedText(str):
-    """Text of a setting from somebody who may choose no files, such as a visitor of the
-    orchestrator's pages.
-    """
+    """A string that must not name a file or a class, such as one from an orchestrator request."""
 
 
 @dataclass(slots=True)
 class Source:
-    """A document as plain dicts, lists and scalars, and the places of its keys and values by path."""
+    """A parsed document as dicts, lists and scalars, with the locations of its keys and values."""
 
     data: dict[str, Any]
     keys: dict[YamlPath, Location] = field(default_factory=dict)
     values: dict[YamlPath, Location] = field(default_factory=dict)
 
+    def value_at(self, path: YamlPath) -> Any:
+        """Return the value at `path`. Raises `LookupError` or `TypeError` if there is none."""
+        value: Any = self.data
+        for step in path:
+            value = value[step]
+        return value
+
     def location_of(self, path: YamlPath, *, key: bool = False) -> Location:
-        """The place of the value (or of the key) at `path`, or of the nearest thing around it."""
+        """Return the location of the value or key at `path`, or else that of its nearest parent."""
         if key and path in self.keys:
             return self.keys[path]
         while path not in self.values:
@@ -81,64 +100,97 @@ class Source:
         return self.values[path]
 
     def override(self, name: str, text: str, trusted: bool = True) -> None:
-        """Put the YAML value `text` at the dotted path `name`, as `--set` does. Raises
-        `ScenarioError`.
+        """Parse `text` as YAML and store it at the dotted path `name`, as `--set` does.
 
-        Unless it is `trusted`, a value that names a file will be refused.
+        Unless the text is `trusted`, its strings become `UntrustedText`. Raises `ScenarioError`.
         """
-        place = Location(f"--set {name}")
+        location = Location(f"--set {name}")
         path = tuple(name.split("."))
         if not all(path):
-            raise place.error("expected keys joined by dots, such as gossip.fanout=3")
+            raise location.error("expected keys joined by dots, such as gossip.fanout=3")
         try:
-            value = _Builder(place.file, str if trusted else UntrustedText).document(text)
+            value = _Builder(location.file, str if trusted else UntrustedText).parse(text)
         except ScenarioError as error:
-            raise ScenarioError(
-                place.problem((), problem.message) for problem in error.problems
-            ) from None
-        self.put(path, value, place, place)
+            problems = [location.problem((), problem.message) for problem in error.problems]
+            raise ScenarioError(problems) from None
+        self.put(path, value, location, location)
 
-    def put(self, path: tuple[str, ...], value: Any, key: Location, place: Location) -> None:
-        """Put `value`, written at `place`, under a key written at `key`; elements of lists go by
-        their numbers, from 0 on.
+    def put(
+        self, path: tuple[str, ...], value: Any, key_location: Location, location: Location
+    ) -> None:
+        """Store `value` at `path`, and record the locations of its key and of the value.
 
-        Raises `ScenarioError` if something else is in its way.
+        Missing mappings are created, and list items are addressed by index. Raises `ScenarioError`
+        if the path leads through a scalar or has an invalid index.
         """
-        here: Any = self.data
-        steps: list[Step] = []
+        parent: Any = self.data
+        steps: YamlPath = ()
         for depth, name in enumerate(path, 1):
-            if isinstance(here, list) and not (name.isdecimal() and int(name) < len(here)):
-                raise key.error(
-                    f"{format_path(tuple(steps))} has {len(here)} elements, "
-                    "expected the number of one, from 0"
+            if isinstance(parent, dict):
+                steps += (name,)
+            elif not isinstance(parent, list):
+                raise key_location.error(
+                    f"{format_path(steps)} is {describe_value(parent)}, which has no keys; "
+                    "set it as a whole"
                 )
-            if not isinstance(here, (dict, list)):
-                raise key.error(
-                    f"{format_path(tuple(steps))} is {describe_value(here)}, which holds no keys; "
-                    "set the whole of it"
+            elif name.isdecimal() and int(name) < len(parent):
+                steps += (int(name),)
+            else:
+                raise key_location.error(
+                    f"{format_path(steps)} is a list of {len(parent)}; expected an index, "
+                    "counted from 0"
                 )
-            steps.append(int(name) if isinstance(here, list) else name)
-            if depth < len(path):
-                here = here.setdefault(name, {}) if isinstance(here, dict) else here[int(name)]
-        here[steps[-1]] = value
-        whole = tuple(steps)
-        for places in (self.keys, self.values):
-            for old in [old for old in places if old[: len(whole)] == whole]:
-                del places[old]
-        self.keys[whole] = key
-        self.values[whole] = place
+            if depth == len(path):
+                parent[steps[-1]] = value
+            elif isinstance(parent, dict):
+                parent = parent.setdefault(name, {})
+            else:
+                parent = parent[int(name)]
+        self._forget_locations(steps)
+        self.keys[steps] = key_location
+        self.values[steps] = location
+
+    def remove(self, key: str) -> None:
+        """Remove a top-level key."""
+        del self.data[key]
+        self._forget_locations((key,))
+
+    def _forget_locations(self, prefix: YamlPath) -> None:
+        for locations in (self.keys, self.values):
+            for path in list(locations):
+                if path[: len(prefix)] == prefix:
+                    del locations[path]
 
 
 def format_path(path: YamlPath) -> str:
-    """`network.links[2].loss`."""
-    return "".join(
-        f"[{step}]" if isinstance(step, int) else f".{step}" for step in path
-    ).removeprefix(".")
+    """Format a path for messages, such as `network.links[2].loss`."""
+    parts = (f"[{step}]" if isinstance(step, int) else f".{step}" for step in path)
+    return "".join(parts).removeprefix(".")
 
 
 def read_yaml(path: Path) -> Source:
-    """The one mapping that the YAML file at `path` holds. Raises `ScenarioError`."""
-    start = Location(str(path), 1, 1)
+    """Read a YAML file that contains one mapping. Raises `ScenarioError`.
+
+    Top-level keys that start with `x-` are dropped. They exist to hold anchors for shared values.
+    """
+    builder = _Builder(str(path))
+    data = builder.parse(_read_text(path))
+    if () not in builder.values:
+        raise Location(str(path), 1, 1).error(
+            "the file is empty, expected a scenario with at least nodes and duration"
+        )
+    if not isinstance(data, dict):
+        raise builder.values[()].error(
+            f"found {describe_value(data)} at the top level, expected a mapping such as 'nodes: 50'"
+        )
+    source = Source(data, builder.keys, builder.values)
+    for key in list(data):
+        if key.startswith("x-"):
+            source.remove(key)
+    return source
+
+
+def _read_text(path: Path) -> str:
     try:
         with path.open("rb") as file:
             raw = file.read(MAX_FILE_BYTES + 1)
@@ -146,50 +198,22 @@ def read_yaml(path: Path) -> Source:
         reason = (error.strerror or str(error)).lower()
         raise Location(str(path)).error(f"cannot be read: {reason}; expected a YAML file") from None
     if len(raw) > MAX_FILE_BYTES:
-        raise start.error(f"found more than {MAX_FILE_BYTES} bytes, expected a scenario in YAML")
+        raise Location(str(path), 1, 1).error(
+            f"found more than {MAX_FILE_BYTES} bytes, expected a scenario in YAML"
+        )
     try:
-        text = raw.decode("utf-8-sig")
+        return raw.decode("utf-8-sig")
     except UnicodeDecodeError as error:
         before = raw[: error.start]
-        line, column = before.count(b"\n") + 1, error.start - before.rfind(b"\n")
-        message = (
+        location = Location(str(path), before.count(b"\n") + 1, error.start - before.rfind(b"\n"))
+        raise location.error(
             f"found byte 0x{raw[error.start]:02x}, which is not UTF-8 text; "
             "expected a scenario in YAML"
-        )
-        raise Location(str(path), line, column).error(message) from None
-    builder = _Builder(str(path))
-    data = builder.document(text)
-    if () not in builder.values:
-        raise start.error(
-            "the file is empty, expected a scenario with at least nodes, duration and workload"
-        )
-    if not isinstance(data, dict):
-        place = builder.values[()]
-        raise place.error(
-            f"found {describe_value(data)} at the top, expected a mapping such as 'nodes: 50'"
-        )
-    # Where people keep what they use in several places.
-    for name in [name for name in data if name.startswith("x-")]:
-        del data[name]
-        for places in (builder.keys, builder.values):
-            for inner in [inner for inner in places if inner[:1] == (name,)]:
-                del places[inner]
-    return Source(data, builder.keys, builder.values)
-
-
-class _Loader(yaml.SafeLoader):
-    """Composes nodes; leaves it to `parse_scalar` what a plain one means."""
-
-    def resolve(self, kind: Any, value: Any, implicit: Any) -> str:
-        if kind is yaml.ScalarNode:
-            return PLAIN_TAG if implicit[0] else f"{TAG_PREFIX}str"
-        return f"{TAG_PREFIX}seq" if kind is yaml.SequenceNode else f"{TAG_PREFIX}map"
+        ) from None
 
 
 def parse_scalar(text: str) -> bool | int | float | str | None:
-    """What a plain scalar means by the core schema of YAML 1.2; unlike there, `True` and `NULL` are
-    text.
-    """
+    """Parse an unquoted scalar as in YAML 1.2's core schema, but keep `True` and `NULL` as text."""
     if text in KEYWORDS:
         return KEYWORDS[text]
     if INTEGER.fullmatch(text):
@@ -199,32 +223,21 @@ def parse_scalar(text: str) -> bool | int | float | str | None:
     return float(text) if FLOAT.fullmatch(text) else text
 
 
-SYNTAX_HINTS = {
-    "\\t": "found a tab; indent with blanks",
-    "mapping values": (
-        "found a second colon; write a blank behind the first (nodes: 10), "
-        "and quotes around text with colons"
-    ),
-}
-"""What errors say instead of the words of PyYAML with these signs."""
+class _Loader(yaml.SafeLoader):
+    """A loader that leaves the type of unquoted scalars to `parse_scalar`."""
 
-KEY_BEFORE_NO_BREAK_SPACE = re.compile(
-    r"^(?:[ -]*[\w.-]+:| *)[\N{NO-BREAK SPACE}\N{NARROW NO-BREAK SPACE}]", re.MULTILINE
-)
-NO_BREAK_SPACE = (
-    "found a no-break space, as in text copied from a web page; replace it with an ordinary space"
-)
+    def resolve(self, kind: Any, value: Any, implicit: Any) -> str:
+        if kind is yaml.ScalarNode:
+            return PLAIN_TAG if implicit[0] else f"{TAG_PREFIX}str"
+        return f"{TAG_PREFIX}seq" if kind is yaml.SequenceNode else f"{TAG_PREFIX}map"
 
 
-def _merges(key: yaml.Node) -> bool:
+def _is_merge_key(key: yaml.Node) -> bool:
     return bool(key.tag == PLAIN_TAG and key.value == "<<")
 
 
 class _Builder:
-    """Turns the node graph of one document into values, and notes where each came from.
-
-    Text becomes a `text_type`.
-    """
+    """A parser for one document that records locations. It creates strings as `text_type`."""
 
     def __init__(self, file: str, text_type: type[str] = str) -> None:
         self.keys: dict[YamlPath, Location] = {}
@@ -232,130 +245,122 @@ class _Builder:
         self._file = file
         self._text_type = text_type
         self._problems: list[Problem] = []
-        # The collections that hold the current node, to notice one that holds itself.
-        self._around: set[int] = set()
-        self._nodes = 0
+        self._ancestors: set[int] = set()  # the IDs of the enclosing nodes, to detect cycles
+        self._value_count = 0
 
-    def document(self, text: str) -> Any:
-        """The value of the only document in `text`; no place is noted if there is none.
+    def parse(self, text: str) -> Any:
+        """Return the value of the only document in `text`. Raises `ScenarioError`.
 
-        Raises `ScenarioError`.
+        If there is no document, the result is None and `values` stays empty.
         """
-        try:
-            node = _Loader(text).get_single_node()
-        except yaml.MarkedYAMLError as error:
-            mark, problem = error.problem_mark, str(error.problem)
-            for sign, said in SYNTAX_HINTS.items():
-                problem = said if sign in problem else problem
-            if no_break := KEY_BEFORE_NO_BREAK_SPACE.search(text):
-                before = text[: no_break.end() - 1].split("\n")
-                raise self._not_yaml(len(before) - 1, len(before[-1]), NO_BREAK_SPACE) from None
-            raise self._not_yaml(
-                mark.line if mark else 0, mark.column if mark else 0, problem
-            ) from None
-        except yaml.reader.ReaderError as error:
-            lines = text[: error.position].split("\n")
-            message = f"the character {text[error.position]!r} is not allowed"
-            raise self._not_yaml(len(lines) - 1, len(lines[-1]), message) from None
-        except RecursionError:
-            raise self._not_yaml(0, 0, "too many collections inside each other") from None
-        except (ValueError, OverflowError):
-            # PyYAML lets an escape such as "\UFFFFFFFF" through to chr().
-            raise self._not_yaml(
-                0, 0, "an escape in double quotes stands for no character"
-            ) from None
-        data = None if node is None else self._value(node, ())
+        node = self._compose(text)
+        data = None if node is None else self._build_value(node, ())
         if self._problems:
             raise ScenarioError(self._problems)
         return data
 
-    def _not_yaml(self, line: int, column: int, message: str) -> ScenarioError:
-        """The error for a place as PyYAML counts it, from 0."""
+    def _compose(self, text: str) -> yaml.Node | None:
+        """Return PyYAML's node graph, and convert its errors to `ScenarioError`."""
+        try:
+            return _Loader(text).get_single_node()
+        except yaml.MarkedYAMLError as error:
+            if match := KEY_BEFORE_NO_BREAK_SPACE.search(text):
+                raise self._syntax_error(
+                    NO_BREAK_SPACE, *_position(text, match.end() - 1)
+                ) from None
+            message = str(error.problem)
+            message = next(
+                (hint for sign, hint in SYNTAX_HINTS.items() if sign in message), message
+            )
+            mark = error.problem_mark
+            position = (mark.line, mark.column) if mark else (0, 0)
+            raise self._syntax_error(message, *position) from None
+        except yaml.reader.ReaderError as error:
+            message = f"the character {text[error.position]!r} is not allowed"
+            raise self._syntax_error(message, *_position(text, error.position)) from None
+        except RecursionError:
+            raise self._syntax_error("lists or mappings are nested too deeply") from None
+        except (ValueError, OverflowError):  # PyYAML passes an escape like "\UFFFFFFFF" to chr()
+            raise self._syntax_error("an escape sequence is not a valid character") from None
+
+    def _syntax_error(self, message: str, line: int = 0, column: int = 0) -> ScenarioError:
+        """Return a syntax error. `line` and `column` count from 0, as in PyYAML."""
         return Location(self._file, line + 1, column + 1).error(f"not YAML: {message}")
 
-    def _refused(self, node: yaml.Node, path: YamlPath, message: str) -> ScenarioError:
-        return ScenarioError([*self._problems, self._place(node).problem(path, message)])
+    def _error(self, node: yaml.Node, path: YamlPath, message: str) -> ScenarioError:
+        """Return an error at `node` that includes the problems found so far."""
+        return ScenarioError([*self._problems, self._locate(node).problem(path, message)])
 
-    def _place(self, node: yaml.Node) -> Location:
+    def _locate(self, node: yaml.Node) -> Location:
         return Location(self._file, node.start_mark.line + 1, node.start_mark.column + 1)
 
-    def _value(self, node: yaml.Node, path: YamlPath) -> Any:
-        self._nodes += 1
-        if self._nodes > MAX_VALUES:
-            raise self._refused(
-                node,
-                path,
-                (
-                    f"found more than {MAX_VALUES} values, expected fewer (do aliases repeat each "
-                    "other?)"
-                ),
+    def _build_value(self, node: yaml.Node, path: YamlPath) -> Any:
+        self._value_count += 1
+        if self._value_count > MAX_VALUES:
+            raise self._error(
+                node, path, f"found more than {MAX_VALUES} values; check for nested aliases"
             )
-        self.values[path] = self._place(node)
+        self.values[path] = self._locate(node)
+        tag = node.tag.replace(TAG_PREFIX, "!!")
         if isinstance(node, yaml.ScalarNode):
             if node.tag not in (PLAIN_TAG, f"{TAG_PREFIX}str"):
-                raise self._refused(
-                    node,
-                    path,
-                    f"found the tag {node.tag.replace(TAG_PREFIX, '!!')}, expected a plain value",
-                )
+                raise self._error(node, path, f"found the tag {tag}, expected a plain value")
             value = parse_scalar(node.value) if node.tag == PLAIN_TAG else node.value
             return self._text_type(value) if isinstance(value, str) else value
         if node.tag not in (f"{TAG_PREFIX}map", f"{TAG_PREFIX}seq"):
-            raise self._refused(
-                node,
-                path,
-                (
-                    f"found the tag {node.tag.replace(TAG_PREFIX, '!!')}, "
-                    "expected a plain mapping or list"
-                ),
-            )
-        if id(node) in self._around:
-            raise self._refused(
-                node, path, "found an alias to a value that holds it, expected no cycles"
-            )
-        self._around.add(id(node))
-        built: Any
-        if isinstance(node, yaml.MappingNode):
-            built = self._mapping(node, path)
-        else:
-            built = [self._value(item, (*path, index)) for index, item in enumerate(node.value)]
-        self._around.remove(id(node))
-        return built
+            raise self._error(node, path, f"found the tag {tag}, expected a plain mapping or list")
+        if id(node) in self._ancestors:
+            raise self._error(node, path, "found an alias that refers to its own container")
 
-    def _mapping(self, node: yaml.MappingNode, path: YamlPath) -> dict[str, Any]:
-        merged = [value for key, value in node.value if _merges(key)]
-        built: dict[str, Any] = {}
-        for value in merged:
-            # Of several merged mappings the first wins, so it is laid down last.
-            for source in (
-                reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]
-            ):
-                if not isinstance(source, yaml.MappingNode):
-                    raise self._refused(
-                        source,
-                        path,
-                        (
-                            "found a value that is no mapping after '<<', "
-                            "expected one or a list of them"
-                        ),
-                    )
-                built |= self._value(source, path)
-        self.values[path] = self._place(node)
-        first: dict[str, Location] = {}
+        self._ancestors.add(id(node))
+        result: Any
+        if isinstance(node, yaml.MappingNode):
+            result = self._build_mapping(node, path)
+        else:
+            result = [
+                self._build_value(item, (*path, index)) for index, item in enumerate(node.value)
+            ]
+        self._ancestors.remove(id(node))
+        return result
+
+    def _build_mapping(self, node: yaml.MappingNode, path: YamlPath) -> dict[str, Any]:
+        result: dict[str, Any] = {}
         for key, value in node.value:
-            if _merges(key):
+            if _is_merge_key(key):
+                result |= self._build_merge(value, path)
+        self.values[path] = self._locate(node)  # merging has overwritten it
+
+        seen: dict[str, Location] = {}
+        for key, value in node.value:
+            if _is_merge_key(key):
                 continue
             if not isinstance(key, yaml.ScalarNode):
-                raise self._refused(key, path, "found a list or a mapping as a key, expected text")
-            place, inner = self._place(key), (*path, key.value)
-            if key.value in first:
-                there = first[key.value]
-                message = (
-                    f"found this key twice (first at line {there.line}, column {there.column}), "
-                    "expected it once"
-                )
-                self._problems.append(place.problem(inner, message))
+                raise self._error(key, path, "found a list or a mapping as a key, expected text")
+            location = self._locate(key)
+            key_path = (*path, key.value)
+            if first := seen.get(key.value):
+                message = f"duplicate key (first at line {first.line}, column {first.column})"
+                self._problems.append(location.problem(key_path, message))
                 continue
-            first[key.value] = self.keys[inner] = place
-            built[key.value] = self._value(value, inner)
-        return built
+            seen[key.value] = location
+            self.keys[key_path] = location
+            result[key.value] = self._build_value(value, key_path)
+        return result
+
+    def _build_merge(self, node: yaml.Node, path: YamlPath) -> dict[str, Any]:
+        """Return the keys that `<<` merges in, from one mapping or a list of mappings."""
+        sources = node.value if isinstance(node, yaml.SequenceNode) else [node]
+        merged: dict[str, Any] = {}
+        for source in reversed(sources):  # the first mapping wins, so it is applied last
+            if not isinstance(source, yaml.MappingNode):
+                raise self._error(
+                    source, path, "expected a mapping or a list of mappings after '<<'"
+                )
+            merged |= self._build_value(source, path)
+        return merged
+
+
+def _position(text: str, offset: int) -> tuple[int, int]:
+    """Return the line and column of an offset in `text`, both counted from 0."""
+    lines = text[:offset].split("\n")
+    return len(lines) - 1, len(lines[-1])

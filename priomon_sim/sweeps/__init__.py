@@ -1,1 +1,1 @@
-"""Many runs of one scenario."""
+"""Parameter sweeps: many runs of variants of one scenario."""

@@ -1,7 +1,6 @@
-"""Goals of tuning and of tournaments as people write them, such as `lag_p99 <= 3 s`.
+"""Parses the goals of tuning and tournaments, such as `lag_p99 <= 3 s`.
 
-Measures have their names from the table of measures, with underscores for whatever is no letter or
-digit.
+A goal names a measure from the catalog, with underscores in place of spaces and punctuation.
 """
 
 from __future__ import annotations
@@ -12,7 +11,7 @@ from collections.abc import Mapping, Sequence
 
 from priomon_core.config import SECOND
 from priomon_core.errors import SettingError
-from priomon_results.measure import catalog as table
+from priomon_results.measure import catalog
 from priomon_results.measure.catalog import (
     SINGULAR_UNITS,
     Goal,
@@ -29,10 +28,10 @@ GOAL_PATTERN = re.compile(
 GOAL_SYNTAX = "expected a measure, <= or >=, and a limit, such as lag_p99 <= 3 s"
 CUSTOM_MEASURE_HINT = (
     "Custom measures (count_event, record_value) cannot be used here, "
-    "because other strategies do not record them; "
-    "to compare them, run a sweep and read it with `points`"
+    "because other strategies do not record them; to compare them, "
+    "run a sweep and read it with `points`"
 )
-# And how many base units one is.
+# For each unit of a measure: the quantity that parses a limit, and the unit's size in base units.
 QUANTITIES: dict[str, tuple[Quantity, int]] = {
     "s": (DURATION, SECOND),
     "B/s": (RATE, 1),
@@ -41,33 +40,26 @@ QUANTITIES: dict[str, tuple[Quantity, int]] = {
 
 
 def available_measures(scenario: Scenario) -> dict[str, Measure]:
-    """What can be a goal in variants of a scenario, by identifier."""
-    lines = [
-        *(table.COLD_START_ENTRIES if scenario.start == "cold" else ()),
-        *table.COMMON_ENTRIES,
-        *table.DELIVERY_ENTRIES,
-        *table.ACCURACY_ENTRIES,
-    ]
-    for priority in sorted({metric.priority for metric in scenario.enabled_metrics()}):
-        lines += table.priority_entries(priority.name.lower())
-    if any(metric.alarm is not None for metric in scenario.enabled_metrics()):
-        lines += table.ALARM_ENTRIES
+    """Return the measures that goals for this scenario can use, keyed by identifier."""
+    metrics = scenario.enabled_metrics()
+    entries = [*catalog.COMMON_ENTRIES, *catalog.DELIVERY_ENTRIES, *catalog.ACCURACY_ENTRIES]
+    if scenario.start == "cold":
+        entries = [*catalog.COLD_START_ENTRIES, *entries]
+    for priority in sorted({metric.priority for metric in metrics}):
+        entries += catalog.priority_entries(priority.name.lower())
+    if any(metric.alarm is not None for metric in metrics):
+        entries += catalog.ALARM_ENTRIES
     if scenario.detection.detector != "none":
-        lines += table.DETECTION_ENTRIES
+        entries += catalog.DETECTION_ENTRIES
     if scenario.queries is not None:
-        lines += table.QUERY_ENTRIES
-    found = [
-        *table.measures_in(lines),
-        *(
-            table.metric_error_measure(metric.name, metric.unit)
-            for metric in scenario.enabled_metrics()
-        ),
-    ]
-    return {measure_identifier(measure.name): measure for measure in found}
+        entries += catalog.QUERY_ENTRIES
+    measures = list(catalog.measures_in(entries))
+    measures += [catalog.metric_error_measure(metric.name, metric.unit) for metric in metrics]
+    return {measure_identifier(measure.name): measure for measure in measures}
 
 
 def find_measure(text: str, known: Mapping[str, Measure]) -> Measure:
-    """The measure that is called `text`. Raises `SettingError` that lists all."""
+    """Return the measure named `text`. Raises `SettingError`, which lists the valid names."""
     try:
         return known[resolve_measure_name(text, known)]
     except SettingError as error:
@@ -75,41 +67,34 @@ def find_measure(text: str, known: Mapping[str, Measure]) -> Measure:
 
 
 def parse_goals(texts: Sequence[str], known: Mapping[str, Measure]) -> list[Goal]:
-    """The goals in texts, each one or several with commas between them. Raises `SettingError`."""
-    return [_parse(text, known) for several in texts for text in several.split(",")]
+    """Parse texts that each contain one or more comma-separated goals. Raises `SettingError`."""
+    return [_parse_goal(part, known) for text in texts for part in text.split(",")]
 
 
-def _parse(text: str, known: Mapping[str, Measure]) -> Goal:
+def _parse_goal(text: str, known: Mapping[str, Measure]) -> Goal:
     match = GOAL_PATTERN.fullmatch(text)
     if match is None:
         raise SettingError(f"goal {text.strip()!r}: {GOAL_SYNTAX}")
     try:
         measure = find_measure(match["name"], known)
-        return Goal(
-            measure, match["relation"], _limit(match["limit"], match["unit"] or "", measure)
-        )
+        limit = _parse_limit(match["limit"], match["unit"] or "", measure)
     except SettingError as error:
         raise SettingError(f"goal {text.strip()!r}: {error}") from None
+    return Goal(measure, match["relation"], limit)
 
 
-def _limit(number: str, unit: str, measure: Measure) -> float:
-    """The limit in the unit of the measure.
-
-    Raises `SettingError` for a unit that it does not have.
-    """
+def _parse_limit(number: str, unit: str, measure: Measure) -> float:
+    """Convert a limit to the measure's unit. Raises `SettingError` if the units do not match."""
     if unit and measure.unit in QUANTITIES:
-        kind, worth = QUANTITIES[measure.unit]
-        return kind.parse(f"{number} {unit}") / worth
+        quantity, unit_size = QUANTITIES[measure.unit]
+        return quantity.parse(f"{number} {unit}") / unit_size
     value = float(number)
     if not math.isfinite(value):
-        raise SettingError(f"found {number}, expected a number that can be reached")
+        raise SettingError(f"found {number}, expected a finite number")
     if unit in (measure.unit, SINGULAR_UNITS.get(measure.unit, measure.unit)):
         return value
     if measure.unit == "" and unit == "%":
         return value / 100
-    expected = (
-        f"a limit in {measure.unit}"
-        if measure.unit
-        else "a plain number or %, which this measure has"
-    )
-    raise SettingError(f"found {f'{number} {unit}'.strip()}, expected {expected}")
+    found = f"{number} {unit}".strip()
+    expected = f"a limit in {measure.unit}" if measure.unit else "a plain number or a percentage"
+    raise SettingError(f"found {found}, expected {expected}")

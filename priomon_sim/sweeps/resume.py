@@ -1,36 +1,40 @@
-"""Explains why a sweep cannot reuse the results that its store already has."""
+"""Explains why a sweep cannot reuse the results that are already in its database."""
 
 from __future__ import annotations
 
 import json
+import sys
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points
-from priomon_sim.scenario.document import UNHASHED_KEYS
 from priomon_sim.scenario.fields import hash_file
+from priomon_sim.scenario.model import UNHASHED_KEYS
 from priomon_sim.sweeps.plan import Plan
 from priomon_sim.sweeps.worker import FILE_HASHES_KEY
 
 MAX_LISTED_SETTINGS = 5
 
 
+def print_restart_note(plan: Plan, store: Store) -> None:
+    """Print the result of `explain_restart` on stderr, if there is one."""
+    if reason := explain_restart(plan, store):
+        print(f"note: {reason}", file=sys.stderr)
+
+
 def explain_restart(plan: Plan, store: Store) -> str | None:
     """Return why stored runs cannot be reused, or None if the sweep resumes or is new.
 
-    Call this before `store_plan`, which makes the plan the store's latest sweep.
+    Call this before `store_plan`, which replaces the stored plan.
     """
     has_results = "id IN (SELECT sweep FROM point WHERE status = 'complete')"
     sweeps = store.select("sweep", has_results, order_by="started, id")
     for sweep in sweeps:
         if not any(_differences(plan, sweep)):
-            files = _changed_files(plan, store, sweep["id"])
-            return (
-                f"repeating the runs that use {', '.join(files)}: the content has changed"
-                if files
-                else None
-            )
+            if files := _changed_files(plan, store, sweep["id"]):
+                return f"repeating the runs that use {', '.join(files)}: the content has changed"
+            return None
     same_name = [sweep for sweep in sweeps if sweep["scenario"] == plan.scenario.name]
     if not same_name:
         return None
@@ -71,12 +75,12 @@ def _changed_settings(old: Any, new: Any, path: str = "") -> list[str]:
 
 
 def _changed_files(plan: Plan, store: Store, sweep: int) -> list[str]:
-    """Return the files that are values of the sweep and have changed since their points were run."""
-    changed = set()
-    stored = set()
+    """Return the files that the sweep lists as values and that changed after their points ran."""
+    stored_hashes = set()
     for point in planned_points(store, sweep, ["complete"]):
-        stored.update(point.parameters.get(FILE_HASHES_KEY, {}).items())
-    for name, stored_hash in stored:
+        stored_hashes.update(point.parameters.get(FILE_HASHES_KEY, {}).items())
+    changed = set()
+    for name, stored_hash in stored_hashes:
         path = plan.base.folder / name
         if path.is_file() and hash_file(path) != stored_hash:
             changed.add(name)

@@ -1,7 +1,7 @@
-"""Runs what a sweep has not run yet, and stores every result as it comes.
+"""Computes the missing runs of a sweep, and stores each result as soon as it arrives.
 
-A run is repeated when its worker dies, after all others; after a few deaths it has failed. So have
-runs that raise, and those beyond the time limit. What is stored is never run again.
+A run fails if it raises an error or exceeds the time limit. If its worker dies, the run goes to the
+back of the queue, and fails after `MAX_WORKER_DEATHS` attempts. Complete runs are never repeated.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, wait
-from dataclasses import dataclass
-from functools import cache
+from contextlib import closing
+from functools import cache, partial
 from typing import Any
 
 from priomon_core.errors import PriomonError
@@ -24,38 +24,79 @@ from priomon_results.sweep.store import (
     planned_points,
     record_outcomes,
 )
+from priomon_sim.runner.dask_pool import DaskPool
 from priomon_sim.runner.experiment import InterruptedRunError, machine_info
-from priomon_sim.runner.pools import Pool, RunTimeoutError, WorkerDiedError
+from priomon_sim.runner.pools import (
+    GRACE_SECONDS,
+    Pool,
+    ProcessPool,
+    RunTimeoutError,
+    WorkerDiedError,
+)
+from priomon_sim.runner.progress import RunCounts, sweep_progress
 from priomon_sim.scenario.errors import ScenarioError
 from priomon_sim.scenario.fields import hash_file
 from priomon_sim.scenario.units import to_plain_value
-from priomon_sim.sweeps.plan import Plan, Point, sample_in_order
+from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, sample_in_order
+from priomon_sim.sweeps.resume import print_restart_note
 from priomon_sim.sweeps.worker import FILE_HASHES_KEY, run_point
 
-MAX_WORKER_DEATHS = 3  # of workers, after which a run is held to be the cause
-MAX_LISTED_FAILURES = 20  # failures of many
-MAX_ESTIMATE_POINTS = 500  # points whose work is added up for an estimate
-
-
-@dataclass(slots=True)
-class RunCounts:
-    """How far a sweep is: runs that were asked for now, and what has become of them."""
-
-    total: int
-    done: int = 0
-    failed: int = 0
-
+MAX_WORKER_DEATHS = 3  # per run; after that, the run itself is assumed to be the cause
+MAX_LISTED_FAILURES = 20
+MAX_ESTIMATE_POINTS = 500  # the duration of a larger sweep is estimated from a sample
 
 ProgressCallback = Callable[[RunCounts], None]
 SweepPool = Pool[stored.Point, Outcome]
 
 
+class FailedRunsError(PriomonError):
+    """All runs of a sweep failed."""
+
+
+class PilotError(PriomonError):
+    """The pilot run, which is used to estimate the duration of a sweep, failed."""
+
+
+def run_plan(
+    plan: Plan, store: Store, on: str, jobs: int, *, quiet: bool, only_failed: bool = False
+) -> tuple[int, RunCounts]:
+    """Store a plan and compute its missing runs, with a progress bar unless `quiet` is set.
+
+    `on` and `jobs` are as for `make_pool`. Returns the sweep's ID and the counts of the runs that
+    were attempted in this call. Raises the same errors as `run_sweep`.
+    """
+    if not quiet:
+        print_restart_note(plan, store)
+    sweep = store_plan(plan, store)
+    statuses: list[PointStatus] = ["failed"] if only_failed else ["pending", "failed"]
+    with (
+        closing(make_pool(plan.base, on, jobs)) as pool,
+        sweep_progress(plan.scenario.name, quiet) as progress,
+    ):
+        return sweep, run_sweep(sweep, store, pool, progress, statuses)
+
+
+def make_pool(base: BaseScenario, on: str, jobs: int) -> SweepPool:
+    """Create a pool that runs variants of `base`.
+
+    `on` is `serial`, `processes`, `dask` or `dask://host:port`, and `jobs` is the number of local
+    workers. Raises `ClusterError` and `CodeMismatchError`.
+    """
+    work = partial(run_point, base)
+    timeout = None if base.time_limit is None else base.time_limit / 1e9 + GRACE_SECONDS
+    if on == "serial":
+        return Pool(work)
+    if on == "processes":
+        return ProcessPool(work, jobs, timeout)
+    return DaskPool(base.code_version, work, on, jobs, timeout)
+
+
 def store_plan(plan: Plan, store: Store) -> int:
-    """Store all points of a plan that are not there yet; returns the id of the sweep.
+    """Add a plan's new runs to the store as pending, and return the sweep's ID.
 
     Raises `StoreError`.
     """
-    about = Sweep(
+    sweep = Sweep(
         scenario=plan.scenario.name,
         scenario_hash=plan.scenario.hash,
         code_version=plan.base.code_version,
@@ -65,33 +106,32 @@ def store_plan(plan: Plan, store: Store) -> int:
     )
 
     @cache
-    def content(name: str) -> str | None:
+    def hash_if_file(name: str) -> str | None:
         path = plan.base.folder / name
         return hash_file(path) if path.is_file() else None
 
-    def planned(point: Point, seed: int) -> stored.Point:
-        # With other content it is another point.
-        files = {text: found for text in _texts(point.values) if (found := content(text))}
+    def to_stored(point: Point, seed: int) -> stored.Point:
+        # File hashes are part of a point's identity, so a changed file makes the point run again.
+        hashes = {}
+        for text in _strings_in(point.values):
+            if digest := hash_if_file(text):
+                hashes[text] = digest
+        parameters = dict(point.values)
+        if hashes:
+            parameters[FILE_HASHES_KEY] = hashes
         axes = {path: to_plain_value(value)[0] for path, value in point.values.items()}
-        return stored.Point(
-            point.number,
-            seed,
-            point.values | ({FILE_HASHES_KEY: files} if files else {}),
-            axes,
-            point.is_baseline,
-            point.baseline,
-        )
+        return stored.Point(point.number, seed, parameters, axes, point.is_baseline, point.baseline)
 
-    return begin_sweep(store, about, (planned(point, seed) for point, seed in plan.runs()))
+    return begin_sweep(store, sweep, (to_stored(point, seed) for point, seed in plan.runs()))
 
 
-def _texts(value: Any) -> Iterator[str]:
-    """All texts in a value of a scenario."""
+def _strings_in(value: Any) -> Iterator[str]:
+    """Yield a string, or all string values in nested mappings."""
     if isinstance(value, str):
         yield value
     elif isinstance(value, Mapping):
         for inner in value.values():
-            yield from _texts(inner)
+            yield from _strings_in(inner)
 
 
 def run_sweep(
@@ -101,20 +141,20 @@ def run_sweep(
     progress: ProgressCallback,
     statuses: Sequence[PointStatus] = ("pending", "failed"),
 ) -> RunCounts:
-    """Run the stored points of a sweep that have one of these statuses.
+    """Compute the stored runs of a sweep that have one of `statuses`.
 
-    Raises `StoreError` (a full disk), `ClusterError`, `CodeMismatchError`, and `InterruptedRunError`
-    after Ctrl-C; what was stored by then stays, and the next call goes on from there.
+    Raises `StoreError` (for example on a full disk), `ClusterError`, `CodeMismatchError`, and
+    `InterruptedRunError` on Ctrl-C. Results that were stored by then remain valid.
     """
-    waiting = deque(planned_points(store, sweep, statuses))
+    queue = deque(planned_points(store, sweep, statuses))
     running: dict[Future[Outcome], stored.Point] = {}
     deaths: Counter[int] = Counter()
-    state = RunCounts(len(waiting))
+    counts = RunCounts(len(queue))
     try:
-        progress(state)
-        while waiting or running:
-            while waiting and len(running) < pool.slots:
-                point = waiting.popleft()
+        progress(counts)
+        while queue or running:
+            while queue and len(running) < pool.slots:
+                point = queue.popleft()
                 running[pool.submit(point)] = point
             outcomes = []
             for future in wait(running, return_when=FIRST_COMPLETED).done:
@@ -126,33 +166,23 @@ def run_sweep(
                 except WorkerDiedError as error:
                     deaths[point.id] += 1
                     if deaths[point.id] < MAX_WORKER_DEATHS:
-                        waiting.append(point)
+                        queue.append(point)
                     else:
-                        outcomes.append(
-                            Outcome(
-                                point.id,
-                                "failed",
-                                error=f"the worker died {MAX_WORKER_DEATHS} times: {error}",
-                            )
-                        )
+                        reason = f"the worker died {MAX_WORKER_DEATHS} times: {error}"
+                        outcomes.append(Outcome(point.id, "failed", error=reason))
             record_outcomes(store, outcomes)
-            state.done += len(outcomes)
-            state.failed += sum(outcome.status == "failed" for outcome in outcomes)
-            progress(state)
+            counts.done += len(outcomes)
+            counts.failed += sum(outcome.status == "failed" for outcome in outcomes)
+            progress(counts)
     except KeyboardInterrupt:
         raise InterruptedRunError(
-            f"interrupted; what was done is in {store.path}, "
-            "and the same command goes on from there"
+            f"interrupted; finished runs are saved in {store.path}, so repeat the command to resume"
         ) from None
-    return state
-
-
-class FailedRunsError(PriomonError):
-    """All runs of a sweep have failed."""
+    return counts
 
 
 def describe_failures(failures: Sequence[stored.Point]) -> list[str]:
-    """Lines that say what failed and why, for the first ones of many."""
+    """Return one line per failed run with its values, seed and error. A long list is shortened."""
     lines = []
     for failure in failures[:MAX_LISTED_FAILURES]:
         axes = ", ".join(f"{path}={value}" for path, value in failure.axes.items())
@@ -162,32 +192,29 @@ def describe_failures(failures: Sequence[stored.Point]) -> list[str]:
     return lines
 
 
-class PilotError(PriomonError):
-    """The run that was to tell how long the others take has failed."""
-
-
 def estimate_duration(plan: Plan, jobs: int) -> tuple[Point, float, float]:
-    """A point, the seconds that a run of it takes, and what that makes for all runs on `jobs`
-    workers.
+    """Estimate how long a sweep takes on `jobs` workers, by timing one pilot run.
 
-    Work grows with nodes, rounds and fan-out. Raises `PilotError`.
+    Returns the pilot's point, its wall time and the estimate, both in seconds. Raises `PilotError`.
     """
     pilot = plan.points[len(plan.points) // 2]
-    for _ in range(2):  # the first run imports modules and fills caches
-        outcome = run_point(
-            plan.base, stored.Point(pilot.number, plan.scenario.seed, pilot.values, {})
-        )
+    task = stored.Point(pilot.number, plan.scenario.seed, pilot.values, {})
+    run_point(plan.base, task)  # a warm-up, which imports modules and fills caches
+    outcome = run_point(plan.base, task)
     if outcome.error:
         raise PilotError(f"the pilot run ({pilot}) failed: {outcome.error}")
-    runs = len([*plan.runs()])
-    works = [_work(plan, point) for point in sample_in_order(plan.points, MAX_ESTIMATE_POINTS)]
-    mean = sum(works) / len(works) / _work(plan, pilot)
-    return pilot, outcome.wall_seconds, outcome.wall_seconds * mean * runs / min(jobs, runs)
+    runs = plan.count_runs()
+    costs = [
+        _relative_cost(plan, point) for point in sample_in_order(plan.points, MAX_ESTIMATE_POINTS)
+    ]
+    mean_seconds = outcome.wall_seconds * (sum(costs) / len(costs) / _relative_cost(plan, pilot))
+    return pilot, outcome.wall_seconds, mean_seconds * runs / min(jobs, runs)
 
 
-def _work(plan: Plan, point: Point) -> float:
+def _relative_cost(plan: Plan, point: Point) -> float:
+    """Return the number of exchanges in a run, to which its wall time is roughly proportional."""
     try:
         scenario = plan.base.variant(point.values, plan.scenario.seed)
     except ScenarioError:
-        return 0.0  # it will fail at once
+        return 0.0  # the run will fail immediately
     return scenario.nodes * scenario.duration / scenario.gossip.period * scenario.gossip.fanout

@@ -1,6 +1,6 @@
-"""What a worker does: it runs a point with a seed and reports what came of it as bytes.
+"""The function that workers call to compute one run of a sweep.
 
-A worker is given the whole scenario, so it needs no files but those that the scenario names.
+A worker receives the whole scenario, so it needs only the files that the scenario refers to.
 """
 
 from __future__ import annotations
@@ -20,57 +20,50 @@ from priomon_results.sweep.store import Outcome, Point
 from priomon_sim.runner.experiment import InterruptedRunError, execute
 from priomon_sim.sweeps.plan import BaseScenario
 
-FILE_HASHES_KEY = "files"  # beside the values of a point: the content of files that they name
+# The key in a stored point's parameters that holds the hashes of the files that it uses.
+FILE_HASHES_KEY = "files"
 
 
 class TimeLimitError(PriomonError):
-    """A run took longer than the sweep allows."""
+    """A run exceeded `sweep.time_limit`."""
 
 
 def run_point(base: BaseScenario, point: Point) -> Outcome:
-    """Run a point with its seed. Whatever goes wrong becomes its error."""
-    began = time.perf_counter()
+    """Run a point with its seed. An error is returned as a failed outcome instead of raised."""
+    started = time.perf_counter()
 
-    def check_time(now: int) -> None:
-        if base.time_limit is not None and time.perf_counter() - began > base.time_limit / 1e9:
-            found = (
-                f"took longer than {base.time_limit / 1e9:g} s and was given up at {now / 1e9:g} "
-                "s of virtual time"
+    def check_time_limit(now: int) -> None:
+        if base.time_limit is not None and time.perf_counter() - started > base.time_limit / 1e9:
+            raise TimeLimitError(
+                f"exceeded the time limit of {base.time_limit / 1e9:g} s at {now / 1e9:g} s of "
+                "virtual time; raise sweep.time_limit or make the run smaller"
             )
-            raise TimeLimitError(f"{found}; raise sweep.time_limit or make the point smaller")
 
-    def ended(summary: bytes = b"{}", error: str = "") -> Outcome:
-        return Outcome(
-            point.id, "failed" if error else "complete", time.perf_counter() - began, summary, error
-        )
+    def failure(message: str) -> Outcome:
+        return Outcome(point.id, "failed", time.perf_counter() - started, error=message)
 
+    values = {path: value for path, value in point.parameters.items() if path != FILE_HASHES_KEY}
     try:
-        values = {
-            path: value for path, value in point.parameters.items() if path != FILE_HASHES_KEY
-        }
-        _, summary = execute(base.variant(values, point.seed), cast(Store, _NoStore()), check_time)
+        scenario = base.variant(values, point.seed)
+        _, summary = execute(scenario, cast(Store, _NullStore()), check_time_limit)
     except InterruptedRunError:
-        raise KeyboardInterrupt from None  # of the sweep; nothing else is kept of this run
+        raise KeyboardInterrupt from None  # Ctrl-C interrupts the whole sweep, not only this run
     except PriomonError as error:
-        return ended(error=str(error))
+        return failure(str(error))
     except MemoryError:
-        return ended(
-            error="ran out of memory; give it a machine with more, or fewer workers (--jobs)"
-        )
+        return failure("ran out of memory; use fewer workers (--jobs) or a larger machine")
     except Exception as error:
-        last = traceback.extract_tb(error.__traceback__)[-1]
-        return ended(
-            error=(
-                f"crashed in {Path(last.filename).name}:{last.lineno} ({last.name}) with "
-                f"{type(error).__name__}: {error}"
-            )
-        )
-    return ended(json.dumps(summary).encode())
+        frame = traceback.extract_tb(error.__traceback__)[-1]
+        location = f"{Path(frame.filename).name}:{frame.lineno} ({frame.name})"
+        return failure(f"crashed in {location} with {type(error).__name__}: {error}")
+    encoded = json.dumps(summary).encode()
+    return Outcome(point.id, "complete", time.perf_counter() - started, encoded)
 
 
-class _NoStore(AbstractContextManager["_NoStore"]):
-    """A store that keeps nothing, and the writer of a run in it: a sweep needs the summary alone,
-    and rows take a tenth of the time.
+class _NullStore(AbstractContextManager["_NullStore"]):
+    """A stand-in for both `Store` and `RunWriter` that discards all rows.
+
+    A sweep needs only the summary, and writing the rows would take a tenth of a run's time.
     """
 
     path = Path()
@@ -82,7 +75,7 @@ class _NoStore(AbstractContextManager["_NoStore"]):
     def add(self, table: str, rows: Iterable[tuple[Any, ...]]) -> None:
         pass
 
-    def finish(self, status: str, **ending: Any) -> None:
+    def finish(self, status: str, **results: Any) -> None:
         pass
 
     def __exit__(self, *exception: object) -> None:

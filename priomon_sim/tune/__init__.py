@@ -1,1 +1,1 @@
-"""Searching the settings that meet goals at the least cost."""
+"""The search for the cheapest settings that meet given goals."""

@@ -1,9 +1,7 @@
-"""What a search found: the frontier as a table and a picture, the files of the chosen settings, or
-how far off the goals were.
+"""Presents the result of a search: the Pareto frontier as a table and a plot, and settings files.
 
-The settings are written as a scenario to run, and as the settings file of agents. An agent has
-fewer settings than a scenario. What it cannot be told, and what only whoever runs it knows, is said
-in comments.
+The chosen settings are written as a scenario and as a settings file for agents. Agents support
+fewer settings than scenarios, so comments in their file list what it leaves out.
 """
 
 from __future__ import annotations
@@ -11,13 +9,12 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, fields
-from operator import add
 from pathlib import Path
 from typing import Any
 
 from priomon_core.config import SECOND
 from priomon_core.metrics import BUILT_IN, Metric
-from priomon_results.formatting import Findings, Section, format_number
+from priomon_results.formatting import Findings, Section, format_count, format_number
 from priomon_results.measure.catalog import Measure, format_quantity, measure_identifier
 from priomon_results.stats.quantiles import Estimate, finite_or_none
 from priomon_results.sweep.table import with_unit
@@ -26,17 +23,15 @@ from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.gossip import Detection, Gossip
 from priomon_sim.tune.search import Trial, TuningProblem
 
-PUSH_SETTINGS = ("flushes", "repair", "hot", "degree")  # what agents are told beside the strategy
-NO_VALUE = "it has no value, because it did not happen in at least one run"
+PUSH_SETTINGS = ("flushes", "repair", "hot", "degree")  # strategy parameters that agents support
 DETECTION_TIMES = ("probe_timeout", "tombstone")
-PER_MACHINE_HINT = (
-    "Add what is each machine's own: name, bind, seeds and key_file, here or as flags."
-)
+NO_VALUE = "no value, because the measured event did not occur in at least one run"
+PER_MACHINE_HINT = "Add each machine's name, bind, seeds and key_file, here or as flags."
 
 
 @dataclass(frozen=True, slots=True)
 class TuningResult:
-    """The trials of a search, the best one first, and the command that searched."""
+    """The trials of a search, best first, and the command line that started it."""
 
     problem: TuningProblem
     trials: Sequence[Trial]
@@ -44,303 +39,294 @@ class TuningResult:
 
     @property
     def best(self) -> Trial:
-        """The trial that is chosen, if it is feasible."""
+        """The best trial. Its settings are chosen if it meets all goals."""
         return self.trials[0]
 
     @property
     def original(self) -> Trial:
-        """The scenario as it is."""
-        return next(
-            trial for trial in self.trials if trial.candidate == self.problem.space.candidate()
-        )
+        """The trial of the unchanged scenario."""
+        candidate = self.problem.space.candidate()
+        return next(trial for trial in self.trials if trial.candidate == candidate)
 
     def frontier(self) -> list[Trial]:
-        """The trials that no other one beats in both the first goal and the objective, among those
-        that meet all other goals.
+        """Return the Pareto-optimal trials for the objective and the trade-off goal's measure.
+
+        Only trials that meet all other goals count. The result is sorted by that measure.
         """
-        across = self.problem.tradeoff_index
-        sign = 1 if self.problem.goals[across].relation == "<=" else -1
-        eligible = [
-            trial
-            for trial in self.trials
-            if not any((*trial.misses[:across], *trial.misses[across + 1 :]))
-        ]
-        found: list[Trial] = []
-        for trial in sorted(
-            eligible, key=lambda trial: (sign * trial.worst[across], trial.cost, trial.number)
-        ):
-            if math.isfinite(trial.worst[across]) and trial.cost < (
-                found[-1].cost if found else math.inf
-            ):
-                found.append(trial)
-        return found[::sign]
+        index = self.problem.tradeoff_index
+        sign = 1 if self.problem.goals[index].relation == "<=" else -1
+        eligible = []
+        for trial in self.trials:
+            other_misses = (*trial.misses[:index], *trial.misses[index + 1 :])
+            if not any(other_misses) and math.isfinite(trial.worst[index]):
+                eligible.append(trial)
+        eligible.sort(key=lambda trial: (sign * trial.worst[index], trial.cost, trial.number))
+
+        # Going from the best value of the measure to the worst, keep each new lowest cost.
+        frontier = []
+        lowest_cost = math.inf
+        for trial in eligible:
+            if trial.cost < lowest_cost:
+                frontier.append(trial)
+                lowest_cost = trial.cost
+        return frontier[::sign]
 
     def findings(self, runs: int, files: Sequence[Path]) -> Findings:
-        """The frontier, with the chosen settings and the scenario's own among it."""
-        space, goals, objective = self.problem.space, self.problem.goals, self.problem.objective
-        names, measures = (
-            [axis.name for axis in space.axes],
-            [*(goal.measure for goal in goals), objective],
-        )
-        rows, plain = [], {}
-        for trial in dict.fromkeys([*self.frontier(), self.best, self.original]):
-            role = (
-                ("chosen" if trial.feasible else "best")
-                if trial is self.best
-                else "yours"
-                if trial is self.original
-                else ""
-            )
-            chosen, figures = (
-                dict(trial.candidate),
-                [*map(finite_or_none, (*trial.worst, trial.cost))],
-            )
-            cells = ["no value" if value is None else format_number(value) for value in figures]
-            missed = [
-                " missed" if miss and math.isfinite(miss) else "" for miss in (*trial.misses, 0)
-            ]
-            rows.append(
-                [
-                    role,
-                    *(str(chosen.get(name, "-")) for name in names),
-                    *map(add, cells, missed),
-                    str(trial.seeds),
-                ]
-            )
-            known = dict(
-                zip(
-                    (measure_identifier(measure.name) for measure in measures), figures, strict=True
-                )
-            )
-            plain[trial] = {
-                "choices": chosen,
-                "measures": known,
-                "feasible": trial.feasible,
-                "seeds": trial.seeds,
-            }
-        headings = [
-            "",
-            *names,
-            *(with_unit(measure.name, measure.unit) for measure in measures),
-            "seeds",
-        ]
+        """Return the terminal output and the JSON document.
+
+        `runs` counts the newly computed runs.
+        """
+        frontier = self.frontier()
         document = {
-            "goals": [str(goal) for goal in goals],
-            "minimise": measure_identifier(objective.name),
+            "goals": [str(goal) for goal in self.problem.goals],
+            "minimise": measure_identifier(self.problem.objective.name),
             "feasible": self.best.feasible,
-            "best": plain[self.best],
-            "own": plain[self.original],
+            "best": self._to_json(self.best),
+            "own": self._to_json(self.original),
             "frontier": [
-                {"chosen": trial is self.best and trial.feasible, **plain[trial]}
-                for trial in self.frontier()
+                {"chosen": self._is_chosen(trial), **self._to_json(trial)} for trial in frontier
             ],
             "trials": len(self.trials),
             "runs": runs,
             "files": [str(file) for file in files],
         }
-        sentences = [f"{len(self.trials)} trials, {runs:,} runs done now", *map(str, files)]
-        return Findings(
-            sentences,
-            [Section(f"{self.problem.plan.scenario.name}: the frontier", headings, rows)],
-            document,
+        headings = ["", *(axis.name for axis in self.problem.space.axes)]
+        headings += [with_unit(measure.name, measure.unit) for measure in self._measures()]
+        headings.append("seeds")
+        rows = [
+            self._to_row(trial) for trial in dict.fromkeys([*frontier, self.best, self.original])
+        ]
+        table = Section(f"{self.problem.plan.scenario.name}: best trade-offs", headings, rows)
+
+        sentences = []
+        if self.best.feasible:
+            sentences.append(f"chosen: {_format_candidate(self.best)}")
+        sentences.append(
+            f"{format_count(len(self.trials), 'trial')}, {format_count(runs, 'new run')}"
         )
+        sentences += [f"wrote {file}" for file in files]
+        return Findings(sentences, [table], document)
+
+    def _is_chosen(self, trial: Trial) -> bool:
+        return trial is self.best and trial.feasible
+
+    def _measures(self) -> list[Measure]:
+        """Return the measures of the goals, followed by the objective."""
+        return [*(goal.measure for goal in self.problem.goals), self.problem.objective]
+
+    def _to_json(self, trial: Trial) -> dict[str, Any]:
+        measures = {}
+        for measure, value in zip(self._measures(), (*trial.worst, trial.cost), strict=True):
+            measures[measure_identifier(measure.name)] = finite_or_none(value)
+        return {
+            "choices": dict(trial.candidate),
+            "measures": measures,
+            "feasible": trial.feasible,
+            "seeds": trial.seeds,
+        }
+
+    def _to_row(self, trial: Trial) -> list[str]:
+        if trial is self.best:
+            label = "chosen" if trial.feasible else "best"
+        elif trial is self.original:
+            label = "yours"
+        else:
+            label = ""
+        choices = dict(trial.candidate)
+        row = [label, *(str(choices.get(axis.name, "-")) for axis in self.problem.space.axes)]
+        for value, miss in zip((*trial.worst, trial.cost), (*trial.misses, 0), strict=True):
+            if not math.isfinite(value):
+                row.append("no value")
+            elif miss:
+                row.append(f"{format_number(value)} missed")
+            else:
+                row.append(format_number(value))
+        return [*row, str(trial.seeds)]
 
     def describe_misses(self) -> str:
-        """Which goals the best trial misses, and by how much."""
-        lines = ["no trial met all goals; the best one missed"]
+        """Return a message that lists the goals that the best trial missed, and by how much."""
+        lines = [f"No trial met all goals. The best one ({_format_candidate(self.best)}) missed:"]
         for goal, worst, miss in zip(
             self.problem.goals, self.best.worst, self.best.misses, strict=True
         ):
-            if miss:
-                found = (
-                    f"it was {_told(worst, goal.measure)}, {miss * 100:.3g} % off"
-                    if math.isfinite(worst)
-                    else NO_VALUE
-                )
-                lines.append(f"  {goal}: {found}")
-        values = ", ".join(f"{name}={value}" for name, value in self.best.candidate)
-        return "\n".join([*lines, f"with {values}; ease the goal, or try more (--trials)"])
+            if not math.isfinite(worst) and miss:
+                lines.append(f"  {goal}: {NO_VALUE}")
+            elif miss:
+                value = _format_value(worst, goal.measure)
+                lines.append(f"  {goal}: it was {value}, {miss * 100:.3g}% off")
+        lines.append("Relax the goals, or try more candidates with --trials.")
+        return "\n".join(lines)
 
     def write(self, folder: Path) -> list[Path]:
-        """Draw the picture, and write the settings if all goals are met; returns the files.
+        """Write the plot, and the settings files if all goals are met. Return the paths.
 
         Raises `OutputError`.
         """
-        plan, space = self.problem.plan, self.problem.space
-        drawn = self._draw(folder / "plots")
+        plots = self._plot(folder / "plots")
         if not self.best.feasible:
-            return drawn
-        chosen = plan.base.variant(space.values(self.best.candidate), plan.scenario.seed)
-        files = [folder / f"{chosen.name}-tuned.yaml", folder / f"{chosen.name}-agent.yaml"]
-        write_scenario(
-            chosen.model_copy(update={"name": f"{chosen.name}-tuned"}), files[0], self._about()
-        )
-        write_agent_file(chosen, files[1], self._about())
-        return [*drawn, *files]
+            return plots
+        plan = self.problem.plan
+        values = self.problem.space.values(self.best.candidate)
+        chosen = plan.base.variant(values, plan.scenario.seed)
+        scenario_file = folder / f"{chosen.name}-tuned.yaml"
+        agent_file = folder / f"{chosen.name}-agent.yaml"
+        comments = self._header_comments()
+        renamed = chosen.model_copy(update={"name": f"{chosen.name}-tuned"})
+        write_scenario(renamed, scenario_file, comments)
+        write_agent_file(chosen, agent_file, comments)
+        return [*plots, scenario_file, agent_file]
 
-    def _draw(self, folder: Path) -> list[Path]:
+    def _plot(self, folder: Path) -> list[Path]:
         from priomon_results.plots.chart import MUTED
         from priomon_results.plots.render import save_chart
         from priomon_results.sweep.frontier import ScatterPoint, plot_scatter
 
-        plan, space, objective, across = (
-            self.problem.plan,
-            self.problem.space,
-            self.problem.objective,
-            self.problem.tradeoff_index,
-        )
-        marks = []
+        plan = self.problem.plan
+        objective = self.problem.objective
+        index = self.problem.tradeoff_index
+        goal = self.problem.goals[index]
+        points = []
         for trial in sorted(self.trials, key=lambda trial: trial.number):
-            x, y = (Estimate(value, value, value) for value in (trial.worst[across], trial.cost))
-            ring = (
-                "chosen"
-                if trial is self.best and trial.feasible
-                else "the scenario's own"
-                if trial is self.original
-                else ""
-            )
-            strategy = dict(trial.candidate).get("strategy", space.strategy)
-            marks.append(ScatterPoint(x, y, strategy, trial.feasible, 6 + trial.seeds, ring))
-        goal = self.problem.goals[across]
+            x, y = (Estimate(value, value, value) for value in (trial.worst[index], trial.cost))
+            ring_label = ""
+            if self._is_chosen(trial):
+                ring_label = "chosen"
+            elif trial is self.original:
+                ring_label = "your scenario"
+            strategy = dict(trial.candidate).get("strategy", self.problem.space.strategy)
+            points.append(ScatterPoint(x, y, strategy, trial.feasible, 6 + trial.seeds, ring_label))
         chart = plot_scatter(
             f"Tuning of {plan.scenario.name}",
             f"{len(self.trials)} trials · up to {len(plan.seeds)} seeds · PrioMon {code_version()}",
-            {"": marks},
-            f"{with_unit(goal.measure.name, goal.measure.unit)}, worst of the seeds",
-            f"{with_unit(objective.name, objective.unit)}, median of the seeds",
+            {"": points},
+            f"{with_unit(goal.measure.name, goal.measure.unit)}, worst seed",
+            f"{with_unit(objective.name, objective.unit)}, median over the seeds",
         )
+        frontier = self.frontier()
         for panel in chart.panels:
-            if edge := self.frontier():
-                panel.line(
-                    [trial.worst[across] for trial in edge],
-                    [trial.cost for trial in edge],
-                    MUTED,
-                    "frontier",
-                    1.2,
-                )
+            if frontier:
+                xs = [trial.worst[index] for trial in frontier]
+                panel.line(xs, [trial.cost for trial in frontier], MUTED, "frontier", 1.2)
             panel.line([goal.limit] * 2, [-math.inf, math.inf], MUTED, f"goal: {goal}", 1, "5 3")
         folder.mkdir(parents=True, exist_ok=True)
         return save_chart(chart, folder / "frontier")
 
-    def _about(self) -> list[str]:
-        """Where the settings come from, and what they came to."""
-        seeds, goals, objective = (
-            self.problem.plan.seeds,
-            self.problem.goals,
-            self.problem.objective,
-        )
+    def _header_comments(self) -> list[str]:
+        """Return comments that say how the settings were found and what they achieved."""
+
+        def describe(measure: Measure, value: float) -> str:
+            return f"{measure_identifier(measure.name)} {_format_value(value, measure)}"
+
+        seeds = self.problem.plan.seeds
+        goals = self.problem.goals
         worst = [
-            f"{measure_identifier(goal.measure.name)} {_told(value, goal.measure)}"
+            describe(goal.measure, value)
             for goal, value in zip(goals, self.best.worst, strict=True)
         ]
         return [
             "Written by: " + self.command.replace("\n", " "),
             (
-                f"Goals: {', '.join(map(str, goals))}. They were met with the seeds {seeds.start} "
-                f"to {seeds.stop - 1}:"
+                f"Goals: {', '.join(map(str, goals))}; met with seeds {seeds.start} to "
+                f"{seeds.stop - 1}."
             ),
-            (
-                f"at worst {', '.join(worst)}; in the median {measure_identifier(objective.name)} "
-                f"{_told(self.best.cost, objective)}."
-            ),
+            f"Worst seed: {', '.join(worst)}.",
+            f"Median: {describe(self.problem.objective, self.best.cost)}.",
         ]
 
 
-def _told(value: float, measure: Measure) -> str:
-    """A value with its unit."""
+def _format_candidate(trial: Trial) -> str:
+    return ", ".join(f"{name}={value}" for name, value in trial.candidate)
+
+
+def _format_value(value: float, measure: Measure) -> str:
+    """Format a value with three significant digits and the measure's unit."""
     return format_quantity(float(f"{value:.3g}"), measure.unit)
 
 
-def write_agent_file(scenario: Scenario, path: Path, about: Sequence[str] = ()) -> None:
-    """Write the settings file of agents that do what the nodes of a scenario did.
+def write_agent_file(scenario: Scenario, path: Path, comments: Sequence[str] = ()) -> None:
+    """Write a settings file that makes agents behave like a scenario's nodes.
 
     Raises `OutputError`.
     """
-    write_settings(agent_settings(scenario), path, [*about, PER_MACHINE_HINT, *_untold(scenario)])
+    all_comments = [*comments, PER_MACHINE_HINT, *_describe_omissions(scenario)]
+    write_settings(agent_settings(scenario), path, all_comments)
 
 
 def agent_settings(scenario: Scenario) -> dict[str, Any]:
-    """What an agent is told, as its settings file has it: times in seconds, metrics where they
-    differ from the built-in ones.
+    """Convert a scenario to agent settings, with times in seconds.
+
+    Strategy parameters and metrics are included only where they differ from the defaults.
     """
-    gossip, detection = scenario.gossip, scenario.detection
-    told: dict[str, Any] = {"period": gossip.period / SECOND, "fanout": gossip.fanout}
-    told["sample_every"] = (scenario.sample_every or gossip.period) / SECOND
+    gossip = scenario.gossip
+    settings: dict[str, Any] = {
+        "period": gossip.period / SECOND,
+        "fanout": gossip.fanout,
+        "sample_every": (scenario.sample_every or gossip.period) / SECOND,
+    }
     defaults = Gossip()
-    told |= {
-        name: getattr(gossip, name)
-        for name in ("strategy", *PUSH_SETTINGS)
-        if getattr(gossip, name) != getattr(defaults, name)
-    }
-    told["detector"] = detection.detector
+    for name in ("strategy", *PUSH_SETTINGS):
+        if getattr(gossip, name) != getattr(defaults, name):
+            settings[name] = getattr(gossip, name)
+
+    detection = scenario.detection
+    settings["detector"] = detection.detector
     if detection.detector != "none":
-        told |= {"suspicion": detection.suspicion}
-        told |= {name: getattr(detection, name) / SECOND for name in DETECTION_TIMES}
+        settings["suspicion"] = detection.suspicion
+        for name in DETECTION_TIMES:
+            settings[name] = getattr(detection, name) / SECOND
+
     enabled = {metric.name: metric for metric in scenario.enabled_metrics()}
-    changed = {
-        metric.name: _changes(enabled[metric.name], metric)
-        for metric in BUILT_IN
-        if metric.name in enabled
-    }
-    if metrics := {name: changes for name, changes in changed.items() if changes}:
-        told["metrics"] = metrics
-    if missing := [metric.name for metric in BUILT_IN if metric.name not in enabled]:
-        told["disable"] = missing
-    return told
+    metrics = {}
+    disabled = []
+    for built_in in BUILT_IN:
+        if built_in.name not in enabled:
+            disabled.append(built_in.name)
+        elif changes := _metric_changes(enabled[built_in.name], built_in):
+            metrics[built_in.name] = changes
+    if metrics:
+        settings["metrics"] = metrics
+    if disabled:
+        settings["disable"] = disabled
+    return settings
 
 
-def _changes(metric: Metric, built_in: Metric) -> dict[str, Any]:
-    """The keys of a metric that differ from those of the built-in one."""
-    names = [one.name for one in fields(Metric) if one.init]
-    values = {
-        name: getattr(metric, name)
-        for name in names
-        if getattr(metric, name) != getattr(built_in, name)
-    }
-    return {
-        name: value.name.lower() if name == "priority" else value for name, value in values.items()
-    }
+def _metric_changes(metric: Metric, built_in: Metric) -> dict[str, Any]:
+    """Return the settings in which a metric differs from its built-in definition."""
+    changes = {}
+    for name in (field.name for field in fields(Metric) if field.init):
+        value = getattr(metric, name)
+        if value != getattr(built_in, name):
+            changes[name] = value.name.lower() if name == "priority" else value
+    return changes
 
 
-def _untold(scenario: Scenario) -> list[str]:
-    """What the file cannot say."""
-    told = {
-        "sealed",
-        "period",
-        "fanout",
-        "strategy",
-        "detector",
-        "suspicion",
-        *PUSH_SETTINGS,
-        *DETECTION_TIMES,
-    }
-    changed = []
-    for part, ours, theirs in (
+def _describe_omissions(scenario: Scenario) -> list[str]:
+    """Return comments about the parts of a scenario that an agent's file cannot express."""
+    supported = {"sealed", "period", "fanout", "strategy", "detector", "suspicion"}
+    supported.update(PUSH_SETTINGS, DETECTION_TIMES)
+    sections = (
         ("gossip", scenario.gossip, Gossip()),
         ("detection", scenario.detection, Detection()),
-    ):
-        changed += [
-            f"{part}.{name}"
-            for name, value in ours
-            if name not in told and value != getattr(theirs, name)
-        ]
-    built_in = {metric.name for metric in BUILT_IN}
-    custom = [metric for metric in scenario.enabled_metrics() if metric.name not in built_in]
-    result = (
-        [f"The scenario changes {', '.join(changed)}, which agents cannot be told."]
-        if changed
-        else []
     )
-    result += [
-        (
-            f"{metric.name} ({metric.unit}, bound {metric.bound:g}) is missing: "
-            "add it with what measures it."
-        )
-        for metric in custom
-    ]
+    unsupported = []
+    for section, settings, defaults in sections:
+        for name, value in settings:
+            if name not in supported and value != getattr(defaults, name):
+                unsupported.append(f"{section}.{name}")
+
+    comments = []
+    if unsupported:
+        comments.append(f"The scenario sets {', '.join(unsupported)}, which agents do not support.")
+    built_in = {metric.name for metric in BUILT_IN}
+    for metric in scenario.enabled_metrics():
+        if metric.name not in built_in:
+            comments.append(
+                f"Add the custom metric {metric.name} ({metric.unit}, "
+                f"bound {metric.bound:g}) together with its source."
+            )
     if scenario.detection.detector == "none":
-        result.append(
-            "The scenario has no failure detection, so these agents judge nobody; with detector: "
-            "swim they send more."
+        comments.append(
+            "The scenario has no failure detection, so these agents will not notice dead "
+            "machines. `detector: swim` turns it on and adds traffic."
         )
-    return result
+    return comments

@@ -1,12 +1,11 @@
-"""Which candidates are tried next.
+"""Chooses the candidates that a search tries.
 
-Two thirds come from Optuna's tree-structured Parzen estimator, or without Optuna from a Latin
-hypercube. The rest are steps from the best candidate so far to those beside it, because few samples
-of a large space hit the best place itself. The scenario as it is comes first.
+The unchanged scenario comes first. Two thirds of the trials come from Optuna's tree-structured
+Parzen estimator (TPE), or from a Latin hypercube if Optuna is not installed. The rest is a local
+search around the best candidate, because a few samples of a large space rarely hit the optimum.
 
-Candidates come in batches whose size does not depend on how many can be run at once. So they follow
-from the scenario, the goals and the results alone, and a search that was interrupted takes the same
-way again.
+The batch size does not depend on the number of workers. The candidates therefore depend only on the
+scenario, the goals and the results, and a resumed search proposes the same ones again.
 """
 
 from __future__ import annotations
@@ -23,38 +22,35 @@ from priomon_sim.tune.space import Candidate, Scores, SearchSpace
 
 MIN_OPTUNA = 5  # the first major version with Trial.set_constraint
 BATCH_SIZE = 8
-EXPLORATION_SHARE = 2 / 3  # of the trials, before the steps
-# Suggestions in a row that are known already, after which the estimator has no new ones.
-MAX_REPEATS = 100
-MAX_MISS = 1e9  # an infinite one would spoil the estimator's arithmetic
+EXPLORATION_SHARE = 2 / 3  # of the trials; the local search gets the rest
+MAX_REPEATS = 100  # duplicate suggestions per batch, after which TPE counts as exhausted
+MAX_MISS = 1e9  # TPE cannot handle an infinite constraint violation
 
 
 class SamplerError(PriomonError):
-    """A sampler cannot be used here."""
+    """The requested sampler is not available."""
 
 
 def propose_candidates(
     sampler: str | None, space: SearchSpace, trials: int, seed: int, scores: Scores
 ) -> Iterator[list[Candidate]]:
-    """Batches of candidates, `trials` in all if there are so many. `scores` has to hold those of a
-    batch before the next is asked for.
+    """Return an iterator over batches of candidates, with at most `trials` candidates in total.
 
-    `sampler` is `tpe` or `sample_latin`; None: the first of them that can be used. Raises
-    `SamplerError`.
+    The caller must add the results of each batch to `scores` before it takes the next. `sampler` is
+    "tpe", "latin", or None for TPE if it is available. Raises `SamplerError`.
     """
-    explored = math.ceil(EXPLORATION_SHARE * trials)
+    exploration_trials = math.ceil(EXPLORATION_SHARE * trials)
     optuna = None if sampler == "latin" else _usable_optuna()
-    if optuna is None and sampler == "tpe":
+    if optuna is not None:
+        exploration = sample_tpe(optuna, space, exploration_trials, seed, scores)
+    elif sampler == "tpe":
         raise SamplerError(
             f"--sampler tpe needs Optuna {MIN_OPTUNA} or later; in a clone of PrioMon: "
             "pip install '.[tune]'"
         )
-    first = (
-        sample_tpe(optuna, space, explored, seed, scores)
-        if optuna
-        else sample_latin(space, explored, seed)
-    )
-    return chain(first, search_locally(space, trials, scores))
+    else:
+        exploration = sample_latin(space, exploration_trials, seed)
+    return chain(exploration, search_locally(space, trials, scores))
 
 
 def _usable_optuna() -> Any:
@@ -68,42 +64,29 @@ def _usable_optuna() -> Any:
 
 
 def sample_latin(space: SearchSpace, trials: int, seed: int) -> Iterator[list[Candidate]]:
-    """A Latin hypercube over all axes, so that each choice of an axis is met its share of the
-    times.
-    """
-    found = {space.candidate(): None}
-    for point in sample_unit_cube([axis.name for axis in space.axes], trials - 1, seed, latin=True):
-        choices = {
-            axis.name: [*axis.choices][int(point[axis.name] * len(axis.choices))]
-            for axis in space.axes
-        }
-        found[space.candidate(**choices)] = None
-    for first in range(0, len(found), BATCH_SIZE):
-        yield [*found][first : first + BATCH_SIZE]
+    """Yield batches from a Latin hypercube, which uses all choices of an axis about equally often."""
+    candidates = [space.candidate()]
+    names = [axis.name for axis in space.axes]
+    for point in sample_unit_cube(names, trials - 1, seed, latin=True):
+        choices = {}
+        for axis in space.axes:
+            index = int(point[axis.name] * len(axis.choices))
+            choices[axis.name] = list(axis.choices)[index]
+        candidates.append(space.candidate(**choices))
+    unique = list(dict.fromkeys(candidates))
+    for start in range(0, len(unique), BATCH_SIZE):
+        yield unique[start : start + BATCH_SIZE]
 
 
 def sample_tpe(
     optuna: Any, space: SearchSpace, trials: int, seed: int, scores: Scores
 ) -> Iterator[list[Candidate]]:
-    """What Optuna's estimator suggests, with the goals as a constraint."""
+    """Yield batches that Optuna's TPE sampler suggests, with the goals as a constraint."""
     optuna.logging.set_verbosity(optuna.logging.WARNING)
     study = optuna.create_study(sampler=optuna.samplers.TPESampler(seed=seed))
-    study.enqueue_trial({axis.name: [*axis.choices].index(axis.original) for axis in space.axes})
+    study.enqueue_trial({axis.name: list(axis.choices).index(axis.original) for axis in space.axes})
 
-    def suggested(trial: Any) -> Candidate:
-        choices = {}
-        for axis in space.axes:
-            indices = range(len(axis.choices))
-            categorical = axis.name == "strategy"
-            index = (
-                trial.suggest_categorical(axis.name, indices)
-                if categorical
-                else trial.suggest_int(axis.name, 0, indices[-1])
-            )
-            choices[axis.name] = [*axis.choices][index]
-        return space.candidate(**choices)
-
-    def tell(trial: Any, candidate: Candidate) -> None:
+    def report(trial: Any, candidate: Candidate) -> None:
         miss, cost = scores.get(candidate, (math.inf, math.inf))
         if math.isfinite(cost):
             trial.set_constraint("goals", min(miss, MAX_MISS))
@@ -112,28 +95,40 @@ def sample_tpe(
             study.tell(trial, state=optuna.trial.TrialState.FAIL)
 
     while True:
-        asked: dict[Candidate, Any] = {}
+        batch: dict[Candidate, Any] = {}
         repeats = 0
-        while len(asked) < min(BATCH_SIZE, trials - len(scores)) and repeats < MAX_REPEATS:
+        while len(batch) < min(BATCH_SIZE, trials - len(scores)) and repeats < MAX_REPEATS:
             trial = study.ask()
-            candidate = suggested(trial)
-            if candidate in scores or candidate in asked:
+            candidate = _suggest_candidate(trial, space)
+            if candidate in scores or candidate in batch:
                 repeats += 1
-                tell(trial, candidate)
+                report(trial, candidate)
             else:
-                asked[candidate] = trial
-        if not asked:
+                batch[candidate] = trial
+        if not batch:
             return
-        yield [*asked]
-        for candidate, trial in asked.items():
-            tell(trial, candidate)
+        yield list(batch)
+        for candidate, trial in batch.items():
+            report(trial, candidate)
+
+
+def _suggest_candidate(trial: Any, space: SearchSpace) -> Candidate:
+    """Let an Optuna trial pick an index on each axis. All axes except the strategy are ordered."""
+    choices = {}
+    for axis in space.axes:
+        if axis.name == "strategy":
+            index = trial.suggest_categorical(axis.name, range(len(axis.choices)))
+        else:
+            index = trial.suggest_int(axis.name, 0, len(axis.choices) - 1)
+        choices[axis.name] = list(axis.choices)[index]
+    return space.candidate(**choices)
 
 
 def search_locally(space: SearchSpace, trials: int, scores: Scores) -> Iterator[list[Candidate]]:
-    """New candidates beside the best one so far."""
+    """Yield batches of untried neighbours of the best candidate, until there are none left."""
     while len(scores) < trials:
         best = min(scores, key=scores.__getitem__)
-        new = [candidate for candidate in space.neighbours(best) if candidate not in scores]
-        if not new:
+        untried = [candidate for candidate in space.neighbours(best) if candidate not in scores]
+        if not untried:
             return
-        yield new[: min(BATCH_SIZE, trials - len(scores))]
+        yield untried[: min(BATCH_SIZE, trials - len(scores))]

@@ -1,14 +1,11 @@
-"""The search: candidates with one seed each, then a race of the best with more, by successive
-halving.
+"""Searches by successive halving: each candidate runs with one seed, and the best get more seeds.
 
-What is saved on candidates that will not win is seeds, and nothing else. All candidates meet the
-same first seed, so the same graph, load and luck, and a run with it counts in the end too; shorter
-runs would be cheaper still, but they judge some candidates otherwise (results/README.md). After the
-first seed a third goes on with up to three times the seeds, and so forth. What is chosen has met
-the goals with all seeds, so whoever leads with fewer is run with the others first.
+Weak candidates save only seeds. Shorter runs would be cheaper still, but they misjudge some
+candidates (see results/README.md). All candidates use the same first seed, and so the same graph,
+workload and random losses. In each later round, the best third runs with three times as many seeds.
+A candidate is chosen only after it has run with all seeds.
 
-A search is a sweep that chooses its next points. Every result is stored as it comes, and found
-there when the same search is begun again.
+A search is stored as a sweep whose points are added batch by batch, so it can be resumed.
 """
 
 from __future__ import annotations
@@ -24,27 +21,29 @@ from priomon_results.measure.catalog import Goal, Measure
 from priomon_results.stats.quantiles import median
 from priomon_results.store import Store
 from priomon_results.sweep.store import planned_points, reset_failed_points
+from priomon_sim.runner.progress import RunCounts
 from priomon_sim.scenario.document import Scenario, load, read_source, validate_source
 from priomon_sim.scenario.sweep import Sweep
 from priomon_sim.scenario.units import DURATION
 from priomon_sim.scenario.workload import Trace
 from priomon_sim.sweeps.goals import available_measures, find_measure, parse_goals
 from priomon_sim.sweeps.plan import BaseScenario, Plan, Point, fill_missing_values
-from priomon_sim.sweeps.run import ProgressCallback, RunCounts, SweepPool, run_sweep, store_plan
+from priomon_sim.sweeps.run import ProgressCallback, SweepPool, run_sweep, store_plan
 from priomon_sim.tune.space import Candidate, Scores, SearchSpace, make_search_space
 
-# Of the candidates, one in so many goes on to the next rung, with so many times the seeds.
+# Each round divides the number of candidates, and multiplies the number of seeds, by this factor.
 REDUCTION_FACTOR = 3
-GOLDEN_RATIO = 0.618  # its multiples spread evenly over the time between two samples
+# Probes at this multiple of the sampling interval cover all phases of the sampling cycle evenly.
+GOLDEN_RATIO = 0.618
 
 
 class TuneError(PriomonError):
-    """The search found nothing that could be run."""
+    """No trial produced a value for the measure that is minimised."""
 
 
 @dataclass(frozen=True, slots=True)
 class TuningProblem:
-    """What is searched, and for what. `plan` says how to run it and has no points yet."""
+    """A search space, goals, and the measure to minimise. `plan` has no points yet."""
 
     plan: Plan
     space: SearchSpace
@@ -52,12 +51,12 @@ class TuningProblem:
 
     @property
     def goals(self) -> Sequence[Goal]:
-        """What has to hold."""
+        """The goals that a trial must meet."""
         return self.plan.goals
 
     @property
     def tradeoff_index(self) -> int:
-        """The index of the goal whose measure is weighed against the objective."""
+        """The index of the goal that the frontier trades off against the objective."""
         return next(
             index for index, goal in enumerate(self.goals) if goal.measure != self.objective
         )
@@ -68,60 +67,59 @@ def load_problem(
     overrides: Sequence[tuple[str, str]],
     goals: Sequence[str],
     minimise: str,
-    kept: Sequence[str],
+    fixed_axes: Sequence[str],
     seeds: range | int,
 ) -> TuningProblem:
-    """The problem of the scenario file at `path`, after `--set` pairs; `seeds` may be a number of
-    them, from the scenario's on.
+    """Load a scenario file with `--set` pairs, and build the tuning problem for it.
 
-    Raises `ScenarioError` and `SettingError`.
+    An integer for `seeds` means that many seeds, starting with the scenario's. Raises
+    `ScenarioError` and `SettingError`.
     """
-    source, _ = read_source(path, [*overrides, *_steady(load(path, overrides))])
+    pinned = _pin_sampling(load(path, overrides))
+    source, _ = read_source(path, [*overrides, *pinned])
     scenario = validate_source(source, path.parent)
-    known = available_measures(scenario)
-    wanted = parse_goals(goals, known)
+    measures = available_measures(scenario)
+    parsed_goals = parse_goals(goals, measures)
     try:
-        objective = find_measure(minimise, known)
+        objective = find_measure(minimise, measures)
     except SettingError as error:
         raise SettingError(f"--minimise {minimise}: {error}") from None
-    if all(goal.measure == objective for goal in wanted):
+    if all(goal.measure == objective for goal in parsed_goals):
         raise SettingError(
-            f"--goal: found no goal but on {minimise}, which is minimised; "
-            "expected one on what that must not harm"
+            f"--goal: all goals are about {minimise}, which is being minimised; "
+            "add a goal for another measure"
         )
     base = BaseScenario(source, path.parent, (scenario.sweep or Sweep()).time_limit)
-    space = make_search_space(base, scenario, wanted, kept)
+    space = make_search_space(base, scenario, parsed_goals, fixed_axes)
     if isinstance(seeds, int):
         seeds = range(scenario.seed, scenario.seed + seeds)
-    return TuningProblem(Plan(base, scenario, space.paths, [], seeds, wanted), space, objective)
+    plan = Plan(base, scenario, space.paths, [], seeds, parsed_goals)
+    return TuningProblem(plan, space, objective)
 
 
-def _steady(scenario: Scenario) -> list[tuple[str, str]]:
-    """Settings that keep a search from gaining by what it measures.
+def _pin_sampling(scenario: Scenario) -> list[tuple[str, str]]:
+    """Return `--set` pairs that stop a candidate from winning through the way it is measured.
 
-    Where a scenario samples once per period, a longer period would measure less, and look better
-    for it; so would looks that always come as long after the samples, because they miss whatever is
-    faster than that.
+    By default, nodes sample once per period, so a longer period would produce fewer updates. Probes
+    that are in step with the samples would always see the same phase, and miss any shorter lag.
     """
-    sample_every, look_every = (
-        scenario.sample_every or scenario.gossip.period,
-        scenario.measure.every,
-    )
-    fixed = {"sample_every": sample_every}
+    sample_interval = scenario.sample_every or scenario.gossip.period
+    probe_interval = scenario.measure.every
+    pinned = {"sample_every": sample_interval}
     if isinstance(scenario.workload, Trace) and scenario.workload.every is None:
-        fixed["workload.every"] = scenario.gossip.period
-    if sample_every % look_every == 0 or look_every % sample_every == 0:
-        fixed["measure.every"] = round(GOLDEN_RATIO * look_every)
-    return [(path, DURATION.format(time)) for path, time in fixed.items()]
+        pinned["workload.every"] = scenario.gossip.period
+    if sample_interval % probe_interval == 0 or probe_interval % sample_interval == 0:
+        pinned["measure.every"] = round(GOLDEN_RATIO * probe_interval)
+    return [(path, DURATION.format(duration)) for path, duration in pinned.items()]
 
 
 @dataclass(frozen=True, slots=True)
 class Trial:
-    """A candidate and what it came to. Trials are the better the smaller their `rank`.
+    """A candidate and its results over the seeds that it has run with.
 
-    `worst` has for each goal what its measure was with the seed that serves it least, `misses` by
-    which share of its limit that misses it. `cost` is the median of the objective. All are infinite
-    where a run failed or never came to a value.
+    For each goal, `worst` has the worst value of any seed, and `misses` has the fraction of the
+    limit by which that value misses the goal. `cost` is the median of the objective. A run that
+    failed or has no value counts as infinitely bad.
     """
 
     number: int
@@ -134,116 +132,118 @@ class Trial:
 
     @property
     def feasible(self) -> bool:
-        """Whether all goals are met with every seed that was run, and none failed."""
+        """Whether all runs so far succeeded and met all goals."""
         return not any(self.misses) and math.isfinite(self.cost)
 
     @property
     def rank(self) -> tuple[float, float, int]:
-        """By how much the goals are missed in all, then the objective; of equals, the one that was
-        tried first.
-        """
-        return sum(self.misses) if math.isfinite(self.cost) else math.inf, self.cost, self.number
+        """A sort key that puts the best trial first: total miss, then cost, then trial number."""
+        total_miss = sum(self.misses) if math.isfinite(self.cost) else math.inf
+        return total_miss, self.cost, self.number
 
 
 def search(
     problem: TuningProblem,
-    choose: Callable[[Scores], Iterator[list[Candidate]]],
+    propose: Callable[[Scores], Iterator[list[Candidate]]],
     store: Store,
     pool: SweepPool,
     progress: ProgressCallback,
-    more: Callable[[], bool] = lambda: True,
+    has_time: Callable[[], bool] = lambda: True,
 ) -> tuple[list[Trial], int]:
-    """All trials, the best one first, and how many runs they took now.
+    """Run a search. Return all trials, best first, and the number of runs that this call computed.
 
-    `choose` makes batches of candidates from the scores of those before. `more` is asked before
-    each batch but the first whether there is time for it. The best trial has been run with all
-    seeds. What failed in an earlier search gets another chance.
+    `propose` yields batches of candidates, based on the scores so far. After the first batch, new
+    ones are tried only while `has_time()` is true. Stored runs are reused, and failed ones retried.
 
-    Raises `TuneError` if all have failed, and what `run_sweep` raises; what is stored by then is
-    not run again.
+    Raises `TuneError` if no trial has a cost, and the errors of `run_sweep`.
     """
-    plan, planned, runs = problem.plan, dict[Candidate, int](), 0  # with how many seeds
+    seed_counts: dict[Candidate, int] = {}
+    runs = 0
 
-    def run(candidates: Iterable[Candidate], seeds: int) -> list[Trial]:
-        """Run candidates with so many seeds, as far as that is not stored; returns all trials."""
+    def evaluate(candidates: Iterable[Candidate], seeds: int) -> list[Trial]:
+        """Run the candidates with the first `seeds` seeds, and return all trials, best first."""
         nonlocal runs
-        planned.update(dict.fromkeys(candidates, seeds))
-        sweep, before = store_plan(replace(plan, points=_points(problem, planned)), store), runs
+        seed_counts.update(dict.fromkeys(candidates, seeds))
+        sweep = store_plan(replace(problem.plan, points=_make_points(problem, seed_counts)), store)
+        earlier_runs = runs
 
-        def show(state: RunCounts) -> None:
-            progress(RunCounts(before + state.total, before + state.done, state.failed))
+        def show_total(counts: RunCounts) -> None:
+            progress(
+                RunCounts(earlier_runs + counts.total, earlier_runs + counts.done, counts.failed)
+            )
 
-        runs += run_sweep(sweep, store, pool, show, ["pending"]).total
-        return sorted(_trials(problem, planned, store, sweep), key=lambda trial: trial.rank)
+        runs += run_sweep(sweep, store, pool, show_total, ["pending"]).total
+        return sorted(
+            _read_trials(problem, seed_counts, store, sweep), key=lambda trial: trial.rank
+        )
 
-    reset_failed_points(store, store_plan(plan, store))
+    reset_failed_points(store, store_plan(problem.plan, store))
+
+    # Try every candidate with one seed.
     trials: list[Trial] = []
     scores: dict[Candidate, tuple[float, float]] = {}
-    batches = choose(scores)
-    while (not trials or more()) and (batch := next(batches, None)):
-        trials = run(batch, 1)
+    for batch in propose(scores):
+        trials = evaluate(batch, 1)
         scores |= {trial.candidate: trial.rank[:2] for trial in trials}
-    seeds, going_on, every = 1, len(trials), len(plan.seeds)
-    while seeds < every:
-        seeds, going_on = (
-            min(REDUCTION_FACTOR * seeds, every),
-            math.ceil(going_on / REDUCTION_FACTOR),
-        )
-        trials = run((trial.candidate for trial in trials[:going_on]), seeds)
-    while trials[0].seeds < every:
-        trials = run([trials[0].candidate], every)
+        if not has_time():
+            break
+
+    # Give ever fewer candidates ever more seeds.
+    all_seeds = len(problem.plan.seeds)
+    seeds = 1
+    survivors = len(trials)
+    while seeds < all_seeds:
+        seeds = min(REDUCTION_FACTOR * seeds, all_seeds)
+        survivors = math.ceil(survivors / REDUCTION_FACTOR)
+        trials = evaluate((trial.candidate for trial in trials[:survivors]), seeds)
+
+    # With more seeds, the finalists can fall behind a candidate that was dropped earlier.
+    while trials[0].seeds < all_seeds:
+        trials = evaluate([trials[0].candidate], all_seeds)
+
     if not math.isfinite(trials[0].cost):
-        why = trials[0].error or "no run failed, but it was never reached"
+        reason = trials[0].error or "no run failed, but the measured event never occurred"
         raise TuneError(
-            f"none of {len(trials)} trials came to a value of {problem.objective.name}; {why}"
+            f"none of the {len(trials)} trials produced a value for {problem.objective.name}; "
+            f"{reason}"
         )
     return trials, runs
 
 
-def _points(problem: TuningProblem, planned: Mapping[Candidate, int]) -> list[Point]:
+def _make_points(problem: TuningProblem, seed_counts: Mapping[Candidate, int]) -> list[Point]:
     settings = problem.plan.scenario.dump()
-    return [
-        Point(
-            number,
-            fill_missing_values(problem.space.values(candidate), problem.plan.paths, settings),
-            seeds=seeds,
-        )
-        for number, (candidate, seeds) in enumerate(planned.items(), 1)
-    ]
+    points = []
+    for number, (candidate, seeds) in enumerate(seed_counts.items(), 1):
+        values = fill_missing_values(problem.space.values(candidate), problem.plan.paths, settings)
+        points.append(Point(number, values, seeds=seeds))
+    return points
 
 
-def _trials(
-    problem: TuningProblem, planned: Mapping[Candidate, int], store: Store, sweep: int
+def _read_trials(
+    problem: TuningProblem, seed_counts: Mapping[Candidate, int], store: Store, sweep: int
 ) -> Iterator[Trial]:
-    """What candidates came to, with errors in the bounds that the scenario asks for."""
-    values: dict[tuple[int, str], list[float | None]] = defaultdict(list)
-    for number, name, value in store.query(
-        "SELECT number, measure, value FROM point_measure WHERE sweep = ?", sweep
-    ):
-        values[number, name].append(value)
+    """Yield each candidate's trial, computed from the stored runs."""
+    stored: dict[tuple[int, str], list[float | None]] = defaultdict(list)
+    query = "SELECT number, measure, value FROM point_measure WHERE sweep = ?"
+    for number, name, value in store.query(query, sweep):
+        stored[number, name].append(value)
     errors = {point.number: point.error for point in planned_points(store, sweep, ["failed"])}
-    for number, (candidate, seeds) in enumerate(planned.items(), 1):
-        width = dict(candidate).get("bounds", 1.0)
 
-        def found(
-            measure: Measure, number: int = number, seeds: int = seeds, width: float = width
-        ) -> list[float | None]:
-            factor = width if measure.unit == "bounds" else 1.0
-            known = [
-                None if value is None else value * factor for value in values[number, measure.name]
-            ]
-            return known + [None] * (seeds - len(known))  # runs that failed have no values
+    def values_of(measure: Measure, number: int, candidate: Candidate) -> list[float | None]:
+        # Convert errors from the candidate's scaled bounds back to the scenario's original ones.
+        factor = dict(candidate).get("bounds", 1.0) if measure.unit == "bounds" else 1.0
+        values = [
+            None if value is None else value * factor for value in stored[number, measure.name]
+        ]
+        failed_runs = seed_counts[candidate] - len(values)
+        return values + [None] * failed_runs
 
-        worst = tuple(goal.worst(found(goal.measure)) for goal in problem.goals)
+    for number, (candidate, seeds) in enumerate(seed_counts.items(), 1):
+        worst = tuple(
+            goal.worst(values_of(goal.measure, number, candidate)) for goal in problem.goals
+        )
         misses = tuple(
             goal.shortfall(value) for goal, value in zip(problem.goals, worst, strict=True)
         )
-        yield Trial(
-            number,
-            candidate,
-            seeds,
-            worst,
-            misses,
-            median(found(problem.objective)),
-            errors.get(number, ""),
-        )
+        cost = median(values_of(problem.objective, number, candidate))
+        yield Trial(number, candidate, seeds, worst, misses, cost, errors.get(number, ""))

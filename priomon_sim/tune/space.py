@@ -1,15 +1,14 @@
-"""What tuning may change, and which settings a choice stands for.
+"""The search space of tuning: the axes that can change, and the settings behind each choice.
 
-An axis is searched only where it can do what the goals ask without breaking what nobody asked to
-change. A bound is a promise to those who read the values, and so is the longest silence, which says
-how old an unchanged value may look. So bounds are searched only if a goal limits an error, which
-then counts in the bounds that the scenario asks for, and silences only if a goal limits the age.
+Error bounds and maximum silences are promises to the readers of a metric, so tuning must not relax
+them unnoticed. Bounds are searched only if a goal limits an error, which is then measured in the
+scenario's original bounds. Silences are searched only if a goal limits the age.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from priomon_core.config import SECOND, STRATEGIES
@@ -20,8 +19,8 @@ from priomon_sim.scenario.errors import ScenarioError, unknown_name_message
 from priomon_sim.scenario.units import DURATION, Values
 from priomon_sim.sweeps.plan import BaseScenario
 
-FACTORS = (0.25, 0.35, 0.5, 0.7, 1.0, 1.4, 2.0, 2.8, 4.0)  # of what the scenario says
-# Choices, and the strategies that an axis matters to (none: all).
+FACTORS = (0.25, 0.35, 0.5, 0.7, 1.0, 1.4, 2.0, 2.8, 4.0)  # applied to the scenario's own value
+# For each gossip setting: its choices, and the strategies that it affects (empty means all).
 GOSSIP_AXES: Mapping[str, tuple[tuple[Any, ...], tuple[str, ...]]] = {
     "fanout": ((1, 2, 3, 4), ()),
     "flushes": ((1, 2, 3, 4, 6, 8), ("rumor",)),
@@ -29,18 +28,17 @@ GOSSIP_AXES: Mapping[str, tuple[tuple[Any, ...], tuple[str, ...]]] = {
 }
 
 Candidate = tuple[tuple[str, Any], ...]
-"""The names of axes with a choice for each, for all axes that matter to the candidate's strategy.
-"""
+"""Pairs of axis name and choice, for the axes that affect the candidate's strategy."""
 Scores = Mapping[Candidate, tuple[float, float]]
-"""By how much each candidate that was tried missed the goals, and its cost; the smaller the better.
-"""
+"""Each tried candidate's total miss of the goals, and its cost. Smaller is better."""
 
 
 @dataclass(frozen=True, slots=True)
 class Axis:
-    """Choices in their order, each with the settings that it stands for; `own` is the scenario's.
+    """One dimension of the search space.
 
-    An axis matters to some strategies only, or to all of them if none is named.
+    `choices` maps each choice, in order, to the settings that it stands for. `original` is the
+    scenario's own choice. The axis affects only `strategies`, or all strategies if that is empty.
     """
 
     name: str
@@ -51,154 +49,153 @@ class Axis:
 
 @dataclass(frozen=True, slots=True)
 class SearchSpace:
-    """All combinations of the choices of all axes.
-
-    `strategy` is the scenario's, for a space in which that is no axis.
-    """
+    """All combinations of the axes' choices. `strategy` applies if the strategy is not an axis."""
 
     axes: tuple[Axis, ...]
     strategy: str
 
     @property
     def paths(self) -> tuple[str, ...]:
-        """The settings that any choice decides."""
-        return tuple(
-            dict.fromkeys(
-                path
-                for axis in self.axes
-                for settings in axis.choices.values()
-                for path in settings
-            )
-        )
+        """The paths of all settings that the search can change."""
+        paths: list[str] = []
+        for axis in self.axes:
+            for settings in axis.choices.values():
+                paths += settings
+        return tuple(dict.fromkeys(paths))
 
     def candidate(self, **choices: Any) -> Candidate:
-        """The candidate with these choices, and the scenario's own on all other axes."""
-        whole = {axis.name: choices.get(axis.name, axis.original) for axis in self.axes}
-        strategy = whole.get("strategy", self.strategy)
+        """Return the candidate with the given choices, and the original choice on all other axes."""
+        complete = {axis.name: choices.get(axis.name, axis.original) for axis in self.axes}
+        strategy = complete.get("strategy", self.strategy)
         return tuple(
-            (axis.name, whole[axis.name])
+            (axis.name, complete[axis.name])
             for axis in self.axes
             if not axis.strategies or strategy in axis.strategies
         )
 
     def neighbours(self, candidate: Candidate) -> list[Candidate]:
-        """The candidates one step away: the next choice of an axis either way, or any other
-        strategy.
-        """
-        chosen, found = dict(candidate), dict[Candidate, None]()
+        """Return the candidates that differ by one step on one axis, or by their strategy."""
+        current = dict(candidate)
+        neighbours = []
         for axis in self.axes:
-            if axis.name in chosen:
-                choices = [*axis.choices]
-                here = choices.index(chosen[axis.name])
-                near = choices if axis.name == "strategy" else choices[max(0, here - 1) : here + 2]
-                found |= {self.candidate(**chosen | {axis.name: choice}): None for choice in near}
-        found.pop(candidate, None)
-        return [*found]
+            if axis.name not in current:
+                continue
+            choices = list(axis.choices)
+            if axis.name != "strategy":  # strategies have no order, so all are adjacent
+                index = choices.index(current[axis.name])
+                choices = choices[max(0, index - 1) : index + 2]
+            neighbours += [self.candidate(**current | {axis.name: choice}) for choice in choices]
+        return [neighbour for neighbour in dict.fromkeys(neighbours) if neighbour != candidate]
 
     def values(self, candidate: Candidate) -> Values:
-        """The settings of a candidate."""
+        """Return the scenario settings that a candidate stands for."""
         axes = {axis.name: axis for axis in self.axes}
-        return {
-            path: value
-            for name, choice in candidate
-            for path, value in axes[name].choices[choice].items()
-        }
+        values: Values = {}
+        for name, choice in candidate:
+            values |= axes[name].choices[choice]
+        return values
 
 
 def make_search_space(
-    base: BaseScenario, scenario: Scenario, goals: Sequence[Goal], kept: Collection[str]
+    base: BaseScenario, scenario: Scenario, goals: Sequence[Goal], fixed_axes: Collection[str]
 ) -> SearchSpace:
-    """The axes that the goals leave open, without those that are `kept`, and without choices that
-    the scenario cannot take.
+    """Build the search space for the goals, without `fixed_axes` and without invalid choices.
 
-    Raises `SettingError` if there is no axis of a name in `kept`, or none is left.
+    Raises `SettingError` if a name in `fixed_axes` is unknown, or if no axis is left.
     """
 
-    def is_possible(values: Values) -> bool:
+    def is_valid(values: Values) -> bool:
         try:
             base.variant(values, scenario.seed)
         except ScenarioError:
             return False
         return True
 
-    axes = [*_axes(scenario, goals)]
-    for name in kept:
-        if name not in [axis.name for axis in axes]:
-            raise SettingError(
-                f"--keep {name}: {unknown_name_message('axis', name, [axis.name for axis in axes])}"
-            )
-    several = []
-    for axis in axes:
+    all_axes = list(_make_axes(scenario, goals))
+    names = [axis.name for axis in all_axes]
+    for name in fixed_axes:
+        if name not in names:
+            raise SettingError(f"--keep {name}: {unknown_name_message('axis', name, names)}")
+    axes = []
+    for axis in all_axes:
+        if axis.name in fixed_axes:
+            continue
         choices = {
             choice: values
             for choice, values in axis.choices.items()
-            if choice == axis.original or is_possible(values)
+            if choice == axis.original or is_valid(values)
         }
-        if axis.name not in kept and len(choices) > 1:
-            several.append(Axis(axis.name, choices, axis.original, axis.strategies))
-    if not several:
-        raise SettingError(f"--keep {', '.join(kept)}: nothing is left to tune; expected fewer")
-    return SearchSpace(tuple(several), scenario.gossip.strategy)
-
-
-def _axes(scenario: Scenario, goals: Sequence[Goal]) -> Iterator[Axis]:
-    gossip = scenario.gossip
-
-    def axis(name: str, choices: Iterable[Any], own: Any, strategies: tuple[str, ...] = ()) -> Axis:
-        return Axis(
-            name, {choice: {f"gossip.{name}": choice} for choice in choices}, own, strategies
+        if len(choices) > 1:
+            axes.append(replace(axis, choices=choices))
+    if not axes:
+        raise SettingError(
+            f"--keep {', '.join(fixed_axes)}: nothing is left to tune; keep fewer axes"
         )
+    return SearchSpace(tuple(axes), scenario.gossip.strategy)
 
-    yield axis("strategy", (gossip.strategy, *STRATEGIES.built_in), gossip.strategy)
+
+def _make_axes(scenario: Scenario, goals: Sequence[Goal]) -> Iterator[Axis]:
+    gossip = scenario.gossip
+    yield _gossip_axis("strategy", (gossip.strategy, *STRATEGIES.built_in), gossip.strategy)
+
     period = DURATION.format(gossip.period)
-    yield axis(
-        "period",
-        (period if factor == 1 else _rounded(gossip.period * factor) for factor in FACTORS),
-        period,
-    )
+    periods = [
+        period if factor == 1 else _round_duration(gossip.period * factor) for factor in FACTORS
+    ]
+    yield _gossip_axis("period", periods, period)
+
     for name, (choices, strategies) in GOSSIP_AXES.items():
-        own = getattr(gossip, name)
-        yield axis(name, sorted({*choices, own}), own, strategies)
-    names = {goal.measure.name for goal in goals}
-    if any("error" in name for name in names):
-        yield Axis("bounds", {factor: _bounds(factor, scenario) for factor in _widths(goals)}, 1.0)
-    if any(name.startswith("age ") for name in names):
-        yield Axis("silences", {factor: _silences(factor, scenario) for factor in FACTORS}, 1.0)
+        original = getattr(gossip, name)
+        yield _gossip_axis(name, sorted({*choices, original}), original, strategies)
+
+    measures = {goal.measure.name for goal in goals}
+    if any("error" in name for name in measures):
+        bounds = {factor: _scale_bounds(factor, scenario) for factor in _bound_factors(goals)}
+        yield Axis("bounds", bounds, 1.0)
+    if any(name.startswith("age ") for name in measures):
+        silences = {factor: _scale_silences(factor, scenario) for factor in FACTORS}
+        yield Axis("silences", silences, 1.0)
 
 
-def _rounded(nanoseconds: float) -> str:
-    """A duration of two digits."""
+def _gossip_axis(
+    name: str, choices: Iterable[Any], original: Any, strategies: tuple[str, ...] = ()
+) -> Axis:
+    settings = {choice: {f"gossip.{name}": choice} for choice in choices}
+    return Axis(name, settings, original, strategies)
+
+
+def _round_duration(nanoseconds: float) -> str:
+    """Format a duration with two significant digits."""
     return DURATION.format(max(1, int(float(f"{nanoseconds:.2g}"))))
 
 
-def _widths(goals: Sequence[Goal]) -> list[float]:
-    """How many times as wide as asked for bounds may be. A bounded filter uses its bound up, so the
-    largest error limits them.
+def _bound_factors(goals: Sequence[Goal]) -> list[float]:
+    """Return the factors for the error bounds that are worth trying.
 
-    Narrower ones cost bytes. They can only help where the error of updates under way counts too.
+    The bounded filter lets the error grow up to the bound, so a goal for the settled error caps the
+    factor. Narrower bounds cost traffic, and help only with errors that include updates in flight.
     """
-    largest = [goal for goal in goals if goal.measure.name == SETTLED_ERROR]
-    most = min((goal.limit for goal in largest if goal.relation == "<="), default=FACTORS[-1])
-    only_largest = len(largest) == sum("error" in goal.measure.name for goal in goals)
-    least = min(1.0, most) if only_largest else FACTORS[0]
-    return sorted({1.0, *(factor for factor in FACTORS if least <= factor <= most)})
+    error_goals = [goal for goal in goals if "error" in goal.measure.name]
+    settled_goals = [goal for goal in goals if goal.measure.name == SETTLED_ERROR]
+    limits = [goal.limit for goal in settled_goals if goal.relation == "<="]
+    highest = min(limits, default=FACTORS[-1])
+    lowest = min(1.0, highest) if len(settled_goals) == len(error_goals) else FACTORS[0]
+    return sorted({1.0, *(factor for factor in FACTORS if lowest <= factor <= highest)})
 
 
-def _bounds(factor: float, scenario: Scenario) -> Values:
-    """The bounds of all metrics, `factor` times as wide on the scale of each."""
-    metrics = scenario.enabled_metrics()
-    bounds = {
-        metric.name: metric.bound**factor if metric.scale == "log" else metric.bound * factor
-        for metric in metrics
-    }
-    return {f"metrics.{name}.bound": float(f"{bound:.6g}") for name, bound in bounds.items()}
+def _scale_bounds(factor: float, scenario: Scenario) -> Values:
+    """Return settings that make each metric's error bound `factor` times as wide on its scale."""
+    values = {}
+    for metric in scenario.enabled_metrics():
+        bound = metric.bound**factor if metric.scale == "log" else metric.bound * factor
+        values[f"metrics.{metric.name}.bound"] = float(f"{bound:.6g}")
+    return values
 
 
-def _silences(factor: float, scenario: Scenario) -> Values:
-    """The longest silences of all metrics, `factor` times as long."""
-    return {
-        f"metrics.{metric.name}.silence": DURATION.format(
-            round(metric.longest_silence * factor * SECOND)
-        )
-        for metric in scenario.enabled_metrics()
-    }
+def _scale_silences(factor: float, scenario: Scenario) -> Values:
+    """Return settings that multiply each metric's maximum silence by `factor`."""
+    values = {}
+    for metric in scenario.enabled_metrics():
+        nanoseconds = round(metric.longest_silence * factor * SECOND)
+        values[f"metrics.{metric.name}.silence"] = DURATION.format(nanoseconds)
+    return values

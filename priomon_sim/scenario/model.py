@@ -1,0 +1,259 @@
+"""The pydantic model of a whole scenario. document.py loads and validates it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from copy import deepcopy
+from dataclasses import dataclass, field
+from hashlib import blake2b
+from inspect import getfile
+from json import dumps
+from pathlib import Path
+from random import Random
+from typing import Any, Literal
+
+from pydantic import Field, PrivateAttr, ValidationInfo, field_validator
+
+from priomon_core.config import DETECTORS, FILTERS
+from priomon_core.metrics import Metric
+from priomon_sim.faults.targets import parse_targets
+from priomon_sim.network.links import MAX_NODES
+from priomon_sim.scenario.budget import DataOrBudget
+from priomon_sim.scenario.faults import Faults, Queries
+from priomon_sim.scenario.fields import OrNone, OrPeriod, Settings, Targets, hash_file, yaml_default
+from priomon_sim.scenario.gossip import (
+    ALL_STRATEGIES,
+    BUILT_IN_METRICS,
+    Detection,
+    Filter,
+    Gossip,
+    Measure,
+    MetricSettings,
+)
+from priomon_sim.scenario.network import Network
+from priomon_sim.scenario.sweep import Sweep
+from priomon_sim.scenario.topology import Complete, Topology
+from priomon_sim.scenario.units import DURATION, PositiveDuration
+from priomon_sim.scenario.workload import Workload
+from priomon_sim.scenario.yaml_source import Location, Source
+
+# These keys are not part of a scenario's hash. The seed is stored separately with each run.
+UNHASHED_KEYS = {"name", "description", "seed"}
+DEFAULT_GOSSIP = Gossip()
+
+
+@dataclass(frozen=True, slots=True)
+class _Origin:
+    """The source of a scenario, and the field values that it produced. Ignored in comparisons."""
+
+    source: Source = field(compare=False)
+    fields: dict[str, Any] = field(compare=False)
+
+
+class Scenario(Settings):
+    """A PrioMon scenario: the nodes, workload, protocol, network and faults of a simulation."""
+
+    name: str = Field(default="scenario", pattern=r"^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]*$")
+    """The name of the results folder, also shown in tables.
+
+    Default: the file name without its extension.
+    """
+    description: str = ""
+    """A short description of the scenario's purpose. Default: empty."""
+    seed: int = Field(default=1, ge=0, lt=2**63)
+    """The random seed. The same scenario and seed give the same run on every machine.
+
+    Default: 1.
+    """
+    nodes: int = Field(ge=2, le=MAX_NODES)
+    """The number of nodes, from 2 to 65,536. No default."""
+    duration: PositiveDuration
+    """The virtual time to simulate. No default."""
+    filter: Filter = "bounded"
+    """The filter that decides which samples are published, unless a metric sets its own. bounded:
+    samples that differ from the last published value by more than the error bound; schedule: the
+    original prototype's rule, which compares with the previous sample; none: every sample;
+    MODULE:CLASS: your own filter.
+
+    Default: bounded.
+    """
+    metrics: dict[str, MetricSettings] = yaml_default({})
+    """The metrics that nodes measure, by name. cpu, memory, network and storage are built in, and
+    you can override their settings individually.
+
+    A custom metric needs a unit and a bound. Default: the four built-in metrics.
+    """
+    gossip: Gossip = Field(
+        default=DEFAULT_GOSSIP,
+        description=(
+            f"Settings of the gossip protocol. Default: {DEFAULT_GOSSIP.strategy}, "
+            f"fan-out {DEFAULT_GOSSIP.fanout}, every {DURATION.format(DEFAULT_GOSSIP.period)}."
+        ),
+    )
+    data: OrNone[DataOrBudget] = yaml_default("none")
+    """A data budget for metered connections: an amount for all nodes, such as 10 MB/month, or
+    {budget, nodes}; none: no limit.
+
+    Default: none.
+    """
+    topology: Topology = Complete()
+    """The graph that connects the nodes. Default: complete."""
+    network: Network = Network()
+    """Latency, packet loss and bandwidth. Default: 1 ms, no loss, unlimited bandwidth."""
+    workload: OrNone[Workload] = yaml_default("none")
+    """The source of the metric values: a recording (kind: trace) or random models (kind:
+    synthetic). none: real agents measure their own machines, and simulated nodes use the default
+    models.
+
+    Default: none.
+    """
+    sample_every: OrPeriod[PositiveDuration] = yaml_default("period")
+    """The interval between a node's samples; period: one per gossip period.
+
+    Each node has its own phase. If a round is about to start, the node samples just before it, so
+    that the update is sent immediately. Default: period.
+    """
+    together: bool = False
+    """Whether all nodes start their rounds at the same time, as in synchronous theoretical models.
+
+    Otherwise, each node has its own phase. Default: false.
+    """
+    start: Literal["cold", "known"] = "cold"
+    """The initial state. cold: nodes have no data about each other; known: every node already has
+    every other node's first values, as in a long-running cluster.
+
+    Default: cold.
+    """
+    detection: Detection = Detection()
+    """Settings of failure detection. Default: no detection."""
+    faults: Faults = ()
+    """The faults to inject, as a list of {at, kind, nodes, ...}. Default: none."""
+    older: OrNone[Targets] = yaml_default("none")
+    """The nodes that run an older release, which supports only wire format 1.
+
+    They are selected as in faults, such as node3 or 20%. Default: none.
+    """
+    queries: OrNone[Queries] = yaml_default("none")
+    """Quorum reads between the nodes. Default: none."""
+    measure: Measure = Measure()
+    """Settings for measuring the run. Default: about one probe per second."""
+    # The sweep does not affect a single run, so dumps and the hash exclude it.
+    sweep: OrNone[Sweep] = Field(default="none", exclude=True)  # type: ignore[assignment]
+    """The variants that the subcommand `sweep` runs.
+
+    A single run ignores this section. Default: none.
+    """
+
+    _folder: Path = PrivateAttr(default=Path())
+    _origin: _Origin = PrivateAttr(default=_Origin(Source({}), {}))
+
+    @field_validator("metrics", mode="before")
+    @classmethod
+    def _merge_with_built_in(cls, given: Any, info: ValidationInfo) -> Any:
+        """Merge the user's metric settings into the built-in metrics and the scenario's filter."""
+        if not isinstance(given, dict):
+            return given
+        common = {"filter": info.data.get("filter", "bounded")}
+        merged: dict[str, Any] = {
+            name: common | built_in for name, built_in in BUILT_IN_METRICS.items()
+        }
+        for name, settings in given.items():
+            if isinstance(settings, dict):
+                merged[name] = merged.get(name, common) | settings
+            else:
+                merged[name] = settings  # pydantic will report the wrong type
+        return merged
+
+    def _set_origin(self, source: Source, folder: Path) -> None:
+        """Remember the source, and the folder that file paths are relative to."""
+        self._folder = folder
+        self._origin = _Origin(source, dict(vars(self)))
+
+    def enabled_metrics(self) -> tuple[Metric, ...]:
+        """Return the enabled metrics in column order: built-in ones first, then custom ones."""
+        return tuple(
+            settings.metric(name) for name, settings in self.metrics.items() if settings.enabled
+        )
+
+    def older_nodes(self, names: Sequence[str], homes: Sequence[int] | None) -> list[int]:
+        """Return the indexes of the nodes that run an older release.
+
+        `homes` is the result of `Network.nat_groups`; random picks exclude nodes behind NAT. Raises
+        `SettingError` for an unknown node name.
+        """
+        if self.older is None:
+            return []
+        reachable = [group == 0 for group in homes or [0] * len(names)]
+        return parse_targets(str(self.older)).choose(names, reachable, Random(f"{self.seed} older"))
+
+    def node_names(self) -> Sequence[str]:
+        """Return the node names, by index. Raises `TopologyError` for an invalid graph."""
+        return self.topology.names(self.nodes, self.locate)
+
+    def locate(self, path: str) -> Path:
+        """Resolve a file path in this scenario, which is relative to the scenario file."""
+        return self._folder / path
+
+    def source(self) -> Source:
+        """Return a copy of the settings as they were written, without derived defaults."""
+        if self._origin.fields == vars(self):
+            return deepcopy(self._origin.source)
+        # `model_copy` has changed some fields, so the original source is out of date.
+        return Source(self.dump(), {}, {(): Location("settings")})
+
+    def dump(
+        self, folder: Path | None = None, keep: Callable[[Path], Path] = Path
+    ) -> dict[str, Any]:
+        """Return all settings as plain values with units. Loading them gives an equal scenario.
+
+        With `folder`, file paths are made relative to that folder. `keep` is called for each file
+        first, and returns the path to use, for example that of a copy.
+        """
+        if folder is None:
+            return self.model_dump(mode="json", by_alias=True)
+        old_folder = self._folder.resolve()
+        new_folder = folder.resolve()
+
+        def relocate(path: str) -> str:
+            return os.path.relpath(keep(old_folder / path).resolve(), new_folder)
+
+        return self.model_dump(mode="json", by_alias=True, context=relocate)
+
+    @property
+    def classes(self) -> dict[str, type]:
+        """The custom strategy, detector and filter classes, keyed by their names in the scenario."""
+        plugins = [(ALL_STRATEGIES, self.gossip.strategy), (DETECTORS, self.detection.detector)]
+        plugins += [(FILTERS, metric.filter) for metric in self.metrics.values()]
+        return {name: kind.load(name) for kind, name in plugins if name not in kind.built_in}
+
+    @property
+    def hash(self) -> str:
+        """Twelve hex digits that identify the scenario, ignoring its name, description and seed.
+
+        Input files and the source files of custom classes are hashed by content, not by path.
+        Raises `SettingError` if one cannot be read.
+        """
+        content = self.model_dump(
+            mode="json",
+            by_alias=True,
+            exclude=UNHASHED_KEYS,
+            context=lambda path: hash_file(self.locate(path)),
+        )
+        if classes := {name: _hash_source_file(cls) for name, cls in self.classes.items()}:
+            content["classes"] = classes
+        return blake2b(dumps(content).encode(), digest_size=6).hexdigest()
+
+
+def find_source_file(cls: type) -> Path | None:
+    """Return the file that defines a class, or None if there is none, as in a notebook."""
+    try:
+        file = Path(getfile(cls))
+    except (OSError, TypeError):
+        return None
+    return file if file.is_file() else None
+
+
+def _hash_source_file(cls: type) -> str:
+    file = find_source_file(cls)
+    return "" if file is None else hash_file(file)
