@@ -96,7 +96,7 @@ def _print_text(result: AlertingResult, runs: int) -> None:
             )
     for flaw, label in FLAWS.items():
         click.echo(
-            f"{label}: {result.counts[flaw]} alerts, {result.counts[f'end {flaw}']} recoveries"
+            f"{label}: {result.counts[flaw]} alerts, {result.counts[f'end {flaw}']} resolutions"
         )
     click.echo(
         "longest time that a dashboard showed no problem while a node was down: "

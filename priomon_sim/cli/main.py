@@ -110,7 +110,7 @@ class MainGroup(SimulatorGroup):
                 formatter.write_dl(rows)
 
     def invoke(self, context: click.Context) -> Any:
-        """Run a subcommand, and report expected errors without a traceback unless `--debug` is set."""
+        """Run a subcommand, and report expected errors without a traceback unless debugging."""
         # numpy takes longer to start more threads than they would save.
         os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
         warnings.showwarning = lambda message, *_: click.echo(f"warning: {message}", err=True)

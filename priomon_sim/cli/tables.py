@@ -77,7 +77,7 @@ def _print_notes(summaries: Sequence[dict[str, Any]]) -> None:
 
 
 def _details_section(title: str, summary: dict[str, Any]) -> Section:
-    """Return a table of the report's measures, the filter's effect per metric, and the wall time."""
+    """Return a table of the report's measures, the filter's effect and the wall time."""
     rows = [[entry.name, entry.format(summary)] for entry in reported_entries([summary])]
     for metric in summary["published"]:
         rows.append([f"{metric}: published", _format_published(summary, metric)])

@@ -8,11 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from difflib import get_close_matches
 from fnmatch import fnmatchcase
 from random import Random
 
 from priomon_core.errors import SettingError
+from priomon_sim.suggestions import did_you_mean
 
 AMOUNT_PATTERN = re.compile(r"(\d+(?:\.\d+)?)\s*(%?)(?:\s+of\s+(.+))?")
 LEADING_ZEROS = re.compile(r"(?<!\d)0+(?=\d+$)")
@@ -64,10 +64,8 @@ def match_nodes(pattern: str, names: Sequence[str]) -> list[int]:
     found = _match_names(pattern, names) or _match_names(pattern, numbered_names(len(names)))
     if found:
         return found
-    similar = get_close_matches(pattern, names, 1)
-    if similar:
-        raise SettingError(f"no node is called {pattern!r}; did you mean {similar[0]}?")
-    raise SettingError(f"no node is called {pattern!r}; names go from {min(names)} to {max(names)}")
+    hint = did_you_mean(pattern, names) or f"names go from {min(names)} to {max(names)}"
+    raise SettingError(f"no node is called {pattern!r}; {hint}")
 
 
 def numbered_names(count: int) -> list[str]:

@@ -9,7 +9,6 @@ import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
-from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -132,17 +131,6 @@ def layout(graph: Graph, seed: int) -> list[tuple[float, float]]:
     positions = positions - (positions.max(axis=0) + positions.min(axis=0)) / 2
     positions /= max(float(np.abs(positions).max()), 1e-9)
     return [(float(x), float(y)) for x, y in positions]
-
-
-def read_graph(path: Path, nodes: int, attributes: Mapping[str, str] | None = None) -> Graph:
-    """Return the topology in an edge list, GML or GraphML file.
-
-    See `import_graph` for `attributes`. Raises `TopologyError`.
-    """
-    from priomon_sim.scenario.graph_files import read_graph_file  # these two import this module
-    from priomon_sim.scenario.graph_import import import_graph
-
-    return import_graph(read_graph_file(path), nodes, str(path), attributes)
 
 
 def _adjacency_arrays(graph: Graph) -> tuple[NDArray[np.int64], NDArray[np.int64]]:

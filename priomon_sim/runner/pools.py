@@ -175,7 +175,7 @@ def compute_all(work: Callable[[T], R], tasks: Sequence[T], jobs: int) -> Iterat
 
 
 def _serve_tasks(pipe: Connection, work: Callable[[Any], Any]) -> None:
-    """Run a worker's main loop until the pipe closes, which also happens if the parent is killed."""
+    """Run a worker's main loop until the pipe closes, as it does when the parent dies."""
     # Ctrl-C reaches the whole process group, but only the parent should handle it.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     with suppress(EOFError, OSError):

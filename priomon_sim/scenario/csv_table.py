@@ -98,7 +98,7 @@ def _decimal_mark(digits: str) -> str:
 
 
 def _decimal_marks(rows: Iterable[Sequence[str]]) -> list[str]:
-    """Return each column's decimal mark, or "" if neither it nor the whole table has a clear one."""
+    """Return each column's decimal mark, falling back to the whole table's, or else ""."""
     marks_by_column = []
     for column in zip(*rows, strict=True):
         matches = filter(None, map(NUMBER.fullmatch, column))
@@ -231,7 +231,7 @@ class CsvTable:
         self._first_date: tuple[int, int] | None = None
 
     def find_column(self, column: str) -> int | None:
-        """Return the index of the column with this exact name, or else with the same key, or None."""
+        """Return the index of the column with this name or, failing that, key, or None."""
         keys = [column_key(name) for name in self.names]
         for names, name in ((self.names, column), (keys, column_key(column))):
             count = names.count(name)

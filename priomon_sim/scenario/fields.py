@@ -1,4 +1,4 @@
-"""Building blocks for the scenario's pydantic models: a strict base class and custom field types."""
+"""The strict base class and the custom field types of the scenario's pydantic models."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def _attribute_docstrings(module: str) -> dict[str, dict[str, str]]:
 
 
 def yaml_default(default: Any) -> Any:
-    """Declare a field's default in the form that a file would use, such as `yaml_default("1 s")`."""
+    """Declare a field's default as a file would write it, such as `yaml_default("1 s")`."""
     return Field(default=default)
 
 
@@ -172,7 +172,7 @@ OrPriority = Annotated[T | None, Keyword("priority")]
 
 @dataclass(frozen=True)
 class Shorthand:
-    """Metadata for a model or a union: a value of type `bare` is short for `{**rest, key: value}`."""
+    """Metadata for a model: a value of type `bare` is short for `{**rest, key: value}`."""
 
     key: str
     bare: Any

@@ -222,7 +222,7 @@ class Scenario(Settings):
 
     @property
     def classes(self) -> dict[str, type]:
-        """The custom strategy, detector and filter classes, keyed by their names in the scenario."""
+        """The custom strategy, detector and filter classes, by their names in the scenario."""
         plugins = [(ALL_STRATEGIES, self.gossip.strategy), (DETECTORS, self.detection.detector)]
         plugins += [(FILTERS, metric.filter) for metric in self.metrics.values()]
         return {name: kind.load(name) for kind, name in plugins if name not in kind.built_in}

@@ -508,7 +508,7 @@ def _find_sadf_sources(
 
 
 def _is_sadf_sample(cells: Sequence[str], keys: Sequence[str]) -> bool:
-    """Return whether a row is a sample, and not an event, the loopback interface or one CPU core."""
+    """Return whether a row is a sample, and not an event, loopback traffic or a single core."""
     if SADF_EVENT.match(";".join(cells)) or len(cells) != len(keys):
         return False
     is_single_core = keys[3] == "cpu" and cells[3] not in ("-1", "all")

@@ -70,7 +70,7 @@ class Quantity:
         return int(exact.to_integral_value()) if self.is_integer else float(exact)
 
     def format(self, value: float) -> str:
-        """Format a value exactly and briefly, preferring whole numbers: 90 s rather than 1.5 min."""
+        """Format a value exactly and briefly, preferring whole numbers: 90 s, not 1.5 min."""
         return self._format_exact(Decimal(repr(value)))
 
     def _format_exact(self, exact: Decimal) -> str:
@@ -84,8 +84,8 @@ class Quantity:
         return text
 
     def _serialize(self, value: float) -> str:
-        # Scenario hashes are computed from this text and are stored with results, so it has to keep
-        # the space before the percent sign.
+        # This text is hashed, and compared with the settings of stored runs. It therefore keeps the
+        # space before the percent sign that those have.
         return self.format(value).replace("%", " %")
 
     def _example(self) -> str:

@@ -64,7 +64,7 @@ def _usable_optuna() -> Any:
 
 
 def sample_latin(space: SearchSpace, trials: int, seed: int) -> Iterator[list[Candidate]]:
-    """Yield batches from a Latin hypercube, which uses all choices of an axis about equally often."""
+    """Yield batches from a Latin hypercube, which covers each axis evenly."""
     candidates = [space.candidate()]
     names = [axis.name for axis in space.axes]
     for point in sample_unit_cube(names, trials - 1, seed, latin=True):

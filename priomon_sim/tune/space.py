@@ -64,7 +64,7 @@ class SearchSpace:
         return tuple(dict.fromkeys(paths))
 
     def candidate(self, **choices: Any) -> Candidate:
-        """Return the candidate with the given choices, and the original choice on all other axes."""
+        """Return the candidate with the given choices, and the original ones on other axes."""
         complete = {axis.name: choices.get(axis.name, axis.original) for axis in self.axes}
         strategy = complete.get("strategy", self.strategy)
         return tuple(

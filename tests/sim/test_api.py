@@ -1,4 +1,4 @@
-"""The simulator from Python, as people use it in notebooks and scripts."""
+"""Tests of the simulator's Python API, as used from scripts and notebooks."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from priomon_results import files
 from priomon_results.store import Store, StoreError
 from priomon_sim import api, protocol
 from priomon_sim.scenario.errors import ScenarioError, ScenarioWarning
-from priomon_sim.sweeps import worker as sweep_task
+from tests.support.sim_cli import fail_runs
 from tests.until import PATIENCE
 
 SMALL = {"nodes": 8, "duration": "6 s"}
@@ -35,7 +35,7 @@ print(run)
 """
 
 
-def test_a_run_of_settings_alone() -> None:
+def test_run_works_without_a_scenario_file() -> None:
     run = sim.run(**SMALL, gossip={"fanout": 2}, quiet=True)
     assert (run.nodes, run.coverage_final, run.summary["virtual_seconds"]) == (8, 1.0, 6.0)
     assert "coverage_final" in dir(run)
@@ -45,7 +45,7 @@ def test_a_run_of_settings_alone() -> None:
         run.lags  # noqa: B018
 
 
-def test_settings_change_those_of_a_file(small: Path) -> None:
+def test_keyword_settings_override_the_file(small: Path) -> None:
     assert sim.load(small).nodes == 8
     assert sim.load(small, gossip={"fanout": 3}).gossip.fanout == 3
     assert sim.load(small, topology={"kind": "ring"}, nodes=np.int64(9)).nodes == 9
@@ -53,7 +53,7 @@ def test_settings_change_those_of_a_file(small: Path) -> None:
         sim.load(small, gossip={"fanot": 3})
 
 
-def test_errors_and_warnings_name_a_setting_once_and_the_line_that_asked() -> None:
+def test_errors_name_the_setting_and_warnings_point_to_the_caller() -> None:
     with pytest.raises(ScenarioError, match=r"^settings: network\.latncy: unknown key"):
         sim.load(**SMALL, network={"latncy": 1})
     with pytest.warns(
@@ -63,7 +63,7 @@ def test_errors_and_warnings_name_a_setting_once_and_the_line_that_asked() -> No
     assert [warning.filename for warning in warned] == [__file__]
 
 
-def test_tables_are_frames_of_what_is_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_table_uses_the_installed_data_frame_library(monkeypatch: pytest.MonkeyPatch) -> None:
     run = sim.run(**SMALL, quiet=True)
     assert run.table("sample")["t"][-1] == 6
     with pytest.raises(StoreError, match=r"there is no table 'samples'; expected one of .*sample,"):
@@ -83,48 +83,37 @@ def test_tables_are_frames_of_what_is_installed(monkeypatch: pytest.MonkeyPatch)
     assert files.to_data_frame({"a": [1]}) == ["a"]
 
 
-def test_pictures_are_shown_and_saved(tmp_path: Path) -> None:
+def test_figure_renders_as_svg_and_saves_to_files(tmp_path: Path) -> None:
     run = sim.run(**SMALL, quiet=True)
-    picture = run.plot("lag")
-    assert picture._repr_svg_().startswith("<svg")
-    picture.save(tmp_path / "lag.svg")
-    picture.save(tmp_path / "lag.png")
+    figure = run.plot("lag")
+    assert figure._repr_svg_().startswith("<svg")
+    figure.save(tmp_path / "lag.svg")
+    figure.save(tmp_path / "lag.png")
     assert (tmp_path / "lag.png").read_bytes().startswith(b"\x89PNG")
     with pytest.raises(SettingError, match=r"there is no plot 'lags'; expected one of .*lag"):
         run.plot("lags")
 
 
-def test_a_run_can_be_watched(tmp_path: Path) -> None:
-    film = sim.run(**SMALL, quiet=True).play()
-    film.save(tmp_path / "run.html")
+def test_replay_renders_in_a_notebook_and_saves_as_html(tmp_path: Path) -> None:
+    replay = sim.run(**SMALL, quiet=True).play()
+    replay.save(tmp_path / "run.html")
     assert (tmp_path / "run.html").read_text("utf-8").startswith("<!DOCTYPE html>")
-    assert film._repr_html_().startswith('<iframe srcdoc="&lt;!DOCTYPE html&gt;')
+    assert replay._repr_html_().startswith('<iframe srcdoc="&lt;!DOCTYPE html&gt;')
 
 
-def test_a_sweep_has_a_row_for_each_point_and_measure() -> None:
-    found = sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=2, quiet=True, **SMALL)
+def test_sweep_table_has_a_row_per_point_and_measure() -> None:
+    results = sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=2, quiet=True, **SMALL)
     sent = [
         each
-        for measure, each in zip(found.table["measure"], found.table["median"], strict=True)
+        for measure, each in zip(results.table["measure"], results.table["median"], strict=True)
         if measure == "bytes per node"
     ]
     assert len(sent) == 2
-    assert found.plot("gossip.fanout", "bytes per node")._repr_svg_().startswith("<svg")
+    assert results.plot("gossip.fanout", "bytes per node")._repr_svg_().startswith("<svg")
 
 
-def fail_from(fanout: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    execute = sweep_task.execute
-
-    def crash(scenario: Any, *more: Any) -> Any:
-        if scenario.gossip.fanout >= fanout:
-            raise ZeroDivisionError("no")
-        return execute(scenario, *more)
-
-    monkeypatch.setattr(sweep_task, "execute", crash)
-
-
-def test_a_sweep_whose_runs_all_fail_raises_the_cause(monkeypatch: pytest.MonkeyPatch) -> None:
-    fail_from(1, monkeypatch)
+def test_sweep_raises_if_all_runs_fail(monkeypatch: pytest.MonkeyPatch) -> None:
+    fail_runs(monkeypatch, ZeroDivisionError("no"))
     with pytest.raises(
         PriomonError,
         match=r"(?s)2 of 2 runs failed.*gossip.fanout=1, seed 1: crashed in .*ZeroDivisionError",
@@ -132,44 +121,41 @@ def test_a_sweep_whose_runs_all_fail_raises_the_cause(monkeypatch: pytest.Monkey
         sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=1, quiet=True, **SMALL)
 
 
-def test_a_sweep_says_which_runs_failed(
+def test_sweep_reports_failed_runs_on_stderr(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    fail_from(2, monkeypatch)
-    found = sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=1, quiet=True, **SMALL)
-    assert {*found.table["gossip.fanout"]} == {1}
+    fail_runs(monkeypatch, ZeroDivisionError("no"), fanouts=[2])
+    results = sim.sweep(grid={"gossip.fanout": [1, 2]}, seeds=1, quiet=True, **SMALL)
+    assert {*results.table["gossip.fanout"]} == {1}
     assert "1 of 2 runs failed:\n  gossip.fanout=2, seed 1: crashed in" in capsys.readouterr().err
 
 
-def test_a_script_that_its_workers_cannot_import_is_told_so(tmp_path: Path) -> None:
+def test_parallel_sweep_without_a_main_guard_gets_advice(tmp_path: Path) -> None:
     script = tmp_path / "script.py"
     script.write_text("""import priomon_sim as sim
 sim.sweep(grid={"gossip.fanout": [1]}, seeds=1, jobs=2, quiet=True, nodes=8, duration="6 s")
 """)
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, script], capture_output=True, text=True, timeout=PATIENCE
     )
-    assert done.returncode == 1
-    assert (
-        """as when a script starts runs outside of `if __name__ == "__main__":`"""
-        in done.stderr.splitlines()[-1]
-    )
+    assert process.returncode == 1
+    assert """it must do so under `if __name__ == "__main__":`""" in process.stderr.splitlines()[-1]
 
 
-def test_a_protocol_of_ones_own_in_a_notebook() -> None:
-    """A notebook's classes are in no file, as those of a program on standard input."""
-    done = subprocess.run(
+def test_custom_protocol_works_without_a_source_file() -> None:
+    """A class in a program from standard input has no file, like one in a notebook."""
+    process = subprocess.run(
         [sys.executable], input=PROTOCOL, capture_output=True, text=True, timeout=PATIENCE
     )
-    assert done.returncode == 0, done.stderr
-    figures, sentences = done.stdout.splitlines()
+    assert process.returncode == 0, process.stderr
+    figures, sentences = process.stdout.splitlines()
     strategy, coverage, rounds = figures.split()
     assert (strategy, coverage) == ("__main__:PushPull", "1.0")
     assert 2 <= float(rounds) <= 9
     assert "with the PushPull strategy" in sentences
 
 
-def test_a_class_inside_of_a_function_cannot_be_found_again() -> None:
+def test_class_defined_inside_a_function_is_rejected() -> None:
     class Mine:
         pass
 
@@ -178,7 +164,7 @@ def test_a_class_inside_of_a_function_cannot_be_found_again() -> None:
 
 
 class PushPull(sim.Protocol):
-    """As in the notebook."""
+    """The protocol from the example notebook."""
 
     def begin(self, peers: Sequence[Peer]) -> None:
         for peer in peers:
@@ -190,11 +176,11 @@ class PushPull(sim.Protocol):
 
 
 @pytest.mark.parametrize("limit", ["1200 B", "300 B"])
-def test_a_protocol_spreads_everything_although_datagrams_are_small_and_lost(limit: str) -> None:
+def test_custom_protocol_converges_with_small_datagrams_and_packet_loss(limit: str) -> None:
     run = sim.run(
         nodes=80,
         duration="40 s",
-        network={"loss": "20 %"},
+        network={"loss": "20%"},
         gossip={"strategy": PushPull, "datagram_limit": limit},
         detection={"detector": "swim"},
         quiet=True,
@@ -204,7 +190,7 @@ def test_a_protocol_spreads_everything_although_datagrams_are_small_and_lost(lim
     assert run.detection["false_deaths"]["healthy"] == 0
 
 
-def test_runs_and_sweeps_can_be_kept_continued_and_opened_again(tmp_path: Path) -> None:
+def test_runs_and_sweeps_can_be_saved_resumed_and_reopened(tmp_path: Path) -> None:
     run = sim.run(folder=tmp_path / "kept", quiet=True, **SMALL)
     again = sim.reopen(tmp_path / "kept/notebook.db")
     assert isinstance(again, api.Run)
@@ -228,7 +214,7 @@ def test_runs_and_sweeps_can_be_kept_continued_and_opened_again(tmp_path: Path) 
     assert len(opened.runs["seed"]) == len(first.runs["seed"]) == 4
 
 
-def test_settings_beside_a_loaded_scenario_apply_as_they_do_beside_its_file():
+def test_settings_apply_to_a_loaded_scenario_as_to_its_file():
     written = {
         "nodes": 6,
         "duration": "3 s",
@@ -273,6 +259,6 @@ def test_db_holds_only_this_run_and_its_views_name_the_nodes(tmp_path):
     assert sim.reopen(tmp_path / "notebook.db").db["sample"].count > 0
 
 
-def test_picture_saved_without_an_extension_is_written_as_svg_and_png(tmp_path):
+def test_figure_saved_without_an_extension_is_written_as_svg_and_png(tmp_path):
     sim.run(nodes=3, duration="2 s", quiet=True).plot("lag").save(tmp_path / "lag")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["lag.png", "lag.svg"]

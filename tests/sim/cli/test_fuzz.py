@@ -1,4 +1,4 @@
-"""The verbs `check` and `fuzz`: what they print, write and return."""
+"""Tests of the subcommands `check` and `fuzz`."""
 
 from __future__ import annotations
 
@@ -7,25 +7,20 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner, Result
 
 from priomon_core.replica import Replica
-from priomon_sim.cli.main import main
 from priomon_sim.invariants import fuzz
+from tests.support.sim_cli import invoke
 
 InPlainPython = Callable[..., tuple[int, str]]
 
 
-def invoke(*words: str) -> Result:
-    return CliRunner().invoke(main, words)
-
-
 def invoke_broken(*words: str) -> tuple[int, str]:
-    """The exit code and output where nodes believe whatever they hear of former lives."""
+    """Return the exit code and output with a planted bug: nodes accept old generations."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Replica, "_sift", lambda self: None)
-        done = invoke(*words)
-        return done.exit_code, done.output
+        result = invoke(*words)
+        return result.exit_code, result.output
 
 
 CRASH = (
@@ -36,17 +31,17 @@ CRASH = (
 )
 
 
-def test_check_says_that_all_is_well(small: Path) -> None:
-    done = invoke("check", str(small), *CRASH)
-    assert done.exit_code == 0
-    assert f"{small}: ok: " in done.output and "s of calm" in done.output
+def test_check_passes_a_correct_run(small: Path) -> None:
+    result = invoke("check", str(small), *CRASH)
+    assert result.exit_code == 0
+    assert f"{small}: ok: " in result.output and "s of calm" in result.output
     short = invoke("check", str(small), "--set", "faults=[{kind: partition, at: 1 s, nodes: 50 %}]")
     assert short.exit_code == 0 and "it did not converge before its end" in short.output
     document = json.loads(invoke("check", str(small), "--json").output)
     assert document["finding"] is None and document["messages"] > 0
 
 
-def test_check_says_what_a_checker_objects_to(small: Path, in_plain_python: InPlainPython) -> None:
+def test_check_reports_a_violation(small: Path, in_plain_python: InPlainPython) -> None:
     code, output = in_plain_python(invoke_broken, "check", str(small), *CRASH)
     assert code == 1
     assert f"{small}: NoResurrection at " in output
@@ -55,9 +50,9 @@ def test_check_says_what_a_checker_objects_to(small: Path, in_plain_python: InPl
     assert document["verdict"].startswith("NoResurrection at ")
 
 
-def test_check_refuses_a_bad_scenario(small: Path) -> None:
-    done = invoke("check", str(small), "--set", "nodes=1")
-    assert done.exit_code == 2 and "nodes" in done.output
+def test_check_rejects_an_invalid_scenario(small: Path) -> None:
+    result = invoke("check", str(small), "--set", "nodes=1")
+    assert result.exit_code == 2 and "nodes" in result.output
     assert (
         invoke(
             "check", str(small), "--set", "faults=[{kind: crash, at: 1 s, nodes: nobody}]"
@@ -66,20 +61,22 @@ def test_check_refuses_a_bad_scenario(small: Path) -> None:
     )
 
 
-def test_fuzz_without_failures(tmp_path: Path) -> None:
-    done = invoke("fuzz", "--seeds", "6..7", "--jobs", "1", "-o", str(tmp_path / "out"))
-    assert done.exit_code == 0, done.output
+def test_fuzz_without_failures_writes_nothing(tmp_path: Path) -> None:
+    result = invoke("fuzz", "--seeds", "6..7", "--jobs", "1", "-o", str(tmp_path / "out"))
+    assert result.exit_code == 0, result.output
     assert (
-        "2 seeds in " in done.output
-        and "none failed" in done.output
-        and "converged after the last fault: median" in done.output
+        "2 seeds in " in result.output
+        and "none failed" in result.output
+        and "converged after the last fault: median" in result.output
     )
     assert not (tmp_path / "out").exists()
     document = json.loads(invoke("fuzz", "--seeds", "6..7", "--jobs", "1", "--json").output)
     assert (document["seeds"], document["failures"]) == (2, [])
 
 
-def test_fuzz_writes_what_fails(tmp_path: Path, in_plain_python: InPlainPython) -> None:
+def test_fuzz_writes_scenarios_that_reproduce_failures(
+    tmp_path: Path, in_plain_python: InPlainPython
+) -> None:
     code, output = in_plain_python(
         invoke_broken, "fuzz", "--seeds", "6..7", "--jobs", "1", "-o", str(tmp_path)
     )
@@ -104,16 +101,16 @@ def test_fuzz_writes_what_fails(tmp_path: Path, in_plain_python: InPlainPython) 
     assert all(invoke("check", str(path)).exit_code == 0 for path in written)
 
 
-def test_fuzz_can_be_interrupted(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fuzz_exits_with_130_on_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
     def interrupted(data: object) -> None:
         raise KeyboardInterrupt
 
     monkeypatch.setattr(fuzz, "check_scenario", interrupted)
-    done = invoke("fuzz", "--seeds", "1..3", "--jobs", "1")
-    assert done.exit_code == 130 and "interrupted" in done.output
+    result = invoke("fuzz", "--seeds", "1..3", "--jobs", "1")
+    assert result.exit_code == 130 and "interrupted" in result.output
 
 
 @pytest.mark.parametrize("seeds", ["1", "5..1", "a..b", "1..", "-1..3"])
-def test_fuzz_refuses_what_is_no_range(seeds: str) -> None:
-    done = invoke("fuzz", "--seeds", seeds)
-    assert done.exit_code == 2 and "FIRST..LAST" in done.output
+def test_fuzz_rejects_an_invalid_seed_range(seeds: str) -> None:
+    result = invoke("fuzz", "--seeds", seeds)
+    assert result.exit_code == 2 and "FIRST..LAST" in result.output

@@ -1,4 +1,4 @@
-"""What an installation may lack for simulations is told with the command that adds it."""
+"""Tests of the install advice and of compiling an installed package."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ PIP = f"{shlex.quote(sys.executable)} -m pip install"
         (None, "in a clone of PrioMon: pip install '.[sim]'"),
     ],
 )
-def test_missing_libraries_are_told_with_the_command_that_installs_them(
+def test_missing_library_error_includes_the_install_command(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, source: Any, command: str
 ) -> None:
     (tmp_path / "a b.whl").touch()
@@ -46,22 +46,22 @@ def test_missing_libraries_are_told_with_the_command_that_installs_them(
     monkeypatch.setattr(
         install, "distribution", lambda name: SimpleNamespace(read_text=lambda file: text)
     )
-    lacking = install.SimulatorGroup(
+    group = install.SimulatorGroup(
         commands={
             "run": install.click.Command("run", callback=lambda: __import__("no_such_library"))
         }
     )
-    told = CliRunner().invoke(lacking, ["run"])
-    assert told.exit_code == 1
+    result = CliRunner().invoke(group, ["run"])
+    assert result.exit_code == 1
     assert (
-        told.output
+        result.output
         == f"Error: no_such_library is not installed; simulations need it: {command}\n".replace(
             "HERE", str(tmp_path)
         )
     )
 
 
-def test_installed_packages_are_compiled_in_place_and_an_upgrade_removes_that(
+def test_compiled_modules_work_and_are_added_to_the_package_record(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     package, record = tmp_path / "priomon_tiny", tmp_path / "RECORD"
@@ -76,10 +76,10 @@ def test_installed_packages_are_compiled_in_place_and_an_upgrade_removes_that(
     (built,) = package.glob("*.so")
     assert record.read_text() == f"priomon_tiny/twice.py,,\npriomon_tiny/{built.name},,\n"
     script = "from priomon_tiny import twice; print(twice.__file__, twice.twice(21))"
-    told = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", script], cwd=tmp_path, capture_output=True, text=True, check=True
     )
-    assert told.stdout == f"{built} 42\n"
+    assert result.stdout == f"{built} 42\n"
 
 
 def test_advice_under_uv_tool_keeps_the_extras_and_the_revision(tmp_path, monkeypatch):

@@ -1,6 +1,4 @@
-"""The command line: every verb, what it prints and where, exit codes, and what it says of bad
-input.
-"""
+"""Tests of the simulator's main subcommands: their output, exit codes and error messages."""
 
 from __future__ import annotations
 
@@ -19,20 +17,21 @@ from typing import Any
 
 import click
 import pytest
-from click.testing import CliRunner, Result
+from click.testing import Result
 
 import priomon_sim as sim
 from priomon_results.schema import TABLES
 from priomon_results.store import Store
-from priomon_sim.cli.main import main
+from priomon_sim.cli.main import HELP_SECTIONS, main
 from priomon_sim.runner import experiment
 from priomon_sim.scenario.document import load, schema
+from tests.support.sim_cli import invoke
 from tests.until import PATIENCE
 
 ROOT = Path(__file__).parents[3]
 PRIOMON = [sys.executable, "-m", "priomon_sim"]
 METRICS = {"cpu", "memory", "network", "storage"}
-SUMMARY = {  # what scripts may rely on, with the keys inside
+SUMMARY_KEYS = {  # the keys that scripts can rely on, with their nested keys
     "scenario": None,
     "seed": None,
     "nodes": None,
@@ -70,10 +69,6 @@ SUMMARY = {  # what scripts may rely on, with the keys inside
 }
 
 
-def run(*arguments: object) -> Result:
-    return CliRunner().invoke(main, [str(argument) for argument in arguments])
-
-
 def commands(group: click.Group, *path: str) -> Iterator[tuple[str, ...]]:
     for name, command in group.commands.items():
         yield (*path, name)
@@ -82,27 +77,27 @@ def commands(group: click.Group, *path: str) -> Iterator[tuple[str, ...]]:
 
 
 @pytest.fixture
-def quickly(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Runs without pictures, which cost a second each."""
+def without_plots(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Skip the plots and the report, which take about a second per run."""
     monkeypatch.setattr(experiment, "write_outputs", lambda *arguments: None)
 
 
 @pytest.fixture(scope="module")
 def results(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Result]:
-    """The folder and the output of one run with all there is."""
+    """Run one scenario with a crash, and return its output folder and click's result."""
     folder = tmp_path_factory.mktemp("results")
     scenario = folder / "small.yaml"
     crash = (
         "start: known\ndetection: {detector: swim}\nfaults: [{kind: crash, at: 1 s, nodes: 1}]\n"
     )
     scenario.write_text(f"nodes: 8\nduration: 6 s\nworkload: {{kind: synthetic}}\n{crash}")
-    return folder, run(scenario, "-o", folder, "--json")
+    return folder, invoke(scenario, "-o", folder, "--json")
 
 
-def test_a_scenario_without_a_verb_is_run(results: tuple[Path, Result]) -> None:
-    folder, told = results
-    assert (told.exit_code, told.stderr) == (0, "")
-    summary = json.loads(told.stdout)
+def test_scenario_runs_without_a_subcommand(results: tuple[Path, Result]) -> None:
+    folder, result = results
+    assert (result.exit_code, result.stderr) == (0, "")
+    summary = json.loads(result.stdout)
     assert summary["scenario"] == "small"
     assert Path(summary["database"]) == folder / "small.db"
     assert Path(summary["report"]).read_text().startswith("<!DOCTYPE html>")
@@ -110,10 +105,10 @@ def test_a_scenario_without_a_verb_is_run(results: tuple[Path, Result]) -> None:
     assert {path.suffix for path in (folder / "plots").iterdir()} == {".svg"}
 
 
-def test_the_summary_has_the_promised_keys(results: tuple[Path, Result]) -> None:
+def test_json_summary_has_the_documented_keys(results: tuple[Path, Result]) -> None:
     summary = json.loads(results[1].stdout)
-    assert summary.keys() >= SUMMARY.keys()
-    for key, inner in SUMMARY.items():
+    assert summary.keys() >= SUMMARY_KEYS.keys()
+    for key, inner in SUMMARY_KEYS.items():
         assert inner is None or summary[key].keys() >= inner
     for metric in METRICS:
         assert summary["error_in_bounds"][metric].keys() >= {"p50", "p99", "max"}
@@ -121,28 +116,29 @@ def test_the_summary_has_the_promised_keys(results: tuple[Path, Result]) -> None
 
 def test_show_lists_the_runs(results: tuple[Path, Result]) -> None:
     database = results[0] / "small.db"
-    (listed,) = json.loads(run("show", database, "--json").stdout)
+    (listed,) = json.loads(invoke("show", database, "--json").stdout)
     assert (listed["scenario"], listed["seed"], listed["status"]) == ("small", 1, "complete")
-    table = run("show", database)
+    table = invoke("show", database)
     assert table.exit_code == 0
     assert "tree" in table.stdout
 
 
-def test_show_tells_runs_apart_by_their_settings(small: Path, tmp_path: Path) -> None:
+@pytest.mark.usefixtures("without_plots")
+def test_show_lists_the_settings_in_which_runs_differ(small: Path, tmp_path: Path) -> None:
     for fanout in (1, 2):
-        run(small, "--set", f"gossip.fanout={fanout}", "-o", tmp_path, "--quiet")
-    table = run("show", tmp_path / "small.db").stdout
+        invoke(small, "--set", f"gossip.fanout={fanout}", "-o", tmp_path, "--quiet")
+    table = invoke("show", tmp_path / "small.db").stdout
     assert "gossip.fanout=1" in table and "gossip.fanout=2" in table
 
 
-def test_a_verb_with_a_typing_error_is_told() -> None:
-    done = run("shwo", "quick.db")
+def test_misspelled_subcommand_gets_a_suggestion() -> None:
+    done = invoke("shwo", "quick.db")
     assert done.exit_code == 2
-    assert "did you mean show?" in done.output
+    assert "did you mean 'show'?" in done.output
 
 
-def test_a_reader_that_has_seen_enough_is_no_error() -> None:
-    """As `head`, which ends before we do."""
+def test_closed_output_pipe_is_not_an_error() -> None:
+    """This happens when the output is piped to `head`."""
     reader, writer = os.pipe()
     os.close(reader)
     done = subprocess.run(
@@ -152,19 +148,21 @@ def test_a_reader_that_has_seen_enough_is_no_error() -> None:
     assert done.stderr == ""
 
 
-def test_plot_and_report_draw_what_is_stored(results: tuple[Path, Result], tmp_path: Path) -> None:
+def test_plot_and_report_reproduce_a_stored_run(
+    results: tuple[Path, Result], tmp_path: Path
+) -> None:
     folder = results[0]
-    pictures = run("plot", folder / "small.db", "-o", tmp_path / "pictures")
+    pictures = invoke("plot", folder / "small.db", "-o", tmp_path / "pictures")
     assert sorted(map(Path, pictures.stdout.split())) == sorted((tmp_path / "pictures").iterdir())
     for again in (tmp_path / "pictures").glob("*.svg"):
         assert again.read_bytes() == (folder / "plots" / again.name).read_bytes()
-    report = run("report", folder / "small.db", "--run", 1, "-o", tmp_path)
+    report = invoke("report", folder / "small.db", "--run", 1, "-o", tmp_path)
     assert report.stdout.strip() == str(tmp_path / "report.html")
     assert (tmp_path / "report.html").is_file()
 
 
-# Nobody is accused falsely in this run, and nobody reads.
-EMPTY = {"custom_sample", "false_positive", "query"}
+# This run has no custom measures, false positives or queries.
+EMPTY_TABLES = {"custom_sample", "false_positive", "query"}
 
 
 @pytest.mark.parametrize("table", TABLES)
@@ -174,47 +172,52 @@ def test_export_writes_every_table(
     database = results[0] / "small.db"
     with Store(database, readonly=True) as store:
         rows = store.rows(1, table)
-    header, *written = csv.reader(run("export", database, table).stdout.splitlines())
+    header, *written = csv.reader(invoke("export", database, table).stdout.splitlines())
     assert len(written) == len(next(iter(rows.values())))
-    assert bool(written) == (table not in EMPTY)
+    assert bool(written) == (table not in EMPTY_TABLES)
     assert header == list(rows)
-    told = run("export", database, table, "--format", "json", "-o", tmp_path / "rows.json")
-    assert told.stderr == f"{len(written)} rows in {tmp_path / 'rows.json'}\n"
+    result = invoke("export", database, table, "--format", "json", "-o", tmp_path / "rows.json")
+    assert result.stderr == f"wrote {len(written)} rows to {tmp_path / 'rows.json'}\n"
     assert len(json.loads((tmp_path / "rows.json").read_text())) == len(written)
 
 
-def test_validate_tells_what_would_run(small: Path) -> None:
-    told = run("validate", small, "--set", "topology={kind: ring}")
-    assert told.exit_code == 0
-    assert f"{small}: ok: 8 nodes, 8 edges, 6 s" in told.stdout
-    assert "cannot run here" not in told.stdout
+def test_validate_prints_size_and_memory_without_running(small: Path) -> None:
+    result = invoke("validate", small, "--set", "topology={kind: ring}")
+    assert result.exit_code == 0
+    assert f"{small}: ok: 8 nodes, 8 edges, 6 s" in result.stdout
+    assert "too large" not in result.stdout
     assert not list(small.parent.glob("*.db"))
     # 380 GB.
-    assert "note: it cannot run here" in run("validate", small, "--set", "nodes=65000").stdout
+    assert (
+        "note: too large for this machine"
+        in invoke("validate", small, "--set", "nodes=65000").stdout
+    )
 
 
-def test_a_scenario_without_a_workload_follows_the_built_in_models(small: Path) -> None:
-    told = run("validate", small, "--set", "workload=none")
-    assert told.exit_code == 0
+def test_validate_notes_a_missing_workload(small: Path) -> None:
+    result = invoke("validate", small, "--set", "workload=none")
+    assert result.exit_code == 0
     assert (
         "note: there is no workload: real agents measure their machines, "
         "and simulated ones follow the built-in models"
-    ) in told.stdout
+    ) in result.stdout
 
 
-def test_schema_is_that_of_scenarios() -> None:
-    assert json.loads(run("schema").stdout) == schema()
+def test_schema_prints_the_scenario_schema() -> None:
+    assert json.loads(invoke("schema").stdout) == schema()
 
 
-def test_bench_measures_the_exchange() -> None:
-    figures = json.loads(run("bench", "exchange", "--nodes", 20, "--seconds", 3, "--json").stdout)
+def test_bench_exchange_prints_its_counts() -> None:
+    figures = json.loads(
+        invoke("bench", "exchange", "--nodes", 20, "--seconds", 3, "--json").stdout
+    )
     assert figures["nodes"] == 20
     assert figures["events"] > 3 * 20
 
 
-@pytest.mark.usefixtures("quickly")
+@pytest.mark.usefixtures("without_plots")
 def test_set_and_seed_change_the_scenario(small: Path, tmp_path: Path) -> None:
-    told = run(
+    result = invoke(
         small,
         "--set",
         "nodes=5",
@@ -226,29 +229,29 @@ def test_set_and_seed_change_the_scenario(small: Path, tmp_path: Path) -> None:
         tmp_path / "out",
         "--json",
     )
-    summary = json.loads(told.stdout)
+    summary = json.loads(result.stdout)
     assert (summary["nodes"], summary["seed"]) == (5, 7)
     saved = load(tmp_path / "out/scenario.yaml")
     assert (saved.nodes, saved.gossip.fanout, saved.seed) == (5, 2, 7)
 
 
-@pytest.mark.usefixtures("quickly")
-def test_seeds_runs_each_of_a_range(small: Path, tmp_path: Path) -> None:
-    told = run(small, "--seeds", "3..5", "-o", tmp_path / "out", "--json")
-    summaries = json.loads(told.stdout)["runs"]
+@pytest.mark.usefixtures("without_plots")
+def test_seeds_runs_once_per_seed(small: Path, tmp_path: Path) -> None:
+    result = invoke(small, "--seeds", "3..5", "-o", tmp_path / "out", "--json")
+    summaries = json.loads(result.stdout)["runs"]
     assert [summary["seed"] for summary in summaries] == [3, 4, 5]
     assert len({summary["trace_hash"] for summary in summaries}) == 3
     assert [
         listed["seed"]
-        for listed in json.loads(run("show", tmp_path / "out/small.db", "--json").stdout)
+        for listed in json.loads(invoke("show", tmp_path / "out/small.db", "--json").stdout)
     ] == [3, 4, 5]
 
 
-@pytest.mark.usefixtures("quickly")
-def test_a_run_that_sends_more_than_its_baseline_says_so(small: Path, tmp_path: Path) -> None:
+@pytest.mark.usefixtures("without_plots")
+def test_summary_reports_more_traffic_than_the_baseline(small: Path, tmp_path: Path) -> None:
     baseline = tmp_path / "old.yaml"
     baseline.write_text(small.read_text() + "filter: none\n")
-    told = run(
+    result = invoke(
         small,
         "--set",
         "filter=none",
@@ -259,29 +262,29 @@ def test_a_run_that_sends_more_than_its_baseline_says_so(small: Path, tmp_path: 
         "-o",
         tmp_path / "out",
     )
-    assert re.search(r"times more than in \w+", " ".join(told.stdout.split()))
+    assert re.search(r"times more than in \w+", " ".join(result.stdout.split()))
 
 
-@pytest.mark.usefixtures("quickly")
+@pytest.mark.usefixtures("without_plots")
 def test_baseline_is_run_first_and_compared(small: Path, tmp_path: Path) -> None:
     baseline = tmp_path / "old.yaml"
     baseline.write_text(small.read_text() + "filter: none\ngossip: {strategy: demon}\n")
-    told = run(small, "--baseline", baseline, "-o", tmp_path / "out", "--json", "--seed", 4)
-    saving = json.loads(told.stdout)["saving_vs_baseline"]
+    result = invoke(small, "--baseline", baseline, "-o", tmp_path / "out", "--json", "--seed", 4)
+    saving = json.loads(result.stdout)["saving_vs_baseline"]
     assert saving["scenario"] == "old"
     assert saving["bytes_ratio"] > 1
     assert saving.keys() >= {"lag_seconds", "error_in_bounds"}
-    listed = json.loads(run("show", tmp_path / "out/small.db", "--json").stdout)
+    listed = json.loads(invoke("show", tmp_path / "out/small.db", "--json").stdout)
     assert [(each["scenario"], each["seed"]) for each in listed] == [("old", 4), ("small", 4)]
 
 
-@pytest.mark.usefixtures("quickly")
-def test_results_are_under_the_scenarios_name_and_a_table_sums_them_up(
+@pytest.mark.usefixtures("without_plots")
+def test_details_prints_all_measures_and_default_folder_is_named_after_the_scenario(
     small: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(small.parent)
-    told = run(small, "--details")
-    assert told.exit_code == 0
+    result = invoke(small, "--details")
+    assert result.exit_code == 0
     assert (small.parent / "results/small/small.db").is_file()
     for word in (
         "small: 8 nodes, 6 s, tree",
@@ -290,40 +293,48 @@ def test_results_are_under_the_scenarios_name_and_a_table_sums_them_up(
         "wall time",
         "report: results/small/report.html",
     ):
-        assert word in told.stdout
-    quiet = run(small, "--quiet")
+        assert word in result.stdout
+    quiet = invoke(small, "--quiet")
     assert (quiet.exit_code, quiet.stdout, quiet.stderr) == (0, "", "")
 
 
-@pytest.mark.usefixtures("quickly")
-def test_a_run_says_how_fast_a_recording_is_replayed(small: Path) -> None:
+@pytest.mark.usefixtures("without_plots")
+def test_summary_notes_the_replay_speed_of_a_trace(small: Path) -> None:
     (small.parent / "hourly.csv").write_text(
         CSV + "".join(f"{3600 * hour},{hour},2,3,4\n" for hour in range(9))
     )
-    told = run(
+    result = invoke(
         small, "--set", "workload={kind: trace, path: hourly.csv}", "--output", small.parent / "out"
     )
-    assert "3,600 times as fast as it was recorded" in told.stdout
-    assert "3,600 times as fast as it was recorded" in repr(
+    assert "3,600 times faster than the recording" in result.stdout
+    assert "3,600 times faster than the recording" in repr(
         sim.reopen(small.parent / "out/small.db")
     )
 
 
 @pytest.mark.parametrize("path", [(), *commands(main)])
-def test_every_verb_explains_itself(path: tuple[str, ...]) -> None:
-    told = run(*path, "--help")
-    assert told.exit_code == 0
+def test_help_describes_every_subcommand_and_option(path: tuple[str, ...]) -> None:
+    result = invoke(*path, "--help")
+    assert result.exit_code == 0
     command: Any = main
     for name in path:
         command = command.commands[name]
-    assert command.help.split(".")[0] in " ".join(told.stdout.split())
+    assert command.help.split(".")[0] in " ".join(result.stdout.split())
     for parameter in command.params:
         if isinstance(parameter, click.Option):
-            assert parameter.opts[-1] in told.stdout
+            assert parameter.opts[-1] in result.stdout
             assert parameter.help
 
 
-def test_help_loads_nothing_heavy() -> None:
+def test_help_lists_every_subcommand_without_cutting_it_off() -> None:
+    assert sorted(name for names in HELP_SECTIONS.values() for name in names) == sorted(
+        main.commands
+    )
+    for arguments in (["--help"], ["bench", "--help"]):
+        assert not re.search(r"\w\.\.\.$", invoke(*arguments).stdout, re.MULTILINE)
+
+
+def test_help_does_not_import_heavy_libraries() -> None:
     program = "import sys, priomon_sim.cli.main; print(*sys.modules)"
     loaded = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True, cwd=ROOT
@@ -354,32 +365,32 @@ TRACE = "workload={{kind: trace, path: {}, gaps: refuse}}"
             (),
             "small.yaml:4:1: gosip: unknown key 'gosip'; did you mean",
         ),
-        ("", ("network.loss=150 %",), "--set network.loss"),
+        ("", ("network.loss=150%",), "--set network.loss"),
         ("", ("duration=20 parsecs",), "--set duration"),
         ("", ("nodes=1",), "--set nodes"),
         ("", ("nodes=0",), "--set nodes"),
         ("", ("gossip.fanout=8",), "expected at most 7"),
         ("", ("gossip.fanout=2", "topology={kind: star}"), "gossip.fanout: found 2, but node"),
-        ("", ("nodes=4", "topology={kind: file, path: pieces.txt}"), "falls into 2 parts"),
+        ("", ("nodes=4", "topology={kind: file, path: pieces.txt}"), "has 2 disconnected parts"),
         (
             "",
             ("faults=[{kind: crash, at: 1 s, nodes: node9}]",),
-            "--set faults: faults[0]: no node is called 'node9'; did you mean node",
+            "--set faults: faults[0]: no node is called 'node9'; did you mean 'node",
         ),
         (
             "",
             ("faults=[{kind: crash, at: 6 s, nodes: 1}]",),
-            "faults[0]: found at: 6 s, expected before the end, 6 s",
+            "faults[0]: starts at 6 s, but the run ends at 6 s",
         ),
         (
             "",
             ("faults=[{kind: partition, at: 1 s, nodes: all}]",),
-            "faults[0]: found a partition with nobody on one side",
+            "faults[0]: a partition needs at least one node on each side",
         ),
         (
             FAULTS,
             (),
-            "small.yaml:6:5: faults[1]: found 9 nodes to draw, but only 8 of them run then",
+            "small.yaml:6:5: faults[1]: cannot pick 9 nodes: only 8 are running at that time",
         ),
         (
             FAULTS,
@@ -392,7 +403,7 @@ TRACE = "workload={{kind: trace, path: {}, gaps: refuse}}"
         ("", (TRACE.format("gap.csv"),), "gap.csv:4: "),
     ],
 )
-def test_a_bad_scenario_is_one_message_and_exit_code_2(
+def test_invalid_scenario_prints_one_line_and_exits_with_2(
     small: Path, text: str, changes: tuple[str, ...], message: str
 ) -> None:
     folder = small.parent
@@ -405,20 +416,20 @@ def test_a_bad_scenario_is_one_message_and_exit_code_2(
         (folder / f"{name}.csv").write_text(CSV + rows)
     if text:
         small.write_text(text)
-    told = run(
+    result = invoke(
         small, *(word for change in changes for word in ("--set", change)), "-o", folder / "out"
     )
-    assert told.exit_code == 2
-    assert message in told.stderr
-    assert len(told.stderr.splitlines()) == 1
-    assert told.stdout == ""
+    assert result.exit_code == 2
+    assert message in result.stderr
+    assert len(result.stderr.splitlines()) == 1
+    assert result.stdout == ""
 
 
-def test_all_problems_are_told_at_once(small: Path) -> None:
+def test_all_scenario_problems_are_reported_at_once(small: Path) -> None:
     small.write_text("nodes: 1\nduration: 6 parsecs\nworkload: {kind: synthetic}\ngosip: {}\n")
-    told = run(small)
-    assert told.exit_code == 2
-    assert [line.split(": ")[1] for line in told.stderr.splitlines()] == [
+    result = invoke(small)
+    assert result.exit_code == 2
+    assert [line.split(": ")[1] for line in result.stderr.splitlines()] == [
         "nodes",
         "duration",
         "gosip",
@@ -430,7 +441,7 @@ def test_all_problems_are_told_at_once(small: Path) -> None:
     [
         (("absent.yaml",), "absent.yaml"),
         (("validate", "absent.yaml"), "absent.yaml"),
-        (("small.yaml", "--seed", "1", "--seeds", "1..2"), "exclude each other"),
+        (("small.yaml", "--seed", "1", "--seeds", "1..2"), "cannot be used together"),
         (("small.yaml", "--seeds", "5..1"), "expected FIRST..LAST"),
         (("small.yaml", "--seeds", "five"), "expected FIRST..LAST"),
         (("small.yaml", "--set", "fanout"), "expected PATH=VALUE"),
@@ -440,55 +451,55 @@ def test_all_problems_are_told_at_once(small: Path) -> None:
         (("export", "small.yaml"), "TABLE"),
     ],
 )
-def test_bad_usage_is_exit_code_2(
+def test_invalid_usage_exits_with_2(
     small: Path, arguments: tuple[str, ...], message: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(small.parent)
-    told = run(*arguments)
-    assert told.exit_code == 2
-    assert message in told.stderr
-    assert told.stdout == ""
+    result = invoke(*arguments)
+    assert result.exit_code == 2
+    assert message in result.stderr
+    assert result.stdout == ""
 
 
-def foreign(path: Path) -> None:
+def make_foreign_database(path: Path) -> None:
     with sqlite3.connect(path) as connection:
         connection.execute("CREATE TABLE notes (text)")
     connection.close()
 
 
-def not_a_database(path: Path) -> None:
+def make_text_file(path: Path) -> None:
     path.write_text("My notes, which nobody should overwrite.\n" * 20)
 
 
 @pytest.mark.parametrize(
     ("make", "message"),
-    [(foreign, "not made by PrioMon"), (not_a_database, "not an SQLite database")],
+    [(make_foreign_database, "not made by PrioMon"), (make_text_file, "not an SQLite database")],
 )
-def test_a_foreign_database_is_left_alone(small: Path, make: Any, message: str) -> None:
+def test_foreign_database_is_not_modified(small: Path, make: Any, message: str) -> None:
     make(small.parent / "small.db")
     before = (small.parent / "small.db").read_bytes()
-    for told in (run(small, "-o", small.parent), run("show", small.parent / "small.db")):
-        assert told.exit_code == 1
-        assert message in told.stderr
-        assert len(told.stderr.splitlines()) == 1
+    for result in (invoke(small, "-o", small.parent), invoke("show", small.parent / "small.db")):
+        assert result.exit_code == 1
+        assert message in result.stderr
+        assert len(result.stderr.splitlines()) == 1
     assert (small.parent / "small.db").read_bytes() == before
 
 
-def test_a_database_in_use_is_refused(small: Path) -> None:
+def test_database_in_use_is_rejected(small: Path) -> None:
     with Store(small.parent / "small.db"):
-        told = run(small, "-o", small.parent)
-    assert told.exit_code == 1
-    assert "another program is writing to it" in told.stderr
-    assert len(told.stderr.splitlines()) == 1
+        result = invoke(small, "-o", small.parent)
+    assert result.exit_code == 1
+    assert "another program is writing to it" in result.stderr
+    assert len(result.stderr.splitlines()) == 1
 
 
 @pytest.mark.parametrize("folder", ["file", "file/below", "/proc/priomon"])
-def test_a_folder_that_cannot_be_made_is_refused_before_the_run(small: Path, folder: str) -> None:
+def test_unwritable_output_folder_is_reported_before_the_run(small: Path, folder: str) -> None:
     (small.parent / "file").touch()
-    told = run(small, "-o", small.parent / folder)
-    assert told.exit_code == 1
-    assert "choose another with -o" in told.stderr
-    assert len(told.stderr.splitlines()) == 1
+    result = invoke(small, "-o", small.parent / folder)
+    assert result.exit_code == 1
+    assert "choose another with -o" in result.stderr
+    assert len(result.stderr.splitlines()) == 1
 
 
 @pytest.mark.parametrize(
@@ -505,30 +516,30 @@ def test_a_folder_that_cannot_be_made_is_refused_before_the_run(small: Path, fol
         (("export", "small.db", "sample", "-o", "absent/rows.csv"), "absent/rows.csv"),
     ],
 )
-def test_what_is_not_there_is_one_message_and_exit_code_1(
+def test_missing_database_table_or_run_exits_with_1(
     results: tuple[Path, Result],
     arguments: tuple[str, ...],
     message: str,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.chdir(results[0])
-    told = run(*arguments)
-    assert told.exit_code == 1
-    assert message in told.stderr
-    assert len(told.stderr.splitlines()) == 1
+    result = invoke(*arguments)
+    assert result.exit_code == 1
+    assert message in result.stderr
+    assert len(result.stderr.splitlines()) == 1
 
 
-def process(*arguments: object, **settings: Any) -> subprocess.CompletedProcess[str]:
+def run_subprocess(*arguments: object, **settings: Any) -> subprocess.CompletedProcess[str]:
     command = [*PRIOMON, *map(str, arguments)]
     return subprocess.run(
         command, cwd=ROOT, capture_output=True, text=True, check=False, **settings
     )
 
 
-def test_a_traceback_is_for_debug_only(small: Path) -> None:
+def test_traceback_is_printed_only_with_debug(small: Path) -> None:
     plain, debug = (
-        process(small.with_name("absent.yaml")),
-        process("--debug", "run", small.with_name("absent.yaml")),
+        run_subprocess(small.with_name("absent.yaml")),
+        run_subprocess("--debug", "run", small.with_name("absent.yaml")),
     )
     assert plain.returncode == 2
     assert "Traceback" not in plain.stderr
@@ -537,19 +548,19 @@ def test_a_traceback_is_for_debug_only(small: Path) -> None:
     assert plain.stderr.removeprefix("error: ").strip() in debug.stderr
 
 
-def test_a_full_disk_is_told_and_leaves_no_whole_run(small: Path) -> None:
-    """A limit on the size of files stands for the disk."""
+def test_full_disk_is_reported_and_leaves_no_complete_run(small: Path) -> None:
+    """A file size limit simulates the full disk."""
     limit = 300_000
     options = ("--set", "nodes=60", "--set", "duration=60 s", "--quiet", "-o", small.parent)
-    told = process(
+    result = run_subprocess(
         small,
         *options,
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)),
     )
-    assert told.returncode == 1
-    assert "small.db" in told.stderr
-    assert "the rows stored so far are kept" in told.stderr
-    assert len(told.stderr.splitlines()) == 1
+    assert result.returncode == 1
+    assert "small.db" in result.stderr
+    assert "the rows stored so far are kept" in result.stderr
+    assert len(result.stderr.splitlines()) == 1
     with Store(small.parent / "small.db") as store:
         assert [run.status for run in store.runs()] in (["failed"], ["interrupted"])
 
@@ -557,19 +568,19 @@ def test_a_full_disk_is_told_and_leaves_no_whole_run(small: Path) -> None:
 INTERRUPTIBLE = """
 import sys
 from contextlib import contextmanager
-from priomon_sim.cli import progress
+from priomon_sim.runner import progress
 from priomon_sim.cli.main import main
 
 @contextmanager
-def show_progress(scenario, quiet):
+def run_progress(scenario, quiet):
     yield lambda now: print("probe", flush=True)
 
-progress.show_progress = show_progress
+progress.run_progress = run_progress
 main(sys.argv[1:])
 """
 
 
-def test_ctrl_c_keeps_what_was_computed(small: Path) -> None:
+def test_ctrl_c_keeps_the_partial_results(small: Path) -> None:
     command = [
         sys.executable,
         "-c",
@@ -587,10 +598,10 @@ def test_ctrl_c_keeps_what_was_computed(small: Path) -> None:
         for _ in range(3):
             assert running.stdout.readline() == "probe\n"
         running.send_signal(signal.SIGINT)
-        _, told = running.communicate(timeout=PATIENCE)
+        _, result = running.communicate(timeout=PATIENCE)
     assert running.returncode == 130
-    assert "interrupted at" in told
-    assert len(told.splitlines()) == 1
+    assert "interrupted at" in result
+    assert len(result.splitlines()) == 1
     with Store(small.parent / "small.db") as store:
         (kept,) = store.runs()
         assert kept.status == "interrupted"

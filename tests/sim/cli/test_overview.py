@@ -1,4 +1,4 @@
-"""The short summary that a run prints, and the measures behind it."""
+"""Tests of the short summary that a run prints, and of the measures in it."""
 
 import json
 from pathlib import Path
@@ -41,7 +41,7 @@ def run(folder, text, *options, command="run"):
     return done.stdout
 
 
-def test_a_run_prints_conditions_saving_and_accuracy_in_few_lines(tmp_path):
+def test_summary_shows_conditions_saving_and_accuracy_in_few_lines(tmp_path):
     screen = run(tmp_path, SMALL)
     text = " ".join(screen.split())
     assert text.startswith(
@@ -86,7 +86,7 @@ def test_details_prints_all_rows(tmp_path):
         assert row in screen
 
 
-def test_critical_updates_are_shown_to_overtake_low_ones_under_a_budget(tmp_path):
+def test_critical_updates_overtake_low_ones_under_a_data_budget(tmp_path):
     assert "Latency, critical" in run(tmp_path, BUDGET)
     assert "critical" in (tmp_path / "plots/priorities.svg").read_text()
     known = goals.available_measures(sim.load(tmp_path / "it.yaml"))
@@ -96,7 +96,7 @@ def test_critical_updates_are_shown_to_overtake_low_ones_under_a_budget(tmp_path
 
 
 @pytest.mark.parametrize(("rate", "fits"), [(1.0, True), (0.4, False)])
-def test_a_saturated_line_is_reported_with_the_backlog(tmp_path, rate, fits):
+def test_saturated_line_is_reported_with_its_backlog(tmp_path, rate, fits):
     run(
         tmp_path,
         SMALL,

@@ -1,4 +1,4 @@
-"""The verb `saving`: its runs, its table, and the figures that reports compute without them."""
+"""Tests of the subcommand `saving`, and of the saving that a single run computes."""
 
 from __future__ import annotations
 
@@ -9,47 +9,42 @@ from math import prod
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner, Result
 
 from priomon_results.measure.saving import run_saving_findings
 from priomon_results.store import Store
 from priomon_results.sweep.compare import is_sweep_store
-from priomon_sim.cli.main import main
 from priomon_sim.runner.experiment import execute
 from priomon_sim.scenario.document import Scenario, load
 from priomon_sim.sweeps.plan import load_plan, saving_sweep
+from tests.support.sim_cli import invoke
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
 MakeScenario = Callable[..., Scenario]
 
 
-def run(*arguments: object) -> Result:
-    return CliRunner().invoke(main, [str(argument) for argument in arguments])
-
-
-def ladder(path: Path, *settings: tuple[str, str]) -> list[Scenario]:
-    """The scenarios that `saving` runs."""
+def saving_variants(path: Path, *settings: tuple[str, str]) -> list[Scenario]:
+    """Return the scenarios that `saving` runs."""
     made = load_plan(path, [*settings, saving_sweep(load(path, settings))])
     return [made.base.variant(point.values, seed) for point, seed in made.runs()]
 
 
-def test_the_ladder_changes_the_protocol_and_nothing_else(small: Path) -> None:
+def test_saving_variants_differ_only_in_the_protocol(small: Path) -> None:
     settings = (
         ("gossip.strategy", "tree"),
         ("metrics.cpu.filter", "schedule"),
         ("detection.detector", "swim"),
         ("seed", "3"),
     )
-    variants = ladder(small, *settings)
+    variants = saving_variants(small, *settings)
     described = [
         (
-            one.gossip.strategy,
-            one.gossip.fanout,
-            {metric.filter for metric in one.metrics.values()},
-            one.detection.detector,
+            variant.gossip.strategy,
+            variant.gossip.fanout,
+            {metric.filter for metric in variant.metrics.values()},
+            variant.detection.detector,
         )
-        for one in variants
+        for variant in variants
     ]
     assert described == [
         ("demon", 3, {"none"}, "none"),
@@ -58,28 +53,32 @@ def test_the_ladder_changes_the_protocol_and_nothing_else(small: Path) -> None:
         ("tree", 1, {"none"}, "swim"),
         ("tree", 1, {"bounded", "schedule"}, "swim"),
     ]
-    own = load(small, settings)
-    assert variants[-1] == own
-    assert {(one.seed, one.nodes, one.duration, one.network) for one in variants} == {
-        (3, own.nodes, own.duration, own.network)
-    }
+    original = load(small, settings)
+    assert variants[-1] == original
+    assert {
+        (variant.seed, variant.nodes, variant.duration, variant.network) for variant in variants
+    } == {(3, original.nodes, original.duration, original.network)}
 
 
-def test_variants_that_are_alike_are_run_once(small: Path) -> None:
+def test_identical_variants_run_once(small: Path) -> None:
     chosen = ("gossip.strategy", "scuttlebutt")
-    assert [one.gossip.strategy for one in ladder(small, chosen)] == [
+    assert [variant.gossip.strategy for variant in saving_variants(small, chosen)] == [
         "demon",
         "scuttlebutt",
         "scuttlebutt",
     ]
-    assert [one.gossip.strategy for one in ladder(small, chosen, ("filter", "none"))] == [
+    assert [
+        variant.gossip.strategy for variant in saving_variants(small, chosen, ("filter", "none"))
+    ] == [
         "demon",
         "scuttlebutt",
     ]
 
 
-def test_the_factors_make_the_whole_and_the_report_has_them(small: Path, tmp_path: Path) -> None:
-    done = run(
+def test_factors_multiply_to_the_total_and_appear_in_the_report(
+    small: Path, tmp_path: Path
+) -> None:
+    result = invoke(
         "saving",
         small,
         "--set",
@@ -92,8 +91,8 @@ def test_the_factors_make_the_whole_and_the_report_has_them(small: Path, tmp_pat
         "serial",
         "--json",
     )
-    assert done.exit_code == 0, done.output
-    document = json.loads(done.stdout)
+    assert result.exit_code == 0, result.output
+    document = json.loads(result.stdout)
     assert [rung["ideas"] for rung in document["rungs"]] == [
         [],
         ["binary codec"],
@@ -112,57 +111,55 @@ def test_the_factors_make_the_whole_and_the_report_has_them(small: Path, tmp_pat
     assert "python -m priomon_sim saving SCENARIO" not in html  # nothing is left to measure
 
 
-def test_what_is_stored_is_not_run_again_and_a_later_run_has_the_table(
-    small: Path, tmp_path: Path
-) -> None:
-    told = run("saving", small, "-o", tmp_path / "out", "--on", "serial")
+def test_saving_runs_are_reused_and_appear_in_later_reports(small: Path, tmp_path: Path) -> None:
+    first = invoke("saving", small, "-o", tmp_path / "out", "--on", "serial")
     assert (
-        "from the encoding and the protocol" in told.stdout
-        and "within their error bound" in told.stdout
+        "from the encoding and the protocol" in first.stdout
+        and "within their error bound" in first.stdout
     )
     assert (
-        json.loads(run("saving", small, "-o", tmp_path / "out", "--on", "serial", "--json").stdout)[
-            "runs"
-        ]
+        json.loads(
+            invoke("saving", small, "-o", tmp_path / "out", "--on", "serial", "--json").stdout
+        )["runs"]
         == 0
     )
-    assert run("run", small, "-o", tmp_path / "out", "--quiet").exit_code == 0
+    assert invoke("run", small, "-o", tmp_path / "out", "--quiet").exit_code == 0
     assert "+ priority filter" in (tmp_path / "out" / "report.html").read_text("utf-8")
     with Store(tmp_path / "out" / "small.db", readonly=True) as store:
         assert not is_sweep_store(store)  # so that `compare` looks at its runs
-        beside, alone = (
+        simulated, live = (
             run_saving_findings(replace(store.run(), mode=mode), store) for mode in ("sim", "live")
         )
-    assert beside is not None and alone is not None
+    assert simulated is not None and live is not None
     assert [
-        [rung["computed"] for rung in found.document["rungs"]] for found in (beside, alone)
+        [rung["computed"] for rung in found.document["rungs"]] for found in (simulated, live)
     ] == [
         [False, True, False, False, False],
         [True, True, False],
     ]
 
 
-def test_a_run_alone_computes_what_it_can_and_says_how_to_measure_the_rest(
+def test_single_run_reports_a_computed_saving_and_suggests_the_subcommand(
     small: Path, tmp_path: Path
 ) -> None:
-    assert run("run", small, "-o", tmp_path / "out", "--quiet").exit_code == 0
+    assert invoke("run", small, "-o", tmp_path / "out", "--quiet").exit_code == 0
     html = (tmp_path / "out" / "report.html").read_text("utf-8")
     assert "all state as JSON (computed)" in html
     assert "python -m priomon_sim saving SCENARIO" in html
 
 
-def test_the_prototype_has_no_saving(small: Path) -> None:
-    done = run("saving", small, "--set", "gossip.strategy=demon")
-    assert done.exit_code == 2
-    assert "gossip.strategy is demon, which is what savings are measured against" in done.stderr
+def test_saving_rejects_the_baseline_strategy(small: Path) -> None:
+    result = invoke("saving", small, "--set", "gossip.strategy=demon")
+    assert result.exit_code == 2
+    assert "gossip.strategy is demon, which is the baseline for savings" in result.stderr
 
 
 @pytest.mark.parametrize("nodes", [8, 40])
-def test_what_is_computed_of_the_prototype_is_what_it_sends(
+def test_computed_baseline_traffic_matches_a_simulated_baseline(
     scenario: MakeScenario, tmp_path: Path, nodes: int
 ) -> None:
-    """Up to the names of requested records, which depend on who is ahead."""
-    it = scenario(
+    """The small difference comes from requested record names, which depend on the run."""
+    baseline = scenario(
         f"nodes={nodes}",
         "start=known",
         "duration=30 s",
@@ -171,7 +168,7 @@ def test_what_is_computed_of_the_prototype_is_what_it_sends(
         "gossip.fanout=3",
     )
     with Store(tmp_path / "it.db") as store:
-        _, summary = execute(it, store, lambda now: None)
+        _, summary = execute(baseline, store, lambda now: None)
     assert summary["prototype_bytes_per_node_per_second"] == pytest.approx(
         summary["bytes_per_node_per_second"], rel=0.02
     )

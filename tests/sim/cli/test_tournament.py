@@ -1,4 +1,4 @@
-"""The verb `tournament`: its verdict, what it leaves behind, and goals that cannot be read."""
+"""Tests of the subcommand `tournament`."""
 
 from __future__ import annotations
 
@@ -6,9 +6,9 @@ import json
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner, Result
+from click.testing import Result
 
-from priomon_sim.cli.main import main
+from tests.support.sim_cli import invoke
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
@@ -25,10 +25,6 @@ sweep:
 """
 
 
-def run(*arguments: object) -> Result:
-    return CliRunner().invoke(main, [str(argument) for argument in arguments])
-
-
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("tournament")
@@ -37,21 +33,21 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module")
-def told(folder: Path) -> Result:
-    return run("tournament", folder / "cup.yaml", "--on", "serial", "-o", folder / "out")
+def first_result(folder: Path) -> Result:
+    return invoke("tournament", folder / "cup.yaml", "--on", "serial", "-o", folder / "out")
 
 
-def test_it_tells_who_wins(told: Result) -> None:
-    assert told.exit_code == 0, told.output
-    assert "Goal: lag_p99 <= 60 s, settled_error <= 1 bound." in told.stdout
-    assert "wins: it holds the goal in all 2 settings with" in told.stdout
-    assert "16 runs done now, 0 were stored already" in told.stdout
+def test_tournament_names_the_winner(first_result: Result) -> None:
+    assert first_result.exit_code == 0, first_result.output
+    assert "Goal: lag_p99 <= 60 s, settled_error <= 1 bound." in first_result.stdout
+    assert "wins: it holds the goal in all 2 settings with" in first_result.stdout
+    assert "runs: 16 completed\n" in first_result.stdout
 
 
-def test_it_leaves_a_report_and_pictures_and_the_store_of_a_sweep(
-    told: Result, folder: Path
+def test_tournament_writes_a_report_plots_and_a_sweep_database(
+    first_result: Result, folder: Path
 ) -> None:
-    assert told.exit_code == 0, told.output
+    assert first_result.exit_code == 0, first_result.output
     names = {
         str(path.relative_to(folder / "out"))
         for path in (folder / "out").rglob("*")
@@ -61,14 +57,14 @@ def test_it_leaves_a_report_and_pictures_and_the_store_of_a_sweep(
         f"plots/{name}.{kind}" for name in ("frontier", "growth") for kind in ("svg", "png")
     }
     assert {"cup-sweep.db", "tournament.html"} | pictures <= names
-    again = run("sweep", folder / "cup.yaml", "--on", "serial", "-o", folder / "out", "--json")
+    again = invoke("sweep", folder / "cup.yaml", "--on", "serial", "-o", folder / "out", "--json")
     assert json.loads(again.stdout)["runs"] == 0
 
 
-def test_json_is_one_document_with_medians(told: Result, folder: Path) -> None:
-    assert told.exit_code == 0, told.output
+def test_json_has_standings_and_medians(first_result: Result, folder: Path) -> None:
+    assert first_result.exit_code == 0, first_result.output
     document = json.loads(
-        run(
+        invoke(
             "tournament", folder / "cup.yaml", "--on", "serial", "-o", folder / "out", "--json"
         ).stdout
     )
@@ -77,10 +73,12 @@ def test_json_is_one_document_with_medians(told: Result, folder: Path) -> None:
     assert {(entry["strategy"], entry["setting"]["nodes"]) for entry in document["entries"]} == {
         (strategy, nodes) for strategy in ("scuttlebutt", "tree", "demon") for nodes in (4, 6)
     }
-    ours = document["entries"][0]
-    assert ours["missed"] == []
-    assert ours["figures"]["saving"] > 10
-    assert 0 < ours["figures"]["every update once"] < ours["figures"]["bytes per node"]
+    first_entry = document["entries"][0]
+    assert first_entry["missed"] == []
+    assert first_entry["figures"]["saving"] > 10
+    assert (
+        0 < first_entry["figures"]["every update once"] < first_entry["figures"]["bytes per node"]
+    )
 
 
 @pytest.mark.parametrize(
@@ -96,10 +94,8 @@ def test_json_is_one_document_with_medians(told: Result, folder: Path) -> None:
         ),
     ],
 )
-def test_goals_that_cannot_be_held_against_a_measure_are_told(
-    folder: Path, goal: str, message: str
-) -> None:
-    done = run(
+def test_invalid_goal_is_rejected_before_running(folder: Path, goal: str, message: str) -> None:
+    result = invoke(
         "tournament",
         folder / "cup.yaml",
         "--set",
@@ -109,13 +105,13 @@ def test_goals_that_cannot_be_held_against_a_measure_are_told(
         "-o",
         folder / "bad",
     )
-    assert done.exit_code == 2
-    assert message in done.stderr
+    assert result.exit_code == 2
+    assert message in result.stderr
     assert not (folder / "bad").exists()
 
 
-def test_one_strategy_makes_no_tournament(folder: Path) -> None:
-    done = run(
+def test_tournament_needs_several_strategies(folder: Path) -> None:
+    result = invoke(
         "tournament",
         folder / "cup.yaml",
         "--set",
@@ -125,5 +121,5 @@ def test_one_strategy_makes_no_tournament(folder: Path) -> None:
         "-o",
         folder / "one",
     )
-    assert done.exit_code == 2
-    assert "a tournament needs" in done.stderr and "gossip.strategy" in done.stderr
+    assert result.exit_code == 2
+    assert "a tournament needs" in result.stderr and "gossip.strategy" in result.stderr

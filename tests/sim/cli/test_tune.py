@@ -1,4 +1,4 @@
-"""The verb `tune`: what it prints, what it leaves behind, exit codes."""
+"""Tests of the subcommand `tune`: its output, files and exit codes."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from priomon_node.settings.agent import load as load_agent
 from priomon_sim.cli.main import main
 from priomon_sim.runner.experiment import InterruptedRunError
 from priomon_sim.scenario.document import load
-from priomon_sim.sweeps import worker as sweep_task
-from priomon_sim.tune import samplers as tune_sampler
+from priomon_sim.tune import samplers
+from tests.support.sim_cli import fail_runs, hide_imports
 
 pytestmark = pytest.mark.usefixtures("empty_pictures")
 
@@ -25,7 +25,7 @@ def folder(tmp_path: Path) -> Path:
     return tmp_path / "out"
 
 
-def run(file: Path, folder: Path, *arguments: object, goal: str = EASY, trials: int = 4) -> Result:
+def tune(file: Path, folder: Path, *arguments: object, goal: str = EASY, trials: int = 4) -> Result:
     words = [
         "tune",
         file,
@@ -44,25 +44,18 @@ def run(file: Path, folder: Path, *arguments: object, goal: str = EASY, trials: 
     return CliRunner().invoke(main, [str(word) for word in words])
 
 
-def without_optuna(monkeypatch: pytest.MonkeyPatch) -> None:
-    def missing(name: str) -> None:
-        raise ImportError(name)
-
-    monkeypatch.setattr(tune_sampler, "import_module", missing)
-
-
 @pytest.mark.parametrize("sampler", ["tpe", "latin"])
-def test_tuning_leaves_a_store_a_picture_a_scenario_and_an_agents_file(
+def test_tune_writes_a_database_a_plot_and_settings_files(
     small: Path, folder: Path, sampler: str
 ) -> None:
-    done = run(small, folder, "--sampler", sampler)
-    assert (done.exit_code, done.stderr) == (0, ""), done.output
+    result = tune(small, folder, "--sampler", sampler)
+    assert (result.exit_code, result.stderr) == (0, ""), result.output
     assert (
-        "small: the frontier" in done.stdout
-        and "chosen" in done.stdout
-        and "bytes per node" in done.stdout
+        "small: best trade-offs" in result.stdout
+        and "chosen" in result.stdout
+        and "bytes per node" in result.stdout
     )
-    assert "4 trials" in done.stdout
+    assert "chosen: strategy=" in result.stdout and "4 trials" in result.stdout
     files = {path.name for path in folder.iterdir()}
     assert files == {
         "small-tune.db",
@@ -74,8 +67,8 @@ def test_tuning_leaves_a_store_a_picture_a_scenario_and_an_agents_file(
     assert {path.name for path in (folder / "plots").iterdir()} == {"frontier.svg", "frontier.png"}
 
 
-def test_the_chosen_settings_meet_the_goals_when_they_are_run(small: Path, folder: Path) -> None:
-    document = json.loads(run(small, folder, "--json").stdout)
+def test_chosen_scenario_reproduces_the_reported_measures(small: Path, folder: Path) -> None:
+    document = json.loads(tune(small, folder, "--json").stdout)
     assert document["feasible"] and document["goals"] == [
         "lag_p99 <= 5 s",
         "settled_error <= 1 bound",
@@ -84,63 +77,58 @@ def test_the_chosen_settings_meet_the_goals_when_they_are_run(small: Path, folde
     assert tuned.name == "small-tuned"
     for name, value in document["best"]["choices"].items():
         assert tuned.dump()["gossip"][name] == value
-    agent, _ = (
-        load_agent({}, {}, folder / "small-agent.yaml")
-        if tuned.gossip.strategy == "scuttlebutt"
-        else (None, None)
-    )
-    assert agent is None or agent.gossip.period == tuned.gossip.period
+    agent, _ = load_agent({}, {}, folder / "small-agent.yaml")
+    assert agent.gossip.period == tuned.gossip.period
     again = CliRunner().invoke(
         main,
         [str(folder / "small-tuned.yaml"), "--seeds", "1..2", "--json", "-o", str(folder / "run")],
     )
     runs = json.loads(again.stdout)["runs"]
     measures = document["best"]["measures"]
-    assert max(one["lag_seconds"]["p99"] for one in runs) == measures["lag_p99"]
-    assert sum(one["bytes_per_node_per_second"] for one in runs) / 2 == pytest.approx(
+    assert max(summary["lag_seconds"]["p99"] for summary in runs) == measures["lag_p99"]
+    assert sum(summary["bytes_per_node_per_second"] for summary in runs) / 2 == pytest.approx(
         measures["bytes_per_node"]
     )
 
 
-def test_the_same_command_runs_nothing_again(small: Path, folder: Path) -> None:
-    first, again = (json.loads(run(small, folder, "--json").stdout) for _ in range(2))
+def test_repeated_search_reuses_all_runs(small: Path, folder: Path) -> None:
+    first, again = (json.loads(tune(small, folder, "--json").stdout) for _ in range(2))
     assert (first["runs"] >= 5, again["runs"]) == (True, 0)
     assert again | {"runs": first["runs"]} == first
 
 
-def test_goals_that_cannot_be_met_end_with_3_and_say_by_how_much(small: Path, folder: Path) -> None:
-    done = run(small, folder, goal="lag_p99 <= 1 ms, coverage_at_the_end >= 50 %, bytes <= 1 B/s")
-    assert done.exit_code == 3, done.output
-    assert "no trial met all goals; the best one missed" in done.stderr
-    assert "bytes_per_node <= 1 B/s: it was " in done.stderr and "% off" in done.stderr
-    assert "coverage" not in done.stderr
-    assert "missed" in done.stdout and "chosen" not in done.stdout
+def test_missed_goals_are_listed_and_exit_with_3(small: Path, folder: Path) -> None:
+    result = tune(
+        small, folder, goal="lag_p99 <= 1 ms, coverage_at_the_end >= 50 %, bytes <= 1 B/s"
+    )
+    assert result.exit_code == 3, result.output
+    assert "No trial met all goals. The best one (strategy=" in result.stderr
+    assert "bytes_per_node <= 1 B/s: it was " in result.stderr and "% off" in result.stderr
+    assert "coverage" not in result.stderr
+    assert "missed" in result.stdout and "chosen" not in result.stdout
     assert not list(folder.glob("*.yaml"))
 
 
-def test_a_goal_about_alarms_needs_some(small: Path, folder: Path) -> None:
-    done = run(small, folder, "--set", "metrics.cpu.alarm=99.99", goal="alarm_p99 <= 5 s")
-    assert done.exit_code == 3, done.output
-    assert (
-        "alarm_p99 <= 5 s: it has no value, because it did not happen in at least one run"
-        in done.stderr
-    )
-    assert "no value" in done.stdout and "missed" not in done.stdout
+def test_alarm_goal_without_alarms_has_no_value(small: Path, folder: Path) -> None:
+    result = tune(small, folder, "--set", "metrics.cpu.alarm=99.99", goal="alarm_p99 <= 5 s")
+    assert result.exit_code == 3, result.output
+    assert "alarm_p99 <= 5 s: no value, because the measured event did not occur" in result.stderr
+    assert "no value" in result.stdout and "missed" not in result.stdout
 
 
-def test_without_optuna_a_plain_search_does(
+def test_tune_works_without_optuna_unless_tpe_is_requested(
     small: Path, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    without_optuna(monkeypatch)
-    assert run(small, folder).exit_code == 0
-    refused = run(small, folder, "--sampler", "tpe")
+    hide_imports(monkeypatch, samplers)
+    assert tune(small, folder).exit_code == 0
+    refused = tune(small, folder, "--sampler", "tpe")
     assert refused.exit_code == 2
     assert "pip install '.[tune]'" in refused.stderr
 
 
-def test_what_is_kept_stays(small: Path, folder: Path) -> None:
+def test_keep_excludes_axes_from_the_search(small: Path, folder: Path) -> None:
     document = json.loads(
-        run(
+        tune(
             small,
             folder,
             "--json",
@@ -156,23 +144,20 @@ def test_what_is_kept_stays(small: Path, folder: Path) -> None:
     assert load(folder / "small-tuned.yaml").gossip.strategy == "tree"
 
 
-def test_after_the_time_limit_nothing_new_is_tried(small: Path, folder: Path) -> None:
-    document = json.loads(run(small, folder, "--json", "--time-limit", "1ns", trials=20).stdout)
-    assert document["trials"] == tune_sampler.BATCH_SIZE
+def test_time_limit_stops_new_candidates(small: Path, folder: Path) -> None:
+    document = json.loads(tune(small, folder, "--json", "--time-limit", "1ns", trials=20).stdout)
+    assert document["trials"] == samplers.BATCH_SIZE
     assert document["best"]["seeds"] == 2
 
 
-def test_an_interrupted_search_says_how_to_go_on(
+def test_interrupted_search_says_how_to_resume(
     small: Path, folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def interrupted(*arguments: object) -> None:
-        raise InterruptedRunError("interrupted at some time")
-
     with monkeypatch.context() as patch:
-        patch.setattr(sweep_task, "execute", interrupted)
-        done = run(small, folder)
-    assert done.exit_code == 130
-    assert "the same command goes on from there" in done.stderr
+        fail_runs(patch, InterruptedRunError("interrupted"))
+        result = tune(small, folder)
+    assert result.exit_code == 130
+    assert "repeat the command to resume" in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -186,10 +171,10 @@ def test_an_interrupted_search_says_how_to_go_on(
         (["--on", "moon"], "expected processes, serial, dask"),
     ],
 )
-def test_wrong_usage_ends_with_2(
+def test_invalid_usage_exits_with_2(
     small: Path, folder: Path, arguments: list[str], message: str
 ) -> None:
-    done = run(small, folder, *arguments)
-    assert done.exit_code == 2
-    assert message in done.stderr
+    result = tune(small, folder, *arguments)
+    assert result.exit_code == 2
+    assert message in result.stderr
     assert not folder.exists()

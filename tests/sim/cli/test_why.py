@@ -1,4 +1,4 @@
-"""The verb `why`: a simulated node gives its reasons, and bad questions are refused."""
+"""Tests of the subcommand `why`."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from priomon_sim.cli.main import main
 CRASH = "[{kind: crash, at: 5 s, nodes: node3}, {kind: leave, at: 5 s, nodes: node5}]"
 
 
-def ask(small: Path, *words: str) -> Result:
+def ask(small: Path, *arguments: str) -> Result:
     settings = ("duration=30 s", "start=known", "detection.detector=swim", f"faults={CRASH}")
     options = [part for setting in settings for part in ("--set", setting)]
-    return CliRunner().invoke(main, ["why", str(small), *options, *words])
+    return CliRunner().invoke(main, ["why", str(small), *options, *arguments])
 
 
-def test_a_crashed_node_is_dead_for_a_reason(small: Path) -> None:
-    done = ask(small, "node3", "--by", "node0")
-    assert done.exit_code == 0, done.output
-    state, evidence, protocol = done.stdout.splitlines()
+def test_why_explains_a_crashed_node(small: Path) -> None:
+    result = ask(small, "node3", "--by", "node0")
+    assert result.exit_code == 0, result.output
+    state, evidence, protocol = result.stdout.splitlines()
     assert state.startswith("node3 has been down for ")
     assert "could not reach it" in evidence
     assert protocol.startswith(
@@ -30,16 +30,16 @@ def test_a_crashed_node_is_dead_for_a_reason(small: Path) -> None:
     )
 
 
-def test_the_answer_is_that_of_the_time_asked_for(small: Path) -> None:
+def test_at_selects_the_time(small: Path) -> None:
     states = {}
     for when in ("4 s", "29 s"):
-        done = ask(small, "node3", "--by", "node0", "--at", when, "--json")
-        states[when] = json.loads(done.stdout)["state"]
+        result = ask(small, "node3", "--by", "node0", "--at", when, "--json")
+        states[when] = json.loads(result.stdout)["state"]
     assert states == {"4 s": "alive", "29 s": "dead"}
     assert json.loads(ask(small, "node5", "--by", "node0", "--json").stdout)["state"] == "left"
 
 
-def test_the_seed_is_that_of_the_run(small: Path) -> None:
+def test_seed_changes_the_explanation(small: Path) -> None:
     answers = {
         ask(small, "node3", "--by", "node0", "--seed", str(seed), "--json").stdout
         for seed in (1, 1, 2, 3)
@@ -48,7 +48,7 @@ def test_the_seed_is_that_of_the_run(small: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "message"),
+    ("arguments", "message"),
     [
         (
             ("node3", "--by", "node9"),
@@ -60,11 +60,11 @@ def test_the_seed_is_that_of_the_run(small: Path) -> None:
         ),
         (
             ("node0", "--by", "node3", "--at", "10 s"),
-            "error: node3 does not run at 10 s; ask another node, or at another time",
+            "error: node3 is down at 10 s; choose another node or time",
         ),
         (
             ("node3", "--by", "node0", "--at", "31 s"),
-            "error: --at: found 31 s, expected at most 30 s, the end of small",
+            "error: --at: found 31 s, expected at most 30 s, the duration of small",
         ),
         (
             ("node3", "--by", "node0", "--at", "soon"),
@@ -72,15 +72,14 @@ def test_the_seed_is_that_of_the_run(small: Path) -> None:
         ),
         (
             ("node3", "--by", "node0", "--set", "detection.detector=none"),
-            (
-                "error: small: its nodes do not judge each other; set detection.detector, "
-                "for example to swim"
-            ),
+            ("error: small: failure detection is off; set detection.detector, for example to swim"),
         ),
         (("node3",), "Missing option '--by'"),
     ],
 )
-def test_what_cannot_be_answered_is_told(small: Path, words: tuple[str, ...], message: str) -> None:
-    done = ask(small, *words)
-    assert done.exit_code == 2
-    assert message in done.stderr
+def test_invalid_questions_exit_with_2(
+    small: Path, arguments: tuple[str, ...], message: str
+) -> None:
+    result = ask(small, *arguments)
+    assert result.exit_code == 2
+    assert message in result.stderr

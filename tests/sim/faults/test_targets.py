@@ -73,7 +73,7 @@ def test_different_seeds_pick_different_nodes() -> None:
         ("node0,,node1", "expected nodes such as"),
         ("not all", "expected nodes such as"),
         ("-3", "no node is called '-3'"),
-        ("nodes3", "no node is called 'nodes3'; did you mean node"),
+        ("nodes3", "no node is called 'nodes3'; did you mean 'node"),
         ("host*", r"no node is called 'host\*'; names go from node00 to node19"),
         ("node01, 5 of x", "expected nodes such as"),
         ("18", "cannot pick 18 nodes: only 17 are running at that time"),

@@ -16,8 +16,8 @@ from priomon_sim.network.topology import (
     check_connected,
     hop_counts,
     layout,
-    read_graph,
 )
+from priomon_sim.scenario.graph_files import read_graph
 from priomon_sim.scenario.topology import BaseTopology, Topology
 
 SHAPE: TypeAdapter[BaseTopology] = TypeAdapter(Topology)
@@ -226,7 +226,7 @@ def test_graphml_keeps_edges_and_positions(tmp_path: Path) -> None:
             b'attr.name="x" attr.type="string"/>'
             b'<graph edgedefault="undirected"><node id="n"><data '
             b'key="k">here</data></node></graph></graphml>',
-            "node 1 has a place that is no number",
+            "node 1 has an x or y that is not a number",
         ),
     ],
 )

@@ -1,4 +1,4 @@
-"""Scenarios: what is accepted, what is refused and how, what defines a run."""
+"""Tests of loading, validating, dumping and hashing scenarios."""
 
 from __future__ import annotations
 
@@ -33,16 +33,23 @@ def scenario(folder: Path, text: str, overrides: Sequence[tuple[str, str]] = ())
     return load(path, overrides)
 
 
-def refusal(folder: Path, text: str, overrides: Sequence[tuple[str, str]] = ()) -> list[str]:
-    """All problems, without the folder."""
+def problems_of(folder: Path, text: str, overrides: Sequence[tuple[str, str]] = ()) -> list[str]:
+    """Return the lines of the error message for an invalid scenario, without the folder."""
     with pytest.raises(ScenarioError) as error:
         scenario(folder, text, overrides)
     return [line.replace(f"{folder}/", "") for line in str(error.value).splitlines()]
 
 
-def test_the_smallest_scenario_has_the_documented_defaults(tmp_path: Path) -> None:
-    it = scenario(tmp_path, MINIMAL)
-    assert (it.name, it.seed, it.nodes, it.duration, it.filter, it.start) == (
+def test_minimal_scenario_has_the_documented_defaults(tmp_path: Path) -> None:
+    loaded = scenario(tmp_path, MINIMAL)
+    assert (
+        loaded.name,
+        loaded.seed,
+        loaded.nodes,
+        loaded.duration,
+        loaded.filter,
+        loaded.start,
+    ) == (
         "it",
         1,
         50,
@@ -50,30 +57,35 @@ def test_the_smallest_scenario_has_the_documented_defaults(tmp_path: Path) -> No
         "bounded",
         "cold",
     )
-    assert it.enabled_metrics() == BUILT_IN
-    assert it.gossip.settings() == GossipSettings()
-    assert it.gossip.strategy == "tree"
-    assert isinstance(it.topology, Complete)
-    assert isinstance(it.network.latency, Constant)
-    assert it.network.latency.value == MILLISECOND
-    assert it.dump()["network"]["loss"] == {"kind": "bernoulli", "share": "0 %"}
-    assert (it.network.bandwidth, it.network.queue, it.network.reorder, it.network.links) == (
+    assert loaded.enabled_metrics() == BUILT_IN
+    assert loaded.gossip.settings() == GossipSettings()
+    assert loaded.gossip.strategy == "tree"
+    assert isinstance(loaded.topology, Complete)
+    assert isinstance(loaded.network.latency, Constant)
+    assert loaded.network.latency.value == MILLISECOND
+    assert loaded.dump()["network"]["loss"] == {"kind": "bernoulli", "share": "0 %"}
+    assert (
+        loaded.network.bandwidth,
+        loaded.network.queue,
+        loaded.network.reorder,
+        loaded.network.links,
+    ) == (
         None,
         256_000,
         None,
         (),
     )
-    assert isinstance(it.workload, Synthetic)
-    assert list(it.workload.metrics) == [metric.name for metric in BUILT_IN]
-    assert it.sample_every is None
-    assert (it.measure.every, it.measure.spread_every, it.measure.spread_origins) == (
+    assert isinstance(loaded.workload, Synthetic)
+    assert list(loaded.workload.metrics) == [metric.name for metric in BUILT_IN]
+    assert loaded.sample_every is None
+    assert (loaded.measure.every, loaded.measure.spread_every, loaded.measure.spread_origins) == (
         900 * MILLISECOND,
         100 * MILLISECOND,
         32,
     )
 
 
-def test_a_name_made_of_the_file_name_is_fit_for_a_folder(tmp_path: Path) -> None:
+def test_default_name_is_a_safe_folder_name(tmp_path: Path) -> None:
     for file, name in (
         (".my run (2).yaml", "my-run-2-"),
         ("東京.yaml", "東京"),
@@ -84,7 +96,7 @@ def test_a_name_made_of_the_file_name_is_fit_for_a_folder(tmp_path: Path) -> Non
         assert load(path).name == name
 
 
-def test_metrics_change_key_by_key_and_new_ones_follow(tmp_path: Path) -> None:
+def test_metric_settings_merge_with_the_built_in_ones(tmp_path: Path) -> None:
     text = """
 filter: schedule
 metrics:
@@ -92,18 +104,18 @@ metrics:
   cpu: {bound: 7}
   storage: {enabled: false}
 """
-    it = scenario(
+    loaded = scenario(
         tmp_path, MINIMAL.replace("synthetic", "synthetic, gpu: {model: constant, value: 3}") + text
     )
-    cpu, memory, network, gpu = it.enabled_metrics()
+    cpu, memory, network, gpu = loaded.enabled_metrics()
     assert cpu == Metric("cpu", "%", 7.0, Priority.HIGH, filter="schedule")
     assert memory.filter == network.filter == "schedule"
     assert (network.scale, network.floor) == ("log", 10_000.0)
     assert gpu == Metric("gpu", "%", 4.0, Priority.CRITICAL, silence=5.0, alarm=90.0, filter="none")
 
 
-def test_shorthands_mean_their_long_forms(tmp_path: Path) -> None:
-    short = scenario(tmp_path, MINIMAL + "network: {latency: 30 ms, loss: 20 %}\n")
+def test_shorthands_equal_their_long_forms(tmp_path: Path) -> None:
+    short = scenario(tmp_path, MINIMAL + "network: {latency: 30 ms, loss: 20%}\n")
     long = scenario(
         tmp_path,
         MINIMAL
@@ -115,30 +127,30 @@ def test_shorthands_mean_their_long_forms(tmp_path: Path) -> None:
     assert short == long
 
 
-def test_numbers_in_quotes_and_words_in_any_letter_case_mean_the_same(tmp_path: Path) -> None:
-    usual = """
+def test_quoted_numbers_and_any_letter_case_are_accepted(tmp_path: Path) -> None:
+    canonical = """
 gossip: {strategy: tree, fanout: 2, sealed: true}
-network: {latency: 2.5 ms, loss: {kind: bernoulli, share: 5 %}}
+network: {latency: 2.5 ms, loss: {kind: bernoulli, share: 5%}}
 faults: [{kind: crash, at: 1 s, nodes: 7}]
 queries: none
 """
-    typed = """
+    sloppy = """
 gossip: {strategy: Tree, fanout: '2', sealed: 'True'}
 network: {latency: '2,5 MS', loss: {kind: Bernoulli, share: '5%'}}
 faults: [{kind: CRASH, at: 1 S, nodes: '7'}]
 queries: None
 """
-    assert scenario(tmp_path, MINIMAL + usual) == scenario(
-        tmp_path, MINIMAL.replace("50", "'50'") + typed
+    assert scenario(tmp_path, MINIMAL + canonical) == scenario(
+        tmp_path, MINIMAL.replace("50", "'50'") + sloppy
     )
 
 
-def test_what_several_places_share_may_stand_below_a_key_of_its_own(tmp_path: Path) -> None:
-    it = scenario(
+def test_x_keys_can_hold_shared_anchors(tmp_path: Path) -> None:
+    loaded = scenario(
         tmp_path,
-        "x-usual: &usual {loss: 5 %}\n" + MINIMAL + "network: {<<: *usual, latency: 2 ms}\n",
+        "x-usual: &usual {loss: 5%}\n" + MINIMAL + "network: {<<: *usual, latency: 2 ms}\n",
     )
-    assert it == scenario(tmp_path, MINIMAL + "network: {loss: 5 %, latency: 2 ms}\n")
+    assert loaded == scenario(tmp_path, MINIMAL + "network: {loss: 5%, latency: 2 ms}\n")
 
 
 @pytest.mark.parametrize(
@@ -154,12 +166,12 @@ def test_what_several_places_share_may_stand_below_a_key_of_its_own(tmp_path: Pa
         ),
         (
             "network: {loss: 1}",
-            "4:17: network.loss: 1 means 100 %; if you mean one in a hundred, write 1 %",
+            "4:17: network.loss: 1 means 100%; if you mean one percent, write 1%",
         ),
-        ("network: {loss: 100 %, latency: {kind: lognormal, median: 20 ms, sigma: 1}}", None),
+        ("network: {loss: 100%, latency: {kind: lognormal, median: 20 ms, sigma: 1}}", None),
     ],
 )
-def test_plain_numbers_that_many_mean_otherwise_are_told(
+def test_suspicious_numbers_without_a_unit_cause_a_warning(
     tmp_path: Path, text: str, warning: str | None
 ) -> None:
     with (
@@ -170,7 +182,7 @@ def test_plain_numbers_that_many_mean_otherwise_are_told(
         scenario(tmp_path, f"{MINIMAL}{text}\n")
 
 
-def test_links_inherit_what_they_do_not_say(tmp_path: Path) -> None:
+def test_links_inherit_omitted_conditions(tmp_path: Path) -> None:
     network = """
 network:
   latency: {kind: lognormal, median: 20 ms, sigma: 0.5}
@@ -179,46 +191,46 @@ network:
     - {from: node1, to: "*", loss: {kind: bursts, lasts: 1 s, apart: 20 s}, queue: 8 kB}
     - {from: "*", to: node1, bandwidth: none, latency: 1 ms}
 """
-    there, back = scenario(tmp_path, MINIMAL + network).network.links
-    assert (there.source, there.target, there.bandwidth, there.queue) == (
+    outgoing, incoming = scenario(tmp_path, MINIMAL + network).network.links
+    assert (outgoing.source, outgoing.target, outgoing.bandwidth, outgoing.queue) == (
         "node1",
         "*",
         125_000.0,
         8_000,
     )
-    assert isinstance(there.latency, Lognormal)
-    assert isinstance(there.loss, Bursts)
-    assert (there.loss.usual, there.loss.heavy, there.loss.lasts, there.loss.apart) == (
+    assert isinstance(outgoing.latency, Lognormal)
+    assert isinstance(outgoing.loss, Bursts)
+    assert (outgoing.loss.usual, outgoing.loss.heavy, outgoing.loss.lasts, outgoing.loss.apart) == (
         0.0,
         1.0,
         10**9,
         20 * 10**9,
     )
-    assert back.bandwidth is None
-    assert isinstance(back.latency, Constant)
+    assert incoming.bandwidth is None
+    assert isinstance(incoming.latency, Constant)
 
 
-def test_a_workload_may_be_left_to_real_machines(tmp_path: Path) -> None:
-    it = scenario(tmp_path, "nodes: 50\nduration: 20 s\n")
-    assert it.workload is None
-    assert it.dump()["workload"] == "none"
-    assert it == scenario(tmp_path, MINIMAL, [("workload", "none")])
+def test_workload_is_optional(tmp_path: Path) -> None:
+    loaded = scenario(tmp_path, "nodes: 50\nduration: 20 s\n")
+    assert loaded.workload is None
+    assert loaded.dump()["workload"] == "none"
+    assert loaded == scenario(tmp_path, MINIMAL, [("workload", "none")])
 
 
-def test_the_datagram_limit_can_be_lifted(tmp_path: Path) -> None:
-    lifted = scenario(tmp_path, MINIMAL, [("gossip.datagram_limit", "none")])
-    assert lifted.gossip.datagram_limit is None
-    assert lifted.gossip.settings().datagram_limit == NO_LIMIT
+def test_datagram_limit_can_be_disabled(tmp_path: Path) -> None:
+    unlimited = scenario(tmp_path, MINIMAL, [("gossip.datagram_limit", "none")])
+    assert unlimited.gossip.datagram_limit is None
+    assert unlimited.gossip.settings().datagram_limit == NO_LIMIT
 
 
-def test_traces_find_their_columns_and_take_any_others(tmp_path: Path) -> None:
+def test_trace_columns_are_automatic_or_mapped(tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_text("time_s,cpu\n0,1\n")
     text = "nodes: 5\nduration: 9 s\nworkload: {kind: trace, path: t.csv, every: 5 s}\n"
-    it = scenario(tmp_path, text)
-    assert isinstance(it.workload, Trace)
-    assert it.workload.columns is None  # they are found by their names
-    assert it.locate(it.workload.path) == tmp_path / "t.csv"
-    assert it.workload.every == 5 * SECOND
+    loaded = scenario(tmp_path, text)
+    assert isinstance(loaded.workload, Trace)
+    assert loaded.workload.columns is None  # detected by name
+    assert loaded.locate(loaded.workload.path) == tmp_path / "t.csv"
+    assert loaded.workload.every == 5 * SECOND
 
     columns = "{node: host, cpu: c, memory: [m, swap], network: {columns: [rx, tx], scale: 1e-3}}"
     mapped = scenario(
@@ -234,7 +246,7 @@ def test_traces_find_their_columns_and_take_any_others(tmp_path: Path) -> None:
     )
 
 
-def test_all_mistakes_are_reported_at_once_with_place_and_advice(tmp_path: Path) -> None:
+def test_all_mistakes_are_reported_at_once_with_locations(tmp_path: Path) -> None:
     text = """\
 nodes: 1
 sede: 3
@@ -244,7 +256,7 @@ gossip:
   period: 10 sec
 network:
   latency: {kind: unifrm, low: 3 s}
-  loss: 120 %
+  loss: 120%
   bandwidth: 10
   links:
     - {from: a, to: "*", loss: 3, qeue: 2}
@@ -258,36 +270,32 @@ workload:
 measure: {spread_origins: 2.5, every: }
 start: {warm: 1}
 """
-    assert refusal(tmp_path, text) == [
-        "it.yaml:1:1: duration: missing; expected virtual time to simulate",
+    assert problems_of(tmp_path, text) == [
+        "it.yaml:1:1: duration: missing; expected the virtual time to simulate",
         "it.yaml:1:8: nodes: found 1, expected at least 2",
         "it.yaml:2:1: sede: unknown key 'sede'; did you mean 'seed'?",
-        "it.yaml:3:59: topology.hop_latency: found a latency per hop of an overlay, "
-        "expected role: underlay "
-        "(or the delay as network.latency)",
+        (
+            "it.yaml:3:59: topology.hop_latency: only applies with role: underlay; "
+            "for an overlay, set network.latency"
+        ),
         "it.yaml:5:3: gossip.fanuot: unknown key 'fanuot'; did you mean 'fanout'?",
         "it.yaml:6:11: gossip.period: found 10 sec, expected a duration in s, ms, us, ns, min or h",
         "it.yaml:8:19: network.latency.kind: unknown kind 'unifrm'; did you mean 'uniform'?",
-        "it.yaml:9:9: network.loss: found 120 %, expected a share from 0 % to 100 %",
+        "it.yaml:9:9: network.loss: found 120%, expected a percentage from 0% to 100%",
         (
             "it.yaml:10:14: network.bandwidth: found 10, expected a rate in Mbit/s, kbit/s, "
             "Gbit/s, bit/s, MB/s, kB/s, GB/s or B/s"
         ),
-        "it.yaml:12:32: network.links[0].loss: found 3, expected a share from 0 % to 100 %",
+        "it.yaml:12:32: network.links[0].loss: found 3, expected a percentage from 0% to 100%",
         "it.yaml:12:35: network.links[0].qeue: unknown key 'qeue'; did you mean 'queue'?",
         (
-            "it.yaml:13:7: network.links[1].to: missing; expected name of the receiving node, "
+            "it.yaml:13:7: network.links[1].to: missing; expected the name of the receiving node, "
             "or * for any"
         ),
         "it.yaml:13:14: network.links[1].from: found 3, expected text",
-        (
-            "it.yaml:14:65: network.links[2].latency.high: found 2 s, expected at least low, "
-            "which is 3 s"
-        ),
+        ("it.yaml:14:65: network.links[2].latency.high: found 2 s, expected at least 3 s (low)"),
         "it.yaml:15:20: metrics.storage: found 'off', expected a mapping (key: value)",
-        "it.yaml:15:30: metrics.gpu.bound: missing; expected error that observers accept: "
-        "in the unit on a linear scale, "
-        "a factor above 1 on a log scale",
+        "it.yaml:15:30: metrics.gpu.bound: missing; expected the largest acceptable error",
         "it.yaml:15:58: metrics.cpu.enabled: found 'no', expected true or false",
         "it.yaml:15:69: metrics.cpu.bound: found inf, expected a finite number",
         "it.yaml:18:11: workload.memory.value: missing; expected the value",
@@ -313,28 +321,31 @@ start: {warm: 1}
             "name: ../up",
             (
                 "4:7: name: found '../up', expected letters, digits, '.', '_' or '-', "
-                "the first a letter or digit"
+                "starting with a letter or digit"
             ),
         ),
         ("duration: 0 s", "2:11: duration: found 0 s, expected a duration from 1 ns to 87600 h"),
         (
             "duration: 999 ms",
-            "2:11: duration: found 999 ms, expected at least 1 s, the gossip.period",
+            "2:11: duration: found 999 ms, expected at least 1 s (gossip.period)",
         ),
         (
             "measure: {every: 1 min}",
-            "2:11: duration: found 20 s, expected at least 60 s, the measure.every",
+            "2:11: duration: found 20 s, expected at least 60 s (measure.every)",
         ),
         (
             "gossip: {fanout: 50}",
             (
                 "4:18: gossip.fanout: found 50, expected at most 49, "
-                "the neighbours that a node can have here"
+                "the maximum number of neighbours"
             ),
         ),
         (
             "gossip: {sealed: true, datagram_limit: 280 B}",
-            "datagram_limit: expected at least 256 B, found 247 without the seal's 33 B",
+            (
+                "datagram_limit: expected at least 256 B, found 247 after subtracting 33 B for "
+                "encryption"
+            ),
         ),
         (
             "gossip: {datagram_limit: 100 B}",
@@ -343,8 +354,8 @@ start: {warm: 1}
         (
             "gossip: {datagram_limit: 64 KiB}",
             (
-                "4:26: gossip.datagram_limit: found 64 KiB, expected at most 65507 B, "
-                "what UDP carries, or none"
+                "4:26: gossip.datagram_limit: found 64 KiB, expected at most 65507 B (the UDP "
+                "maximum), or none"
             ),
         ),
         (
@@ -358,7 +369,7 @@ start: {warm: 1}
         ),
         (
             "topology: {kind: random-regular, degree: 50}",
-            "degree: found 50, expected fewer neighbours than the 50 nodes",
+            "degree: found 50, expected less than the number of nodes (50)",
         ),
         (
             "topology: {kind: complete, degree: 3}",
@@ -366,58 +377,55 @@ start: {warm: 1}
         ),
         (
             "topology: {kind: watts-strogatz, degree: 3}",
-            "degree: found 3, expected an even number: half of the neighbours",
+            "degree: found 3, expected an even number, because half of the neighbours",
         ),
         (
             "topology: {kind: watts-strogatz, degree: 50}",
-            "degree: found 50, expected fewer neighbours than the 50 nodes",
+            "degree: found 50, expected less than the number of nodes (50)",
         ),
         (
             "topology: {kind: barabasi-albert, attach: 50}",
-            "attach: found 50, expected fewer links than the 50 nodes",
+            "attach: found 50, expected less than the number of nodes (50)",
         ),
         (
             "topology: {kind: grid, rows: 5, columns: 9}",
-            "rows: found 5 rows of 9 columns, expected a product of 50, the number",
+            "rows: found 5 rows and 9 columns; their product must be the number",
         ),
         (
             "topology: {kind: grid, columns: 7}",
-            "columns: found 7, expected a divisor of 50, the number of nodes",
+            "columns: found 7, expected a divisor of the number of nodes (50)",
         ),
         (
             "topology: {kind: file, path: no.graphml}",
             "path: found 'no.graphml', expected a file; there is none at",
         ),
         (
-            "loss: 5 %",
-            (
-                "4:1: loss: unknown key 'loss'; did you mean it to be below network? Then indent "
-                "it more"
-            ),
+            "loss: 5%",
+            ("4:1: loss: unknown key 'loss'; if it belongs under network, indent it further"),
         ),
         (
             "network: {links: [{from: node51, to: '*'}]}",
-            "4:26: network.links[0].from: no node is called 'node51'; did you mean node",
+            "4:26: network.links[0].from: no node is called 'node51'; did you mean 'node",
         ),
         (
             "network: {queue: 8 kB}",
-            "4:18: network.queue: found a queue without a bandwidth, expected both",
+            "4:18: network.queue: a queue has no effect without a bandwidth",
         ),
         (
             "network: {links: [{from: a, to: b, queue: 8 kB}]}",
-            "link from 'a' to 'b': found a queue without a bandwidth",
+            "link from 'a' to 'b': a queue has no effect without a bandwidth",
         ),
         (
             "network: {loss: {kind: bursts, lasts: 0 s, apart: 1 s}}",
             "loss.lasts: found 0 s, expected a duration from 1 ns",
         ),
         (
-            "network: {loss: {kind: gilbert-elliott, to_bad: 1 %, to_good: 0 %}}",
-            "loss.to_good: found '0 %', expected more than 0",
+            "network: {loss: {kind: gilbert-elliott, to_bad: 1%, to_good: 0%}}",
+            "loss.to_good: found '0%', expected more than 0",
         ),
         (
             "metrics: {heat: {unit: K, bound: 1}}",
-            "workload.heat: found no model for the metric 'heat'; expected one here, or ",
+            "workload.heat: found no model for the metric 'heat'; add one here, or ",
         ),
         (
             "metrics: {cpu: {scale: log, bound: 0.5}}",
@@ -425,7 +433,7 @@ start: {warm: 1}
         ),
         (
             "metrics: {kind: {unit: K, bound: 1}}",
-            "metrics.kind: found a metric called 'kind', expected another name: the workload",
+            "metrics.kind: 'kind' is reserved by the workload",
         ),
         (
             "workload: {kind: synthetic, cpuu: {model: constant, value: 1}}",
@@ -433,15 +441,15 @@ start: {warm: 1}
         ),
         (
             "workload: {kind: synthetic, cpu: {model: constant, value: -1}}",
-            "found values down to -1, expected none below 0, or ",
+            "found values down to -1; to allow negative values, set ",
         ),
         (
             "workload: {kind: synthetic, cpu: {model: random-walk, deviation: 1, low: 120}}",
-            "found 100, expected more than low",
+            "found 100, expected more than 120 (low)",
         ),
         (
             "workload: {kind: synthetic, cpu: {model: bursts, base: 5, peak: 2}}",
-            "found 2, expected at least base, which is 5",
+            "found 2, expected at least 5 (base)",
         ),
         (
             "workload: {kind: trace, path: no.csv}",
@@ -457,20 +465,22 @@ start: {warm: 1}
         ),
     ],
 )
-def test_each_mistake_is_named_at_its_place(tmp_path: Path, changes: str, problem: str) -> None:
+def test_each_mistake_is_reported_with_its_location(
+    tmp_path: Path, changes: str, problem: str
+) -> None:
     (tmp_path / "t.csv").write_text("time_s,c\n0,1\n")
     lines = MINIMAL.splitlines()
     key = changes.partition(":")[0]
     changed = [changes if line.startswith(f"{key}:") else line for line in lines]
     if changed == lines:
         changed.append(changes)
-    problems = refusal(tmp_path, "\n".join(changed))
+    problems = problems_of(tmp_path, "\n".join(changed))
     assert any(problem in found for found in problems), problems
     assert all(found.startswith("it.yaml:") for found in problems)
 
 
 @pytest.mark.parametrize(
-    ("topology", "most"),
+    ("topology", "limit"),
     [
         ("{kind: ring}", 2),
         ("{kind: grid}", 4),
@@ -478,47 +488,44 @@ def test_each_mistake_is_named_at_its_place(tmp_path: Path, changes: str, proble
         ("{kind: star}", 49),
     ],
 )
-def test_fanout_is_held_to_the_neighbours_of_an_overlay(
-    tmp_path: Path, topology: str, most: int
-) -> None:
-    fits = [("topology", topology), ("gossip.fanout", str(most))]
-    assert scenario(tmp_path, MINIMAL, fits).gossip.fanout == most
-    (problem,) = refusal(
-        tmp_path, MINIMAL, [("topology", topology), ("gossip.fanout", str(most + 1))]
+def test_fanout_is_limited_by_the_overlay_degree(tmp_path: Path, topology: str, limit: int) -> None:
+    fits = [("topology", topology), ("gossip.fanout", str(limit))]
+    assert scenario(tmp_path, MINIMAL, fits).gossip.fanout == limit
+    (problem,) = problems_of(
+        tmp_path, MINIMAL, [("topology", topology), ("gossip.fanout", str(limit + 1))]
     )
     assert problem == (
-        f"--set gossip.fanout: found {most + 1}, expected at most {most}, "
-        "the neighbours that a node can have here"
+        f"--set gossip.fanout: found {limit + 1}, expected at most {limit}, "
+        "the maximum number of neighbours"
     )
-    if most < 49:
+    if limit < 49:
         underlay = [
             ("topology", topology.replace("}", ", role: underlay}")),
-            ("gossip.fanout", str(most + 1)),
+            ("gossip.fanout", str(limit + 1)),
         ]
-        assert scenario(tmp_path, MINIMAL, underlay).gossip.fanout == most + 1
+        assert scenario(tmp_path, MINIMAL, underlay).gossip.fanout == limit + 1
 
 
-def test_a_run_may_last_one_period(tmp_path: Path) -> None:
+def test_duration_can_equal_one_period(tmp_path: Path) -> None:
     assert scenario(tmp_path, MINIMAL, [("duration", "1 s")]).duration == SECOND
 
 
-def test_a_regular_graph_needs_an_even_number_of_ends(tmp_path: Path) -> None:
+def test_regular_graph_needs_an_even_degree_sum(tmp_path: Path) -> None:
     regular = [("topology", "{kind: random-regular, degree: 3}")]
     assert scenario(tmp_path, MINIMAL, regular).nodes == 50
-    (problem,) = refusal(tmp_path, MINIMAL, [*regular, ("nodes", "51")])
+    (problem,) = problems_of(tmp_path, MINIMAL, [*regular, ("nodes", "51")])
     assert problem == (
-        "--set topology: topology.degree: found 3 for 51 nodes, expected an even product: "
-        "every link has two ends"
+        "--set topology: topology.degree: found 3 for 51 nodes; degree times nodes must be even"
     )
 
 
-def test_one_mistake_does_not_cause_others(tmp_path: Path) -> None:
-    """What depends on a wrong value is not judged by the default that stands in for it."""
+def test_one_mistake_does_not_cause_follow_up_errors(tmp_path: Path) -> None:
+    """Settings are not checked against the placeholder of an invalid value."""
     text = MINIMAL + (
         "gossip: {fanout: 10}\ntopology: {kind: ring, degre: 3}\nmetrics: {heat: {unit: K, "
         "bond: 1}}\n"
     )
-    assert refusal(
+    assert problems_of(
         tmp_path, text.replace("nodes: 50", "nodes: many").replace("synthetic", "synthetik")
     ) == [
         "it.yaml:1:8: nodes: found 'many', expected a whole number",
@@ -527,42 +534,40 @@ def test_one_mistake_does_not_cause_others(tmp_path: Path) -> None:
             "it.yaml:5:24: topology.degre: unknown key 'degre'; expected allow_disconnected, "
             "hop_latency, kind or role"
         ),
-        "it.yaml:6:17: metrics.heat.bound: missing; expected error that observers accept: "
-        "in the unit on a linear scale, "
-        "a factor above 1 on a log scale",
+        "it.yaml:6:17: metrics.heat.bound: missing; expected the largest acceptable error",
         "it.yaml:6:27: metrics.heat.bond: unknown key 'bond'; did you mean 'bound'?",
     ]
 
 
-def test_metrics_may_be_called_like_shapes(tmp_path: Path) -> None:
-    """`synthetic` is both the workload's kind and a metric: the path must not lose it."""
+def test_metric_can_have_the_name_of_a_workload_kind(tmp_path: Path) -> None:
+    """The error path must keep `synthetic` although it is also the union's tag."""
     text = (
         "nodes: 5\nduration: 9 s\nmetrics: {synthetic: {unit: x, bound: 1}}\nworkload:\n  kind: "
         "synthetic\n"
     )
-    problems = refusal(tmp_path, f"{text}  synthetic: {{model: constant, value: x}}\n")
+    problems = problems_of(tmp_path, f"{text}  synthetic: {{model: constant, value: x}}\n")
     assert problems == ["it.yaml:6:39: workload.synthetic.value: found 'x', expected a number"]
 
 
-def test_overrides_are_named_in_their_errors(tmp_path: Path) -> None:
+def test_errors_in_overrides_name_the_option(tmp_path: Path) -> None:
     overrides = [
         ("gossip.fanout", "0"),
         ("network.loss", "2"),
         ("network.latency", "{kind: uniform, high: 1 s}"),
         ("noods", "3"),
     ]
-    assert refusal(tmp_path, MINIMAL, overrides) == [
+    assert problems_of(tmp_path, MINIMAL, overrides) == [
         "--set gossip.fanout: found 0, expected at least 1",
         "--set network.latency: network.latency.low: missing; expected the shortest delay",
-        "--set network.loss: found 2, expected a share from 0 % to 100 %",
+        "--set network.loss: found 2, expected a percentage from 0% to 100%",
         "--set noods: unknown key 'noods'; did you mean 'nodes'?",
     ]
 
 
-def test_the_hash_names_what_is_run(tmp_path: Path) -> None:
-    one = scenario(tmp_path, MINIMAL).hash
-    assert len(one) == 12
-    assert int(one, 16) >= 0
+def test_hash_changes_only_with_settings_that_affect_the_run(tmp_path: Path) -> None:
+    original = scenario(tmp_path, MINIMAL).hash
+    assert len(original) == 12
+    assert int(original, 16) >= 0
     for name, text in (
         ("name", "other"),
         ("description", "words"),
@@ -570,18 +575,18 @@ def test_the_hash_names_what_is_run(tmp_path: Path) -> None:
         ("gossip.period", "1000 ms"),
         ("filter", "bounded"),
     ):
-        assert scenario(tmp_path, MINIMAL, [(name, text)]).hash == one, name
+        assert scenario(tmp_path, MINIMAL, [(name, text)]).hash == original, name
     for name, text in (
         ("nodes", "51"),
-        ("network.loss", "1 %"),
+        ("network.loss", "1%"),
         ("filter", "none"),
         ("metrics.cpu.bound", "6"),
         ("start", "known"),
     ):
-        assert scenario(tmp_path, MINIMAL, [(name, text)]).hash != one, name
+        assert scenario(tmp_path, MINIMAL, [(name, text)]).hash != original, name
 
 
-def test_the_hash_names_classes_of_ones_own_by_the_content_of_their_file(
+def test_hash_covers_the_source_of_custom_classes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.syspath_prepend(tmp_path)
@@ -594,16 +599,16 @@ def test_the_hash_names_classes_of_ones_own_by_the_content_of_their_file(
     assert scenario(tmp_path, text).hash != before
 
 
-def test_the_hash_names_files_by_their_content(tmp_path: Path) -> None:
-    def replaying(name: str, content: str) -> str:
+def test_hash_covers_file_content_but_not_the_path(tmp_path: Path) -> None:
+    def hash_with_trace(name: str, content: str) -> str:
         (tmp_path / name).write_text(content)
         return scenario(
             tmp_path, f"nodes: 5\nduration: 9 s\nworkload: {{kind: trace, path: {name}}}\n"
         ).hash
 
-    one = replaying("one.csv", "time_s,cpu_percent\n1,50\n2,50\n")
-    assert replaying("moved.csv", "time_s,cpu_percent\n1,50\n2,50\n") == one
-    assert replaying("one.csv", "time_s,cpu_percent\n1,50\n2,51\n") != one
+    original = hash_with_trace("one.csv", "time_s,cpu_percent\n1,50\n2,50\n")
+    assert hash_with_trace("moved.csv", "time_s,cpu_percent\n1,50\n2,50\n") == original
+    assert hash_with_trace("one.csv", "time_s,cpu_percent\n1,50\n2,51\n") != original
 
 
 VALUES: dict[str, st.SearchStrategy[Any]] = {
@@ -667,7 +672,7 @@ VALUES: dict[str, st.SearchStrategy[Any]] = {
 @settings(
     deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=60
 )
-def test_what_is_dumped_loads_as_the_same_scenario(tmp_path: Path, chosen: dict[str, Any]) -> None:
+def test_dump_loads_as_an_equal_scenario(tmp_path: Path, chosen: dict[str, Any]) -> None:
     given_text = yaml.safe_dump(
         {"nodes": 50, "duration": "20 s", "workload": {"kind": "synthetic"}, **chosen}
     )
@@ -716,7 +721,7 @@ JUNK: st.SearchStrategy[Any] = st.sampled_from(
         "none",
         "grid",
         "trace",
-        "20 %",
+        "20%",
         "1 s",
         [],
         [1],
@@ -728,8 +733,8 @@ JUNK: st.SearchStrategy[Any] = st.sampled_from(
 
 
 @st.composite
-def spoilt(draw: st.DrawFn) -> dict[str, Any]:
-    """A good scenario in which some values are replaced, added or taken away."""
+def corrupted(draw: st.DrawFn) -> dict[str, Any]:
+    """Generate a valid scenario in which a few values are replaced, added or removed."""
     data: dict[str, Any] = deepcopy(FULL)
     for _ in range(draw(st.integers(1, 4))):
         here: Any = data
@@ -751,11 +756,11 @@ def spoilt(draw: st.DrawFn) -> dict[str, Any]:
 
 
 @pytest.mark.filterwarnings("ignore::priomon_sim.scenario.errors.ScenarioWarning")
-@given(data=spoilt())
+@given(data=corrupted())
 @settings(
     deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=100
 )
-def test_whatever_is_spoilt_gives_a_scenario_or_problems_with_places(
+def test_corrupted_scenario_loads_or_gives_located_problems(
     tmp_path: Path, data: dict[str, Any]
 ) -> None:
     text = yaml.safe_dump(data)
@@ -771,7 +776,7 @@ def test_whatever_is_spoilt_gives_a_scenario_or_problems_with_places(
 
 
 def keys(node: Any, path: str = "") -> Iterator[tuple[str, Any]]:
-    """Every key that a schema describes."""
+    """Yield the path and the schema of every key in a JSON Schema."""
     if isinstance(node, dict):
         for name, inner in node.get("properties", {}).items():
             yield f"{path}/{name}", inner
@@ -779,7 +784,7 @@ def keys(node: Any, path: str = "") -> Iterator[tuple[str, Any]]:
             yield from keys(inner, f"{path}/{name}")
 
 
-def test_the_schema_describes_every_key() -> None:
+def test_schema_describes_every_key() -> None:
     described = dict(keys(schema()))
     assert len(described) > 80
     assert [
@@ -793,13 +798,13 @@ def test_the_schema_describes_every_key() -> None:
     assert undocumented == [], "every description says what the default is"
 
 
-def test_descriptions_state_the_defaults_of_the_code() -> None:
+def test_descriptions_state_the_actual_defaults() -> None:
     described = dict(keys(schema()))
     assert (
         f"Default: {GossipSettings().strategy}, fan-out {GossipSettings().fanout}, "
         in described.pop("/gossip")["description"]
     )
-    del described["/name"]  # made of the file's name
+    del described["/name"]  # derived from the file name
     for path, inner in described.items():
         default = inner.get("default")
         if isinstance(default, str | int | float) and "const" not in inner:
@@ -813,7 +818,7 @@ def test_descriptions_state_the_defaults_of_the_code() -> None:
             assert f"Default: {stated}" in inner["description"], path
 
 
-def test_faults_that_cannot_strike_are_all_named_at_their_places(tmp_path: Path) -> None:
+def test_impossible_faults_are_all_reported_with_locations(tmp_path: Path) -> None:
     text = """nodes: 20
 duration: 60 s
 faults:
@@ -824,7 +829,7 @@ faults:
     nodes: node01
     peers: node01
 """
-    assert refusal(tmp_path, text) == [
-        "it.yaml:4:5: faults[0]: no node is called 'nodee03'; did you mean node03?",
-        "it.yaml:6:5: faults[2]: found at: 70 s, expected before the end, 60 s",
+    assert problems_of(tmp_path, text) == [
+        "it.yaml:4:5: faults[0]: no node is called 'nodee03'; did you mean 'node03'?",
+        "it.yaml:6:5: faults[2]: starts at 70 s, but the run ends at 60 s",
     ]

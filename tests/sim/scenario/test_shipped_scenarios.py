@@ -1,4 +1,4 @@
-"""The scenarios that come with the simulator."""
+"""Tests of the example scenarios in scenarios/."""
 
 from __future__ import annotations
 
@@ -15,23 +15,27 @@ PLAIN = ("quick", "loss20", "baseline-demon", "lan", "wan", "edge-tree", "trace"
 FAULTY = ("failures", "churn", "partition", "flapping", "one-way", "slow-nodes", "restart-storm")
 
 
-def test_the_shipped_schema_is_current() -> None:
+def test_shipped_schema_is_current() -> None:
     assert json.loads((SHIPPED / "schema.json").read_text()) == schema()
 
 
 @pytest.mark.parametrize("name", [*PLAIN, *FAULTY])
 def test_shipped_scenarios_load_and_name_their_schema(name: str) -> None:
     path = SHIPPED / f"{name}.yaml"
-    it = load(path)
-    assert it.name == name
-    assert len(it.description) > 20
+    scenario = load(path)
+    assert scenario.name == name
+    assert len(scenario.description) > 20
     assert path.read_text().startswith("# yaml-language-server: $schema=schema.json\n# ")
 
 
-def test_the_scenario_whose_trace_is_not_shipped_says_so_and_takes_another() -> None:
+def test_nezha_scenario_needs_a_trace_and_accepts_another() -> None:
     path = SHIPPED / "traces" / "nezha.yaml"
-    it = load(path, [("workload.path", "workstation.csv.gz")])
-    assert (it.nodes, it.gossip.strategy, it.sweep is not None) == (1000, "tree", True)
+    scenario = load(path, [("workload.path", "workstation.csv.gz")])
+    assert (scenario.nodes, scenario.gossip.strategy, scenario.sweep is not None) == (
+        1000,
+        "tree",
+        True,
+    )
     with pytest.raises(
         ScenarioError, match=r"workload\.path: found 'absent\.csv\.gz', expected a file"
     ):
@@ -39,14 +43,14 @@ def test_the_scenario_whose_trace_is_not_shipped_says_so_and_takes_another() -> 
 
 
 @pytest.mark.parametrize("name", FAULTY)
-def test_shipped_scenarios_of_failures_detect_them(name: str) -> None:
-    it = load(SHIPPED / f"{name}.yaml")
-    assert (it.detection.detector, it.start) == ("swim", "known")
-    assert it.faults
+def test_fault_scenarios_enable_detection(name: str) -> None:
+    scenario = load(SHIPPED / f"{name}.yaml")
+    assert (scenario.detection.detector, scenario.start) == ("swim", "known")
+    assert scenario.faults
 
 
-def test_the_baseline_differs_from_loss20_in_the_protocol_only() -> None:
-    ours, prototype = load(SHIPPED / "loss20.yaml"), load(SHIPPED / "baseline-demon.yaml")
+def test_baseline_differs_from_loss20_only_in_the_protocol() -> None:
+    loss20, baseline = load(SHIPPED / "loss20.yaml"), load(SHIPPED / "baseline-demon.yaml")
     for name in (
         "seed",
         "nodes",
@@ -59,8 +63,8 @@ def test_the_baseline_differs_from_loss20_in_the_protocol_only() -> None:
         "faults",
         "measure",
     ):
-        assert getattr(ours, name) == getattr(prototype, name), name
-    assert (prototype.gossip.strategy, prototype.gossip.fanout, prototype.filter) == (
+        assert getattr(loss20, name) == getattr(baseline, name), name
+    assert (baseline.gossip.strategy, baseline.gossip.fanout, baseline.filter) == (
         "demon",
         3,
         "none",

@@ -247,7 +247,7 @@ def test_skew_emits_one_action_per_node() -> None:
         ),
         (
             {"kind": "crash", "at": "1 s", "nodes": "nodex"},
-            "no node is called 'nodex'; did you mean node",
+            "no node is called 'nodex'; did you mean 'node",
         ),
         (
             {"kind": "churn", "at": "1 s", "nodes": "host*", "per_minute": 0.001},

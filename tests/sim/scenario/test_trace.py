@@ -1,4 +1,4 @@
-"""Recordings: what is read, how gaps are bridged, and what is said about files that cannot be read."""
+"""Tests of reading recordings: formats, gaps and error messages."""
 
 import gzip
 from pathlib import Path
@@ -33,20 +33,20 @@ def test_columns_are_summed_and_scaled_in_the_order_of_the_metrics(tmp_path: Pat
     assert trace.series[0].dtype == np.float64
 
 
-def test_rows_of_several_machines_may_alternate(tmp_path: Path) -> None:
+def test_rows_of_several_machines_can_be_interleaved(tmp_path: Path) -> None:
     path = write(tmp_path, "node,t,cpu", "b,0,1", "a,5,2", "b,1,3", "a,6,4", "", "b,2,5")
     trace = read_trace(path, CPU, time="t", node="node")
     assert trace.nodes == ["b", "a"]
     assert [series[:, 0].tolist() for series in trace.series] == [[1.0, 3.0, 5.0], [2.0, 4.0]]
 
 
-def test_gzip_and_a_byte_order_mark_are_understood(tmp_path: Path) -> None:
+def test_gzip_and_byte_order_mark_are_supported(tmp_path: Path) -> None:
     path = tmp_path / "trace.csv.gz"
     path.write_bytes(gzip.compress(b'\xef\xbb\xbft,cpu\r\n0,1\r\n1,"2"\r\n'))
     assert read_trace(path, CPU, time="t").series[0].tolist() == [[1.0], [2.0]]
 
 
-def test_jitter_is_not_a_gap_however_long_it_goes_on(tmp_path: Path) -> None:
+def test_jitter_does_not_accumulate_into_a_gap(tmp_path: Path) -> None:
     times = np.cumsum(np.tile([1.0, 1.0, 1.0, 1.3], 100))
     trace = read_trace(
         write(tmp_path, "t,cpu", *(f"{t},{k}" for k, t in enumerate(times))), CPU, time="t"
@@ -55,7 +55,7 @@ def test_jitter_is_not_a_gap_however_long_it_goes_on(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("rows", "held", "series"),
+    ("rows", "filled", "series"),
     [
         (["0,1", "1,2", "2,3", "5,6"], 2, [1, 2, 3, 3, 3, 6]),
         (["0,1", "1,", "2,nan", "3,4"], 2, [1, 1, 1, 4]),
@@ -63,12 +63,12 @@ def test_jitter_is_not_a_gap_however_long_it_goes_on(tmp_path: Path) -> None:
         (["0,1", "1,2", "1,9", "2,3"], 0, [1, 9, 3]),
     ],
 )
-def test_gaps_are_refused_or_held_and_counted(
-    tmp_path: Path, rows: list[str], held: int, series: list[int]
+def test_gaps_are_rejected_or_filled_and_counted(
+    tmp_path: Path, rows: list[str], filled: int, series: list[int]
 ) -> None:
     path = write(tmp_path, "t,cpu", *rows)
     trace = read_trace(path, CPU, time="t", gaps="hold")
-    assert (trace.filled, trace.series[0][:, 0].tolist()) == (held, series)
+    assert (trace.filled, trace.series[0][:, 0].tolist()) == (filled, series)
     with pytest.raises(TraceError, match=r"trace\.csv:[3-5]: .*set gaps to hold"):
         read_trace(path, CPU, time="t", gaps="refuse")
 
@@ -99,7 +99,7 @@ GERMAN = (
     ],
 )
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_files_are_read_as_people_save_them(
+def test_common_csv_dialects_are_read(
     tmp_path: Path, text: str, cpu: list[float], encoding: str
 ) -> None:
     path = tmp_path / "trace.csv"
@@ -109,19 +109,19 @@ def test_files_are_read_as_people_save_them(
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "message"),
     [
         (
             "time_s;cpu\n1;1.234\n2;5.678\n",
-            r"trace\.csv:2: column 'cpu': found a number that may have decimals or thousands",
+            r"trace\.csv:2: column 'cpu': cannot tell a decimal mark from a thousands separator",
         ),
         (
             'time_s,cpu\n1,"1,234"\n2,"5,678"\n',
-            r"trace\.csv:2: column 'cpu': found a number that may have decimals or thousands",
+            r"trace\.csv:2: column 'cpu': cannot tell a decimal mark from a thousands separator",
         ),
         (
             "date,cpu\n1/2/2026 23:59,1\n2/2/2026 0:00,2\n",
-            r"trace\.csv:3: .* dates in which day and month may be either",
+            r"trace\.csv:3: .* cannot tell the day from the month",
         ),
         (
             "date,cpu\n2026-13-01,1\n",
@@ -130,16 +130,14 @@ def test_files_are_read_as_people_save_them(
         ("time_s,cpu\n0,1 apple\n", r"trace\.csv:2: column 'cpu': expected a finite number"),
         (
             "time_s,memory\n0,1\n",
-            r"trace\.csv:1: there is no column for cpu and storage; name them in workload\.columns, or",
+            r"trace\.csv:1: there is no column for cpu and storage; name them in workload",
         ),
     ],
 )
-def test_what_has_two_meanings_or_is_missing_is_refused(
-    tmp_path: Path, text: str, said: str
-) -> None:
+def test_ambiguous_or_missing_values_are_rejected(tmp_path: Path, text: str, message: str) -> None:
     path = tmp_path / "trace.csv"
     path.write_text(text)
-    with pytest.raises(TraceError, match=said):
+    with pytest.raises(TraceError, match=message):
         read_trace(
             path, dict.fromkeys(["cpu", "storage"] if "memory" in text else ["cpu"]), time="time_s"
         )
@@ -210,7 +208,7 @@ NETDATA = (
         "priomon history",
     ],
 )
-def test_exports_of_other_programs_are_understood_by_themselves(
+def test_exports_of_other_tools_are_recognised(
     tmp_path: Path, text: str, metrics: list[str], machines: dict[str, list[list[float]]]
 ) -> None:
     path = tmp_path / "trace.csv"
@@ -223,63 +221,71 @@ def test_exports_of_other_programs_are_understood_by_themselves(
 
 
 @pytest.mark.parametrize(
-    ("lines", "said"),
+    ("lines", "message"),
     [
         (["t,cpu", "0,1", "1,high"], r"trace\.csv:3: column 'cpu': expected a finite number"),
         (["t,cpu", "0,1", "1,inf"], r"trace\.csv:3: column 'cpu': expected a finite number"),
         (["t,cpu", "0,1", "1,1_0"], r"trace\.csv:3: column 'cpu': expected a finite number"),
         (["t,cpu", "0,1", "noon,1"], r"trace\.csv:3: column 't': expected a finite number"),
         (["t,cpu", "0,1", ",1"], r"trace\.csv:3: column 't': found no time"),
-        (["t,cpu", "0,1", "2,1", "1,1", "3,1"], r"trace\.csv:4: the time is before that of line 3"),
+        (
+            ["t,cpu", "0,1", "2,1", "1,1", "3,1"],
+            r"trace\.csv:4: the time is earlier than in line 3",
+        ),
         (
             ["t,load", "0,1"],
-            r"trace\.csv:1: there is no column 'cpu'; the line of column names has 2",
+            r"trace\.csv:1: there is no column 'cpu' among the 2 in the header",
         ),
         (
             ["x,cpu", "0,1"],
-            r"trace\.csv:1: there is no line of column names with 't' among them; name yours in workload\.columns",
+            r"trace\.csv:1: found no header with the column 't'; name your time column",
         ),
-        (["0,1", "1,2"], r"trace\.csv:1: there is no line of column names"),
-        (["t,cpu,cpu", "0,1,2"], r"trace\.csv:1: there are 2 columns 'cpu'"),
+        (["0,1", "1,2"], r"trace\.csv:1: found no header"),
+        (["t,cpu,cpu", "0,1,2"], r"trace\.csv:1: found 2 columns named 'cpu'"),
         (["t,cpu", "0,1", "1"], r"trace\.csv:3: found 1 cells, expected 2"),
         (["t,cpu"], r"trace\.csv: the file has a header but no rows"),
         ([""], r"trace\.csv:1: the file is empty"),
-        (["t,cpu", "0,1"], r"trace\.csv: no interval"),
+        (["t,cpu", "0,1"], r"trace\.csv: cannot determine the interval"),
         (["t,cpu", "0,1", '1,"2'], r"trace\.csv:3: not CSV"),
-        (["t,cpu", "0,", "1,", "2,"], r"trace\.csv:2: cpu of a machine starts empty or NaN"),
+        (
+            ["t,cpu", "0,", "1,", "2,"],
+            r"trace\.csv:2: cpu is empty or NaN, and no row of this machine",
+        ),
         (
             ["t,cpu", "0,1", "1,2", "2,3", "99999,4"],
             r"trace\.csv:5: .* gap of 99997 s; expected at most 10000 samples",
         ),
     ],
 )
-def test_what_cannot_be_bridged_is_an_error_with_its_place(
-    tmp_path: Path, lines: list[str], said: str
+def test_invalid_recording_is_reported_with_its_line(
+    tmp_path: Path, lines: list[str], message: str
 ) -> None:
-    with pytest.raises(TraceError, match=said):
+    with pytest.raises(TraceError, match=message):
         read_trace(write(tmp_path, *lines), CPU, time="t", gaps="hold")
 
 
 @pytest.mark.parametrize(
-    ("name", "content", "said"),
+    ("name", "content", "message"),
     [
         (
             "t.csv",
             b"PK\x03\x04\0\0",
-            r"t\.csv: this is no text; expected CSV, as which a spreadsheet can be saved",
+            r"t\.csv: not a text file; if it is a spreadsheet, save it as CSV",
         ),
         ("t.csv.gz", b"t,cpu\n0,1\n", "not a gzip file"),
-        ("t.csv.gz", gzip.compress(b"t,cpu\n" + b"0,1\n" * 99, mtime=0)[:-12], "ends too early"),
-        ("t.csv.gz", gzip.compress(b"t,cpu\n0,1\n1,1\n", mtime=0)[:-8] + bytes(8), "a damaged one"),
+        ("t.csv.gz", gzip.compress(b"t,cpu\n" + b"0,1\n" * 99, mtime=0)[:-12], "is truncated"),
+        ("t.csv.gz", gzip.compress(b"t,cpu\n0,1\n1,1\n", mtime=0)[:-8] + bytes(8), "is damaged"),
     ],
 )
-def test_damaged_files_are_refused(tmp_path: Path, name: str, content: bytes, said: str) -> None:
+def test_damaged_files_are_rejected(
+    tmp_path: Path, name: str, content: bytes, message: str
+) -> None:
     (tmp_path / name).write_bytes(content)
-    with pytest.raises(TraceError, match=said):
+    with pytest.raises(TraceError, match=message):
         read_trace(tmp_path / name, CPU, time="t")
 
 
-def test_a_missing_file_or_node_column_is_named(tmp_path: Path) -> None:
+def test_missing_file_or_node_column_is_reported(tmp_path: Path) -> None:
     with pytest.raises(TraceError, match=r"none\.csv: cannot be read \(No such file"):
         read_trace(tmp_path / "none.csv", CPU, time="t")
 
@@ -304,7 +310,7 @@ SECRET = "8c0a63ba"
         ["t,node,cpu", f"0,{SECRET},", f"1,{SECRET},0"],
     ],
 )
-def test_errors_do_not_repeat_what_the_file_holds(tmp_path: Path, lines: list[str]) -> None:
+def test_errors_do_not_quote_the_file_content(tmp_path: Path, lines: list[str]) -> None:
     path = write(tmp_path, *lines)
     with pytest.raises(TraceError) as error:
         read_trace(path, CPU, time="t", node="node" if "node" in lines[0] else None)
@@ -315,18 +321,18 @@ def test_measured_delays_are_read_from_csv(tmp_path: Path) -> None:
     path = tmp_path / "ping.csv"
     path.write_text("target,latency_ms\na,1.5\nb,0.25\n")
     assert read_delays(path) == [250_000, 1_500_000]
-    for content, said in [
+    for content, message in [
         (
             "rtt\n1\n2\n",
-            r"ping\.csv:1: there is no line of column names with 'latency_ms' among them",
+            r"ping\.csv:1: found no header with the column 'latency_ms'",
         ),
         ("latency_ms\n1\nfast\n", r"ping\.csv:3: column 'latency_ms': expected a finite number"),
         (
             "latency_ms\n1\n-2\n",
-            r"ping\.csv:3: column 'latency_ms': expected milliseconds of at least 0",
+            r"ping\.csv:3: column 'latency_ms': expected a delay of at least 0 ms",
         ),
         ("latency_ms\n1\n", "expected at least two"),
     ]:
         path.write_text(content)
-        with pytest.raises(TraceError, match=said):
+        with pytest.raises(TraceError, match=message):
             read_delays(path)

@@ -1,4 +1,4 @@
-"""Recordings as Grafana and sadf export them are read correctly, or refused with the cause."""
+"""Tests of reading exports from Grafana and sadf."""
 
 import pytest
 
@@ -77,12 +77,12 @@ def test_export_gives_the_right_value_and_names_its_columns(tmp_path, metric, te
     ],
     ids=["bytes", "unknown parts", "one line", "empty"],
 )
-def test_export_that_cannot_be_read_is_refused_with_the_cause(tmp_path, metric, text, cause):
+def test_unreadable_export_is_rejected_with_the_cause(tmp_path, metric, text, cause):
     with pytest.raises(TraceError, match=cause):
         read(tmp_path, metric, text)
 
 
-def test_only_the_start_of_a_large_recording_is_read_unless_asked(tmp_path, monkeypatch):
+def test_large_recording_is_truncated_unless_whole_file_is_set(tmp_path, monkeypatch):
     monkeypatch.setattr(workload, "LARGE_FILE_BYTES", 10)
     monkeypatch.setattr(workload, "LARGE_FILE_MAX_LINES", 3)
     path = tmp_path / "large.csv"

@@ -1,4 +1,4 @@
-"""Quantities with units."""
+"""Tests of parsing and formatting quantities with units."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ DECADE = 87_600 * 3600 * 10**9
         (SIZE, 1200, 1200),
     ],
 )
-def test_reads_what_people_write(quantity: Quantity, text: object, value: float) -> None:
+def test_parse_converts_to_base_units(quantity: Quantity, text: object, value: float) -> None:
     read = quantity.parse(text)
     assert read == value
     assert type(read) is (int if quantity.is_integer else float)
@@ -66,10 +66,10 @@ def test_reads_what_people_write(quantity: Quantity, text: object, value: float)
 @pytest.mark.parametrize(
     ("quantity", "found", "message"),
     [
-        (SHARE, "120 %", "found 120 %, expected a share from 0 % to 100 %"),
-        (SHARE, -0.1, "found -0.1, expected a share from 0 % to 100 %"),
-        (SHARE, 20, "found 20, expected a share from 0 % to 100 %"),
-        (SHARE, "5 s", "found 5 s, expected a share in %"),
+        (SHARE, "120%", "found 120%, expected a percentage from 0% to 100%"),
+        (SHARE, -0.1, "found -0.1, expected a percentage from 0% to 100%"),
+        (SHARE, 20, "found 20, expected a percentage from 0% to 100%"),
+        (SHARE, "5 s", "found 5 s, expected a percentage in %"),
         (DURATION, "10 sec", "found 10 sec, expected a duration in s, ms, us, ns, min or h"),
         (DURATION, "10 sek", "found 10 sek, expected a duration in s, ms, us, ns, min or h"),
         (DURATION, "-1 s", "found -1 s, expected a duration from 0 s to 87600 h"),
@@ -101,7 +101,7 @@ def test_reads_what_people_write(quantity: Quantity, text: object, value: float)
         (SIZE, "1 TB", "found 1 TB, expected a size in kB, B, KiB, MB, MiB, GB or GiB"),
     ],
 )
-def test_refuses_with_what_would_be_right(quantity: Quantity, found: object, message: str) -> None:
+def test_parse_errors_say_what_is_expected(quantity: Quantity, found: object, message: str) -> None:
     with pytest.raises(SettingError) as error:
         quantity.parse(found)
     assert str(error.value) == message
@@ -115,9 +115,9 @@ def test_refuses_with_what_would_be_right(quantity: Quantity, found: object, mes
         (DURATION, 1_500_000_000, "1500 ms"),
         (DURATION, 90 * 10**9, "90 s"),
         (DURATION, 3600 * 10**9, "1 h"),
-        (SHARE, 0.2, "20 %"),
-        (SHARE, 0.0, "0 %"),
-        (SHARE, 0.001, "0.1 %"),
+        (SHARE, 0.2, "20%"),
+        (SHARE, 0.0, "0%"),
+        (SHARE, 0.001, "0.1%"),
         (RATE, 1_250_000.0, "10 Mbit/s"),
         (RATE, 32_000.0, "32 kB/s"),
         (SIZE, 1200, "1200 B"),
@@ -125,7 +125,7 @@ def test_refuses_with_what_would_be_right(quantity: Quantity, found: object, mes
         (SIZE, 65_536, "64 KiB"),
     ],
 )
-def test_writes_short_text(quantity: Quantity, value: float, text: str) -> None:
+def test_format_picks_the_shortest_exact_unit(quantity: Quantity, value: float, text: str) -> None:
     assert quantity.format(value) == text
 
 
@@ -150,7 +150,7 @@ def test_sizes_round_trip(value: int) -> None:
 
 
 @given(st.text())
-def test_any_text_is_a_value_in_range_or_a_setting_error(text: str) -> None:
+def test_any_text_parses_in_range_or_raises_a_setting_error(text: str) -> None:
     for quantity in (DURATION, SHARE, RATE, SIZE):
         try:
             value = quantity.parse(text)
@@ -169,7 +169,7 @@ def test_any_text_is_a_value_in_range_or_a_setting_error(text: str) -> None:
         (Size, "2 kB", 2000),
     ],
 )
-def test_works_as_a_type_of_pydantic(kind: Any, text: str, value: float) -> None:
+def test_quantity_works_as_a_pydantic_type(kind: Any, text: str, value: float) -> None:
     adapter: TypeAdapter[float] = TypeAdapter(kind)
     assert adapter.validate_python(text) == value
     assert adapter.dump_python(value, mode="json") == text

@@ -1,6 +1,4 @@
-"""Settings of a scenario that come from somebody who may not name files and code, such as a visitor
-of the live page.
-"""
+"""Tests that untrusted overrides, such as orchestrator requests, cannot name files or code."""
 
 from __future__ import annotations
 
@@ -36,7 +34,7 @@ network:
         ("network.links", "[{from: node0, to: node1, latency: {kind: empirical, file: token}}]"),
     ],
 )
-def test_a_setting_that_is_not_trusted_names_no_file(tmp_path: Path, name: str, text: str) -> None:
+def test_untrusted_override_cannot_name_a_file(tmp_path: Path, name: str, text: str) -> None:
     for file in ("own.csv", "token"):
         (tmp_path / file).write_text("8c0a63ba")
     path = tmp_path / "it.yaml"
@@ -45,7 +43,7 @@ def test_a_setting_that_is_not_trusted_names_no_file(tmp_path: Path, name: str, 
         ScenarioError, match="a file can be named in the scenario file only"
     ) as error:
         load(path, [(name, text)], trusted=False)
-    assert "there is none" not in str(error.value), "nor does it learn which files there are"
+    assert "there is none" not in str(error.value), "the error must not reveal which files exist"
 
 
 @pytest.mark.parametrize(
@@ -58,7 +56,7 @@ def test_a_setting_that_is_not_trusted_names_no_file(tmp_path: Path, name: str, 
         ("metrics.cpu.filter", "os:abort"),
     ],
 )
-def test_a_setting_that_is_not_trusted_names_no_code(tmp_path: Path, name: str, text: str) -> None:
+def test_untrusted_override_cannot_name_a_class(tmp_path: Path, name: str, text: str) -> None:
     path = tmp_path / "it.yaml"
     path.write_text(SCENARIO)
     assert "os:abort" in str(load(path, [(name, text)]))
@@ -66,12 +64,12 @@ def test_a_setting_that_is_not_trusted_names_no_code(tmp_path: Path, name: str, 
         load(path, [(name, text)], trusted=False)
 
 
-def test_a_setting_that_is_not_trusted_may_be_any_other_text(tmp_path: Path) -> None:
+def test_untrusted_override_can_set_other_strings(tmp_path: Path) -> None:
     path = tmp_path / "it.yaml"
     path.write_text(SCENARIO)
     given = [
         ("gossip.strategy", "scuttlebutt"),
-        ("network.loss", "20 %"),
+        ("network.loss", "20%"),
         ("topology", "{kind: ring}"),
         ("description", "a 'b'"),
     ]

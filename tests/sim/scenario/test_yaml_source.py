@@ -1,4 +1,4 @@
-"""YAML read strictly, with places."""
+"""Tests of the strict YAML reader and its source locations."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ def source(folder: Path, text: str | bytes) -> Source:
     return read_yaml(path)
 
 
-def refusal(folder: Path, text: str | bytes) -> list[str]:
-    """The problems without the folder."""
+def problems_of(folder: Path, text: str | bytes) -> list[str]:
+    """Return the problems of an invalid file, without the folder."""
     with pytest.raises(ScenarioError) as error:
         source(folder, text)
     return [str(problem).removeprefix(f"{folder}/") for problem in error.value.problems]
@@ -68,44 +68,46 @@ def test_quoted_scalars_are_text(tmp_path: Path, text: str) -> None:
 
 
 @given(st.one_of(st.integers(), st.floats(allow_nan=False)))
-def test_numbers_survive_their_text(number: float) -> None:
+def test_numbers_round_trip_through_parse_scalar(number: float) -> None:
     text = repr(number).replace("inf", ".inf")
     assert parse_scalar(text) == number
 
 
-def test_places_of_keys_and_values(tmp_path: Path) -> None:
-    found = source(tmp_path, "nodes: 5\nnetwork:\n  loss: 120 %\n  links: [{to: b}, {to:   c}]\n")
+def test_keys_and_values_have_locations(tmp_path: Path) -> None:
+    parsed = source(tmp_path, "nodes: 5\nnetwork:\n  loss: 120%\n  links: [{to: b}, {to:   c}]\n")
     file = str(tmp_path / "it.yaml")
-    assert found.data == {
+    assert parsed.data == {
         "nodes": 5,
-        "network": {"loss": "120 %", "links": [{"to": "b"}, {"to": "c"}]},
+        "network": {"loss": "120%", "links": [{"to": "b"}, {"to": "c"}]},
     }
-    assert found.location_of(("network", "loss")) == Location(file, 3, 9)
-    assert found.location_of(("network", "loss"), key=True) == Location(file, 3, 3)
-    assert found.location_of(("network", "links", 1, "to")) == Location(file, 4, 27)
-    assert found.location_of(("network", "queue")) == Location(file, 3, 3), (
-        "what is missing is placed at the mapping that lacks it"
+    assert parsed.location_of(("network", "loss")) == Location(file, 3, 9)
+    assert parsed.location_of(("network", "loss"), key=True) == Location(file, 3, 3)
+    assert parsed.location_of(("network", "links", 1, "to")) == Location(file, 4, 27)
+    assert parsed.location_of(("network", "queue")) == Location(file, 3, 3), (
+        "a missing key gets the location of its mapping"
     )
 
 
-def test_equal_keys_are_refused_with_both_places(tmp_path: Path) -> None:
-    assert refusal(tmp_path, "a: 1\nb:\n  c: 1\n  d: 2\n  c: 3\na: 2\n") == [
-        "it.yaml:5:3: b.c: found this key twice (first at line 3, column 3), expected it once",
-        "it.yaml:6:1: a: found this key twice (first at line 1, column 1), expected it once",
+def test_duplicate_keys_are_rejected_with_both_locations(tmp_path: Path) -> None:
+    assert problems_of(tmp_path, "a: 1\nb:\n  c: 1\n  d: 2\n  c: 3\na: 2\n") == [
+        "it.yaml:5:3: b.c: duplicate key (first at line 3, column 3)",
+        "it.yaml:6:1: a: duplicate key (first at line 1, column 1)",
     ]
 
 
-def test_anchors_and_merges(tmp_path: Path) -> None:
+def test_anchors_and_merges_keep_their_locations(tmp_path: Path) -> None:
     text = (
         "one: &one {x: 1, y: 1}\ntwo: &two {x: 2, z: 2}\nall: {<<: [*one, *two], y: 3}\ncopy: "
         "*one\nboth: {<<: *one, also: *one}\n"
     )
-    found = source(tmp_path, text)
-    assert found.data["all"] == {"x": 1, "y": 3, "z": 2}
-    assert found.data["copy"] == {"x": 1, "y": 1}
-    assert found.data["both"] == {"x": 1, "y": 1, "also": {"x": 1, "y": 1}}
-    assert found.location_of(("all", "z")).line == 2, "a merged value is placed where it is written"
-    assert found.location_of(("all", "y")).line == 3
+    parsed = source(tmp_path, text)
+    assert parsed.data["all"] == {"x": 1, "y": 3, "z": 2}
+    assert parsed.data["copy"] == {"x": 1, "y": 1}
+    assert parsed.data["both"] == {"x": 1, "y": 1, "also": {"x": 1, "y": 1}}
+    assert parsed.location_of(("all", "z")).line == 2, (
+        "a merged value keeps the location of its anchor"
+    )
+    assert parsed.location_of(("all", "y")).line == 3
 
 
 @pytest.mark.parametrize(
@@ -114,32 +116,35 @@ def test_anchors_and_merges(tmp_path: Path) -> None:
         (
             "",
             (
-                "it.yaml:1:1: the file is empty, expected a scenario with at least nodes, "
-                "duration and workload"
+                "it.yaml:1:1: the file is empty, expected a scenario with at least nodes and "
+                "duration"
             ),
         ),
         (
             "# only a comment\n",
             (
-                "it.yaml:1:1: the file is empty, expected a scenario with at least nodes, "
-                "duration and workload"
+                "it.yaml:1:1: the file is empty, expected a scenario with at least nodes and "
+                "duration"
             ),
         ),
         (
             "- 1\n- 2\n",
-            "it.yaml:1:1: found a list at the top, expected a mapping such as 'nodes: 50'",
+            "it.yaml:1:1: found a list at the top level, expected a mapping such as 'nodes: 50'",
         ),
-        ("null\n", "it.yaml:1:1: found nothing at the top, expected a mapping such as 'nodes: 50'"),
+        (
+            "null\n",
+            "it.yaml:1:1: found nothing at the top level, expected a mapping such as 'nodes: 50'",
+        ),
         ("a: 1\n---\nb: 1\n", "it.yaml:2:1: not YAML: but found another document"),
         (
             "a: b: c\n",
             (
                 "it.yaml:1:5: not YAML: found a second colon; "
-                "write a blank behind the first (nodes: 10), and quotes around text with colons"
+                "put a space after a key's colon (nodes: 10), and quote text that contains a colon"
             ),
         ),
         ("a: [1, 2\n", "it.yaml:2:1: not YAML: expected ',' or ']', but got '<stream end>'"),
-        ("a:\n\t- 1\n", "it.yaml:2:1: not YAML: found a tab; indent with blanks"),
+        ("a:\n\t- 1\n", "it.yaml:2:1: not YAML: found a tab; indent with spaces"),
         ("a: *b\n", "it.yaml:1:4: not YAML: found undefined alias 'b'"),
         ("a: 1\nb: \x01\n", "it.yaml:2:4: not YAML: the character '\\x01' is not allowed"),
         (
@@ -158,40 +163,37 @@ def test_anchors_and_merges(tmp_path: Path) -> None:
         ("[a]: 1\n", "it.yaml:1:1: found a list or a mapping as a key, expected text"),
         (
             "a: &a [*a]\n",
-            "it.yaml:1:4: a[0]: found an alias to a value that holds it, expected no cycles",
+            "it.yaml:1:4: a[0]: found an alias that refers to its own container",
         ),
         (
             "a: {<<: 3}\n",
-            (
-                "it.yaml:1:9: a: found a value that is no mapping after '<<', "
-                "expected one or a list of them"
-            ),
+            ("it.yaml:1:9: a: expected a mapping or a list of mappings after '<<'"),
         ),
         (
             'a: "\\UFFFFFFFF"\n',
-            "it.yaml:1:1: not YAML: an escape in double quotes stands for no character",
+            "it.yaml:1:1: not YAML: an escape sequence is not a valid character",
         ),
-        ("a: " + "[" * 3000, "it.yaml:1:1: not YAML: too many collections inside each other"),
+        ("a: " + "[" * 3000, "it.yaml:1:1: not YAML: lists or mappings are nested too deeply"),
     ],
 )
-def test_what_is_no_scenario_is_refused_with_its_place(
+def test_invalid_yaml_is_rejected_with_its_location(
     tmp_path: Path, text: str | bytes, problem: str
 ) -> None:
-    assert refusal(tmp_path, text) == [problem]
+    assert problems_of(tmp_path, text) == [problem]
 
 
-def test_aliases_that_multiply_are_refused(tmp_path: Path) -> None:
+def test_exponential_aliases_are_rejected(tmp_path: Path) -> None:
     levels = "".join(f"l{n}: &l{n} [{', '.join([f'*l{n - 1}'] * 10)}]\n" for n in range(1, 9))
-    (problem,) = refusal(tmp_path, f"l0: &l0 [1]\n{levels}")
+    (problem,) = problems_of(tmp_path, f"l0: &l0 [1]\n{levels}")
     assert "found more than 100000 values" in problem
 
 
-def test_a_huge_file_is_refused_unread(tmp_path: Path) -> None:
-    (problem,) = refusal(tmp_path, b"a" * 4_000_001)
+def test_oversized_file_is_rejected(tmp_path: Path) -> None:
+    (problem,) = problems_of(tmp_path, b"a" * 4_000_001)
     assert problem == "it.yaml:1:1: found more than 4000000 bytes, expected a scenario in YAML"
 
 
-def test_missing_files_and_folders_are_refused(tmp_path: Path) -> None:
+def test_missing_file_and_folder_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(ScenarioError) as error:
         read_yaml(tmp_path / "none.yaml")
     assert (
@@ -211,34 +213,36 @@ PLAIN = st.recursive(
 
 @given(data=st.dictionaries(st.text(), PLAIN, min_size=1, max_size=4))
 @settings(deadline=None)
-def test_reads_what_pyyaml_writes(
+def test_output_of_pyyaml_is_read_back_unchanged(
     tmp_path_factory: pytest.TempPathFactory, data: dict[str, Any]
 ) -> None:
     written = yaml.safe_dump(data)  # it quotes all text that YAML 1.1 takes for something else
     assert source(tmp_path_factory.mktemp("yaml"), written).data == data
 
 
-def test_overrides_replace_values_and_places(tmp_path: Path) -> None:
-    found = source(tmp_path, "gossip: {fanout: 1, period: 1 s}\nnetwork: {loss: {kind: x, a: 1}}\n")
+def test_overrides_replace_values_and_locations(tmp_path: Path) -> None:
+    parsed = source(
+        tmp_path, "gossip: {fanout: 1, period: 1 s}\nnetwork: {loss: {kind: x, a: 1}}\n"
+    )
     for name, text in (
         ("gossip.fanout", "3"),
-        ("network.loss", "20 %"),
+        ("network.loss", "20%"),
         ("topology.kind", "ring"),
         ("nodes", "1e3"),
     ):
-        found.override(name, text)
-    assert found.data == {
+        parsed.override(name, text)
+    assert parsed.data == {
         "gossip": {"fanout": 3, "period": "1 s"},
-        "network": {"loss": "20 %"},
+        "network": {"loss": "20%"},
         "topology": {"kind": "ring"},
         "nodes": 1000.0,
     }
-    problem = found.location_of(("gossip", "fanout")).problem(("gossip", "fanout"), "too many")
+    problem = parsed.location_of(("gossip", "fanout")).problem(("gossip", "fanout"), "too many")
     assert str(problem) == "--set gossip.fanout: too many"
-    assert found.location_of(("network", "loss", "a")) == Location("--set network.loss"), (
-        "places of what was replaced are gone"
+    assert parsed.location_of(("network", "loss", "a")) == Location("--set network.loss"), (
+        "locations inside a replaced value are removed"
     )
-    assert found.location_of(("gossip", "period")).line == 1
+    assert parsed.location_of(("gossip", "period")).line == 1
 
 
 @pytest.mark.parametrize(
@@ -250,39 +254,41 @@ def test_overrides_replace_values_and_places(tmp_path: Path) -> None:
             "--set gossip..fanout: expected keys joined by dots, such as gossip.fanout=3",
         ),
         ("", "3", "--set : expected keys joined by dots, such as gossip.fanout=3"),
-        ("list.2", "3", "--set list.2: list has 2 elements, expected the number of one, from 0"),
+        ("list.2", "3", "--set list.2: list is a list of 2; expected an index, counted from 0"),
         (
             "list.x.y",
             "3",
-            "--set list.x.y: list has 2 elements, expected the number of one, from 0",
+            "--set list.x.y: list is a list of 2; expected an index, counted from 0",
         ),
-        ("nodes.x", "3", "--set nodes.x: nodes is 5, which holds no keys; set the whole of it"),
+        ("nodes.x", "3", "--set nodes.x: nodes is 5, which has no keys; set it as a whole"),
         ("nodes", "[1", "--set nodes: not YAML: expected ',' or ']', but got '<stream end>'"),
     ],
 )
-def test_bad_overrides_are_refused(tmp_path: Path, name: str, text: str, problem: str) -> None:
-    found = source(tmp_path, "nodes: 5\nlist: [1, {a: 2}]\n")
+def test_invalid_overrides_are_rejected(tmp_path: Path, name: str, text: str, problem: str) -> None:
+    parsed = source(tmp_path, "nodes: 5\nlist: [1, {a: 2}]\n")
     with pytest.raises(ScenarioError) as error:
-        found.override(name, text)
+        parsed.override(name, text)
     assert str(error.value) == problem
-    assert found.data == {"nodes": 5, "list": [1, {"a": 2}]}
+    assert parsed.data == {"nodes": 5, "list": [1, {"a": 2}]}
 
 
-def test_overrides_reach_into_lists(tmp_path: Path) -> None:
-    found = source(tmp_path, "faults:\n  - {kind: crash, nodes: 3}\n  - {kind: pause}\n")
+def test_overrides_address_list_items_by_index(tmp_path: Path) -> None:
+    parsed = source(tmp_path, "faults:\n  - {kind: crash, nodes: 3}\n  - {kind: pause}\n")
     for name, text in (
         ("faults.0.nodes", "5"),
         ("faults.1", "{kind: leave}"),
         ("faults.1.at", "2 s"),
     ):
-        found.override(name, text)
-    assert found.data == {"faults": [{"kind": "crash", "nodes": 5}, {"kind": "leave", "at": "2 s"}]}
-    assert found.location_of(("faults", 0, "nodes")) == Location("--set faults.0.nodes")
-    assert found.location_of(("faults", 0, "kind")).line == 2
-    assert found.location_of(("faults", 1, "kind")) == Location("--set faults.1")
+        parsed.override(name, text)
+    assert parsed.data == {
+        "faults": [{"kind": "crash", "nodes": 5}, {"kind": "leave", "at": "2 s"}]
+    }
+    assert parsed.location_of(("faults", 0, "nodes")) == Location("--set faults.0.nodes")
+    assert parsed.location_of(("faults", 0, "kind")).line == 2
+    assert parsed.location_of(("faults", 1, "kind")) == Location("--set faults.1")
 
 
-def test_no_break_space_after_a_key_is_named(tmp_path):
+def test_no_break_space_after_a_key_is_explained(tmp_path):
     path = tmp_path / "copied.yaml"
     path.write_text("nodes:\N{NO-BREAK SPACE}10\nduration: 5 s\n", "utf-8")
     with pytest.raises(ScenarioError, match=r"copied\.yaml:1:7: not YAML: found a no-break space"):

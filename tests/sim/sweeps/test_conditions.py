@@ -1,4 +1,4 @@
-"""Conditions of sweeps: what they mean, and that they are nothing but conditions."""
+"""Tests of the conditions in `skip_where`, including their restricted syntax."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from priomon_core.errors import SettingError
 from priomon_sim.scenario.units import to_plain_value
-from priomon_sim.sweeps.plan import compile_condition
+from priomon_sim.sweeps.conditions import compile_condition
 
 PATHS = ["gossip.fanout", "network.loss", "gossip.period", "gossip.strategy"]
 VALUES = {"gossip.fanout": 3, "network.loss": 0.2, "gossip.period": 0.5, "gossip.strategy": "demon"}
@@ -20,7 +20,7 @@ VALUES = {"gossip.fanout": 3, "network.loss": 0.2, "gossip.period": 0.5, "gossip
         ("fanout > 2 and loss == 0.2", True),
         ("gossip.fanout > 3 or loss < 0.1", False),
         ("not fanout == 3", False),
-        ("loss >= '20 %'", True),
+        ("loss >= '20%'", True),
         ("period < '500 ms'", False),
         ("period <= '500 ms'", True),
         ("strategy == 'demon'", True),
@@ -32,12 +32,12 @@ VALUES = {"gossip.fanout": 3, "network.loss": 0.2, "gossip.period": 0.5, "gossip
         ("True", True),
     ],
 )
-def test_conditions(text: str, expected: bool) -> None:
+def test_condition_evaluates_against_the_point(text: str, expected: bool) -> None:
     assert compile_condition(text, PATHS)(VALUES) is expected
 
 
 @given(st.integers(-9, 9), st.integers(-9, 9), st.sampled_from(["<", "<=", ">", ">=", "==", "!="]))
-def test_comparisons_are_those_of_python(a: int, b: int, operator: str) -> None:
+def test_comparisons_match_python(a: int, b: int, operator: str) -> None:
     assert compile_condition(f"a {operator} b", ["a", "b"])({"a": a, "b": b}) is eval(
         f"{a} {operator} {b}"
     )
@@ -46,35 +46,37 @@ def test_comparisons_are_those_of_python(a: int, b: int, operator: str) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("fanout >", "not a condition; expected comparisons"),
-        ("loss > 20 %", "not a condition; expected comparisons"),
+        ("fanout >", "invalid condition; expected comparisons"),
+        ("loss > 20%", "invalid condition; expected comparisons"),
         ("fanuot > 2", "unknown setting 'fanuot'; did you mean 'fanout'?"),
         ("open('x')", "unknown setting 'open'"),
-        ("fanout ** 9 > 1", "not a condition"),
-        ("(lambda: 1)()", "not a condition"),
+        ("fanout ** 9 > 1", "invalid condition"),
+        ("(lambda: 1)()", "invalid condition"),
         ("fanout.__class__ == 1", "unknown setting 'fanout.__class__'"),
-        ("(1).real", "not a condition"),
+        ("(1).real", "invalid condition"),
         ("[x for x in fanout]", "unknown setting 'x'"),
-        ("fanout and " * 3000 + "1 <", "not a condition"),
-        ("(" * 3000, "not a condition"),
+        ("fanout and " * 3000 + "1 <", "invalid condition"),
+        ("(" * 3000, "invalid condition"),
     ],
 )
-def test_what_is_no_condition_is_refused(text: str, message: str) -> None:
+def test_invalid_condition_is_rejected(text: str, message: str) -> None:
     with pytest.raises(SettingError) as caught:
         compile_condition(text, PATHS)
     assert message in str(caught.value)
 
 
-def test_a_name_that_two_settings_end_with_has_to_be_written_in_full() -> None:
-    with pytest.raises(SettingError, match=r"may be metrics\.cpu\.bound or metrics\.memory\.bound"):
+def test_ambiguous_name_is_rejected() -> None:
+    with pytest.raises(
+        SettingError, match=r"ambiguous; write metrics\.cpu\.bound or metrics\.memory\.bound"
+    ):
         compile_condition("bound > 2", ["metrics.cpu.bound", "metrics.memory.bound"])
 
 
 @pytest.mark.parametrize(
     "text", ["strategy > 3", "fanout / 0 > 1", "fanout(1)", "strategy + 1 > 2"]
 )
-def test_what_cannot_be_decided_names_the_point(text: str) -> None:
-    with pytest.raises(SettingError, match=r"cannot be decided for gossip\.fanout=3, .*: "):
+def test_evaluation_error_names_the_point(text: str) -> None:
+    with pytest.raises(SettingError, match=r"cannot be evaluated for gossip\.fanout=3, .*: "):
         compile_condition(text, PATHS)(VALUES)
 
 
@@ -82,10 +84,10 @@ def test_what_cannot_be_decided_names_the_point(text: str) -> None:
     ("value", "expected"),
     [
         ("250 ms", (0.25, "s")),
-        ("20 %", (0.2, "")),
+        ("20%", (0.2, "")),
         ("8 kbit/s", (1000.0, "B/s")),
         ("64 kB", (64_000, "B")),
-        ("200 %", ("200 %", "")),
+        ("200%", ("200%", "")),
         ("demon", ("demon", "")),
         ("7", ("7", "")),
         (7, (7, "")),
@@ -93,5 +95,7 @@ def test_what_cannot_be_decided_names_the_point(text: str) -> None:
         ({"a": 1}, ('{"a": 1}', "")),
     ],
 )
-def test_values_as_numbers(value: object, expected: tuple[object, str]) -> None:
+def test_to_plain_value_converts_quantities_to_numbers(
+    value: object, expected: tuple[object, str]
+) -> None:
     assert to_plain_value(value) == expected

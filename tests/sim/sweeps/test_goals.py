@@ -1,4 +1,4 @@
-"""Goals: what can be written, what it means, how bad a miss is."""
+"""Tests of parsing and evaluating goals."""
 
 from __future__ import annotations
 
@@ -10,8 +10,7 @@ from hypothesis import assume, given
 from hypothesis import strategies as st
 
 from priomon_core.errors import SettingError
-from priomon_results.measure.catalog import COLD_START_ENTRIES, COMMON_ENTRIES
-from priomon_results.measure.catalog import measures_in as measures_of
+from priomon_results.measure.catalog import COLD_START_ENTRIES, COMMON_ENTRIES, measures_in
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.sweeps.goals import (
     Goal,
@@ -23,14 +22,14 @@ from priomon_sim.sweeps.goals import (
 
 KNOWN = {
     measure_identifier(measure.name): measure
-    for measure in measures_of([*COLD_START_ENTRIES, *COMMON_ENTRIES])
+    for measure in measures_in([*COLD_START_ENTRIES, *COMMON_ENTRIES])
 }
 NANOSECONDS = st.integers(0, 10**17).map(lambda ns: ns / 1e9)
 RATES = st.floats(0.125, 1e14)
 OTHERS = st.floats(allow_nan=False, allow_infinity=False)
 
 
-def one(text: str) -> Goal:
+def parse_goal(text: str) -> Goal:
     (goal,) = parse_goals([text], KNOWN)
     return goal
 
@@ -45,18 +44,18 @@ def goals(draw: st.DrawFn) -> Goal:
 
 
 @given(goals())
-def test_a_goal_survives_being_written(goal: Goal) -> None:
-    assert one(str(goal)) == goal
+def test_goal_round_trips_through_text(goal: Goal) -> None:
+    assert parse_goal(str(goal)) == goal
 
 
 @given(st.lists(goals(), min_size=1, max_size=4), st.sampled_from([",", " , ", ",\n"]))
-def test_several_goals_may_share_a_text(several: list[Goal], comma: str) -> None:
+def test_goals_can_be_separated_by_commas(several: list[Goal], comma: str) -> None:
     assert parse_goals([comma.join(map(str, several))], KNOWN) == several
     assert parse_goals([str(goal) for goal in several], KNOWN) == several
 
 
 @given(st.text())
-def test_any_other_text_is_refused_with_the_option(text: str) -> None:
+def test_arbitrary_text_parses_or_raises_a_goal_error(text: str) -> None:
     try:
         parse_goals([text], KNOWN)
     except SettingError as error:
@@ -66,7 +65,7 @@ def test_any_other_text_is_refused_with_the_option(text: str) -> None:
 
 
 @given(goals(), st.floats(allow_nan=False))
-def test_a_miss_is_nothing_exactly_where_the_goal_is_met(goal: Goal, value: float) -> None:
+def test_shortfall_is_zero_exactly_when_the_goal_is_met(goal: Goal, value: float) -> None:
     met = value <= goal.limit if goal.relation == "<=" else value >= goal.limit
     assume(met or abs(value - goal.limit) > 1e-300)  # smaller distances vanish in a share
     assert (goal.shortfall(value) == 0) == met
@@ -82,14 +81,14 @@ def test_a_miss_is_nothing_exactly_where_the_goal_is_met(goal: Goal, value: floa
         ("bytes_per_message <= 1 kB", 1000.0),
         ("error_max <= 1 bound", 1.0),
         ("error_p99 <= 1.5 bounds", 1.5),
-        ("coverage_at_the_end >= 99 %", 0.99),
+        ("coverage_at_the_end >= 99%", 0.99),
         ("coverage_at_the_end >= 1", 1.0),
-        ("published <= 20 %", 20.0),
+        ("published <= 20%", 20.0),
         ("convergence <= 10 rounds", 10.0),
     ],
 )
-def test_limits_are_in_the_unit_of_the_measure(text: str, limit: float) -> None:
-    assert one(text).limit == limit
+def test_limits_are_converted_to_the_unit_of_the_measure(text: str, limit: float) -> None:
+    assert parse_goal(text).limit == limit
 
 
 @pytest.mark.parametrize(
@@ -102,43 +101,45 @@ def test_limits_are_in_the_unit_of_the_measure(text: str, limit: float) -> None:
         ("lag_p99 <= -3 s", "expected a duration from"),
         ("bytes <= 3", "expected a limit in B/s"),
         ("error_p99 <= 3 s", "found 3 s, expected a limit in bounds"),
-        ("redundancy <= 3 times", "expected a plain number or %"),
-        ("published <= 1e999 %", "expected a number that can be reached"),
+        ("redundancy <= 3 times", "expected a plain number or a percentage"),
+        ("published <= 1e999%", "expected a finite number"),
         ("lag_p98 <= 3 s", "unknown measure 'lag_p98'; did you mean lag_p99?"),
         ("pigs <= 3 s", "expected one of convergence, convergence_time, coverage_at_the_end"),
     ],
 )
-def test_what_is_wrong_with_a_goal_is_told(text: str, message: str) -> None:
+def test_invalid_goal_is_explained(text: str, message: str) -> None:
     with pytest.raises(SettingError, match=r"^goal ") as caught:
-        one(text)
+        parse_goal(text)
     assert message in str(caught.value)
 
 
-def test_custom_measure_is_refused_with_the_reason() -> None:
+def test_custom_measure_is_rejected_with_the_reason() -> None:
     with pytest.raises(
         SettingError,
         match=r"unknown measure 'hops mean'.*Custom measures .* cannot be used here.*run a sweep",
     ):
-        one("hops mean <= 3")
+        parse_goal("hops mean <= 3")
 
 
-def test_the_worst_seed_counts() -> None:
-    assert one("lag_p99 <= 3 s").worst([1.0, 2.0]) == 2.0
-    assert one("coverage_at_the_end >= 1").worst([1.0, 0.5]) == 0.5
-    assert one("lag_p99 <= 3 s").worst([1.0, None]) == math.inf
+def test_worst_returns_the_least_favourable_seed() -> None:
+    assert parse_goal("lag_p99 <= 3 s").worst([1.0, 2.0]) == 2.0
+    assert parse_goal("coverage_at_the_end >= 1").worst([1.0, 0.5]) == 0.5
+    assert parse_goal("lag_p99 <= 3 s").worst([1.0, None]) == math.inf
     assert (
-        one("coverage_at_the_end >= 1").shortfall(one("coverage_at_the_end >= 1").worst([None]))
+        parse_goal("coverage_at_the_end >= 1").shortfall(
+            parse_goal("coverage_at_the_end >= 1").worst([None])
+        )
         == math.inf
     )
 
 
-def test_a_miss_is_a_share_of_the_limit() -> None:
-    assert one("lag_p99 <= 2 s").shortfall(3.0) == 0.5
-    assert one("coverage_at_the_end >= 50 %").shortfall(0.25) == 0.5
-    assert one("redundancy <= 0").shortfall(0.25) == 0.25
+def test_shortfall_is_relative_to_the_limit() -> None:
+    assert parse_goal("lag_p99 <= 2 s").shortfall(3.0) == 0.5
+    assert parse_goal("coverage_at_the_end >= 50%").shortfall(0.25) == 0.5
+    assert parse_goal("redundancy <= 0").shortfall(0.25) == 0.25
 
 
-def test_measures_are_those_that_the_scenario_can_have(scenario: Callable[..., Scenario]) -> None:
+def test_available_measures_depend_on_the_scenario(scenario: Callable[..., Scenario]) -> None:
     plain = available_measures(scenario())
     assert {"bytes_per_node", "lag_p99", "settled_error", "cpu_error_p99"} <= plain.keys()
     assert plain["cpu_error_p99"].unit == "%"

@@ -5,10 +5,9 @@ from dataclasses import replace
 import pytest
 
 from priomon_results.store import Store
-from priomon_sim.runner.pools import make_pool
 from priomon_sim.sweeps.plan import load_plan
 from priomon_sim.sweeps.resume import explain_restart
-from priomon_sim.sweeps.run import run_sweep, store_plan
+from priomon_sim.sweeps.run import make_pool, run_sweep, store_plan
 
 SETTINGS = [("duration", "2 s"), ("sweep", "{seeds: 1, grid: {gossip.fanout: [1]}}")]
 

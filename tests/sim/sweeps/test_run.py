@@ -1,6 +1,4 @@
-"""Running sweeps: whatever happens to workers, points and the sweep itself, the final table is that
-of an undisturbed sweep.
-"""
+"""Tests that a sweep gives the same results despite crashes, interruptions and lost workers."""
 
 from __future__ import annotations
 
@@ -21,11 +19,11 @@ from priomon_results.sweep.store import Outcome, Point, PointStatus, planned_poi
 from priomon_results.sweep.table import read_table, table_columns
 from priomon_sim.runner.dask_pool import ClusterError, CodeMismatchError
 from priomon_sim.runner.experiment import InterruptedRunError
-from priomon_sim.runner.pools import Pool, ProcessPool, RunTimeoutError, WorkerDiedError, make_pool
-from priomon_sim.sweeps import worker as sweep_task
+from priomon_sim.runner.pools import Pool, ProcessPool, RunTimeoutError, WorkerDiedError
 from priomon_sim.sweeps.plan import Plan, load_plan
-from priomon_sim.sweeps.run import RunCounts, run_sweep, store_plan
+from priomon_sim.sweeps.run import RunCounts, make_pool, run_sweep, store_plan
 from priomon_sim.sweeps.worker import run_point
+from tests.support.sim_cli import fail_runs
 
 SWEEP = """
 nodes: 6
@@ -33,14 +31,14 @@ duration: 3 s
 workload: {kind: synthetic}
 sweep:
   seeds: 2
-  grid: {gossip.fanout: [1, 2, 3], network.loss: [0 %, 20 %]}
+  grid: {gossip.fanout: [1, 2, 3], network.loss: [0%, 20%]}
   baseline: {gossip.strategy: demon}
 """
 RUNS = (6 + 2) * 2
 
 
-def ignore(state: RunCounts) -> None:
-    """No progress."""
+def ignore(counts: RunCounts) -> None:
+    """Ignore a progress update."""
 
 
 @pytest.fixture
@@ -57,21 +55,21 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 
 @pytest.fixture(scope="module")
-def undisturbed(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[Any]]:
-    """The table of the sweep when nothing goes wrong."""
+def expected_table(tmp_path_factory: pytest.TempPathFactory) -> dict[str, list[Any]]:
+    """Return the sweep's result table from a run without faults."""
     path = tmp_path_factory.mktemp("undisturbed") / "small.yaml"
     path.write_text(SWEEP)
     with Store(path.with_suffix(".db")) as store:
-        go_on(load_plan(path), store)
+        resume(load_plan(path), store)
         return table_columns(read_table(store))
 
 
-def pool_of(planned: Plan) -> Pool[Point, Outcome]:
-    """This process, for runs of the sweep."""
+def serial_pool(planned: Plan) -> Pool[Point, Outcome]:
+    """Return a pool that runs the sweep in this process."""
     return Pool(partial(run_point, planned.base))
 
 
-def go_on(
+def resume(
     planned: Plan,
     store: Store,
     progress: Callable[[RunCounts], None] = ignore,
@@ -80,7 +78,7 @@ def go_on(
     return run_sweep(
         store_plan(planned, store),
         store,
-        pool_of(planned),
+        serial_pool(planned),
         progress,
         [only] if only else ["pending", "failed"],
     )
@@ -90,71 +88,72 @@ def errors(store: Store) -> dict[int, str]:
     return {point.id: point.error for point in planned_points(store, 1, ["failed"])}
 
 
-def test_every_point_is_run_with_every_seed(planned: Plan, store: Store) -> None:
-    states: list[tuple[int, int, int]] = []
-    state = go_on(
-        planned, store, lambda state: states.append((state.total, state.done, state.failed))
+def test_every_point_runs_with_every_seed(planned: Plan, store: Store) -> None:
+    updates: list[tuple[int, int, int]] = []
+    counts = resume(
+        planned, store, lambda counts: updates.append((counts.total, counts.done, counts.failed))
     )
-    assert (state.total, state.done, state.failed) == (RUNS, RUNS, 0)
-    assert states[0] == (RUNS, 0, 0)
-    assert [done for _, done, _ in states] == sorted(done for _, done, _ in states)
+    assert (counts.total, counts.done, counts.failed) == (RUNS, RUNS, 0)
+    assert updates[0] == (RUNS, 0, 0)
+    assert [done for _, done, _ in updates] == sorted(done for _, done, _ in updates)
     table = read_table(store)
     assert {row.seeds for row in table.rows} == {2}
     assert {row.point for row in table.rows if not row.is_baseline} == set(range(1, 7))
     assert {row.measure for row in table.rows} >= {"bytes per node", "saving", "cpu: error p99"}
 
 
-def test_what_is_done_is_not_run_again(
-    planned: Plan, store: Store, undisturbed: dict[str, list[Any]]
+def test_complete_runs_are_not_repeated(
+    planned: Plan, store: Store, expected_table: dict[str, list[Any]]
 ) -> None:
-    go_on(planned, store)
-    assert go_on(planned, store).total == 0
-    assert table_columns(read_table(store)) == undisturbed
+    resume(planned, store)
+    assert resume(planned, store).total == 0
+    assert table_columns(read_table(store)) == expected_table
 
 
 @pytest.mark.parametrize("after", [0, 1, 5, RUNS - 1])
-def test_ctrl_c_loses_only_what_was_in_flight(
-    planned: Plan, store: Store, undisturbed: dict[str, list[Any]], after: int
+def test_ctrl_c_loses_only_runs_in_progress(
+    planned: Plan, store: Store, expected_table: dict[str, list[Any]], after: int
 ) -> None:
-    def interrupt(state: RunCounts) -> None:
-        if state.done == after:
+    def interrupt(counts: RunCounts) -> None:
+        if counts.done == after:
             raise KeyboardInterrupt
 
-    with pytest.raises(InterruptedRunError, match="the same command goes on from there"):
-        go_on(planned, store, interrupt)
+    with pytest.raises(InterruptedRunError, match="repeat the command to resume"):
+        resume(planned, store, interrupt)
     assert len(planned_points(store, 1, ["complete"])) == after
-    assert go_on(planned, store).total == RUNS - after
-    assert table_columns(read_table(store)) == undisturbed
+    assert resume(planned, store).total == RUNS - after
+    assert table_columns(read_table(store)) == expected_table
 
 
-def test_a_full_disk_loses_only_what_was_not_stored(
-    planned: Plan, store: Store, undisturbed: dict[str, list[Any]], monkeypatch: pytest.MonkeyPatch
+def test_full_disk_loses_only_unstored_runs(
+    planned: Plan,
+    store: Store,
+    expected_table: dict[str, list[Any]],
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     sweep = store_plan(planned, store)
     pages = store.query("PRAGMA page_count")[0][0]
     store.query(f"PRAGMA max_page_count = {pages + 2}")
     with pytest.raises(StoreError, match="the disk is full"):
-        run_sweep(sweep, store, pool_of(planned), ignore)
+        run_sweep(sweep, store, serial_pool(planned), ignore)
     stored = len(planned_points(store, sweep, ["complete"]))
     assert stored < RUNS
     store.query("PRAGMA max_page_count = 1000000")
-    assert go_on(planned, store).total == RUNS - stored
-    assert table_columns(read_table(store)) == undisturbed
+    assert resume(planned, store).total == RUNS - stored
+    assert table_columns(read_table(store)) == expected_table
 
 
-def test_more_values_keep_the_points_that_there_are(
-    planned: Plan, store: Store, tmp_path: Path
-) -> None:
-    go_on(planned, store)
+def test_new_values_reuse_the_existing_points(planned: Plan, store: Store, tmp_path: Path) -> None:
+    resume(planned, store)
     wider = tmp_path / "small.yaml"
     wider.write_text(SWEEP.replace("[1, 2, 3]", "[2, 3, 4]"))
-    assert go_on(load_plan(wider), store).total == 2 * 2
+    assert resume(load_plan(wider), store).total == 2 * 2
     table = read_table(store)
     assert table.levels("gossip.fanout") == [2, 3, 4]
     assert len({row.point for row in table.rows if not row.is_baseline}) == 6
 
 
-def test_points_of_a_replaced_recording_are_run_again(
+def test_changed_trace_file_repeats_its_points(
     store: Store, record: Callable[[str, float], None], tmp_path: Path
 ) -> None:
     path = tmp_path / "small.yaml"
@@ -164,175 +163,167 @@ def test_points_of_a_replaced_recording_are_run_again(
     )
     record("a.csv", 0)
     record("b.csv", 10)
-    assert go_on(load_plan(path), store).total == 2
+    assert resume(load_plan(path), store).total == 2
     record("b.csv", 20)
-    assert go_on(load_plan(path), store).total == 1
-    assert go_on(load_plan(path), store).total == 0
+    assert resume(load_plan(path), store).total == 1
+    assert resume(load_plan(path), store).total == 0
 
 
-def test_points_of_other_code_are_not_taken_for_ours(planned: Plan, store: Store) -> None:
-    go_on(planned, store)
+def test_results_of_another_code_version_are_not_reused(planned: Plan, store: Store) -> None:
+    resume(planned, store)
     other = replace(planned, base=replace(planned.base, code_version="another"))
     assert len(planned_points(store, store_plan(other, store), ["pending"])) == RUNS
 
 
 @pytest.mark.parametrize(
-    ("error", "told"),
+    ("error", "pattern"),
     [
         (
             ZeroDivisionError("no"),
-            r"crashed in test_sweep_run\.py:\d+ \(crash\) with ZeroDivisionError: no",
+            r"crashed in sim_cli\.py:\d+ \(crash\) with ZeroDivisionError: no",
         ),
         (MemoryError(), "ran out of memory"),
     ],
 )
-def test_points_that_crash_are_failures_and_run_again_when_asked(
+def test_crashed_runs_fail_and_can_be_retried(
     planned: Plan,
     store: Store,
-    undisturbed: dict[str, list[Any]],
+    expected_table: dict[str, list[Any]],
     monkeypatch: pytest.MonkeyPatch,
     error: Exception,
-    told: str,
+    pattern: str,
 ) -> None:
-    execute = sweep_task.execute
-
-    def crash(scenario: Any, *more: Any) -> Any:
-        if scenario.gossip.fanout == 2:
-            raise error
-        return execute(scenario, *more)
-
-    monkeypatch.setattr(sweep_task, "execute", crash)
-    assert go_on(planned, store).failed == 2 * 2
+    fail_runs(monkeypatch, error, fanouts=[2])
+    assert resume(planned, store).failed == 2 * 2
     assert len(errors(store)) == 4
-    assert all(re.search(told, message) for message in errors(store).values())
-    monkeypatch.setattr(sweep_task, "execute", execute)
-    assert go_on(planned, store, only="failed").total == 4
-    assert table_columns(read_table(store)) == undisturbed
+    assert all(re.search(pattern, message) for message in errors(store).values())
+    monkeypatch.undo()
+    assert resume(planned, store, only="failed").total == 4
+    assert table_columns(read_table(store)) == expected_table
 
 
-def test_only_failed_leaves_the_rest_alone(planned: Plan, store: Store) -> None:
-    assert go_on(planned, store, only="failed").total == 0
+def test_only_failed_skips_pending_runs(planned: Plan, store: Store) -> None:
+    assert resume(planned, store, only="failed").total == 0
     assert len(planned_points(store, 1, ["pending"])) == RUNS
 
 
-def test_a_point_that_cannot_be_built_says_why(store: Store, tmp_path: Path) -> None:
+def test_invalid_combination_fails_with_the_reason(store: Store, tmp_path: Path) -> None:
     path = tmp_path / "small.yaml"
     path.write_text(
         SWEEP.replace(
-            "{gossip.fanout: [1, 2, 3], network.loss: [0 %, 20 %]}",
+            "{gossip.fanout: [1, 2, 3], network.loss: [0%, 20%]}",
             "{gossip.fanout: [1, 4], nodes: [6, 4]}",
         )
     )
-    assert go_on(load_plan(path), store).failed == 2
+    assert resume(load_plan(path), store).failed == 2
     assert all(
         "gossip.fanout: found 4, expected at most 3" in error for error in errors(store).values()
     )
 
 
-def test_the_time_limit_ends_a_run_that_knows_the_time(store: Store, tmp_path: Path) -> None:
+def test_time_limit_stops_a_run(store: Store, tmp_path: Path) -> None:
     path = tmp_path / "small.yaml"
     path.write_text(SWEEP + "  time_limit: 1 ns\n")
-    assert go_on(load_plan(path), store).failed == RUNS
+    assert resume(load_plan(path), store).failed == RUNS
     assert all(
-        "took longer than 1e-09 s and was given up at 0.9 s of virtual time" in error
+        "exceeded the time limit of 1e-09 s at 0.9 s of virtual time" in error
         for error in errors(store).values()
     )
 
 
-def test_a_run_whose_workers_die_is_repeated_after_the_others_and_then_a_failure(
-    planned: Plan, store: Store
-) -> None:
+def test_run_is_retried_after_worker_deaths_until_it_fails(planned: Plan, store: Store) -> None:
     ran: list[int] = []
 
-    class Lethal(Pool[Point, Outcome]):
+    class DyingPool(Pool[Point, Outcome]):
         def compute(self, task: Point) -> Outcome:
             ran.append(task.id)
             if task.id == 3 or (task.id, ran.count(task.id)) == (4, 1):
                 raise WorkerDiedError("killed")
             return Outcome(task.id, "failed", 0.0, error="scripted")
 
-    state = run_sweep(
-        store_plan(planned, store), store, Lethal(partial(run_point, planned.base)), ignore
+    counts = run_sweep(
+        store_plan(planned, store), store, DyingPool(partial(run_point, planned.base)), ignore
     )
-    assert (state.done, state.failed) == (RUNS, RUNS)
+    assert (counts.done, counts.failed) == (RUNS, RUNS)
     assert ran == [*range(1, RUNS + 1), 3, 4, 3]
     assert {row: error for row, error in errors(store).items() if error != "scripted"} == {
         3: "the worker died 3 times: killed"
     }
 
 
-def test_killed_workers_change_nothing(
-    planned: Plan, store: Store, undisturbed: dict[str, list[Any]]
+def test_killed_workers_do_not_change_the_results(
+    planned: Plan, store: Store, expected_table: dict[str, list[Any]]
 ) -> None:
     pool = ProcessPool(partial(run_point, planned.base), 2)
     kills = iter(range(3))
 
-    def kill(state: RunCounts) -> None:
+    def kill(counts: RunCounts) -> None:
         if pool.processes and next(kills, None) is not None:
             pool.processes[-1].kill()
 
-    state = run_sweep(store_plan(planned, store), store, pool, kill)
+    counts = run_sweep(store_plan(planned, store), store, pool, kill)
     pool.close()
-    assert (state.done, state.failed) == (RUNS, 0)
+    assert (counts.done, counts.failed) == (RUNS, 0)
     assert len(pool.processes) > 2
     assert not any(process.is_alive() for process in pool.processes)
-    assert table_columns(read_table(store)) == undisturbed
+    assert table_columns(read_table(store)) == expected_table
 
 
-def test_a_run_that_hangs_is_given_up_and_its_worker_replaced(
+def test_hung_worker_times_out_and_is_replaced(
     planned: Plan, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pool = make_pool(replace(planned.base, time_limit=60 * 10**9), "processes", 1)
     assert isinstance(pool, ProcessPool)
     task = Point(1, 1, planned.points[0].values, {}, id=1)
     assert pool.submit(task).result().status == "complete"
-    pool.timeout, patience = 0.01, pool.timeout
+    pool.timeout, timeout = 0.01, pool.timeout
     (worker,) = pool.processes
     os.kill(worker.pid or 0, signal.SIGSTOP)
-    with pytest.raises(RunTimeoutError, match=r"gave no sign of life for 0\.01 s"):
+    with pytest.raises(RunTimeoutError, match=r"did not respond for 0\.01 s"):
         pool.submit(task).result()
-    pool.timeout = patience
+    pool.timeout = timeout
     assert pool.submit(task).result().status == "complete"
     pool.close()
     assert not worker.is_alive()
 
 
 @pytest.mark.usefixtures("dask")
-def test_a_local_dask_cluster_gives_the_same_table(
-    planned: Plan, store: Store, undisturbed: dict[str, list[Any]]
+def test_local_dask_cluster_gives_the_same_results(
+    planned: Plan, store: Store, expected_table: dict[str, list[Any]]
 ) -> None:
     pool = make_pool(planned.base, "dask", 2)
-    state = run_sweep(store_plan(planned, store), store, pool, ignore)
+    counts = run_sweep(store_plan(planned, store), store, pool, ignore)
     pool.close()
-    assert (state.done, state.failed) == (RUNS, 0)
-    assert table_columns(read_table(store)) == undisturbed
+    assert (counts.done, counts.failed) == (RUNS, 0)
+    assert table_columns(read_table(store)) == expected_table
 
 
 @pytest.mark.usefixtures("dask")
-def test_a_dask_cluster_of_other_code_is_refused(planned: Plan) -> None:
+def test_dask_worker_with_another_version_is_rejected(planned: Plan) -> None:
     with pytest.raises(
-        CodeMismatchError, match=r"a worker runs PrioMon .*, this sweep is of another"
+        CodeMismatchError, match=r"a worker runs PrioMon .*, but this sweep uses another"
     ):
         make_pool(replace(planned.base, code_version="another"), "dask", 1)
 
 
 @pytest.mark.usefixtures("dask")
-def test_a_scheduler_that_goes_away_ends_the_sweep_and_keeps_what_was_done(
-    planned: Plan, store: Store, undisturbed: dict[str, list[Any]]
+def test_lost_dask_scheduler_aborts_the_sweep_and_keeps_its_results(
+    planned: Plan, store: Store, expected_table: dict[str, list[Any]]
 ) -> None:
     cluster = LocalCluster(n_workers=1, threads_per_worker=1, dashboard_address="127.0.0.1:0")
     pool = make_pool(planned.base, cluster.scheduler_address.replace("tcp", "dask"), 1)
 
-    def close(state: RunCounts) -> None:
-        if state.done == 2:
+    def close(counts: RunCounts) -> None:
+        if counts.done == 2:
             cluster.close()
 
     with pytest.raises(
-        ClusterError, match=r"--on dask://.*: the Dask scheduler is gone; what was done is stored"
+        ClusterError,
+        match=r"--on dask://.*: lost the connection to the Dask scheduler; finished runs are saved",
     ):
         run_sweep(store_plan(planned, store), store, pool, close)
     pool.close()
     done = len(planned_points(store, 1, ["complete"]))
     assert 2 <= done < RUNS
-    assert go_on(planned, store).total == RUNS - done
-    assert table_columns(read_table(store)) == undisturbed
+    assert resume(planned, store).total == RUNS - done
+    assert table_columns(read_table(store)) == expected_table

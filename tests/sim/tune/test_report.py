@@ -1,6 +1,4 @@
-"""The files of chosen settings: the scenario runs as it was chosen, and an agent reads what it is
-told.
-"""
+"""Tests of the scenario and agent settings files that tuning writes."""
 
 from __future__ import annotations
 
@@ -18,28 +16,24 @@ ROOT = Path(__file__).parents[3]
 Make = Callable[..., Scenario]
 
 
-def test_a_written_scenario_is_the_same_one_under_its_comments(
-    scenario: Make, tmp_path: Path
-) -> None:
-    ours = scenario("gossip.fanout=3", "metrics.cpu.silence=7 s", "detection.detector=swim")
-    write_scenario(ours, tmp_path / "out.yaml", ["from somewhere", "met: all"])
+def test_written_scenario_has_comments_and_loads_unchanged(scenario: Make, tmp_path: Path) -> None:
+    original = scenario("gossip.fanout=3", "metrics.cpu.silence=7 s", "detection.detector=swim")
+    write_scenario(original, tmp_path / "out.yaml", ["from somewhere", "met: all"])
     assert (
         (tmp_path / "out.yaml")
         .read_text()
         .startswith("# from somewhere\n# met: all\nname: small\n")
     )
-    assert load(tmp_path / "out.yaml") == ours
+    assert load(tmp_path / "out.yaml") == original
 
 
 @pytest.mark.parametrize("folder", [".", "deep/er"])
-def test_files_that_a_scenario_names_are_found_from_where_it_is_written(
-    tmp_path: Path, folder: str
-) -> None:
-    place = tmp_path / "a"
-    place.mkdir()
-    (place / "trace.csv").write_text("time_s,cpu_percent\n0,1\n1,2\n")
-    (place / "graph.txt").write_text("0 1\n")
-    (place / "in.yaml").write_text(
+def test_written_scenario_still_finds_its_files(tmp_path: Path, folder: str) -> None:
+    source_folder = tmp_path / "a"
+    source_folder.mkdir()
+    (source_folder / "trace.csv").write_text("time_s,cpu_percent\n0,1\n1,2\n")
+    (source_folder / "graph.txt").write_text("0 1\n")
+    (source_folder / "in.yaml").write_text(
         "nodes: 2\nduration: 5 s\nmetrics: {memory: {enabled: false}, network: {enabled: false}, "
         "storage: {enabled: false}}\n"
         "workload: {kind: trace, path: trace.csv, columns: {cpu: cpu_percent}}\ntopology: {kind: "
@@ -47,16 +41,16 @@ def test_files_that_a_scenario_names_are_found_from_where_it_is_written(
     )
     out = tmp_path / folder / "out.yaml"
     out.parent.mkdir(parents=True, exist_ok=True)
-    ours = load(place / "in.yaml")
-    write_scenario(ours, out)
+    original = load(source_folder / "in.yaml")
+    write_scenario(original, out)
     moved = load(out)
     for path in (moved.workload.path, moved.topology.path):  # type: ignore[union-attr]
-        assert moved.locate(path).resolve().parent == place
-    assert ours.dump()["workload"]["path"] == "trace.csv"
+        assert moved.locate(path).resolve().parent == source_folder
+    assert original.dump()["workload"]["path"] == "trace.csv"
 
 
-def test_an_agent_reads_what_the_scenario_says(scenario: Make, tmp_path: Path) -> None:
-    ours = scenario(
+def test_agent_loads_the_settings_of_the_scenario(scenario: Make, tmp_path: Path) -> None:
+    original = scenario(
         "gossip={period: 500 ms, fanout: 2}",
         "sample_every=2 s",
         "filter=schedule",
@@ -66,24 +60,24 @@ def test_an_agent_reads_what_the_scenario_says(scenario: Make, tmp_path: Path) -
         ),
         "detection={detector: phi, suspicion: 5, probe_timeout: 250 ms, tombstone: 1 h}",
     )
-    write_agent_file(ours, tmp_path / "agent.yaml", ["about"])
+    write_agent_file(original, tmp_path / "agent.yaml", ["about"])
     agent, _ = load_agent({}, {}, tmp_path / "agent.yaml")
     assert (agent.gossip.period, agent.gossip.fanout, agent.sample_interval) == (
-        ours.gossip.period,
-        ours.gossip.fanout,
-        ours.sample_every,
+        original.gossip.period,
+        original.gossip.fanout,
+        original.sample_every,
     )
-    detection, wanted = agent.detection, ours.detection.settings()
+    detection, expected = agent.detection, original.detection.settings()
     for name in ("detector", "suspicion", "probe_timeout", "tombstone"):
-        assert getattr(detection, name) == getattr(wanted, name)
+        assert getattr(detection, name) == getattr(expected, name)
     assert agent.disable == ("storage",)
     assert (
         tuple(metric for metric in agent.declared if metric.name != "storage")
-        == ours.enabled_metrics()
+        == original.enabled_metrics()
     )
 
 
-def test_agents_are_told_no_more_than_differs(scenario: Make) -> None:
+def test_agent_settings_omit_defaults(scenario: Make) -> None:
     assert agent_settings(scenario()) == {
         "period": 1.0,
         "fanout": 1,
@@ -98,24 +92,24 @@ def test_agents_are_told_no_more_than_differs(scenario: Make) -> None:
     }
 
 
-def test_what_agents_cannot_be_told_is_said(scenario: Make, tmp_path: Path) -> None:
+def test_agent_file_comments_on_omitted_settings(scenario: Make, tmp_path: Path) -> None:
     path = tmp_path / "agent.yaml"
     write_agent_file(scenario("detection.detector=swim"), path)
     assert [line for line in path.read_text().splitlines() if line.startswith("# ")] == [
-        "# Add what is each machine's own: name, bind, seeds and key_file, here or as flags."
+        "# Add each machine's name, bind, seeds and key_file, here or as flags."
     ]
-    ours = scenario(
+    original = scenario(
         "gossip.burst=4",
         "detection.heartbeat=1 s",
         "metrics.heat={unit: degC, bound: 2}",
         "workload.heat={model: constant, value: 4}",
     )
-    write_agent_file(ours, path)
+    write_agent_file(original, path)
     text = path.read_text()
     assert (
-        "# The scenario changes gossip.burst, detection.heartbeat, which agents cannot be told."
+        "# The scenario sets gossip.burst, detection.heartbeat, which agents do not support."
         in text
     )
-    assert "# heat (degC, bound 2) is missing: add it with what measures it." in text
+    assert "# Add the custom metric heat (degC, bound 2) together with its source." in text
     assert "# The scenario has no failure detection" in text
     assert load_agent({}, {}, path)[0].detector == "none"

@@ -1,4 +1,4 @@
-"""The search: who gets which seeds, who is chosen, and that nothing that is stored is run again."""
+"""Tests of the search: successive halving, the choice of the winner, and resuming."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ from priomon_sim.tune.samplers import sample_latin
 from priomon_sim.tune.search import Trial, TuneError, TuningProblem
 from priomon_sim.tune.space import Candidate
 
-Figures = tuple[float | None, float]  # lag p99 and bytes; no lag: the run fails
+Figures = tuple[float | None, float]  # lag p99 and bytes; a lag of None makes the run fail
 SEEDS = range(1, 4)
 
 
 def ignore(state: RunCounts) -> None:
-    """No progress."""
+    """Ignore a progress update."""
 
 
-class Scripted(Pool):
-    """A pool whose runs come to what a function says of the period in seconds and the seed."""
+class ScriptedPool(Pool):
+    """A pool whose results come from a function of the period (in seconds) and the seed."""
 
     def __init__(self, figures: Callable[[float, int], Figures]) -> None:
         self.figures = figures
@@ -67,17 +67,17 @@ def summary(lag: float, cost: float) -> dict[str, Any]:
 
 
 def steady(period: float, seed: int) -> Figures:
-    """Lag is twice the period, and bytes fall with it; seeds differ a little."""
+    """Return a lag of about twice the period, and traffic inversely proportional to it."""
     return 2 * period + seed / 100, 100 / period
 
 
-KEPT = ["strategy", "fanout", "flushes", "degree"]
+FIXED_AXES = ["strategy", "fanout", "flushes", "degree"]
 
 
 @pytest.fixture
 def problem(small: Path) -> TuningProblem:
     return tune_search.load_problem(
-        small, [("duration", "60 s")], ["lag_p99 <= 3 s"], "bytes", KEPT, SEEDS
+        small, [("duration", "60 s")], ["lag_p99 <= 3 s"], "bytes", FIXED_AXES, SEEDS
     )
 
 
@@ -88,7 +88,7 @@ def store(tmp_path: Path) -> Iterator[Store]:
 
 
 def all_periods(problem: TuningProblem) -> Iterator[list[Candidate]]:
-    """All candidates one by one, the scenario's own first."""
+    """Return one batch per candidate, starting with the unchanged scenario."""
     periods = [problem.space.candidate(period=period) for period in problem.space.axes[0].choices]
     return iter([[candidate] for candidate in dict.fromkeys([problem.space.candidate(), *periods])])
 
@@ -96,7 +96,7 @@ def all_periods(problem: TuningProblem) -> Iterator[list[Candidate]]:
 def search(
     problem: TuningProblem,
     store: Store,
-    pool: Scripted,
+    pool: ScriptedPool,
     batches: Iterator[list[Candidate]] | None = None,
 ) -> list[Trial]:
     return tune_search.search(
@@ -108,30 +108,26 @@ def period(trial: Trial) -> str:
     return str(dict(trial.candidate)["period"])
 
 
-def test_the_cheapest_that_meets_the_goals_with_every_seed_is_chosen(
-    problem: TuningProblem, store: Store
-) -> None:
-    best = search(problem, store, Scripted(steady))[0]
+def test_cheapest_trial_that_meets_the_goals_wins(problem: TuningProblem, store: Store) -> None:
+    best = search(problem, store, ScriptedPool(steady))[0]
     assert period(best) == "1400 ms"
     assert best.feasible and best.cost == pytest.approx(100 / 1.4)
     assert best.worst == (pytest.approx(2.83),)  # with the third seed
 
 
-def test_one_seed_that_misses_a_goal_is_enough_to_lose(
+def test_one_seed_that_misses_a_goal_disqualifies_a_trial(
     problem: TuningProblem, store: Store
 ) -> None:
     def figures(period: float, seed: int) -> Figures:
         return (9.0, 1.0) if (period, seed) == (1.4, 3) else steady(period, seed)
 
-    ranked = search(problem, store, Scripted(figures))
+    ranked = search(problem, store, ScriptedPool(figures))
     assert period(ranked[0]) == "1 s"
     assert [trial.seeds for trial in ranked if period(trial) in ("1 s", "1400 ms")] == [3, 3]
 
 
-def test_a_third_goes_on_and_all_meet_the_same_first_seed(
-    problem: TuningProblem, store: Store
-) -> None:
-    pool = Scripted(steady)
+def test_best_third_gets_more_seeds(problem: TuningProblem, store: Store) -> None:
+    pool = ScriptedPool(steady)
     search(problem, store, pool)
     assert len({period for period, seed in pool.ran if seed == 1}) == 9
     assert (
@@ -142,65 +138,65 @@ def test_a_third_goes_on_and_all_meet_the_same_first_seed(
     assert len(pool.ran) == len({*pool.ran}) == 9 + 3 * 2
 
 
-def test_who_leads_after_the_race_is_run_with_all_seeds_first(
+def test_late_leader_runs_with_all_seeds_before_it_wins(
     problem: TuningProblem, store: Store
 ) -> None:
     def figures(period: float, seed: int) -> Figures:
         return (9.0, 1.0) if seed > 1 and period >= 0.7 else steady(period, seed)
 
-    ranked = search(problem, store, Scripted(figures))
+    ranked = search(problem, store, ScriptedPool(figures))
     assert period(ranked[0]) == "500 ms"
     assert (ranked[0].feasible, ranked[0].seeds) == (True, 3)
 
 
-def test_scores_are_misses_and_cost_with_the_first_seed(
+def test_scores_are_the_miss_and_cost_of_the_first_seed(
     problem: TuningProblem, store: Store
 ) -> None:
-    told: dict[Candidate, tuple[float, float]] = {}
+    seen_scores: dict[Candidate, tuple[float, float]] = {}
 
     def choose(scores: Mapping[Candidate, tuple[float, float]]) -> Iterator[list[Candidate]]:
         yield [problem.space.candidate(), problem.space.candidate(period="4 s")]
-        told.update(scores)
+        seen_scores.update(scores)
 
-    tune_search.search(problem, choose, store, Scripted(steady), ignore)
-    assert told == {
+    tune_search.search(problem, choose, store, ScriptedPool(steady), ignore)
+    assert seen_scores == {
         (("period", "1 s"),): (0.0, 100.0),
         (("period", "4 s"),): (pytest.approx(5.01 / 3), 25.0),
     }
 
 
-def test_where_no_trial_meets_the_goals_the_nearest_one_leads(small: Path, store: Store) -> None:
+def test_closest_trial_leads_if_none_meets_the_goals(small: Path, store: Store) -> None:
     hard = tune_search.load_problem(
         small,
         [("duration", "60 s")],
         ["lag_p99 <= 100 ms", "coverage_at_the_end >= 1"],
         "bytes",
-        KEPT,
+        FIXED_AXES,
         SEEDS,
     )
-    best = search(hard, store, Scripted(steady))[0]
+    best = search(hard, store, ScriptedPool(steady))[0]
     assert (period(best), best.feasible) == ("250 ms", False)
     assert best.misses == (pytest.approx(4.3), 0.0)
 
 
-def test_the_same_search_runs_nothing_again(problem: TuningProblem, store: Store) -> None:
-    first = search(problem, store, Scripted(steady), sample_latin(problem.space, 20, 1))
-    pool = Scripted(steady)
+def test_repeated_search_reuses_all_runs(problem: TuningProblem, store: Store) -> None:
+    first = search(problem, store, ScriptedPool(steady), sample_latin(problem.space, 20, 1))
+    pool = ScriptedPool(steady)
     again = search(problem, store, pool, sample_latin(problem.space, 20, 1))
     assert pool.ran == []
     assert again == first
 
 
 @pytest.mark.parametrize("after", [1, 5, 8, 11])
-def test_ctrl_c_loses_only_what_was_in_flight(
+def test_ctrl_c_loses_only_runs_in_progress(
     problem: TuningProblem, store: Store, after: int
 ) -> None:
     def interrupt(state: RunCounts) -> None:
         if state.done == after:
             raise KeyboardInterrupt
 
-    before, pool = Scripted(steady), Scripted(steady)
-    with pytest.raises(InterruptedRunError, match="the same command goes on from there"):
+    before, pool = ScriptedPool(steady), ScriptedPool(steady)
+    with pytest.raises(InterruptedRunError, match="repeat the command to resume"):
         tune_search.search(problem, lambda scores: all_periods(problem), store, before, interrupt)
     best = search(problem, store, pool)[0]
     assert period(best) == "1400 ms"
@@ -208,28 +204,31 @@ def test_ctrl_c_loses_only_what_was_in_flight(
     assert len(pool.ran) <= 15 - after
 
 
-def test_a_trial_that_fails_loses_and_gets_another_chance_in_the_next_search(
+def test_failed_trial_loses_and_is_retried_in_the_next_search(
     problem: TuningProblem, store: Store
 ) -> None:
     def figures(period: float, seed: int) -> Figures:
         return (None, 0.0) if period == 1.4 else steady(period, seed)
 
-    ranked = search(problem, store, Scripted(figures))
+    ranked = search(problem, store, ScriptedPool(figures))
     assert period(ranked[0]) == "1 s"
     (failed,) = [trial for trial in ranked if period(trial) == "1400 ms"]
     assert (failed.cost, failed.error) == (math.inf, "the script says so")
-    assert period(search(problem, store, Scripted(steady))[0]) == "1400 ms"
+    assert period(search(problem, store, ScriptedPool(steady))[0]) == "1400 ms"
 
 
-def test_where_all_fail_it_says_why(problem: TuningProblem, store: Store) -> None:
+def test_search_reports_the_cause_if_all_trials_fail(problem: TuningProblem, store: Store) -> None:
     with pytest.raises(
-        TuneError, match="none of 9 trials came to a value of bytes per node; the script says so"
+        TuneError,
+        match="none of the 9 trials produced a value for bytes per node; the script says so",
     ):
-        search(problem, store, Scripted(lambda period, seed: (None, 0.0)))
+        search(problem, store, ScriptedPool(lambda period, seed: (None, 0.0)))
 
 
-def test_without_time_only_the_first_batch_is_tried(problem: TuningProblem, store: Store) -> None:
-    pool = Scripted(steady)
+def test_only_the_first_batch_runs_after_the_time_limit(
+    problem: TuningProblem, store: Store
+) -> None:
+    pool = ScriptedPool(steady)
     ranked, _ = tune_search.search(
         problem, lambda scores: all_periods(problem), store, pool, ignore, lambda: False
     )
@@ -237,13 +236,15 @@ def test_without_time_only_the_first_batch_is_tried(problem: TuningProblem, stor
     assert pool.ran == [(1.0, 1), (1.0, 2), (1.0, 3)]
 
 
-def test_errors_are_counted_in_the_bounds_that_were_asked_for(small: Path, store: Store) -> None:
+def test_errors_are_measured_in_the_original_bounds(small: Path, store: Store) -> None:
     goals = ["lag_p99 <= 3 s", "error_max <= 1.5 bounds", "error_p99 <= 1 bound"]
-    found = tune_search.load_problem(small, [], goals, "bytes", ["period", *KEPT], range(1, 2))
+    found = tune_search.load_problem(
+        small, [], goals, "bytes", ["period", *FIXED_AXES], range(1, 2)
+    )
     ranked = search(
         found,
         store,
-        Scripted(steady),
+        ScriptedPool(steady),
         iter([[found.space.candidate(), found.space.candidate(bounds=1.4)]]),
     )
     errors = {dict(trial.candidate)["bounds"]: trial.worst[1:] for trial in ranked}

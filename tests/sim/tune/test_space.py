@@ -1,6 +1,4 @@
-"""What tuning may change: which axes the goals open, what a candidate stands for, and what stays as
-it was.
-"""
+"""Tests of the search space: its axes, choices and neighbours."""
 
 from __future__ import annotations
 
@@ -10,8 +8,7 @@ from pathlib import Path
 import pytest
 
 from priomon_core.errors import SettingError
-from priomon_sim.tune.search import TuningProblem
-from priomon_sim.tune.search import load_problem as pose
+from priomon_sim.tune.search import TuningProblem, load_problem
 from priomon_sim.tune.space import FACTORS, SearchSpace
 
 ROOT = Path(__file__).parents[3]
@@ -21,14 +18,14 @@ Make = Callable[..., TuningProblem]
 
 @pytest.fixture
 def problem(small: Path) -> Make:
-    """A function that makes the problem of the small scenario with goals and `path=value` settings."""
+    """Return a function that builds a tuning problem for the small scenario."""
 
     def make(
         goals: Sequence[str] = (LAG,),
         settings: Sequence[tuple[str, str]] = (),
         kept: Sequence[str] = (),
     ) -> TuningProblem:
-        return pose(small, settings, goals, "bytes", kept, 2)
+        return load_problem(small, settings, goals, "bytes", kept, 2)
 
     return make
 
@@ -38,14 +35,14 @@ def values(space: SearchSpace, name: str) -> list[object]:
     return [*axis.choices]
 
 
-def test_the_axes_are_those_that_the_goals_open(problem: Make) -> None:
+def test_axes_depend_on_the_goals(problem: Make) -> None:
     names = ["strategy", "period", "fanout", "flushes", "degree"]
     assert [axis.name for axis in problem().space.axes] == names
     assert [axis.name for axis in problem([LAG, "error_p99 <= 2 bounds"]).space.axes] == [
         *names,
         "bounds",
     ]
-    assert [axis.name for axis in problem([LAG, "cpu_error_p99 <= 5 %"]).space.axes] == [
+    assert [axis.name for axis in problem([LAG, "cpu_error_p99 <= 5%"]).space.axes] == [
         *names,
         "bounds",
     ]
@@ -71,7 +68,7 @@ def test_the_axes_are_those_that_the_goals_open(problem: Make) -> None:
         (["error_p99 <= 1 bound", "error_max <= 1.4 bounds"], [0.25, 0.35, 0.5, 0.7, 1.0, 1.4]),
     ],
 )
-def test_bounds_are_widened_no_further_than_the_largest_error_allows(
+def test_settled_error_goal_limits_the_bound_factors(
     problem: Make, goals: list[str], factors: list[float] | None
 ) -> None:
     space = problem([LAG, *goals]).space
@@ -80,7 +77,7 @@ def test_bounds_are_widened_no_further_than_the_largest_error_allows(
     ) == factors
 
 
-def test_periods_are_round_and_hold_the_scenarios_own(problem: Make) -> None:
+def test_periods_are_rounded_and_include_the_original(problem: Make) -> None:
     space = problem(settings=[("gossip.period", "333 ms")]).space
     assert values(space, "period") == [
         "83 ms",
@@ -96,12 +93,12 @@ def test_periods_are_round_and_hold_the_scenarios_own(problem: Make) -> None:
     assert dict(space.candidate())["period"] == "333 ms"
 
 
-def test_choices_that_the_scenario_refuses_are_left_out(problem: Make) -> None:
+def test_invalid_choices_are_excluded(problem: Make) -> None:
     assert values(problem(settings=[("nodes", "3")]).space, "fanout") == [1, 2]
     assert values(problem(settings=[("duration", "2 s")]).space, "period")[-1] == "2 s"
 
 
-def test_a_strategy_of_the_scenario_that_is_not_searched_is_a_choice(problem: Make) -> None:
+def test_original_strategy_is_always_a_choice(problem: Make) -> None:
     assert values(problem(settings=[("gossip.strategy", "demon")]).space, "strategy") == [
         "demon",
         "scuttlebutt",
@@ -110,7 +107,7 @@ def test_a_strategy_of_the_scenario_that_is_not_searched_is_a_choice(problem: Ma
     ]
 
 
-def test_axes_that_do_not_matter_to_a_strategy_do_not_tell_candidates_apart(problem: Make) -> None:
+def test_candidates_omit_axes_that_do_not_affect_their_strategy(problem: Make) -> None:
     space = problem(settings=[("gossip.strategy", "scuttlebutt")]).space
     names = {
         strategy: [name for name, _ in space.candidate(strategy=strategy)]
@@ -128,7 +125,7 @@ def test_axes_that_do_not_matter_to_a_strategy_do_not_tell_candidates_apart(prob
     }
 
 
-def test_beside_a_candidate_is_what_differs_by_one_step(problem: Make) -> None:
+def test_neighbours_differ_by_one_step(problem: Make) -> None:
     space = problem(settings=[("gossip.strategy", "rumor")], kept=["flushes", "degree"]).space
     here = {"period": "250 ms", "fanout": 3}
     assert {*space.neighbours(space.candidate(**here))} == {
@@ -138,33 +135,33 @@ def test_beside_a_candidate_is_what_differs_by_one_step(problem: Make) -> None:
     }
 
 
-def test_steps_that_change_nothing_are_none(problem: Make) -> None:
+def test_neighbours_exclude_the_candidate_itself(problem: Make) -> None:
     space = problem(settings=[("gossip.strategy", "scuttlebutt")], kept=["period", "fanout"]).space
     assert {*space.neighbours(space.candidate())} == {
         space.candidate(strategy=strategy) for strategy in ("rumor", "tree")
     }
 
 
-def test_axes_follow_the_scenarios_strategy_where_that_is_kept(problem: Make) -> None:
+def test_axes_follow_a_fixed_strategy(problem: Make) -> None:
     space = problem(settings=[("gossip.strategy", "rumor")], kept=["strategy"]).space
     assert [name for name, _ in space.candidate()] == ["period", "fanout", "flushes"]
 
 
-def test_a_factor_of_bounds_is_one_of_errors_on_any_scale(problem: Make) -> None:
-    found = problem([LAG, "error_p99 <= 4 bounds"])
-    candidate = found.space.candidate(bounds=2.0)
+def test_bound_factor_scales_errors_on_linear_and_log_scales(problem: Make) -> None:
+    loaded = problem([LAG, "error_p99 <= 4 bounds"])
+    candidate = loaded.space.candidate(bounds=2.0)
     before, after = (
-        found.plan.base.variant(found.space.values(one), 1).enabled_metrics()
-        for one in (found.space.candidate(), candidate)
+        loaded.plan.base.variant(loaded.space.values(one), 1).enabled_metrics()
+        for one in (loaded.space.candidate(), candidate)
     )
-    for asked, wide in zip(before, after, strict=True):
-        assert asked.error(0, 12345.0) == pytest.approx(2 * wide.error(0, 12345.0), rel=1e-5)
+    for original, wide in zip(before, after, strict=True):
+        assert original.error(0, 12345.0) == pytest.approx(2 * wide.error(0, 12345.0), rel=1e-5)
 
 
-def test_a_factor_of_silences_is_one_of_every_metrics_own(problem: Make) -> None:
-    found = problem([LAG, "age_p99 <= 60 s"], settings=[("metrics.cpu.silence", "8 s")])
-    candidate = found.space.candidate(silences=0.25)
-    metrics = found.plan.base.variant(found.space.values(candidate), 1).enabled_metrics()
+def test_silence_factor_scales_each_metric(problem: Make) -> None:
+    loaded = problem([LAG, "age_p99 <= 60 s"], settings=[("metrics.cpu.silence", "8 s")])
+    candidate = loaded.space.candidate(silences=0.25)
+    metrics = loaded.plan.base.variant(loaded.space.values(candidate), 1).enabled_metrics()
     assert {metric.name: metric.longest_silence for metric in metrics} == {
         "cpu": 2.0,
         "memory": 15.0,
@@ -173,14 +170,14 @@ def test_a_factor_of_silences_is_one_of_every_metrics_own(problem: Make) -> None
     }
 
 
-def test_a_longer_period_does_not_sample_less(small: Path) -> None:
+def test_longer_period_does_not_reduce_sampling(small: Path) -> None:
     small.write_text(
         f"nodes: 5\nduration: 9 s\ngossip: {{period: 3 s}}\nworkload: "
         f"{{kind: trace, path: {ROOT}/scenarios/traces/workstation.csv.gz}}\n"
     )
-    found = pose(small, [], [LAG], "bytes", [], 1)
-    for candidate in (found.space.candidate(), found.space.candidate(period="750 ms")):
-        scenario = found.plan.base.variant(found.space.values(candidate), 1)
+    loaded = load_problem(small, [], [LAG], "bytes", [], 1)
+    for candidate in (loaded.space.candidate(), loaded.space.candidate(period="750 ms")):
+        scenario = loaded.plan.base.variant(loaded.space.values(candidate), 1)
         assert scenario.sample_every == 3_000_000_000
         assert (
             scenario.workload is not None
@@ -190,14 +187,14 @@ def test_a_longer_period_does_not_sample_less(small: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("sample", "look", "fixed"),
+    ("sample", "probe", "fixed"),
     [("1 s", "1 s", "618 ms"), ("1 s", "2 s", "1236 ms"), ("1 s", "300 ms", "300 ms")],
 )
-def test_looks_do_not_keep_step_with_samples(
-    problem: Make, sample: str, look: str, fixed: str
+def test_probes_are_moved_out_of_step_with_samples(
+    problem: Make, sample: str, probe: str, fixed: str
 ) -> None:
-    found = problem(settings=[("sample_every", sample), ("measure.every", look)])
-    assert found.plan.scenario.dump()["measure"]["every"] == fixed
+    loaded = problem(settings=[("sample_every", sample), ("measure.every", probe)])
+    assert loaded.plan.scenario.dump()["measure"]["every"] == fixed
 
 
 @pytest.mark.parametrize(
@@ -205,7 +202,7 @@ def test_looks_do_not_keep_step_with_samples(
     [
         ("bytes", ["lag_p98 <= 3 s"], [], "goal 'lag_p98 <= 3 s': unknown measure 'lag_p98'"),
         ("byts", [LAG], [], "--minimise byts: unknown measure"),
-        ("lag_p99", [LAG], [], "found no goal but on lag_p99, which is minimised"),
+        ("lag_p99", [LAG], [], "all goals are about lag_p99, which is being minimised"),
         ("bytes", [LAG], ["perod"], "--keep perod: unknown axis 'perod'; did you mean 'period'?"),
         ("bytes", [LAG], ["bounds"], "--keep bounds: unknown axis 'bounds'"),
         (
@@ -216,9 +213,9 @@ def test_looks_do_not_keep_step_with_samples(
         ),
     ],
 )
-def test_what_cannot_be_tuned_is_told(
+def test_invalid_tuning_problem_is_explained(
     small: Path, minimise: str, goals: list[str], kept: list[str], message: str
 ) -> None:
     with pytest.raises(SettingError) as caught:
-        pose(small, [], goals, minimise, kept, 1)
+        load_problem(small, [], goals, minimise, kept, 1)
     assert message in str(caught.value)
