@@ -10,6 +10,7 @@ import re
 import sys
 import warnings
 from collections.abc import Iterable, Sequence
+from functools import cache
 from pathlib import Path
 from typing import Any
 from unicodedata import normalize
@@ -45,6 +46,10 @@ def schema() -> dict[str, Any]:
         for tag in set(TAG_KEYS) & model.get("properties", {}).keys():
             model["properties"][tag]["description"] = model["description"]
     return {"$schema": "https://json-schema.org/draft/2020-12/schema", **result}
+
+
+# Generating the schema is slow, and a sweep or a search can explain many invalid variants.
+_cached_schema = cache(schema)
 
 
 def load(path: Path, overrides: Sequence[tuple[str, str]] = (), trusted: bool = True) -> Scenario:
@@ -124,7 +129,7 @@ def validate_source(source: Source, folder: Path, problems: Iterable[Problem] = 
             if not invalid_keys:  # this error is about the user's complete input
                 if fix_quotes_and_case(error, source):
                     continue
-                problems += explain_errors(error, source, schema())
+                problems += explain_errors(error, source, _cached_schema())
             invalid_keys |= {str(detail["loc"][0]) for detail in error.errors()}
             valid = {key: value for key, value in source.data.items() if key not in invalid_keys}
             data = PLACEHOLDERS | valid

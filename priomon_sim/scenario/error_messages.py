@@ -118,10 +118,9 @@ def _format_error(detail: ErrorDetails, path: YamlPath, source: Source, schema: 
         if error_type == "union_tag_not_found":
             return f"missing; expected {join_words(tags)}"
         return unknown_name_message(str(path[-1]), str(context["tag"]), tags)
+    expected = detail["msg"].removeprefix("Input should be ")
     if error_type in EXPECTED:
         expected = EXPECTED[error_type].format(**context)
-    else:
-        expected = detail["msg"].removeprefix("Input should be ")
     return f"found {describe_value(detail['input'])}, expected {expected}"
 
 

@@ -71,8 +71,7 @@ def unknown_name_message(kind: str, name: str, known: Sequence[str]) -> str:
 
     It suggests a close match, or lists all valid names.
     """
+    advice = "expected none here"
     if known:
         advice = did_you_mean(name, known) or f"expected {join_words(sorted(known))}"
-    else:
-        advice = "expected none here"
     return f"unknown {kind} {describe_value(name)}; {advice}"

@@ -228,10 +228,9 @@ def interpolate(start: Any, stop: Any, fraction: float, scale: str) -> Any:
         return start
     if fraction == 1:
         return stop
+    exact = first + (last - first) * fraction
     if scale == "log":
         exact = first * (last / first) ** fraction
-    else:
-        exact = first + (last - first) * fraction
     rounded = float(f"{exact:.{RANGE_DIGITS}g}")
     is_integer = isinstance(first, int) and isinstance(last, int)
     if quantity:

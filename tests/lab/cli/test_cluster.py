@@ -195,7 +195,7 @@ def test_unusable_output_directory_is_reported(scenario: Path, tmp_path: Path) -
     assert (result.exit_code, result.stderr) == (
         1,
         (
-            f"error: {scenario}/out: cannot make this folder (Not a directory); "
+            f"error: {scenario}/out: cannot create this folder (Not a directory); "
             "choose another with -o\n"
         ),
     )

@@ -71,7 +71,7 @@ def test_measure_outside_its_tolerance_exits_with_1(tmp_path: Path) -> None:
         line for line in result.stdout.splitlines() if "bytes per node" in line and "│" in line
     ]
     assert "OUTSIDE" in traffic and "5%" in traffic
-    assert "outside: " in result.stdout
+    assert "outside the tolerance: " in result.stdout
     assert {path.name for path in (tmp_path / "compare").iterdir()} == PLOT_FILES
 
 
@@ -90,7 +90,7 @@ def test_matching_live_and_simulated_runs_exit_with_0(scratch: Path, tmp_path: P
     result = invoke("compare", scratch)
     assert result.exit_code == 0, result.output
     assert "simulated" in result.stdout and "live" in result.stdout
-    assert "all measures with a tolerance are inside it" in result.stdout
+    assert "all measures are within their tolerance" in result.stdout
     assert {path.name for path in (tmp_path / "compare").iterdir()} == PLOT_FILES
 
 
@@ -135,8 +135,8 @@ def test_difference_with_too_few_seeds_exits_with_3(scratch: Path, tmp_path: Pat
     )
     result = invoke("compare", scratch, "-o", tmp_path / "pictures")
     assert result.exit_code == 3, result.output
-    assert "beyond the tolerance, but perhaps by chance: bytes per node; " in result.stdout
-    assert "seeds of each would tell" in result.stdout and "unsure: " in result.stdout
+    assert "not statistically significant: bytes per node; " in result.stdout
+    assert "seeds per group to decide" in result.stdout
 
 
 def test_two_databases_compare_the_latest_scenario_of_each(
@@ -180,7 +180,7 @@ def test_incomparable_runs_are_rejected(store: Path, scratch: Path, tmp_path: Pa
     expect(2, "only one group", store, "--run", 1, "--run", 2)
     expect(2, "--run works only with a single database", store, scratch, "--run", 1)
     expect(2, "both databases are the same file", store, store.parent / "." / store.name)
-    expect(1, "holds no run 9", store, "--run", 9)
+    expect(1, "has no run 9", store, "--run", 9)
     expect(1, "there is no such file", tmp_path / "missing.db")
     execute_sql(scratch, "UPDATE run SET nodes = 9 WHERE id > 2")
     expect(2, "number of nodes: 8 and 9", scratch)

@@ -181,17 +181,16 @@ def test_export_writes_every_table(
     assert len(json.loads((tmp_path / "rows.json").read_text())) == len(written)
 
 
-def test_validate_prints_size_and_memory_without_running(small: Path) -> None:
+def test_validate_prints_size_and_memory_without_running(
+    small: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     result = invoke("validate", small, "--set", "topology={kind: ring}")
     assert result.exit_code == 0
     assert f"{small}: ok: 8 nodes, 8 edges, 6 s" in result.stdout
     assert "too large" not in result.stdout
     assert not list(small.parent.glob("*.db"))
-    # 380 GB.
-    assert (
-        "note: too large for this machine"
-        in invoke("validate", small, "--set", "nodes=65000").stdout
-    )
+    monkeypatch.setattr("priomon_sim.runner.build.available_memory", lambda: 10**6)
+    assert "note: too large for this machine, which has 1 MB" in invoke("validate", small).stdout
 
 
 def test_validate_notes_a_missing_workload(small: Path) -> None:
@@ -199,7 +198,7 @@ def test_validate_notes_a_missing_workload(small: Path) -> None:
     assert result.exit_code == 0
     assert (
         "note: there is no workload: real agents measure their machines, "
-        "and simulated ones follow the built-in models"
+        "and simulated nodes use the built-in models"
     ) in result.stdout
 
 
@@ -509,10 +508,10 @@ def test_unwritable_output_folder_is_reported_before_the_run(small: Path, folder
         (("export", "small.db", "smaple"), "there is no table 'smaple'; tables are sample,"),
         (
             ("export", "small.db", "sample", "--run", "9"),
-            "holds no run 9; runs in it: 1 (complete)",
+            "has no run 9; its runs are: 1 (complete)",
         ),
-        (("report", "small.db", "--run", "9"), "holds no run 9"),
-        (("plot", "small.db", "--run", "9"), "holds no run 9"),
+        (("report", "small.db", "--run", "9"), "has no run 9"),
+        (("plot", "small.db", "--run", "9"), "has no run 9"),
         (("export", "small.db", "sample", "-o", "absent/rows.csv"), "absent/rows.csv"),
     ],
 )

@@ -197,7 +197,7 @@ def test_points_prints_a_table_and_exports_files(database: Path, tmp_path: Path)
     )
     assert len((tmp_path / "points.csv").read_text().splitlines()) == len(rows) + 1
     assert "--output needs --format" in invoke("points", database, "-o", tmp_path / "x").stderr
-    assert "holds no sweep 7" in invoke("points", database, "--sweep", 7).stderr
+    assert "has no sweep 7" in invoke("points", database, "--sweep", 7).stderr
 
 
 def test_sweep_plot_draws_the_chosen_measure(database: Path, tmp_path: Path) -> None:
@@ -231,7 +231,7 @@ def test_compare_lists_differences_between_two_sweeps(
     other = tmp_path / "small-sweep.db"
     result = invoke("compare", database, other)
     assert result.exit_code == 1, result.output
-    assert "2 points and 4 runs are in both" in result.stdout
+    assert "the sweeps share 2 points and 4 runs" in result.stdout
     assert "Differences over all points" in result.stdout and "published" in result.stdout
     document = json.loads(invoke("compare", database, other, "--json").stdout)
     assert (document["points"], document["runs"]) == (2, 4)
@@ -243,4 +243,4 @@ def test_compare_finds_no_difference_between_copies_of_a_sweep(
 ) -> None:
     result = invoke("compare", database, copy(database, tmp_path / "copy.db"))
     assert result.exit_code == 0, result.output
-    assert "no measure differs by more than chance explains" in result.stdout
+    assert "no measure differs significantly" in result.stdout

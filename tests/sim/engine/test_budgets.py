@@ -197,5 +197,5 @@ def test_flapping_alarm_does_not_exhaust_the_budget(
 
 
 def test_budget_requires_the_tree_strategy(start: Callable[..., Driver]) -> None:
-    with pytest.raises(ScenarioError, match="expected tree"):
+    with pytest.raises(ScenarioError, match=r"needs gossip\.strategy: tree"):
         start(**{"gossip.strategy": "rumor"})

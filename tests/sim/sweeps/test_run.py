@@ -299,6 +299,7 @@ def test_local_dask_cluster_gives_the_same_results(
 
 
 @pytest.mark.usefixtures("dask")
+@pytest.mark.verify
 def test_dask_worker_with_another_version_is_rejected(planned: Plan) -> None:
     with pytest.raises(
         CodeMismatchError, match=r"a worker runs PrioMon .*, but this sweep uses another"
@@ -307,6 +308,7 @@ def test_dask_worker_with_another_version_is_rejected(planned: Plan) -> None:
 
 
 @pytest.mark.usefixtures("dask")
+@pytest.mark.verify
 def test_lost_dask_scheduler_aborts_the_sweep_and_keeps_its_results(
     planned: Plan, store: Store, expected_table: dict[str, list[Any]]
 ) -> None:
