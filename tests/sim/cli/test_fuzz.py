@@ -18,7 +18,7 @@ InPlainPython = Callable[..., tuple[int, str]]
 def invoke_broken(*words: str) -> tuple[int, str]:
     """Return the exit code and output with a planted bug: nodes accept old generations."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Replica, "_sift", lambda self: None)
+        patch.setattr(Replica, "_drop_obsolete", lambda self: None)
         result = invoke(*words)
         return result.exit_code, result.output
 

@@ -40,7 +40,7 @@ def first_result(folder: Path) -> Result:
 def test_tournament_names_the_winner(first_result: Result) -> None:
     assert first_result.exit_code == 0, first_result.output
     assert "Goal: lag_p99 <= 60 s, settled_error <= 1 bound." in first_result.stdout
-    assert "wins: it meets the goal in all 2 settings with" in first_result.stdout
+    assert "wins: it meets the goal in all 2 configurations with" in first_result.stdout
     assert "runs: 16 completed\n" in first_result.stdout
 
 
