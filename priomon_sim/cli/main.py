@@ -62,7 +62,7 @@ EXIT_CODES = {
     "TraceError": EXIT_USAGE,
     "InterruptedRunError": EXIT_INTERRUPTED,
 }
-GROUP_OPTIONS = ("--help", "--version", "--debug")
+GROUP_OPTIONS = ("-h", "--help", "--version", "--debug")
 HELP_SECTIONS = {
     "Run a scenario": ("run", "validate", "play", "why", "saving"),
     "Read results": ("show", "report", "plot", "export", "compare"),

@@ -333,6 +333,10 @@ def test_help_lists_every_subcommand_without_cutting_it_off() -> None:
         assert not re.search(r"\w\.\.\.$", invoke(*arguments).stdout, re.MULTILINE)
 
 
+def test_short_help_option_shows_the_same_help() -> None:
+    assert invoke("-h").stdout == invoke("--help").stdout
+
+
 def test_help_does_not_import_heavy_libraries() -> None:
     program = "import sys, priomon_sim.cli.main; print(*sys.modules)"
     loaded = subprocess.run(
