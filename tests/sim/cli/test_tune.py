@@ -98,9 +98,7 @@ def test_repeated_search_reuses_all_runs(small: Path, folder: Path) -> None:
 
 
 def test_missed_goals_are_listed_and_exit_with_3(small: Path, folder: Path) -> None:
-    result = tune(
-        small, folder, goal="lag_p99 <= 1 ms, coverage_at_the_end >= 50 %, bytes <= 1 B/s"
-    )
+    result = tune(small, folder, goal="lag_p99 <= 1 ms, coverage_at_the_end >= 50%, bytes <= 1 B/s")
     assert result.exit_code == 3, result.output
     assert "No trial met all goals. The best one (strategy=" in result.stderr
     assert "bytes_per_node <= 1 B/s: it was " in result.stderr and "% off" in result.stderr

@@ -34,9 +34,7 @@ def space(small: Path) -> SearchSpace:
 
 
 def score(space: SearchSpace, candidate: Candidate) -> tuple[float, float]:
-    """Return a score in which longer periods and the tree are cheaper, but long periods miss the
-    goal.
-    """
+    """Return a score that favours the tree and the longest period that still meets the goal."""
     chosen = dict(candidate)
     position = [*space.axes[1].choices].index(chosen["period"])
     return max(0.0, position - 5.0), 100.0 - 8 * position + 20 * (chosen["fanout"] - 1) + 30 * (
