@@ -1,6 +1,4 @@
-"""Agents on real sockets of this machine: they find each other, hold each other's values, and
-survive what the network brings.
-"""
+"""Tests for `Agent`, mostly on real loopback sockets."""
 
 from __future__ import annotations
 
@@ -36,8 +34,8 @@ PERIOD = SECOND // 50
 Sealing = Callable[[int], Seal | None]
 
 
-class Watched(Agent):
-    """An agent that tells `happened` of every datagram."""
+class SignallingAgent(Agent):
+    """An agent that sets `happened` after every datagram."""
 
     happened: asyncio.Event
 
@@ -46,16 +44,16 @@ class Watched(Agent):
         self.happened.set()
 
 
-async def as_it_is(seed: Address) -> Sequence[Address]:
-    """Resolves what is an address already."""
+async def resolve_literal(seed: Address) -> Sequence[Address]:
+    """Resolve a seed that is already an address."""
     return [seed]
 
 
 class Cluster:
-    """Agents in one event loop; the first one is the seed of all others."""
+    """Agents in one event loop. The first one is the seed of all others."""
 
     def __init__(self, sealing: Sealing) -> None:
-        self.agents: list[Watched] = []
+        self.agents: list[SignallingAgent] = []
         self.happened = asyncio.Event()
         self.reports: list[tuple[str, dict[str, Any]]] = []
         self._sealing = sealing
@@ -68,15 +66,15 @@ class Cluster:
         host: str = "127.0.0.1",
         values: Sequence[float] = (12.0, 40.0, 2e5, 70.0),
         strategy: str = GossipSettings().strategy,
-    ) -> Watched:
+    ) -> SignallingAgent:
         """Start an agent on a free port."""
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         bound = socket.socket(family, socket.SOCK_DGRAM)
         bound.bind((host, 0))
         address = Address(*bound.getsockname()[:2])
         peers = Peers([address], [agent.identity.address for agent in self.agents[:1]])
-        await peers.resolve(as_it_is)
-        agent = Watched(
+        await peers.resolve(resolve_literal)
+        agent = SignallingAgent(
             Identity(name, generation, address),
             BUILT_IN,
             GossipSettings(strategy=strategy, period=PERIOD),
@@ -95,15 +93,15 @@ class Cluster:
         self._transports.append(UdpTransport(bound, agent))
         return agent
 
-    async def until(self, true: Callable[[], bool]) -> None:
-        """Wait until `true` says so; it is asked after every datagram."""
+    async def until(self, condition: Callable[[], bool]) -> None:
+        """Wait until `condition` is true, checking it after every datagram."""
         async with asyncio.timeout(PATIENCE):
-            while not true():
+            while not condition():
                 self.happened.clear()
                 await self.happened.wait()
 
-    def stop(self, agent: Watched) -> None:
-        """End an agent at once, without a word to the others."""
+    def stop(self, agent: SignallingAgent) -> None:
+        """Stop an agent without announcing it, as in a crash."""
         self._transports[self.agents.index(agent)].close()
 
     def close(self) -> None:
@@ -111,8 +109,8 @@ class Cluster:
             transport.close()
 
 
-def held(agent: Agent, name: str) -> dict[str, float] | None:
-    """The values that an agent holds of a node, None before it holds any."""
+def values_of(agent: Agent, name: str) -> dict[str, float] | None:
+    """Return the values that an agent has for a node, or None if it has none yet."""
     holdings = agent.replica.latest
     identity = holdings.current(name)
     slot = None if identity is None else holdings.find(identity.key)
@@ -127,7 +125,7 @@ def held(agent: Agent, name: str) -> dict[str, float] | None:
 
 
 def knows_all(agent: Agent, names: Sequence[str]) -> bool:
-    return all(held(agent, name) is not None for name in names)
+    return all(values_of(agent, name) is not None for name in names)
 
 
 @asynccontextmanager
@@ -139,23 +137,23 @@ async def cluster(sealing: Sealing) -> AsyncIterator[Cluster]:
         agents.close()
 
 
-def run(story: Callable[[Cluster], Awaitable[None]], sealing: Sealing = lambda _: None) -> None:
+def run(scenario: Callable[[Cluster], Awaitable[None]], sealing: Sealing = lambda _: None) -> None:
     async def told() -> None:
         async with cluster(sealing) as agents:
-            await story(agents)
+            await scenario(agents)
 
     asyncio.run(told())
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
 def test_agents_find_each_other_through_one_seed(host: str) -> None:
-    async def story(cluster: Cluster) -> None:
+    async def scenario(cluster: Cluster) -> None:
         names = [f"node{i}" for i in range(6)]
         for index, name in enumerate(names):
             await cluster.start(name, host=host, values=(float(10 * index), 40.0, 2e5, 70.0))
         await cluster.until(lambda: all(knows_all(agent, names) for agent in cluster.agents))
         for agent in cluster.agents:
-            assert [held(agent, name)["cpu"] for name in names] == [
+            assert [values_of(agent, name)["cpu"] for name in names] == [
                 0.0,
                 10.0,
                 20.0,
@@ -167,12 +165,12 @@ def test_agents_find_each_other_through_one_seed(host: str) -> None:
                 other.identity.address for other in cluster.agents if other is not agent
             )
 
-    run(story)
+    run(scenario)
 
 
 @pytest.mark.parametrize("strategy", [*STRATEGIES.built_in, "examples.eager:Eager"])
-def test_whatever_the_strategy_agents_learn_what_changes_and_who_left(strategy: str) -> None:
-    async def story(cluster: Cluster) -> None:
+def test_every_strategy_spreads_changes_and_departures(strategy: str) -> None:
+    async def scenario(cluster: Cluster) -> None:
         samples = [[float(10 * index), 40.0, 2e5, 70.0] for index in range(5)]
         for index, values in enumerate(samples):
             await cluster.start(f"node{index}", values=values, strategy=strategy)
@@ -183,7 +181,7 @@ def test_whatever_the_strategy_agents_learn_what_changes_and_who_left(strategy: 
         changed = [50.0, 60.0, 70.0, 80.0, 90.0]
         await cluster.until(
             lambda: all(
-                [(held(agent, name) or {})["cpu"] for name in names] == changed
+                [(values_of(agent, name) or {})["cpu"] for name in names] == changed
                 for agent in cluster.agents
             )
         )
@@ -198,7 +196,7 @@ def test_whatever_the_strategy_agents_learn_what_changes_and_who_left(strategy: 
         )
         samples[4][0] = 3.0
         await cluster.until(
-            lambda: all((held(agent, "node4") or {})["cpu"] == 3.0 for agent in stay)
+            lambda: all((values_of(agent, "node4") or {})["cpu"] == 3.0 for agent in stay)
         )
         assert not any(
             "dropped" in name or name == "peers_of_other_strategies"
@@ -206,11 +204,11 @@ def test_whatever_the_strategy_agents_learn_what_changes_and_who_left(strategy: 
             for name in agent.counters
         )
 
-    run(story, sealed(ring(1)))
+    run(scenario, sealed(ring(1)))
 
 
-def test_agents_of_different_strategies_understand_each_other_and_say_so_once() -> None:
-    async def story(cluster: Cluster) -> None:
+def test_different_strategies_interoperate_and_are_reported_once() -> None:
+    async def scenario(cluster: Cluster) -> None:
         for name in STRATEGIES.built_in:
             await cluster.start(name, strategy=name)
         await cluster.until(
@@ -239,11 +237,11 @@ def test_agents_of_different_strategies_understand_each_other_and_say_so_once() 
             if kind == "peer has another strategy"
         }
 
-    run(story)
+    run(scenario)
 
 
-def test_a_restarted_agent_is_a_new_generation_at_a_new_address() -> None:
-    async def story(cluster: Cluster) -> None:
+def test_restarted_agent_replaces_its_old_generation_and_address() -> None:
+    async def scenario(cluster: Cluster) -> None:
         names = ["seed", "other", "moved"]
         for name in names:
             await cluster.start(name)
@@ -254,7 +252,7 @@ def test_a_restarted_agent_is_a_new_generation_at_a_new_address() -> None:
         rest = [cluster.agents[0], cluster.agents[1], new]
         await cluster.until(
             lambda: all(
-                (held(agent, "moved") or {}).get("cpu") == 99.0 and knows_all(agent, names)
+                (values_of(agent, "moved") or {}).get("cpu") == 99.0 and knows_all(agent, names)
                 for agent in rest
             )
         )
@@ -263,16 +261,16 @@ def test_a_restarted_agent_is_a_new_generation_at_a_new_address() -> None:
         assert new.identity.address in cluster.agents[0].peers.list
         assert old.identity.address not in cluster.agents[0].peers.list
 
-    run(story)
+    run(scenario)
 
 
-def later_message() -> bytes:
-    """A message of a kind that this release does not know."""
+def future_message() -> bytes:
+    """Return a message of a kind that this release does not know."""
     return b"\x11" + cluster_tag("test").to_bytes(2) + bytes(4)
 
 
-def test_what_is_no_datagram_of_ours_is_counted_and_survived() -> None:
-    async def story(cluster: Cluster) -> None:
+def test_malformed_datagrams_are_counted_and_ignored() -> None:
+    async def scenario(cluster: Cluster) -> None:
         agent, other = await cluster.start("a"), await cluster.start("b")
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
             for garbage in (
@@ -280,7 +278,7 @@ def test_what_is_no_datagram_of_ours_is_counted_and_survived() -> None:
                 b"\x41",
                 b"\x41" + b"x" * 2000,
                 b"\x11" * 50,
-                later_message(),
+                future_message(),
                 b"\xe1" * 50,
             ):
                 stranger.sendto(garbage, agent.identity.address)
@@ -312,16 +310,16 @@ def test_what_is_no_datagram_of_ours_is_counted_and_survived() -> None:
         }
         return int(port)
 
-    run(story)
+    run(scenario)
 
 
-def test_what_does_not_open_is_counted_by_cause_and_survived() -> None:
+def test_undecryptable_datagrams_are_counted_by_cause() -> None:
     def seal(cluster: str = "test") -> Seal:
         return Seal(ring(1), cluster)
 
-    async def story(cluster: Cluster) -> None:
+    async def scenario(cluster: Cluster) -> None:
         agent, _ = await cluster.start("a"), await cluster.start("b")
-        whole = seal().close(later_message())
+        whole = seal().close(future_message())
         wrong_key = Seal(ring(9), "test").close(b"")
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
             for data in (
@@ -364,11 +362,11 @@ def test_what_does_not_open_is_counted_by_cause_and_survived() -> None:
         assert why == "this release knows no messages of kind 0x11; their sender runs another one"
         await cluster.until(lambda: all(knows_all(each, "ab") for each in cluster.agents))
 
-    run(story, sealed(ring(1)))
+    run(scenario, sealed(ring(1)))
 
 
-def test_a_wall_clock_that_jumps_changes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def story(cluster: Cluster) -> None:
+def test_wall_clock_jumps_do_not_affect_ages(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def scenario(cluster: Cluster) -> None:
         for name in "abc":
             await cluster.start(name)
         await cluster.until(lambda: all(knows_all(agent, "abc") for agent in cluster.agents))
@@ -379,11 +377,11 @@ def test_a_wall_clock_that_jumps_changes_nothing(monkeypatch: pytest.MonkeyPatch
     jumps = cycle([0.0, 1e9, 4e9])
     monkeypatch.setattr(time, "time", lambda: next(jumps))
     monkeypatch.setattr(time, "time_ns", lambda: int(next(jumps) * 1e9))
-    run(story)
+    run(scenario)
 
 
-class Hole(asyncio.DatagramTransport):
-    """Takes what is sent."""
+class NullTransport(asyncio.DatagramTransport):
+    """A transport that discards datagrams."""
 
     def sendto(self, data: Any, addr: Any = None) -> None:
         pass
@@ -393,14 +391,14 @@ HOME, PEER = Address("127.0.0.1", 7946), Address("127.0.0.1", 7947)
 VALUES = (12.0, 40.0, 2e5, 70.0)
 
 
-def lone(
+def make_lone_agent(
     clock: Callable[[], int],
     sample: Callable[[int], Sequence[float]] = lambda _: VALUES,
     seal: Seal | None = None,
     detection: DetectionSettings | None = None,
     strategy: str = GossipSettings().strategy,
 ) -> Agent:
-    """An agent with periods of a second that knows one address."""
+    """Return an agent with a period of one second and one peer address."""
     peers, rounds = Peers([HOME], [PEER]), GossipSettings(strategy=strategy, period=SECOND)
     agent = Agent(
         Identity("a", 1, HOME), BUILT_IN, rounds, detection or DetectionSettings(), "test", peers, sample, SECOND, seal,
@@ -410,13 +408,13 @@ def lone(
     return agent
 
 
-def test_after_30_s_of_standstill_there_is_one_sample_and_one_round_and_life_goes_on(
+def test_pause_of_30_s_causes_one_sample_and_one_round(
     virtual_loop: Any,
 ) -> None:
-    agent = lone(virtual_loop.nanoseconds, detection=DetectionSettings(detector="none"))
+    agent = make_lone_agent(virtual_loop.nanoseconds, detection=DetectionSettings(detector="none"))
 
-    async def story() -> None:
-        agent.connection_made(Hole())
+    async def scenario() -> None:
+        agent.connection_made(NullTransport())
         await asyncio.sleep(10.5)
         before = dict(agent.counters)
         virtual_loop.now += 30
@@ -429,11 +427,11 @@ def test_after_30_s_of_standstill_there_is_one_sample_and_one_round_and_life_goe
         assert agent.counters["datagrams_sent"] == before["datagrams_sent"] + 11
         agent.connection_lost(None)
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
 
 
-class Wire(asyncio.DatagramTransport):
-    """Keeps what is sent."""
+class RecordingTransport(asyncio.DatagramTransport):
+    """A transport that records the datagrams that are sent."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -443,15 +441,15 @@ class Wire(asyncio.DatagramTransport):
         self.sent.append(data)
 
 
-def test_a_process_that_stood_still_and_may_be_a_copy_uses_no_nonce_of_before(
+def test_paused_process_uses_a_new_sender_id(
     virtual_loop: Any,
 ) -> None:
     clock = virtual_loop.nanoseconds
-    agent = lone(clock, seal=Seal(ring(1), "test", clock=clock, wall=clock))
+    agent = make_lone_agent(clock, seal=Seal(ring(1), "test", clock=clock, wall=clock))
     ping = Seal(ring(1), "test").close(Codec("test").encode(Call(7, Ask.PING), agent.replica, 0))
-    wire = Wire()
+    wire = RecordingTransport()
 
-    async def story() -> None:
+    async def scenario() -> None:
         agent.connection_made(wire)
         await asyncio.sleep(10.5)
         before = len(wire.sent)
@@ -465,11 +463,11 @@ def test_a_process_that_stood_still_and_may_be_a_copy_uses_no_nonce_of_before(
         ]
         assert (len(senders[0]), senders[0] & senders[1]) == (1, set())
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems have no such clock")
-def test_time_passes_while_the_machine_is_suspended(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_agent_clock_includes_suspended_time(monkeypatch: pytest.MonkeyPatch) -> None:
     home = Address("127.0.0.1", 7946)
     monkeypatch.setattr(time, "clock_gettime_ns", {time.CLOCK_BOOTTIME: 7}.get)
     agent = Agent(
@@ -479,8 +477,8 @@ def test_time_passes_while_the_machine_is_suspended(monkeypatch: pytest.MonkeyPa
     assert agent.now_ns() == 7
 
 
-class Faulty(Strategy):
-    """Fails in every round."""
+class FailingStrategy(Strategy):
+    """A strategy that raises in every round."""
 
     def round(self, peers: Sequence[Address], now: int) -> None:
         raise ValueError("a fault")
@@ -490,7 +488,7 @@ class Faulty(Strategy):
     ("sensor", "strategy"),
     [(OSError("no /proc"), "tree"), (ZeroDivisionError(), "tree"), (None, f"{__name__}:Faulty")],
 )
-def test_a_fault_returns_once_a_period_and_shows_where_it_stops_the_rounds(
+def test_failing_sensor_or_strategy_is_retried_once_per_period(
     virtual_loop: Any, sensor: Exception | None, strategy: str
 ) -> None:
     tried = []
@@ -501,35 +499,35 @@ def test_a_fault_returns_once_a_period_and_shows_where_it_stops_the_rounds(
             raise sensor
         return VALUES
 
-    agent = lone(virtual_loop.nanoseconds, sample, strategy=strategy)
+    agent = make_lone_agent(virtual_loop.nanoseconds, sample, strategy=strategy)
 
-    async def story() -> None:
+    async def scenario() -> None:
         asyncio.get_running_loop().set_exception_handler(lambda loop, context: None)
-        virtual_loop.call_soon(agent.connection_made, Hole())
+        virtual_loop.call_soon(agent.connection_made, NullTransport())
         await asyncio.sleep(30.5)
         assert (stuck_reason(agent) is None) == (strategy == "tree")
         agent.connection_lost(None)
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
     assert 30 <= len(tried) <= 32
 
 
-def test_a_former_address_may_be_that_of_another_node_now(virtual_loop: Any) -> None:
-    agent, moved = lone(virtual_loop.nanoseconds), Address("127.0.0.2", 7946)
+def test_previous_own_address_can_become_a_peer(virtual_loop: Any) -> None:
+    agent, moved = make_lone_agent(virtual_loop.nanoseconds), Address("127.0.0.2", 7946)
 
-    async def story() -> None:
-        agent.connection_made(Hole())
+    async def scenario() -> None:
+        agent.connection_made(NullTransport())
         agent.set_address(moved)
         assert HOME not in agent.peers.list  # it is not known elsewhere yet
         await asyncio.sleep(2)
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
     agent.peers.set_known([HOME, moved])
     assert agent.peers.list == [HOME]
 
 
-def test_a_peer_at_an_impossible_address_costs_its_datagrams_only() -> None:
-    async def story(cluster: Cluster) -> None:
+def test_invalid_peer_address_loses_only_its_datagrams() -> None:
+    async def scenario(cluster: Cluster) -> None:
         agent, _ = await cluster.start("a"), await cluster.start("b")
         await cluster.until(lambda: knows_all(agent, "ab"))
         agent.node.peers = [Address("\0", 7946), *agent.node.peers]
@@ -541,17 +539,17 @@ def test_a_peer_at_an_impossible_address_costs_its_datagrams_only() -> None:
             {"peer": "\0:7946", "reason": "host name must not contain null character"},
         ) in cluster.reports
 
-    run(story)
+    run(scenario)
 
 
-def test_a_sample_that_fails_is_told_and_the_agent_goes_on() -> None:
-    async def story(cluster: Cluster) -> None:
+def test_failed_sample_is_reported_and_gossip_continues() -> None:
+    async def scenario(cluster: Cluster) -> None:
         healthy = await cluster.start("healthy")
         broken = await cluster.start("broken", values=(-1.0, 40.0, 2e5, 70.0))
         await cluster.until(
             lambda: knows_all(broken, ["healthy"]) and broken.counters["samples_failed"] > 2
         )
-        assert held(healthy, "broken") is None
+        assert values_of(healthy, "broken") is None
         assert (
             "sample failed",
             {
@@ -561,7 +559,7 @@ def test_a_sample_that_fails_is_told_and_the_agent_goes_on() -> None:
             },
         ) in cluster.reports
 
-    run(story)
+    run(scenario)
 
 
 def ring(*seeds: int) -> Keyring:
@@ -569,12 +567,12 @@ def ring(*seeds: int) -> Keyring:
 
 
 def sealed(*rings: Keyring) -> Sealing:
-    """Agent i seals with the i-th ring, the last one serves all others."""
+    """Return a factory that gives agent i the i-th keyring, or the last one if there are fewer."""
     return lambda index: Seal(rings[min(index, len(rings) - 1)], "test")
 
 
-def test_agents_with_keys_understand_each_other_also_while_keys_are_rotated() -> None:
-    async def story(cluster: Cluster) -> None:
+def test_agents_communicate_during_key_rotation() -> None:
+    async def scenario(cluster: Cluster) -> None:
         for name in "abc":
             await cluster.start(name)
         await cluster.until(lambda: all(knows_all(agent, "abc") for agent in cluster.agents))
@@ -582,11 +580,11 @@ def test_agents_with_keys_understand_each_other_also_while_keys_are_rotated() ->
             cause.startswith("dropped") for agent in cluster.agents for cause in agent.counters
         )
 
-    run(story, sealed(ring(1, 2), ring(2, 1), ring(2, 1)))
+    run(scenario, sealed(ring(1, 2), ring(2, 1), ring(2, 1)))
 
 
-def test_an_agent_with_another_key_is_not_heard() -> None:
-    async def story(cluster: Cluster) -> None:
+def test_agent_with_another_key_is_ignored() -> None:
+    async def scenario(cluster: Cluster) -> None:
         for name in "abc":
             await cluster.start(name)
         ours, stranger, other = cluster.agents
@@ -597,16 +595,16 @@ def test_an_agent_with_another_key_is_not_heard() -> None:
                 and ours.counters["dropped_unknown_key"] > 3
             )
         )
-        assert held(ours, "b") is None
-        assert held(stranger, "a") is None
+        assert values_of(ours, "b") is None
+        assert values_of(stranger, "a") is None
 
-    run(story, sealed(ring(1), ring(9), ring(1)))
+    run(scenario, sealed(ring(1), ring(9), ring(1)))
 
 
-def test_an_agent_without_a_key_is_not_heard() -> None:
-    async def story(cluster: Cluster) -> None:
+def test_agent_without_a_key_is_ignored() -> None:
+    async def scenario(cluster: Cluster) -> None:
         ours, _ = await cluster.start("ours"), await cluster.start("plain")
         await cluster.until(lambda: ours.counters["dropped_plain"] > 3)
-        assert held(ours, "plain") is None
+        assert values_of(ours, "plain") is None
 
-    run(story, lambda index: None if index else Seal(ring(1), "test"))
+    run(scenario, lambda index: None if index else Seal(ring(1), "test"))

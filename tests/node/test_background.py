@@ -1,6 +1,4 @@
-"""What runs beside an agent's gossip: seeds and addresses that come late or change, and problems
-that begin and end.
-"""
+"""Tests for the background tasks that resolve seeds and report network problems."""
 
 from __future__ import annotations
 
@@ -25,9 +23,7 @@ SEED, OTHER_SEED, HERE, THERE = (Address(f"10.0.0.{i}", 7946) for i in range(4))
 
 
 class Watched:
-    """An agent that is reached at HERE, looks up its seeds in virtual time, and notes when it did
-    what.
-    """
+    """A fake agent at HERE that records when it resolves its seeds, in virtual time."""
 
     def __init__(self, loop: Any, monkeypatch: pytest.MonkeyPatch, alone: bool = True) -> None:
         self.noted: list[tuple[float, Any]] = []
@@ -60,7 +56,7 @@ class Watched:
         looking.cancel()
 
 
-def test_seeds_are_looked_up_again_and_at_once_when_there_are_others(
+def test_seeds_are_resolved_periodically_and_when_they_change(
     virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     agent = Watched(virtual_loop, monkeypatch)
@@ -79,7 +75,7 @@ def test_seeds_are_looked_up_again_and_at_once_when_there_are_others(
     ]
 
 
-def test_problems_are_told_when_they_begin_and_when_they_are_over(
+def test_problems_are_logged_when_they_start_and_end(
     virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     silence = Problem("nobody answers", "", "10.0.0.1:7946", "no agent runs there")
@@ -92,12 +88,12 @@ def test_problems_are_told_when_they_begin_and_when_they_are_over(
     )
     agent: Any = SimpleNamespace()
 
-    async def story() -> None:
+    async def scenario() -> None:
         telling = asyncio.ensure_future(health.report_problems(lambda: agent, log))
         await asyncio.sleep(60)
         telling.cancel()
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
     assert told == [
         (15, "nobody answers", {"peer": "10.0.0.1:7946", "likely": "no agent runs there"}),
         (35, "problem is over", {"problem": "nobody answers"}),

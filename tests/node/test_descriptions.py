@@ -1,6 +1,4 @@
-"""Machines with metrics and tags of their own, in virtual time: everybody reads each of them as it
-describes itself.
-"""
+"""Tests that nodes with different metrics and tags are read correctly, in virtual time."""
 
 from __future__ import annotations
 
@@ -30,14 +28,14 @@ def measure(
 
 
 def held(cluster: VirtualCluster, observer: str, name: str) -> Any:
-    """What an agent shows of another one's values."""
+    """Return the values that one agent shows for another."""
     return [
         {of: each["value"] for of, each in node["metrics"].items()}
         for node in machines.describe_nodes(cluster.agents[observer], name)
     ]
 
 
-def test_a_metric_that_one_of_fifty_gets_is_soon_seen_by_all(virtual_loop: Any) -> None:
+def test_metric_added_on_one_of_fifty_nodes_reaches_all(virtual_loop: Any) -> None:
     cluster = VirtualCluster(virtual_loop, DETECTION, GossipSettings())
     names = [f"n{number}" for number in range(50)]
     cluster.start(*names)
@@ -59,7 +57,7 @@ def test_a_metric_that_one_of_fifty_gets_is_soon_seen_by_all(virtual_loop: Any) 
     assert not cluster.find_reports("node died") and not cluster.find_reports("node suspected")
 
 
-def test_two_metrics_of_one_name_are_read_as_their_machines_mean_them(virtual_loop: Any) -> None:
+def test_metrics_with_the_same_name_keep_their_own_units(virtual_loop: Any) -> None:
     cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1", "n2")
     measure(cluster, "n1", (DEPTH, CPU), (-12.0, 50.0))
@@ -80,7 +78,7 @@ def test_two_metrics_of_one_name_are_read_as_their_machines_mean_them(virtual_lo
     ]
 
 
-def test_a_metric_that_goes_is_gone_everywhere(virtual_loop: Any) -> None:
+def test_removed_metric_disappears_everywhere(virtual_loop: Any) -> None:
     cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1")
     measure(cluster, "n1", (CPU, QUEUE), (50.0, 10.0))
@@ -89,7 +87,7 @@ def test_a_metric_that_goes_is_gone_everywhere(virtual_loop: Any) -> None:
     cluster.until(lambda: held(cluster, "n0", "n1") == [{"cpu": 50.0}], 5)
 
 
-def test_a_node_that_describes_itself_anew_every_second_harms_nobody(virtual_loop: Any) -> None:
+def test_constantly_changing_description_does_not_harm_peers(virtual_loop: Any) -> None:
     cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1", "n2", "n3")
     cluster.until(cluster.all_alive, 10)
@@ -111,7 +109,7 @@ def test_a_node_that_describes_itself_anew_every_second_harms_nobody(virtual_loo
     )
 
 
-def test_what_a_node_of_a_later_release_says_is_kept_and_passed_on(virtual_loop: Any) -> None:
+def test_description_from_a_later_release_is_kept_and_forwarded(virtual_loop: Any) -> None:
     cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1", "n2")
     cluster.until(cluster.all_alive, 10)

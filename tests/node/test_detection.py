@@ -1,4 +1,4 @@
-"""Agents find out who is alive: real agents, joined in memory, in virtual time."""
+"""Tests for failure detection between whole agents, on a virtual network."""
 
 from __future__ import annotations
 
@@ -41,14 +41,14 @@ SUSPICION = DETECTION.suspicion * DETECTION.longest_suspicion * PERIOD_SECONDS
 
 @pytest.fixture
 def cluster(virtual_loop: Any) -> VirtualCluster:
-    """Six agents that know and trust each other."""
+    """Return six agents that see each other alive."""
     agents = VirtualCluster(virtual_loop)
     agents.start(*(f"n{i}" for i in range(6)))
     agents.until(agents.all_alive, 20 * PERIOD_SECONDS)
     return agents
 
 
-def test_in_calm_nobody_is_suspected(cluster: VirtualCluster) -> None:
+def test_healthy_cluster_suspects_no_node(cluster: VirtualCluster) -> None:
     cluster.wait(60)
     assert cluster.all_alive()
     assert {kind for _, kind, _ in cluster.reports} == {"members changed", "node joined"}
@@ -61,7 +61,7 @@ def test_in_calm_nobody_is_suspected(cluster: VirtualCluster) -> None:
     ]
 
 
-def test_a_machine_that_was_suspended_knows_it_and_judges_nobody(cluster: VirtualCluster) -> None:
+def test_resumed_machine_reports_its_stall_and_suspects_no_peer(cluster: VirtualCluster) -> None:
     agent = cluster.agents["n2"]
     before = agent.now_ns
     agent.now_ns = lambda: before() + 3600 * SECOND  # timers do not see it
@@ -75,7 +75,7 @@ def test_a_machine_that_was_suspended_knows_it_and_judges_nobody(cluster: Virtua
     assert not cluster.find_reports("node died")
 
 
-def test_a_machine_that_resumes_does_not_say_that_nobody_answers(cluster: VirtualCluster) -> None:
+def test_resumed_machine_reports_no_network_problem(cluster: VirtualCluster) -> None:
     agent = cluster.agents["n2"]
     before = agent.now_ns
     agent.now_ns = lambda: before() + 3600 * SECOND
@@ -86,7 +86,7 @@ def test_a_machine_that_resumes_does_not_say_that_nobody_answers(cluster: Virtua
     assert [problem.what for problem in find_problems(agent)] == ["nobody answers"]
 
 
-def test_a_crash_is_noticed_by_all_and_shown(cluster: VirtualCluster) -> None:
+def test_crash_is_detected_and_shown_by_all(cluster: VirtualCluster) -> None:
     cluster.crash("n3")
     cluster.until(lambda: cluster.all_see("n3", "suspect"), 10 * PERIOD_SECONDS + SUSPICION)
     cluster.until(lambda: cluster.all_see("n3", "dead"), SUSPICION + 5 * PERIOD_SECONDS)
@@ -119,7 +119,7 @@ def test_a_crash_is_noticed_by_all_and_shown(cluster: VirtualCluster) -> None:
 
 
 @pytest.mark.parametrize("dead", ["n0", "n2"])
-def test_the_two_that_are_left_of_three_tell_each_other(virtual_loop: Any, dead: str) -> None:
+def test_two_survivors_of_three_agree_on_the_death(virtual_loop: Any, dead: str) -> None:
     cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
     cluster.start("n0", "n1", "n2")
     cluster.wait(15)
@@ -127,7 +127,7 @@ def test_the_two_that_are_left_of_three_tell_each_other(virtual_loop: Any, dead:
     cluster.until(lambda: cluster.all_see(dead, "dead"), 10)
 
 
-def test_why_tells_the_same_over_http_as_the_core(cluster: VirtualCluster) -> None:
+def test_why_over_http_matches_the_core(cluster: VirtualCluster) -> None:
     cluster.crash("n3")
     cluster.until(lambda: cluster.all_see("n3", "dead"), 10 * PERIOD_SECONDS + 2 * SUSPICION)
     agent = cluster.agents["n1"]
@@ -153,7 +153,7 @@ def test_why_tells_the_same_over_http_as_the_core(cluster: VirtualCluster) -> No
 
 
 @pytest.mark.parametrize("state", ["alive", "dead"])
-def test_a_restarted_agent_is_accepted_at_once_from_a_new_port(
+def test_restarted_agent_is_accepted_at_once_from_a_new_port(
     cluster: VirtualCluster, state: str
 ) -> None:
     cluster.crash("n3")
@@ -186,7 +186,7 @@ def test_a_restarted_agent_is_accepted_at_once_from_a_new_port(
     assert cluster.find_reports("node suspected") == []
 
 
-def test_a_machine_that_dies_soon_after_a_restart_of_its_agent_is_not_said_to_answer(
+def test_closed_port_is_forgotten_after_the_agent_restarts(
     cluster: VirtualCluster,
 ) -> None:
     place = str(cluster.address_of("n3"))
@@ -203,7 +203,7 @@ def test_a_machine_that_dies_soon_after_a_restart_of_its_agent_is_not_said_to_an
     assert die(cluster.crash) == {False}
 
 
-def test_a_machine_answers_as_long_as_it_does_though_its_agent_is_dead(
+def test_machine_counts_as_up_while_it_reports_a_closed_port(
     cluster: VirtualCluster,
 ) -> None:
     place = str(cluster.address_of("n3"))
@@ -217,10 +217,10 @@ def test_a_machine_answers_as_long_as_it_does_though_its_agent_is_dead(
     )
 
 
-def test_machines_that_all_got_new_addresses_meet_again_by_one_call(
+def test_renumbered_machines_reunite_through_one_broadcast(
     cluster: VirtualCluster,
 ) -> None:
-    """As with a new router: nobody is any more where the others know it."""
+    """After a router is replaced, no machine is at the address that its peers know."""
     cluster.move(**{name: f"10.9.0.{number}" for number, name in enumerate(cluster.agents, 1)})
     for name, agent in cluster.agents.items():
         agent.set_address(cluster.address_of(name))
@@ -230,7 +230,7 @@ def test_machines_that_all_got_new_addresses_meet_again_by_one_call(
     cluster.until(cluster.all_alive, 60)
 
 
-def test_who_leaves_is_believed_and_not_suspected(cluster: VirtualCluster) -> None:
+def test_leaving_node_is_not_suspected(cluster: VirtualCluster) -> None:
     cluster.run(cluster.leave("n3"))
     cluster.crash("n3")
     took = cluster.until(lambda: cluster.all_see("n3", "left"), 10 * PERIOD_SECONDS)
@@ -240,7 +240,7 @@ def test_who_leaves_is_believed_and_not_suspected(cluster: VirtualCluster) -> No
     assert {by for by, _ in cluster.find_reports("node left", "n3")} == set(cluster.agents)
 
 
-def test_who_is_cut_off_for_a_while_refutes(cluster: VirtualCluster) -> None:
+def test_briefly_isolated_node_refutes_suspicion(cluster: VirtualCluster) -> None:
     home = cluster.agents["n3"].identity.address
     cluster.cut = lambda source, target: home in (source, target)
     cluster.until(
@@ -258,7 +258,7 @@ def test_who_is_cut_off_for_a_while_refutes(cluster: VirtualCluster) -> None:
     )  # type: ignore[index]
 
 
-def test_a_partition_heals_without_a_restart(cluster: VirtualCluster) -> None:
+def test_partition_heals_without_a_restart(cluster: VirtualCluster) -> None:
     side = {cluster.agents[name].identity.address for name in ("n0", "n1", "n2")}
     cluster.cut = lambda source, target: (source in side) != (target in side)
     halves = (("n0", "n1", "n2"), ("n3", "n4", "n5"))
@@ -272,7 +272,7 @@ def test_a_partition_heals_without_a_restart(cluster: VirtualCluster) -> None:
     cluster.until(cluster.all_alive, 10)
 
 
-def test_a_machine_that_slept_holds_nobody_dead(cluster: VirtualCluster) -> None:
+def test_machine_that_slept_declares_no_peer_dead(cluster: VirtualCluster) -> None:
     cluster.loop.now += 600
     cluster.wait(3 * SUSPICION)
     assert cluster.all_alive()
@@ -282,7 +282,7 @@ def test_a_machine_that_slept_holds_nobody_dead(cluster: VirtualCluster) -> None
     assert all(599 < seconds <= 600 for seconds in late)
 
 
-def test_without_a_detector_nobody_is_judged(virtual_loop: Any) -> None:
+def test_no_node_is_suspected_without_a_detector(virtual_loop: Any) -> None:
     agents = VirtualCluster(virtual_loop, DetectionSettings(detector="none"))
     agents.start("n0", "n1", "n2")
     agents.wait(10 * PERIOD_SECONDS)
@@ -296,7 +296,7 @@ def test_without_a_detector_nobody_is_judged(virtual_loop: Any) -> None:
     assert 'priomon_node_cpu_ratio{node="n2"}' in page
 
 
-def test_an_agent_whose_peers_are_all_dead_is_alone_and_tries_what_it_remembers(
+def test_agent_with_only_dead_peers_tries_remembered_addresses(
     cluster: VirtualCluster,
 ) -> None:
     agent = cluster.agents["n5"]
@@ -310,7 +310,7 @@ def test_an_agent_whose_peers_are_all_dead_is_alone_and_tries_what_it_remembers(
     assert set(agent.peers.list) >= set(others)
 
 
-def test_who_is_forgotten_is_no_known_peer_any_more(virtual_loop: Any) -> None:
+def test_forgotten_node_is_removed_from_the_known_peers(virtual_loop: Any) -> None:
     agents = VirtualCluster(virtual_loop, replace(DETECTION, tombstone=30 * SECOND))
     agents.start("n0", "n1", "n2")
     agents.until(agents.all_alive, 20 * PERIOD_SECONDS)
@@ -322,7 +322,7 @@ def test_who_is_forgotten_is_no_known_peer_any_more(virtual_loop: Any) -> None:
     assert all(home not in agent.peers.known for agent in agents.agents.values())
 
 
-def test_the_first_node_of_a_cluster_is_alone_but_not_cut_off(virtual_loop: Any) -> None:
+def test_first_node_is_alone_but_not_cut_off(virtual_loop: Any) -> None:
     agents = VirtualCluster(virtual_loop)
     agents.start("n0")
     agents.wait(60)
@@ -330,7 +330,7 @@ def test_the_first_node_of_a_cluster_is_alone_but_not_cut_off(virtual_loop: Any)
     assert not agents.agents["n0"].is_cut_off
 
 
-def test_two_machines_of_one_name_are_both_shown_and_told(cluster: VirtualCluster) -> None:
+def test_duplicate_names_are_both_shown_and_reported(cluster: VirtualCluster) -> None:
     elder = cluster.agents["n3"]
     cluster.start("n3", generation=2, port=7947)
     others = [agent for name, agent in cluster.agents.items() if name != "n3"]
@@ -356,7 +356,7 @@ def test_two_machines_of_one_name_are_both_shown_and_told(cluster: VirtualCluste
     assert not cluster.find_reports("node died")
 
 
-def test_a_false_address_is_found_out_by_whoever_hears_its_owner(cluster: VirtualCluster) -> None:
+def test_wrong_address_is_corrected_by_a_peer_that_hears_the_node(cluster: VirtualCluster) -> None:
     deceived, victim = cluster.agents["n1"], cluster.agents["n0"]
     slot = deceived.replica.known(victim.identity.key)
     deceived.replica.latest.set_identity(
@@ -367,7 +367,7 @@ def test_a_false_address_is_found_out_by_whoever_hears_its_owner(cluster: Virtua
     )
 
 
-def test_a_start_after_one_with_the_clock_ahead_is_seen(cluster: VirtualCluster) -> None:
+def test_restart_is_noticed_after_a_run_with_a_fast_clock(cluster: VirtualCluster) -> None:
     cluster.crash("n3")
     cluster.start("n3", generation=1000)
     cluster.until(cluster.all_alive, 20 * PERIOD_SECONDS)
@@ -385,7 +385,7 @@ def test_a_start_after_one_with_the_clock_ahead_is_seen(cluster: VirtualCluster)
     }
 
 
-def test_without_a_detector_two_machines_of_one_name_are_both_shown(virtual_loop: Any) -> None:
+def test_duplicate_names_are_both_shown_without_a_detector(virtual_loop: Any) -> None:
     cluster = VirtualCluster(virtual_loop, DetectionSettings(detector="none"))
     cluster.start("n0", "n1", "n2")
     cluster.wait(20 * PERIOD_SECONDS)
@@ -400,7 +400,7 @@ def test_without_a_detector_two_machines_of_one_name_are_both_shown(virtual_loop
     )
 
 
-def test_nobody_misses_the_name_that_a_machine_had_while_another_one_used_its_own(
+def test_temporary_name_from_a_conflict_is_not_reported_missing(
     cluster: VirtualCluster,
 ) -> None:
     def follow(agent: Agent) -> None:
@@ -449,7 +449,7 @@ def test_accusers_keep_their_names_when_they_restart(cluster: VirtualCluster) ->
 
 
 @pytest.mark.parametrize(("former", "called"), [({0xC0FFEE: "n9"}, "n9"), ({}, "another machine")])
-def test_events_never_name_an_accuser_by_its_key(
+def test_events_name_accusers_instead_of_showing_keys(
     cluster: VirtualCluster, former: dict[int, str], called: str
 ) -> None:
     agent = cluster.agents["n0"]
@@ -468,7 +468,7 @@ def test_events_never_name_an_accuser_by_its_key(
     ]
 
 
-def test_datagrams_can_be_sent_as_soon_as_the_network_is_back(cluster: VirtualCluster) -> None:
+def test_send_problem_clears_when_the_network_returns(cluster: VirtualCluster) -> None:
     agent = cluster.agents["n2"]
     cluster.unroutable = {cluster.address_of(name) for name in cluster.agents}
     cluster.until(
@@ -479,7 +479,7 @@ def test_datagrams_can_be_sent_as_soon_as_the_network_is_back(cluster: VirtualCl
     cluster.until(lambda: not find_problems(agent), 5 * PERIOD_SECONDS)
 
 
-def test_datagrams_can_be_read_as_soon_as_their_sender_is_put_right(
+def test_read_problem_clears_when_the_sender_is_fixed(
     cluster: VirtualCluster,
 ) -> None:
     cluster.agents["n2"].set_cluster("other")
@@ -488,7 +488,7 @@ def test_datagrams_can_be_read_as_soon_as_their_sender_is_put_right(
     cluster.until(lambda: not find_problems(cluster.agents["n0"]), 10)
 
 
-def test_an_urgent_update_leaves_before_a_round_moves_its_slot(virtual_loop: Any) -> None:
+def test_urgent_update_is_sent_before_a_round_moves_its_slot(virtual_loop: Any) -> None:
     cluster, errors = VirtualCluster(virtual_loop), []
     cluster.start("n0", "n1")
     agent, metrics = (

@@ -1,6 +1,4 @@
-"""Random fleets of agents with metrics, tags, releases and networks of their own; `python -m
-tests.support.fleets` examines many.
-"""
+"""Runs a few random fleets. `python -m tests.support.fleets` runs many more."""
 
 import pytest
 
@@ -12,11 +10,11 @@ from tests.support.virtual_cluster import VirtualCluster, VirtualLoop
 
 
 @pytest.mark.parametrize("seed", range(1, 13))
-def test_all_see_of_each_other_what_each_one_is(seed: int) -> None:
+def test_all_machines_agree_after_random_faults(seed: int) -> None:
     assert check_fleet(seed) == ""
 
 
-def test_a_fleet_that_does_not_agree_is_noticed(virtual_loop: VirtualLoop) -> None:
+def test_disagreement_in_a_fleet_is_detected(virtual_loop: VirtualLoop) -> None:
     fleet = Fleet(virtual_loop, 2)
     fleet.cut = lambda source, target: True
     fleet.change("n1")
@@ -25,7 +23,7 @@ def test_a_fleet_that_does_not_agree_is_noticed(virtual_loop: VirtualLoop) -> No
 
 
 @pytest.mark.parametrize("generation", range(1, 5))
-def test_metered_agents_that_start_together_soon_hear_of_every_alarm(
+def test_alarms_reach_metered_agents_soon_after_a_joint_start(
     virtual_loop: VirtualLoop, generation: int
 ) -> None:
     cluster = VirtualCluster(virtual_loop, gossip=GossipSettings())

@@ -1,4 +1,4 @@
-"""When an agent counts as stuck, and what it says keeps it from its peers."""
+"""Tests for detecting a stuck agent and diagnosing network problems."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from priomon_node.network.errors import BOUNCED, SEND_FAILED, UNREADABLE, Datagr
         (SECOND // 50, 4.9, None),  # a busy machine may hold up fast rounds
     ],
 )
-def test_an_agent_is_stuck_after_some_periods_without_a_round(
+def test_agent_is_stuck_after_several_periods_without_a_round(
     period: int, silent: float, reason: str | None
 ) -> None:
     agent = SimpleNamespace(period=period, last_round=7, now_ns=lambda: 7 + round(silent * SECOND))
     assert stuck_reason(agent) == reason
 
 
-def test_an_agent_that_rests_on_purpose_is_not_stuck() -> None:
+def test_stopped_agent_is_not_stuck() -> None:
     assert (
         stuck_reason(SimpleNamespace(period=SECOND, last_round=None, now_ns=lambda: 1 << 60))
         is None
@@ -40,7 +40,7 @@ PEER = Address("10.0.0.2", 7946)
 
 
 class Lonely:
-    """An agent that last heard something at 0; `noted` are (what, cause, seconds)."""
+    """A fake agent that last received a message at time 0, with errors as (kind, cause, seconds)."""
 
     last_round: int | None = 0
     last_heard = 0
@@ -66,7 +66,7 @@ class Lonely:
 
 
 def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
-    """The same trouble in each of the first seconds."""
+    """Return the same error once for each of the first seconds."""
     return [(what, cause, float(second)) for second in range(count)]
 
 
@@ -113,11 +113,13 @@ def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
         (Lonely(10, *times(9, BOUNCED, "ECONNREFUSED")), []),  # others die
     ],
 )
-def test_what_keeps_an_agent_from_its_peers(agent: Lonely, expected: list[Problem]) -> None:
+def test_errors_and_silence_give_the_expected_problems(
+    agent: Lonely, expected: list[Problem]
+) -> None:
     assert find_problems(agent) == expected
 
 
-def test_what_went_wrong_is_over_after_a_minute_and_begins_anew() -> None:
+def test_errors_expire_after_a_minute_and_are_counted_afresh() -> None:
     agent = Lonely(63.1, *times(4, UNREADABLE, "plain"))
     agent.last_heard = agent.now
     assert find_problems(agent) == []
@@ -125,13 +127,13 @@ def test_what_went_wrong_is_over_after_a_minute_and_begins_anew() -> None:
     assert find_problems(agent) == []
 
 
-def test_an_agent_that_rests_has_no_problems() -> None:
+def test_stopped_agent_has_no_problems() -> None:
     agent = Lonely(3600)
     agent.last_round = None
     assert find_problems(agent) == []
 
 
-def test_a_problem_with_one_peer_stays_while_others_work() -> None:
+def test_problem_with_one_peer_persists_while_others_work() -> None:
     agent = Lonely(10, *times(4, SEND_FAILED, "EACCES"), *times(4, UNREADABLE, "plain"))
     agent.datagram_errors.record(UNREADABLE, "plain", "10.0.0.3:7946", agent.now)
     for what in (SEND_FAILED, UNREADABLE):

@@ -1,9 +1,9 @@
-"""The neighbour that says anything: a member of the cluster that holds the key, and lies or is
-broken in every way that the format allows.
+"""Fuzzes agents with a member that has the key and sends anything that the wire format allows.
 
-Each seed is another story. For more of them: SEEDS=10000 .venv/bin/python -m pytest -n auto -m
-verify tests/node/test_liar.py That takes half an hour of one core once `make compile` has run, and
-twice as long before.
+Each seed gives a different scenario. This runs more of them, in about half an hour of CPU time if
+the core is compiled, and twice that if not:
+
+    SEEDS=10000 pytest -n auto -m verify tests/node/test_liar.py
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ PARTS = 20  # of the stories, for all cores
 
 
 class Onlooker:
-    """What else runs beside an agent: its alerts, its history, its page and Prometheus."""
+    """The parts that consume an agent's state: alerts, history, the page and Prometheus."""
 
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
@@ -59,7 +59,7 @@ class Onlooker:
         self._recorder = Recorder(agent, lambda: agent.now_ns())
 
     def look(self) -> None:
-        """Do once what these do again and again."""
+        """Run the periodic work of each part once."""
         agent = self._agent
         agent.registry.update(
             agent.now_ns(),
@@ -81,7 +81,7 @@ class Onlooker:
 
 
 class Scene:
-    """Honest agents, and one that says anything."""
+    """Several honest agents and one liar."""
 
     def __init__(self, seed: int) -> None:
         self.loop = VirtualLoop()
@@ -101,7 +101,7 @@ class Scene:
         self._random = Random(seed)
 
     def lie(self, lies: int, deceived: Sequence[Agent] = ()) -> None:
-        """Say so many things to honest agents, to all or to some."""
+        """Send a number of lies to all or some of the honest agents."""
         for number in range(lies):
             target = self._random.choice(deceived or self.agents)
             self.cluster.deliver(
@@ -112,7 +112,7 @@ class Scene:
                 self.onlookers[number // 10 % len(self.onlookers)].look()
 
     def wrong(self) -> list[str]:
-        """What honest agents believe of each other that is not so."""
+        """Return the ways in which honest agents have a wrong view of each other."""
         found = []
         for observer in self.agents:
             for other in self.agents:
@@ -146,7 +146,7 @@ class Scene:
 
 
 def tell(seed: int) -> None:
-    """One story. Nobody fails, and a minute after the last lie nobody believes one."""
+    """Run one scenario. Check that no agent fails, and that all recover within a minute."""
     scene = Scene(seed)
     try:
         scene.lie(LIES)
@@ -163,13 +163,13 @@ def tell(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_nobody_fails_and_lies_are_refuted(seed: int) -> None:
+def test_agents_survive_lies_and_recover(seed: int) -> None:
     tell(seed)
 
 
 @pytest.mark.verify
 @pytest.mark.parametrize("part", range(PARTS))
-def test_nobody_fails_and_lies_are_refuted_in_many_stories(part: int) -> None:
+def test_agents_survive_lies_and_recover_for_many_seeds(part: int) -> None:
     for seed in range(part, int(os.environ.get("SEEDS", "1000")), PARTS):
         try:
             tell(seed)
@@ -183,7 +183,7 @@ CACHE = type(lru_cache(lambda: None))
 
 
 def containers(agent: Agent, but: Sequence[object]) -> Iterator[tuple[int, object]]:
-    """The length of everything in an agent that can grow, without what belongs to others."""
+    """Return the size of every container that belongs to an agent."""
     seen, waiting = {id(one) for one in (*but, agent)}, [agent]
     while waiting:
         one = waiting.pop()
@@ -198,9 +198,7 @@ def containers(agent: Agent, but: Sequence[object]) -> Iterator[tuple[int, objec
 
 
 def test_memory_stays_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whatever is said, nothing in an agent outgrows the limits, which are lowered here to be
-    reached soon.
-    """
+    """The limits are lowered here, so that the lies reach them quickly."""
     most = 10
     for module in [
         module

@@ -1,4 +1,4 @@
-"""Events as plain values, and how people hear of them."""
+"""Tests for the names, fields and styles of logged events."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ EVENTS: list[tuple[Event, str, dict[str, Any]]] = [
 ]
 
 
-def test_every_kind_of_event_is_among_these() -> None:
+def test_examples_cover_every_event_type() -> None:
     declared = {
         kind
         for kind in vars(liveness).values()
@@ -53,11 +53,13 @@ def test_every_kind_of_event_is_among_these() -> None:
 
 
 @pytest.mark.parametrize(("event", "kind", "told"), EVENTS)
-def test_an_event_is_told_in_words(event: Event, kind: str, told: dict[str, Any]) -> None:
+def test_event_has_a_name_and_readable_fields(
+    event: Event, kind: str, told: dict[str, Any]
+) -> None:
     assert (event_type_name(event), event_fields(event)) == (kind, told)
 
 
-def test_whatever_is_reported_has_its_level_and_its_words() -> None:
+def test_every_reported_event_has_a_style() -> None:
     sources = [path.read_text("utf-8") for path in Path(priomon_node.__file__).parent.rglob("*.py")]
     reported = {
         event for source in sources for event in re.findall(r'report\(\s*"([^"]+)"', source)

@@ -1,4 +1,4 @@
-"""Logs: both forms, one line each, and a flood that is counted instead of written."""
+"""Tests for the text and JSON log formats, and for rate limiting."""
 
 import io
 import json
@@ -27,7 +27,7 @@ def restored_logging() -> Iterator[None]:
 
 
 class Logged:
-    """A log with a clock that stands until it is moved."""
+    """A log that writes to memory and has a fake clock."""
 
     def __init__(self, form: str = "json", level: str = "info") -> None:
         self.now = 0.0
@@ -39,7 +39,7 @@ class Logged:
         return [json.loads(line) for line in self.stream.getvalue().splitlines()]
 
 
-def test_json_has_the_fields_beside_the_message() -> None:
+def test_json_has_the_fields_next_to_the_message() -> None:
     logged = Logged()
     logged.log.warning("peer lost", name="edge7", port=7946, why=OSError("gone"))
     (entry,) = logged.entries
@@ -50,7 +50,7 @@ def test_json_has_the_fields_beside_the_message() -> None:
     assert str(time).endswith("Z")
 
 
-def test_text_is_one_line_whatever_a_peer_sends() -> None:
+def test_text_stays_on_one_line_for_any_peer_input() -> None:
     logged = Logged("text")
     logged.log.error("bad\nname", name="x\r\n2026-01-01 error: forged\x1b[31m")
     (line,) = logged.stream.getvalue().splitlines()
@@ -60,14 +60,14 @@ def test_text_is_one_line_whatever_a_peer_sends() -> None:
     )
 
 
-def test_what_is_logged_says_is_not_overruled_by_a_field() -> None:
+def test_field_cannot_override_the_message() -> None:
     logged = Logged()
     logged.log.info("real", message="false", level="false")
     assert (logged.entries[0]["message"], logged.entries[0]["level"]) == ("real", "info")
 
 
 @pytest.mark.parametrize("form", ["text", "json"])
-def test_a_traceback_is_kept(form: str) -> None:
+def test_traceback_is_included(form: str) -> None:
     logged = Logged(form)
     try:
         raise ValueError("inside")
@@ -79,7 +79,7 @@ def test_a_traceback_is_kept(form: str) -> None:
     assert "inside" in text
 
 
-def test_levels() -> None:
+def test_messages_below_the_level_are_dropped() -> None:
     logged = Logged(level="warning")
     say: list[Callable[..., None]] = [
         logged.log.debug,
@@ -92,7 +92,7 @@ def test_levels() -> None:
     assert [entry["message"] for entry in logged.entries] == ["message 2", "message 3"]
 
 
-def test_a_flood_is_counted_and_does_not_silence_others() -> None:
+def test_flood_is_counted_and_does_not_suppress_other_messages() -> None:
     logged = Logged()
     for number in range(RATE_LIMIT_BURST + 7):
         logged.log.info("datagram dropped", source=number)
@@ -112,7 +112,7 @@ def test_a_flood_is_counted_and_does_not_silence_others() -> None:
     assert told == [(99, 7), (101, 1)]
 
 
-def test_a_long_rest_fills_the_bucket_and_no_more() -> None:
+def test_idle_bucket_refills_only_to_the_burst_size() -> None:
     logged = Logged()
     for now in (0.0, 1000 * RATE_LIMIT_REFILL_SECONDS):
         logged.now = now
@@ -121,7 +121,7 @@ def test_a_long_rest_fills_the_bucket_and_no_more() -> None:
     assert len(logged.entries) == 2 * RATE_LIMIT_BURST
 
 
-def test_messages_of_one_kind_share_a_bucket_and_loggers_do_not() -> None:
+def test_buckets_are_per_message_and_per_logger() -> None:
     logged = Logged()
     for number in range(RATE_LIMIT_BURST + 1):
         logging.getLogger("a").warning("failed %d times", number)
@@ -129,7 +129,7 @@ def test_messages_of_one_kind_share_a_bucket_and_loggers_do_not() -> None:
     assert [entry["logger"] for entry in logged.entries] == ["a", "b"] * RATE_LIMIT_BURST
 
 
-def test_a_library_that_writes_arguments_into_its_messages_is_no_flood_either() -> None:
+def test_library_messages_with_varying_text_are_rate_limited() -> None:
     logged = Logged()
     for number in range(RATE_LIMIT_BURST + 7):
         logging.getLogger("asyncio").error(
@@ -139,7 +139,7 @@ def test_a_library_that_writes_arguments_into_its_messages_is_no_flood_either() 
     assert len(logged.entries) == RATE_LIMIT_BURST + 1
 
 
-def test_the_memory_of_kinds_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_number_of_buckets_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("priomon_node.logs.RATE_LIMIT_BURST", 1)
     limit = RateLimit(lambda: 0.0)
 
@@ -156,7 +156,7 @@ def test_the_memory_of_kinds_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None
 
 
 @pytest.mark.parametrize("form", ["text", "brief"])
-def test_a_traceback_commands_no_terminal_and_looks_like_no_line_of_ours(form: str) -> None:
+def test_traceback_is_escaped_and_indented(form: str) -> None:
     stream = io.StringIO()
     log = Log(form, "info", stream)
     try:
@@ -167,7 +167,7 @@ def test_a_traceback_commands_no_terminal_and_looks_like_no_line_of_ours(form: s
     assert form == "brief" or not re.search(r"^2026.*all is well", stream.getvalue(), re.MULTILINE)
 
 
-def test_tracebacks_of_libraries_share_a_bucket_though_their_texts_differ() -> None:
+def test_library_tracebacks_share_one_bucket() -> None:
     logged = Logged()
     for number in range(RATE_LIMIT_BURST + 1):
         logging.getLogger("asyncio").error(f"Exception in callback <Handle at 0x{number:x}>")
@@ -177,14 +177,14 @@ def test_tracebacks_of_libraries_share_a_bucket_though_their_texts_differ() -> N
     ]
 
 
-def test_what_an_operator_must_know_is_told_at_the_level_warning_too() -> None:
+def test_important_events_are_logged_as_warnings() -> None:
     logged = Logged(level="warning")
     for kind in ("node joined", "node died", "nobody answers"):
         logged.log.report(kind, name="x")
     assert [entry["message"] for entry in logged.entries] == ["node died", "nobody answers"]
 
 
-def test_a_report_reaches_listeners_though_its_line_is_suppressed() -> None:
+def test_listeners_get_events_that_the_rate_limit_suppresses() -> None:
     logged = Logged()
     heard: list[tuple[str, dict[str, object]]] = []
     logged.log.listeners.append(lambda kind, **fields: heard.append((kind, fields)))
@@ -196,7 +196,7 @@ def test_a_report_reaches_listeners_though_its_line_is_suppressed() -> None:
     assert len(logged.entries) == RATE_LIMIT_BURST
 
 
-def test_starting_again_replaces_what_was() -> None:
+def test_new_log_replaces_the_previous_handler() -> None:
     first, second = Logged(), Logged()
     second.log.info("once")
     assert first.entries == []

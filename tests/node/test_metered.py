@@ -1,4 +1,4 @@
-"""A short run of real agents with data budgets; `python tests/support/metered.py` runs for an hour."""
+"""A short run of real agents with data budgets. `python -m tests.support.metered` runs longer."""
 
 import shutil
 import subprocess

@@ -1,6 +1,4 @@
-"""Upgrade clusters of releases 0.1.0 and 0.2.0 one machine at a time, with the real programs of
-each release.
-"""
+"""Upgrades clusters of releases 0.1.0 and 0.2.0 one machine at a time, using the real releases."""
 
 from __future__ import annotations
 
@@ -32,7 +30,7 @@ notify: command:sh '{0}/note.sh'
 
 
 class Machines:
-    """Machines with one long queue each. What people are told of them is in the file `messages`."""
+    """Agent processes with one alerting metric each. Notifications go to the file `messages`."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -47,7 +45,7 @@ class Machines:
         (folder / "agent.yaml").write_text(SETTINGS.format(folder))
 
     def start(self, name: str, release: dict[str, str]) -> None:
-        """Start an agent, in the place of the one that ran there."""
+        """Start an agent, replacing any that runs on that machine."""
         before = self.agents.get(name)
         if before is not None:
             assert before.end() == 0, before.log
@@ -71,7 +69,7 @@ class Machines:
         )
 
     def tell(self, name: str, release: dict[str, str], *words: str) -> str:
-        """What a verb prints that is typed on a machine."""
+        """Run a subcommand on a machine, and return its output."""
         command = [
             sys.executable,
             "-m",
@@ -90,7 +88,7 @@ class Machines:
         return done.stdout
 
     def see_each_other(self) -> bool:
-        """Whether every agent has a value of every machine's queue, and holds all alive."""
+        """Return whether every agent sees all machines alive with a value for their queue."""
         seen = [agent.nodes() for agent in self.agents.values()]
         return all(
             nodes.keys() == {*NAMES}
@@ -101,7 +99,7 @@ class Machines:
         )
 
     def messages(self) -> list[tuple[str, str]]:
-        """Of which machines people were told, and what."""
+        """Return the notifications that have been sent, with their machines."""
         file = self.folder / "messages"
         told: list[dict[str, Any]] = (
             [json.loads(line) for line in file.read_text().splitlines()] if file.exists() else []
@@ -131,7 +129,7 @@ def release_environment(commit: str, folder: Path) -> dict[str, str]:
 
 @pytest.mark.verify
 @pytest.mark.parametrize("commit", ["c2fceb0", "3265d34"])
-def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(commit: str, machines: Machines) -> None:
+def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines: Machines) -> None:
     earlier = release_environment(commit, machines.folder)
     machines.start(NAMES[0], earlier)
     machines.tell(
@@ -179,9 +177,7 @@ def test_a_cluster_keeps_all_it_has_while_it_is_upgraded(commit: str, machines: 
 
 
 def told_at(agent: Running) -> bool:
-    """Whether an agent holds that all queues are too long, and that people were told of those that
-    are not silenced.
-    """
+    """Return whether an agent shows all queue alerts, with notifications sent unless silenced."""
     alerts = {
         alert["node"]: alert
         for alert in agent.get("/v1/alerts")["alerts"]

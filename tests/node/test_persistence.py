@@ -1,4 +1,4 @@
-"""What an agent knew of others outlives a restart of all agents, also one that nobody expected."""
+"""Tests that members and shared state survive a restart of the whole cluster."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ NOON = 1_800_000_000
 
 
 class Disk(StateDirectory):
-    """Keeps what is written of one kind, in virtual time that begins at noon."""
+    """An in-memory state file, in virtual time that starts at noon."""
 
     def __init__(self, loop: Any, monkeypatch: pytest.MonkeyPatch, wanted: Any) -> None:
         super().__init__(None, SimpleNamespace())  # type: ignore[arg-type]
@@ -44,15 +44,15 @@ class Disk(StateDirectory):
     def save_periodically(self, agent: Any, seconds: float) -> None:  # type: ignore[override]
         agent.peers, agent.last_round = SimpleNamespace(known=[]), 0
 
-        async def story() -> None:
+        async def scenario() -> None:
             keeping = asyncio.ensure_future(super(Disk, self).save_periodically(agent_files(agent)))
             await asyncio.sleep(seconds)
             keeping.cancel()
 
-        self._loop.run_until_complete(story())
+        self._loop.run_until_complete(scenario())
 
 
-def test_members_outlive_a_power_cut(virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_members_survive_a_power_cut(virtual_loop: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     agent, disk = FakeAgent(), Disk(virtual_loop, monkeypatch, MEMBERS)
     agent.add_node(Identity("nas", 3, Address("10.0.0.2", 7946)), 1, ())
     agent.registry.update(0, NOON)
@@ -72,7 +72,7 @@ def test_members_outlive_a_power_cut(virtual_loop: Any, monkeypatch: pytest.Monk
     )
 
 
-def test_a_machine_that_returns_under_another_name_is_no_two_members() -> None:
+def test_renamed_machine_is_not_two_members() -> None:
     agent: Any = FakeAgent()
     agent.registry.update(0, NOON)
     renamed: Any = FakeAgent()
@@ -83,13 +83,13 @@ def test_a_machine_that_returns_under_another_name_is_no_two_members() -> None:
     assert [note.key for note in renamed.notes.find("removed", 0)] == ["removed old"]
 
 
-def test_without_a_file_nobody_is_missed() -> None:
+def test_no_member_is_missing_without_a_file() -> None:
     agent: Any = FakeAgent()
     restore_members(agent, None)
     assert agent.registry.members == {}
 
 
-def test_notes_outlive_a_restart_less_the_time_that_it_took(
+def test_restored_notes_lose_the_downtime_from_their_lifetime(
     virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     agent, disk = FakeAgent(), Disk(virtual_loop, monkeypatch, state.STORES["custom"])
@@ -104,13 +104,13 @@ def test_notes_outlive_a_restart_less_the_time_that_it_took(
 
 
 @pytest.mark.parametrize("saved", [None, (1.0, [Note("\ud800", "", 1, 1, 9)])])
-def test_what_cannot_be_a_note_is_left_out(saved: Any) -> None:
+def test_invalid_note_is_skipped(saved: Any) -> None:
     agent: Any = FakeAgent()
     restore_notes(agent, saved)
     assert not agent.notes
 
 
-def test_a_note_of_the_future_lives_no_longer_than_it_should() -> None:
+def test_note_saved_in_the_future_keeps_its_lifetime() -> None:
     agent: Any = FakeAgent()
     restore_notes(agent, (1e12, [Note("key", "text", 1, 1, 60)]))
     assert [note.life for note in agent.notes.find("", 0)] == [60]

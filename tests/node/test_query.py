@@ -1,4 +1,4 @@
-"""Reads by real agents: over UDP, over HTTP, and from the command line."""
+"""Tests for quorum reads by real agents, over UDP, HTTP and the command line."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ from tests.until import PATIENCE
 PERIOD = SECOND // 50
 
 
-async def as_it_is(seed: Address) -> Sequence[Address]:
-    """Resolves what is an address already."""
+async def resolve_literal(seed: Address) -> Sequence[Address]:
+    """Resolve a seed that is already an address."""
     return [seed]
 
 
 @asynccontextmanager
 async def cluster(size: int) -> AsyncIterator[list[Agent]]:
-    """Agents n0, n1 and so on, who know each other; n1 measures 10 % cpu, n2 20 % and so on."""
+    """Start agents n0, n1 and so on that know each other. n1 has 10% CPU, n2 20%, and so on."""
     sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(size)]
     for one in sockets:
         one.bind(("127.0.0.1", 0))
@@ -47,7 +47,7 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
     agents, transports = [], []
     for i, home in enumerate(homes):
         peers = Peers([home], homes)
-        await peers.resolve(as_it_is)
+        await peers.resolve(resolve_literal)
         values = [10.0 * i, 40.0, 2e5, 70.0]
         identity = Identity(f"n{i}", 1, home)
         gossip, detection = GossipSettings(period=PERIOD), DetectionSettings(detector="none")
@@ -82,10 +82,10 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
             transport.close()
 
 
-def run(size: int, story: Callable[[list[Agent]], Awaitable[None]]) -> None:
+def run(size: int, scenario: Callable[[list[Agent]], Awaitable[None]]) -> None:
     async def told() -> None:
         async with cluster(size) as agents:
-            await story(agents)
+            await scenario(agents)
 
     asyncio.run(told())
 
@@ -94,8 +94,8 @@ def run(size: int, story: Callable[[list[Agent]], Awaitable[None]]) -> None:
     ("level", "others"),
     [("local", 0), ("from(2)", 2), ("agree(3)", 3), ("majority", 2), ("all", 4)],
 )
-def test_each_level_is_met_over_udp(level: str, others: int) -> None:
-    async def story(agents: list[Agent]) -> None:
+def test_each_consistency_level_is_met_over_udp(level: str, others: int) -> None:
+    async def scenario(agents: list[Agent]) -> None:
         async with asyncio.timeout(PATIENCE):
             outcome = await agents[0].query("n2", parse_level(level), 10 * SECOND)
         assert outcome.met and len(outcome.answers) >= others
@@ -104,11 +104,11 @@ def test_each_level_is_met_over_udp(level: str, others: int) -> None:
         names = {agent.identity.key: agent.identity.name for agent in agents[1:]}
         assert {held.key for held in outcome.answers} <= set(names)
 
-    run(5, story)
+    run(5, scenario)
 
 
-def test_reads_at_the_same_time_do_not_mix() -> None:
-    async def story(agents: list[Agent]) -> None:
+def test_concurrent_queries_do_not_mix() -> None:
+    async def scenario(agents: list[Agent]) -> None:
         async with asyncio.timeout(PATIENCE):
             ends = await asyncio.gather(
                 *(
@@ -120,11 +120,11 @@ def test_reads_at_the_same_time_do_not_mix() -> None:
             10.0 * (1 + i % 4) for i in range(40)
         ]
 
-    run(5, story)
+    run(5, scenario)
 
 
-def test_a_read_that_half_do_not_answer_is_partial_at_its_deadline() -> None:
-    async def story(agents: list[Agent]) -> None:
+def test_query_without_a_quorum_is_partial_at_its_deadline() -> None:
+    async def scenario(agents: list[Agent]) -> None:
         for agent in agents[2:]:
             agent.connection_lost(None)
         async with asyncio.timeout(PATIENCE):
@@ -134,11 +134,11 @@ def test_a_read_that_half_do_not_answer_is_partial_at_its_deadline() -> None:
         ]
         assert outcome.ended - outcome.began >= SECOND
 
-    run(5, story)
+    run(5, scenario)
 
 
-def test_what_cannot_be_read_is_refused_and_the_end_of_the_agent_ends_reads() -> None:
-    async def story(agents: list[Agent]) -> None:
+def test_invalid_query_is_refused_and_stopping_fails_open_queries() -> None:
+    async def scenario(agents: list[Agent]) -> None:
         with pytest.raises(QueryError, match="no node 'nobody' is known here"):
             await agents[0].query("nobody", parse_level("local"), SECOND)
         with pytest.raises(QueryError, match="expected at most 2"):
@@ -151,11 +151,11 @@ def test_what_cannot_be_read_is_refused_and_the_end_of_the_agent_ends_reads() ->
         with pytest.raises(QueryError, match="does not take part"):
             await agents[0].query("n1", parse_level("local"), SECOND)
 
-    run(3, story)
+    run(3, scenario)
 
 
 class Service:
-    """A cluster of three agents in a thread, with the interface of n0."""
+    """Three agents in a thread, with the HTTP API of n0."""
 
     def __init__(self) -> None:
         self.url = ""
@@ -188,7 +188,7 @@ class Service:
 
 @pytest.fixture(scope="module")
 def service() -> Iterator[Service]:
-    """n0 and n1 run; n2 is known and does not answer."""
+    """Yield a cluster in which n0 and n1 run, and n2 is known but does not answer."""
     with Service().running() as service:
         yield service
 
@@ -199,7 +199,7 @@ def query(service: Service, *arguments: str) -> Result:
     )
 
 
-def test_the_answer_as_json(service: Service) -> None:
+def test_query_prints_json(service: Service) -> None:
     result = query(service, "n1", "--level", "from(1)", "--deadline", "20", "--json")
     answer = json.loads(result.stdout)
     assert result.exit_code == 0
@@ -215,7 +215,7 @@ def test_the_answer_as_json(service: Service) -> None:
     assert 0 < answer["latency_seconds"] < 20 and answer["messages"] >= 2
 
 
-def test_the_answer_as_a_table(service: Service) -> None:
+def test_query_prints_a_table(service: Service) -> None:
     lines = query(service, "n1", "--deadline", "20").stdout.splitlines()
     assert lines[0].split() == ["metric", "value", "between", "age"]
     assert lines[1].split()[:6] == ["cpu", "10", "%", "5", "to", "15"]
@@ -223,7 +223,7 @@ def test_the_answer_as_a_table(service: Service) -> None:
     assert [line.split()[:2] for line in lines[6:]] == [["answered", "version"], ["n1", "1"]]
 
 
-def test_a_partial_answer_is_shown_and_ends_with_1(service: Service) -> None:
+def test_partial_result_is_printed_with_exit_code_1(service: Service) -> None:
     result = query(service, "n2", "--level", "all", "--deadline", "1")
     assert result.exit_code == 1
     assert "cpu" in result.stdout
@@ -241,7 +241,7 @@ def test_a_partial_answer_is_shown_and_ends_with_1(service: Service) -> None:
         (("n1", "--level", "from(3)"), "level from(3): expected at most 2"),
     ],
 )
-def test_what_cannot_be_read_is_told(
+def test_query_errors_are_reported(
     service: Service, arguments: tuple[str, ...], message: str
 ) -> None:
     result = query(service, *arguments)
@@ -250,6 +250,6 @@ def test_what_cannot_be_read_is_told(
 
 
 @pytest.mark.parametrize("deadline", ["0", "-1", "61", "nan", "soon"])
-def test_a_deadline_beyond_all_measure_is_refused(service: Service, deadline: str) -> None:
+def test_excessive_deadline_is_refused(service: Service, deadline: str) -> None:
     with pytest.raises(ClientError, match="deadline: expected more than 0 and up to 60, found"):
         Client(service.url).request("GET", f"/v1/query/n1?deadline={deadline}", "query")

@@ -1,4 +1,4 @@
-"""The agent as a process: how it starts, joins, is asked, is stopped, and comes back."""
+"""Tests for starting, stopping and restarting the agent as a process."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ Start = Callable[..., Running]
 
 @pytest.fixture
 def start(tmp_path: Path) -> Iterator[Start]:
-    """Starts agents, and ends those that a test leaves behind."""
+    """Yield a function that starts agents, and kill any that are left at the end."""
     agents: list[Running] = []
 
     def run(name: str, *arguments: str, **more: Any) -> Running:
@@ -42,7 +42,7 @@ def start(tmp_path: Path) -> Iterator[Start]:
 @pytest.mark.parametrize(
     "environment", [{}, {"PRIOMON_KEY": Key.generate().text}], ids=["plain", "sealed"]
 )
-def test_agents_join_by_a_seed_and_show_each_other(
+def test_agents_join_through_a_seed_and_see_each_other(
     start: Start, environment: dict[str, str]
 ) -> None:
     first = start("first", environment=environment)
@@ -62,7 +62,7 @@ def test_agents_join_by_a_seed_and_show_each_other(
     assert ("no key" in first.log) == (not environment)
 
 
-def test_agents_without_the_key_stay_outside(start: Start) -> None:
+def test_agent_without_the_key_cannot_join(start: Start) -> None:
     inside = start("inside", environment={"PRIOMON_KEY": Key.generate().text})
     stranger = start(
         "stranger", "--seeds", inside.address, environment={"PRIOMON_KEY": Key.generate().text}
@@ -86,7 +86,7 @@ def test_agents_without_the_key_stay_outside(start: Start) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_ends_an_agent_even_while_somebody_listens(
+def test_signal_stops_an_agent_with_an_open_event_stream(
     start: Start, number: signal.Signals
 ) -> None:
     agent = start("one")
@@ -102,7 +102,7 @@ def test_a_signal_ends_an_agent_even_while_somebody_listens(
     assert "Traceback" not in agent.log
 
 
-def test_sighup_reloads_and_ends_an_agent_only_when_its_terminal_was_closed(start: Start) -> None:
+def test_sighup_reloads_unless_the_terminal_was_closed(start: Start) -> None:
     master, terminal = pty.openpty()
     agent = start("one", terminal=terminal)
     os.close(terminal)
@@ -115,7 +115,7 @@ def test_sighup_reloads_and_ends_an_agent_only_when_its_terminal_was_closed(star
     assert "stopped name=one" in agent.log
 
 
-def test_leave_ends_an_agent(start: Start, tmp_path: Path) -> None:
+def test_leave_stops_the_agent(start: Start, tmp_path: Path) -> None:
     write_key(tmp_path / "token", Key.generate())  # which is as good a token as any
     agent = start("one", "--http-command-token-file", str(tmp_path / "token"))
     verb = [
@@ -140,9 +140,7 @@ def test_leave_ends_an_agent(start: Start, tmp_path: Path) -> None:
         (socket.SOCK_STREAM, "--http", "cannot serve HTTP at {}: Address already in use"),
     ],
 )
-def test_a_port_in_use_is_said_and_ends_with_1(
-    start: Start, kind: int, flag: str, message: str
-) -> None:
+def test_port_in_use_gives_exit_code_1(start: Start, kind: int, flag: str, message: str) -> None:
     with socket.socket(socket.AF_INET, kind) as taken:
         taken.bind(("127.0.0.1", 0))
         if kind == socket.SOCK_STREAM:
@@ -156,7 +154,7 @@ def test_a_port_in_use_is_said_and_ends_with_1(
 
 
 @pytest.mark.parametrize("seed", ["nowhere.invalid:7946", "no..name:7946"])
-def test_a_seed_that_does_not_resolve_is_no_reason_to_stop(start: Start, seed: str) -> None:
+def test_unresolved_seed_does_not_stop_the_agent(start: Start, seed: str) -> None:
     # .invalid never resolves (RFC 6761); the options keep a machine without a name server from
     # thinking for long.
     agent = start("alone", "--seeds", seed, environment={"RES_OPTIONS": "timeout:1 attempts:1"})
@@ -178,7 +176,7 @@ def test_a_seed_that_does_not_resolve_is_no_reason_to_stop(start: Start, seed: s
         (["--state-dri", "x"], "--state-dir"),
     ],
 )
-def test_wrong_settings_end_with_2_before_anything_starts(
+def test_invalid_settings_give_exit_code_2(
     start: Start, arguments: list[str], message: str
 ) -> None:
     agent = start("wrong", *arguments)
@@ -187,7 +185,7 @@ def test_wrong_settings_end_with_2_before_anything_starts(
     assert "started" not in agent.log
 
 
-def test_a_restart_is_newer_and_rejoins_through_the_peers_it_remembers(
+def test_restarted_agent_has_a_newer_generation_and_rejoins_through_saved_peers(
     start: Start, tmp_path: Path
 ) -> None:
     stays = start("stays")
@@ -204,7 +202,7 @@ def test_a_restart_is_newer_and_rejoins_through_the_peers_it_remembers(
     assert (returned["generation"], returned["address"]) == (after.generation, after.address)
 
 
-def test_a_suspended_agent_catches_up(start: Start, tmp_path: Path) -> None:
+def test_suspended_agent_catches_up(start: Start, tmp_path: Path) -> None:
     reading = tmp_path / "queue"
     reading.write_text("5")
     settings = tmp_path / "agent.yaml"

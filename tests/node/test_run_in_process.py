@@ -1,6 +1,4 @@
-"""The agent's run in this process, where a test can break its socket and listen to what it tells
-the service manager.
-"""
+"""Runs the agent inside the test process, where tests can break its parts and observe them."""
 
 from __future__ import annotations
 
@@ -35,7 +33,7 @@ from tests.until import PATIENCE
 class Inside:
     """An agent on free ports.
 
-    `said` are the messages of its log; `transport` is there once it has started.
+    `said` holds its log messages. `transport` is set once it has started.
     """
 
     def __init__(
@@ -62,22 +60,22 @@ class Inside:
         self._changed.set()
 
     async def until_said(self, kind: str) -> dict[str, Any]:
-        """The fields of the first message of a kind, when there is one."""
+        """Wait for the first log message with this name, and return its fields."""
         async with asyncio.timeout(PATIENCE):
             while not (found := [fields for said, fields in self.said if said == kind]):
                 self._changed.clear()
                 await self._changed.wait()
         return found[0]
 
-    def run(self, story: Callable[[], Awaitable[None]]) -> None:
-        """Run the agent until it ends, with a story beside it."""
+    def run(self, scenario: Callable[[], Awaitable[None]]) -> None:
+        """Run the agent until it stops, concurrently with a test coroutine."""
         say = self._say
         log: Any = SimpleNamespace(
             info=say, warning=say, error=say, report=say, level=lambda level: None, listeners=[]
         )
 
         async def both() -> None:
-            told = asyncio.ensure_future(story())
+            told = asyncio.ensure_future(scenario())
             async with asyncio.timeout(PATIENCE):
                 await running.run(self._settings, self._environment, log)
                 await told
@@ -85,7 +83,7 @@ class Inside:
         asyncio.run(both())
 
 
-def test_who_has_lost_all_others_calls_into_the_network(
+def test_isolated_agent_broadcasts_to_find_peers(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(running, "BROADCAST_INTERVAL_SECONDS", 0.01)
@@ -100,11 +98,11 @@ def test_who_has_lost_all_others_calls_into_the_network(
     (tmp_path / "key").write_text(Key.generate().text)
     agent = Inside(monkeypatch, key_file=tmp_path / "key", seeds=(Address("127.0.0.1", 9),))
 
-    async def story() -> None:
+    async def scenario() -> None:
         await called.wait()
         os.kill(os.getpid(), signal.SIGTERM)
 
-    agent.run(story)
+    agent.run(scenario)
 
 
 def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
@@ -125,7 +123,7 @@ def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
         disk_continues.set()
         await task
 
-    async def story() -> None:
+    async def scenario() -> None:
         await inside.until_said("started")
         monkeypatch.setattr(os, "fsync", slow_fsync)
         await asyncio.to_thread(saving.wait, PATIENCE)
@@ -133,7 +131,7 @@ def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
 
     monkeypatch.setattr("priomon_node.state.SAVE_INTERVAL_SECONDS", 0.05)
     monkeypatch.setattr(running.Program, "save", final_save)
-    inside.run(story)
+    inside.run(scenario)
     assert saving.is_set()
     assert "state directory fails" not in [kind for kind, _ in inside.said]
     assert {"generation", "members.json", "history.db"} <= {
@@ -141,7 +139,7 @@ def test_stop_during_a_slow_save_waits_for_it_and_saves_everything(
     }
 
 
-def test_an_agent_that_loses_its_socket_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_agent_exits_when_it_loses_its_socket(monkeypatch: pytest.MonkeyPatch) -> None:
     agent = Inside(monkeypatch)
 
     async def lose() -> None:
@@ -156,8 +154,10 @@ def test_an_agent_that_loses_its_socket_ends(monkeypatch: pytest.MonkeyPatch) ->
         agent.run(lose)
 
 
-def test_a_part_that_fails_ends_no_agent(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Its log, its status and Prometheus say so."""
+def test_failing_part_is_reported_and_the_agent_keeps_running(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The failure appears in the log, the status and /metrics."""
     alerts = AlertEvaluator.evaluate
     monkeypatch.setattr(
         AlertEvaluator,
@@ -185,10 +185,10 @@ def test_a_part_that_fails_ends_no_agent(monkeypatch: pytest.MonkeyPatch) -> Non
     assert agent.said[-1][0] == "stopped"
 
 
-def test_an_agent_without_files_and_threads_goes_on(
+def test_agent_survives_running_out_of_files_and_threads(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    """It says what it cannot do, and does it again as soon as it can."""
+    """The agent reports what it cannot do, and resumes once resources are available."""
 
     def refuse(*_: object) -> None:
         raise RuntimeError("can't start new thread")
@@ -230,7 +230,7 @@ def test_an_agent_without_files_and_threads_goes_on(
     assert "a part of this agent failed" not in [kind for kind, _ in agent.said]
 
 
-def test_an_agent_whose_protocol_fails_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_agent_exits_when_its_protocol_keeps_failing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(health, "MAX_FAILING_NS", 0)
     monkeypatch.setattr(health, "CHECK_INTERVAL_SECONDS", 0.1)
     monkeypatch.setattr(Agent, "_renew", lambda *_: 1 / 0)
@@ -246,9 +246,7 @@ def test_an_agent_whose_protocol_fails_ends(monkeypatch: pytest.MonkeyPatch) -> 
     ] == ["rounds"]
 
 
-def test_keys_and_tokens_change_while_the_agent_runs(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+def test_keys_and_tokens_can_be_reloaded(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     files = {name: tmp_path / name for name in ("key_file", "http_token_file")}
     old, new = Key.generate(), Key.generate()
 
@@ -284,7 +282,7 @@ def test_keys_and_tokens_change_while_the_agent_runs(
 
 
 @pytest.mark.parametrize("http", [None, Address("127.0.0.1", 0)])
-def test_systemd_hears_when_the_agent_is_ready_and_when_it_stops(
+def test_systemd_is_notified_of_readiness_and_shutdown(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, http: Address | None
 ) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
@@ -301,7 +299,7 @@ def test_systemd_hears_when_the_agent_is_ready_and_when_it_stops(
         assert manager.recv(99) == b"STOPPING=1"
 
 
-def test_an_agent_without_a_key_has_no_public_address(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_agent_without_a_key_refuses_a_public_address(monkeypatch: pytest.MonkeyPatch) -> None:
     async def nothing() -> None:
         pass
 
@@ -309,7 +307,7 @@ def test_an_agent_without_a_key_has_no_public_address(monkeypatch: pytest.Monkey
         Inside(monkeypatch, advertise=Address("9.9.9.9", 7946), insecure=True).run(nothing)
 
 
-def test_a_name_server_that_keeps_silent_holds_up_no_start(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unresponsive_dns_does_not_delay_the_start(monkeypatch: pytest.MonkeyPatch) -> None:
     async def silent(address: Address) -> list[Address]:
         await asyncio.sleep(3600)
         return []
@@ -330,7 +328,7 @@ def test_a_name_server_that_keeps_silent_holds_up_no_start(monkeypatch: pytest.M
     agent.run(stop)
 
 
-def test_sigterm_ends_an_agent_that_still_waits_for_a_name(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sigterm_stops_an_agent_during_a_dns_lookup(monkeypatch: pytest.MonkeyPatch) -> None:
     asked = asyncio.Event()
 
     async def silent(address: Address) -> list[Address]:
@@ -349,7 +347,7 @@ def test_sigterm_ends_an_agent_that_still_waits_for_a_name(monkeypatch: pytest.M
     assert agent.said[-1] == ("stopped before it started", {"name": "inside"})
 
 
-def test_the_name_by_which_others_reach_it_is_looked_up_again(
+def test_advertised_name_is_resolved_periodically(
     virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     name, here, there = (
@@ -372,10 +370,10 @@ def test_the_name_by_which_others_reach_it_is_looked_up_again(
     program.agent = SimpleNamespace(identity=SimpleNamespace(address=here), move=moved.append)
     program.log = SimpleNamespace(warning=lambda kind, **_: said.append(kind))
 
-    async def story() -> None:
+    async def scenario() -> None:
         following = asyncio.ensure_future(program._track_advertised_name())
         await asyncio.sleep(3.5 * LOOKUP_INTERVAL_SECONDS)
         following.cancel()
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
     assert (moved, said) == ([here, there], ["own address not found"])

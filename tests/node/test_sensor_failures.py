@@ -1,4 +1,4 @@
-"""What all nodes know of a sensor that fails: real agents, joined in memory, in virtual time."""
+"""Tests for how a failing sensor appears on other nodes, in virtual time."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SILENCES = {metric.name: metric.longest_silence for metric in BUILT_IN}
 
 @pytest.fixture
 def cluster(virtual_loop: Any) -> VirtualCluster:
-    """Four agents that know each other."""
+    """Return four agents that know each other."""
     agents = VirtualCluster(virtual_loop)
     agents.start(*(f"n{i}" for i in range(4)))
     agents.until(agents.all_alive, 20 * PERIOD_SECONDS)
@@ -25,14 +25,14 @@ def cluster(virtual_loop: Any) -> VirtualCluster:
 
 
 def readings(cluster: VirtualCluster, name: str, metric: str) -> list[Any]:
-    """What every node knows of a metric of one."""
+    """Return each agent's view of one metric of one node."""
     return [
         machines.describe_nodes(agent, name)[0]["metrics"][metric]
         for agent in cluster.agents.values()
     ]
 
 
-def test_all_know_since_when_a_metric_is_not_measured(cluster: VirtualCluster) -> None:
+def test_all_nodes_know_how_long_a_metric_has_been_missing(cluster: VirtualCluster) -> None:
     cluster.values["n1"] = (math.nan, 40.0, 2e5, 70.0)
     failed = cluster.loop.now
     cluster.wait(100)
@@ -48,7 +48,7 @@ def test_all_know_since_when_a_metric_is_not_measured(cluster: VirtualCluster) -
     cluster.until(lambda: all(cpu["value"] == 12 for cpu in readings(cluster, "n1", "cpu")), NEWS)
 
 
-def test_a_metric_that_fails_from_the_start_is_missed_but_not_one_that_nobody_expects(
+def test_metric_failing_from_the_start_is_missing_but_an_unexpected_one_is_not(
     cluster: VirtualCluster,
 ) -> None:
     cluster.values["n4"] = (math.inf, 40.0, math.nan, 70.0)
@@ -61,14 +61,14 @@ def test_a_metric_that_fails_from_the_start_is_missed_but_not_one_that_nobody_ex
         assert node["metrics"]["cpu"]["missing_seconds"] >= 5
 
 
-def test_a_sample_that_fails_as_a_whole_leaves_no_value(cluster: VirtualCluster) -> None:
+def test_failed_sample_clears_all_values(cluster: VirtualCluster) -> None:
     cluster.values["n1"] = (-1.0, 40.0, 2e5, 70.0)
     cluster.wait(5 + NEWS)
     for metric in SILENCES:
         assert all(reading["value"] is None for reading in readings(cluster, "n1", metric))
 
 
-def test_each_value_ages_by_itself(cluster: VirtualCluster) -> None:
+def test_each_value_has_its_own_age(cluster: VirtualCluster) -> None:
     for second in range(100):
         # Only network changes, all the time.
         cluster.values["n1"] = (12.0, 40.0, 2e5 * 4 ** (second % 2), 70.0)

@@ -1,4 +1,4 @@
-"""A short run of the soak test; `python tests/support/soak.py` runs for an hour."""
+"""A short run of the soak test. `python -m tests.support.soak` runs longer."""
 
 import shutil
 import subprocess
@@ -15,7 +15,7 @@ NEEDED = ("unshare", "ip", "nft")
     not all(map(shutil.which, NEEDED)),
     reason=f"needs {', '.join(NEEDED)}; Debian: apt install iproute2 nftables",
 )
-def test_agents_under_fire_do_their_work_or_say_so() -> None:
+def test_agents_under_faults_keep_working_or_report_unhealthy() -> None:
     soak = Path(__file__).with_name("support/soak.py")
     done = subprocess.run(
         [sys.executable, soak, "--minutes", "3", "--agents", "12"], capture_output=True, text=True

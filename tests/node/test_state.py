@@ -1,6 +1,4 @@
-"""What is remembered across restarts, and an agent that goes on when nothing can be: on a full
-disk, without rights, on a dead mount.
-"""
+"""Tests for the state directory, including full, unwritable and hanging disks."""
 
 from __future__ import annotations
 
@@ -35,7 +33,7 @@ START = 1_700_000_000_000
 
 
 class Remembering:
-    """Starts of an agent with one folder, and what they were warned of."""
+    """Repeated starts with one state directory, and the warnings that they logged."""
 
     def __init__(self, folder: Path | None) -> None:
         self.folder = folder
@@ -45,7 +43,7 @@ class Remembering:
         )
 
     def names(self) -> list[str]:
-        """The files in the folder."""
+        """Return the names of the files in the directory."""
         assert self.folder is not None
         return sorted(path.name for path in self.folder.iterdir())
 
@@ -72,7 +70,7 @@ def memory(tmp_path: Path) -> Remembering:
     return Remembering(tmp_path / "new" / "state")
 
 
-def test_generations_grow_though_the_clock_goes_back(memory: Remembering) -> None:
+def test_generation_increases_although_the_clock_goes_back(memory: Remembering) -> None:
     starts = [memory.begin(now) for now in (START, START, START - 9, START + 9)]
     assert starts == [START, START + 2, START + 4, START + 9]
     names = [Identity("web-1", generation, Address("10.0.0.1", 7946)) for generation in starts]
@@ -83,24 +81,24 @@ def test_generations_grow_though_the_clock_goes_back(memory: Remembering) -> Non
     assert not memory.warnings
 
 
-def test_the_next_start_is_younger_than_all_that_a_node_became(memory: Remembering) -> None:
-    async def story() -> None:
+def test_next_start_is_newer_than_any_renewed_identity(memory: Remembering) -> None:
+    async def scenario() -> None:
         state = memory.state()
         await state.next_generation(START)
         await state.save([SavedFile(GENERATION, lambda: START + 5000)])
 
-    asyncio.run(story())
+    asyncio.run(scenario())
     assert memory.begin(START + 9) == START + 5002
 
 
-def test_without_a_folder_the_time_is_the_generation() -> None:
+def test_generation_is_the_time_without_a_state_directory() -> None:
     memory = Remembering(None)
     memory.remember(A)
     assert (memory.begin(START), memory.peers(), memory.warnings) == (START, [], [])
 
 
 @pytest.mark.parametrize("spoilt", ["", "yesterday", "-5", str(1 << 60), "\udcff"])
-def test_a_spoilt_generation_is_replaced(memory: Remembering, spoilt: str) -> None:
+def test_damaged_generation_file_is_replaced(memory: Remembering, spoilt: str) -> None:
     memory.begin(1)
     assert memory.folder is not None
     (memory.folder / "generation").write_text(spoilt, errors="surrogateescape")
@@ -109,7 +107,7 @@ def test_a_spoilt_generation_is_replaced(memory: Remembering, spoilt: str) -> No
     assert memory.names() == ["generation", "generation.damaged"]
 
 
-def test_peers_are_remembered_and_none_never_replace_some(memory: Remembering) -> None:
+def test_peers_are_saved_and_never_replaced_by_an_empty_list(memory: Remembering) -> None:
     assert memory.peers() == []
     memory.remember(A, B)
     memory.remember()
@@ -123,7 +121,7 @@ def test_peers_are_remembered_and_none_never_replace_some(memory: Remembering) -
     "spoilt",
     ["", "{", "{}", "[1]", '[["host", 1]]', '[["10.0.0.1", "x"]]', "null", "[" * 100_000, "\udcff"],
 )
-def test_what_makes_no_sense_is_told_and_never_lost(memory: Remembering, spoilt: str) -> None:
+def test_damaged_file_is_reported_and_kept(memory: Remembering, spoilt: str) -> None:
     memory.remember(A)
     assert memory.folder is not None
     for _ in range(2):
@@ -136,7 +134,7 @@ def test_what_makes_no_sense_is_told_and_never_lost(memory: Remembering, spoilt:
     assert {(memory.folder / name).read_text(errors="surrogateescape") for name in kept} == {spoilt}
 
 
-def test_what_the_first_releases_wrote_is_read_and_gets_a_version(memory: Remembering) -> None:
+def test_unversioned_file_is_read_and_migrated(memory: Remembering) -> None:
     memory.remember(B)
     assert memory.folder is not None
     (memory.folder / "peers.json").write_text('[["10.0.0.1", 7946]]')
@@ -149,7 +147,7 @@ def test_what_the_first_releases_wrote_is_read_and_gets_a_version(memory: Rememb
     assert memory.names() == ["peers.json"]
 
 
-def test_a_file_of_a_later_release_is_named_and_stays_as_it_is(memory: Remembering) -> None:
+def test_file_of_a_later_release_is_reported_and_left_unchanged(memory: Remembering) -> None:
     memory.remember(A)
     assert memory.folder is not None
     later = '{"version": 2, "nodes": {"10.0.0.1": "7946/udp"}}'
@@ -170,8 +168,8 @@ def test_a_file_of_a_later_release_is_named_and_stays_as_it_is(memory: Rememberi
     assert (memory.folder / "peers.json").read_text() == later
 
 
-def test_what_could_not_be_read_is_not_replaced(memory: Remembering) -> None:
-    """As when the disk answered too late at the start."""
+def test_file_that_could_not_be_read_is_not_overwritten(memory: Remembering) -> None:
+    """This happens when the disk answers too late during start-up."""
     memory.remember(A)
 
     async def live() -> None:
@@ -181,7 +179,7 @@ def test_what_could_not_be_read_is_not_replaced(memory: Remembering) -> None:
     assert memory.names() == ["peers.json", "peers.json.damaged"]
 
 
-def test_on_a_full_disk_the_old_files_stay_and_the_agent_starts(memory: Remembering) -> None:
+def test_full_disk_keeps_old_files_and_allows_a_start(memory: Remembering) -> None:
     memory.begin(START)
     memory.remember(A)
     assert memory.folder is not None
@@ -194,7 +192,7 @@ def test_on_a_full_disk_the_old_files_stay_and_the_agent_starts(memory: Remember
     assert ((memory.folder / "generation").read_text(), memory.peers()) == (f"{START}\n", [A])
 
 
-def test_what_a_full_disk_refused_is_saved_once_there_is_room_and_told_once(
+def test_save_is_retried_after_a_full_disk_and_reported_once(
     memory: Remembering,
 ) -> None:
     assert memory.folder is not None
@@ -202,7 +200,7 @@ def test_what_a_full_disk_refused_is_saved_once_there_is_room_and_told_once(
     (draft := memory.folder / ".peers.json.draft").symlink_to("/dev/full")
     kept = [SavedFile(PEERS, lambda: encode_peers([A]))]
 
-    async def story() -> None:
+    async def scenario() -> None:
         state = memory.state()
         for _ in range(3):
             await state.save(kept)
@@ -210,33 +208,31 @@ def test_what_a_full_disk_refused_is_saved_once_there_is_room_and_told_once(
         draft.unlink()
         await state.save(kept)
 
-    asyncio.run(story())
+    asyncio.run(scenario())
     assert memory.peers() == [A]
     assert memory.warnings == ["No space left on device"]
 
 
-def test_a_folder_that_cannot_be_made_keeps_nobody_from_starting(tmp_path: Path) -> None:
+def test_uncreatable_directory_does_not_prevent_a_start(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     memory = Remembering(tmp_path / "file" / "state")
     assert memory.begin(START) == START
     assert set(memory.warnings) == {"Not a directory"}
 
 
-def test_a_folder_that_hangs_is_waited_for_once_and_blocks_nothing(
-    memory: Remembering, virtual_loop: Any
-) -> None:
+def test_hanging_directory_is_waited_for_only_once(memory: Remembering, virtual_loop: Any) -> None:
     memory.begin(START)
     assert memory.folder is not None
     draft = memory.folder / ".peers.json.draft"
     os.mkfifo(draft)  # opening it waits for a reader
 
-    async def story() -> None:
+    async def scenario() -> None:
         state = memory.state()
         for _ in range(2):
             await state.write(PEERS, encode_peers([A]))
         assert virtual_loop.now == DISK_TIMEOUT_SECONDS
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
     assert memory.warnings == [
         f"no answer within {DISK_TIMEOUT_SECONDS:g} s",
         "an earlier call still hangs",
@@ -244,7 +240,7 @@ def test_a_folder_that_hangs_is_waited_for_once_and_blocks_nothing(
     os.close(os.open(draft, os.O_RDONLY))  # lets the thread go
 
 
-def test_tasks_that_write_at_the_same_moment_wait_for_each_other(memory: Remembering) -> None:
+def test_concurrent_writes_are_serialised(memory: Remembering) -> None:
     async def write() -> list[str]:
         state, files = (
             memory.state(),
@@ -257,7 +253,7 @@ def test_tasks_that_write_at_the_same_moment_wait_for_each_other(memory: Remembe
     assert memory.warnings == []
 
 
-def test_the_cluster_that_this_machine_joined_is_known_whichever_release_wrote_it(
+def test_joined_cluster_is_read_from_files_of_any_release(
     tmp_path: Path,
 ) -> None:
     place = AgentPaths(tmp_path, tmp_path)
@@ -273,7 +269,7 @@ def test_the_cluster_that_this_machine_joined_is_known_whichever_release_wrote_i
             assert place.read_joined_cluster() == {}
 
 
-def test_a_file_is_written_when_what_it_says_has_changed(
+def test_file_is_written_only_when_its_content_changes(
     memory: Remembering, virtual_loop: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     written: list[tuple[float, Any]] = []
@@ -281,7 +277,7 @@ def test_a_file_is_written_when_what_it_says_has_changed(
     async def write(_: StateDirectory, stored: Stored[Any], content: Any) -> None:
         written.append((virtual_loop.now, content))
 
-    async def story() -> None:
+    async def scenario() -> None:
         monkeypatch.setattr(StateDirectory, "write", write)
         keeping = asyncio.ensure_future(
             memory.state().save_periodically(
@@ -291,5 +287,5 @@ def test_a_file_is_written_when_what_it_says_has_changed(
         await asyncio.sleep(59)
         keeping.cancel()
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
     assert written == [(20, 1), (40, 2)]

@@ -1,4 +1,4 @@
-"""A part that fails costs what it does: it is told once, counted, and begins again."""
+"""Tests that failing parts are logged once, counted and restarted."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 from priomon_node.supervisor import MAX_RESTART_DELAY_SECONDS, RECOVERY_SECONDS, Supervisor
 
 
-def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any) -> None:
+def test_failing_task_restarts_with_exponential_backoff(virtual_loop: Any) -> None:
     began: list[float] = []
     said: list[dict[str, Any]] = []
 
@@ -25,7 +25,7 @@ def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any)
         beats.append(virtual_loop.now)
         await asyncio.sleep(3600)
 
-    async def story() -> None:
+    async def scenario() -> None:
         log: Any = SimpleNamespace(error=lambda kind, **fields: said.append(fields))
         supervisor = Supervisor(log)
         supervisor.start({"odd": odd, "fine": fine})
@@ -39,7 +39,7 @@ def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any)
         await supervisor.stop()
 
     beats: list[float] = []
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
     pauses = [round(after - before) for before, after in pairwise(began)]
     assert pauses[:11] == [
         1,
@@ -60,8 +60,8 @@ def test_a_part_that_fails_begins_again_after_a_growing_pause(virtual_loop: Any)
     assert said[0]["error"].__traceback__ is not None
 
 
-def test_what_has_not_failed_for_long_counts_as_well(virtual_loop: Any) -> None:
-    async def story() -> None:
+def test_part_counts_as_healthy_after_the_recovery_time(virtual_loop: Any) -> None:
+    async def scenario() -> None:
         supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))  # type: ignore[arg-type]
         supervisor.record_failure("rounds", ExceptionGroup("several", [OSError("full")]))
         assert [part["reason"] for part in supervisor.status()] == ["OSError: full"]
@@ -69,13 +69,13 @@ def test_what_has_not_failed_for_long_counts_as_well(virtual_loop: Any) -> None:
         assert supervisor.status() == []
         assert supervisor.counters() == {"failed_rounds": 1}
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())
 
 
-def test_a_look_that_fails_holds_up_no_other(virtual_loop: Any) -> None:
+def test_failing_check_does_not_block_other_checks(virtual_loop: Any) -> None:
     looked: list[float] = []
 
-    async def story() -> None:
+    async def scenario() -> None:
         supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))  # type: ignore[arg-type]
         supervisor.start(
             {}, {"odd": lambda: 1 / 0, "fine": lambda: looked.append(virtual_loop.now)}
@@ -84,4 +84,4 @@ def test_a_look_that_fails_holds_up_no_other(virtual_loop: Any) -> None:
         assert (supervisor.counters()["failed_odd"], len(looked)) == (4, 4)
         await supervisor.stop()
 
-    virtual_loop.run_until_complete(story())
+    virtual_loop.run_until_complete(scenario())

@@ -1,6 +1,4 @@
-"""From nothing to three machines that see each other, with one pasted line each: real programs in
-network namespaces.
-"""
+"""Forms a cluster of three with `up` and `join`, using real agents in network namespaces."""
 
 from __future__ import annotations
 
@@ -19,12 +17,12 @@ NAMES = ("web-1", "web-2", "web-3")
 
 @pytest.fixture
 def machines(tmp_path: Path) -> Iterator[list[Machine]]:
-    """Three machines on one switch."""
+    """Yield three machines on one switch."""
     with on_one_switch(tmp_path, NAMES) as machines:
         yield machines
 
 
-def test_a_pasted_line_makes_a_machine_join(machines: list[Machine]) -> None:
+def test_machines_join_with_the_printed_command(machines: list[Machine]) -> None:
     began = time.monotonic()
     first, fresh, running = machines
     for machine in (first, running):

@@ -1,4 +1,4 @@
-"""Tasks of an agent that come round again and again do so together."""
+"""Tests that an idle agent's periodic tasks share their wake-ups."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.support.virtual_cluster import VirtualCluster, VirtualLoop, call_each
 
 
 @pytest.mark.parametrize("seconds", [0.1, 1.0, 2.5])
-def test_tasks_that_began_at_different_times_wake_up_together_with_the_agent(
+def test_tasks_started_at_different_times_wake_up_together(
     virtual_loop: VirtualLoop, seconds: float
 ) -> None:
     woken: dict[float, list[int]] = {}
@@ -41,7 +41,7 @@ def test_tasks_that_began_at_different_times_wake_up_together_with_the_agent(
     assert len(woken) < 53
 
 
-def test_an_agent_at_rest_is_looked_after_when_it_wakes_up_to_sample(
+def test_periodic_checks_coincide_with_sampling(
     virtual_loop: VirtualLoop,
 ) -> None:
     cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
@@ -60,13 +60,10 @@ def test_an_agent_at_rest_is_looked_after_when_it_wakes_up_to_sample(
 
 
 @pytest.mark.parametrize(("doing", "most"), [("_wake", 150), ("datagram_received", 100)])
-def test_a_node_at_rest_passes_few_functions(
+def test_idle_node_calls_few_functions(
     virtual_loop: VirtualLoop, monkeypatch: pytest.MonkeyPatch, doing: str, most: int
 ) -> None:
-    """On a machine at rest nothing is in the processor's caches, so each function costs.
-
-    As plain Python there are more than compiled.
-    """
+    """An idle machine has cold CPU caches, so every call costs. Uncompiled code makes more."""
     work, passed = getattr(Agent, doing), list[int]()
 
     def count(frame: object, event: str, argument: object) -> None:

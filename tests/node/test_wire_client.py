@@ -1,4 +1,4 @@
-"""A program of other people, written from docs/wire.md alone, asks a node what it knows."""
+"""Queries a node with a client that is written from docs/wire.md alone."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ PROBE = 4
 BOUNDS = (5, 2, 2, 1)  # of cpu, memory, network and storage
 
 
-def test_a_digest_of_nothing_is_answered_with_everything(virtual_loop: Any) -> None:
+def test_empty_digest_is_answered_with_the_full_state(virtual_loop: Any) -> None:
     cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1", "n2")
     cluster.until(cluster.all_alive, 10)

@@ -1,4 +1,4 @@
-"""Calls that may block: their results and errors arrive, and one that hangs costs its worker alone."""
+"""Tests for `Worker`, which runs blocking calls in a thread."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ def fail() -> None:
     raise LookupError("none")
 
 
-def test_results_and_errors_come_back() -> None:
-    async def story() -> None:
+def test_results_and_errors_are_returned() -> None:
+    async def scenario() -> None:
         worker = Worker()
         assert await worker.call(threading.current_thread) is not threading.main_thread()
         with pytest.raises(LookupError, match="none"):
             await worker.call(fail)
         assert await worker.call(lambda: 7) == 7
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
-def test_calls_share_a_thread_that_ends_with_the_worker() -> None:
-    async def story() -> None:
+def test_calls_share_one_thread_that_exits_with_the_worker() -> None:
+    async def scenario() -> None:
         worker = Worker()
         threads = {await worker.call(threading.get_ident) for _ in range(9)}
         before = _count()
@@ -36,16 +36,16 @@ def test_calls_share_a_thread_that_ends_with_the_worker() -> None:
         until(lambda: _count() < before)
         assert len(threads) == 1
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
-def test_a_machine_without_room_for_a_thread_is_told_and_the_next_call_tries_again(
+def test_failure_to_start_a_thread_raises_and_is_retried(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def refuse(*_: object) -> None:
         raise RuntimeError("can't start new thread")
 
-    async def story() -> None:
+    async def scenario() -> None:
         worker = Worker()
         with monkeypatch.context() as full:
             full.setattr("priomon_node.concurrency.start_new_thread", refuse)
@@ -55,10 +55,10 @@ def test_a_machine_without_room_for_a_thread_is_told_and_the_next_call_tries_aga
         monkeypatch.setattr("priomon_node.concurrency.start_new_thread", refuse)
         assert await worker.call(lambda: 8) == 8
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
-def test_a_call_that_hangs_is_left_alone_and_the_loop_ends_without_it() -> None:
+def test_hanging_call_does_not_block_the_event_loop_from_exiting() -> None:
     free, entered, left = threading.Event(), threading.Event(), threading.Event()
 
     def hang() -> None:
@@ -66,7 +66,7 @@ def test_a_call_that_hangs_is_left_alone_and_the_loop_ends_without_it() -> None:
         free.wait()
         left.set()
 
-    async def story() -> None:
+    async def scenario() -> None:
         worker = Worker()
         call = asyncio.ensure_future(worker.call(hang))
         await asyncio.sleep(0)
@@ -74,7 +74,7 @@ def test_a_call_that_hangs_is_left_alone_and_the_loop_ends_without_it() -> None:
         with pytest.raises(OSError, match="an earlier call still hangs"):
             await worker.call(lambda: 7)
 
-    asyncio.run(story())
+    asyncio.run(scenario())
     assert not left.is_set()
     free.set()
     assert left.wait(20)

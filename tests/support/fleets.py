@@ -1,9 +1,9 @@
-"""Random fleets of agents in virtual time: `python -m tests.support.fleets --seeds 1..1000`.
+"""Runs random fleets of agents in virtual time: `python -m tests.support.fleets --seeds 1..1000`.
 
-Every machine has metrics and tags of its own, some run an older release, some can only call out.
-For a while metrics and tags change, machines crash, restart and get other addresses, and datagrams
-are lost. Then all have to see of each other what each one measures, under the right names and
-units, with its tags.
+Each machine has its own metrics and tags. Some run an older release, and some are behind NAT. For a
+while, metrics and tags change, machines crash, restart and change addresses, and datagrams are
+lost. Afterwards, every machine must see every other machine's metrics with the right names, units
+and tags.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ OWN = (
 
 
 class Fleet(VirtualCluster):
-    """See the top of this file."""
+    """A virtual cluster of randomly configured machines."""
 
     def __init__(self, loop: VirtualLoop, seed: int) -> None:
         super().__init__(loop)
@@ -79,7 +79,7 @@ class Fleet(VirtualCluster):
         super().crash(name)
 
     def begin(self, name: str) -> None:
-        """Start a machine, for the first time or again."""
+        """Start or restart a machine."""
         self.generations[name] = self.generations.get(name, 0) + 1_000
         self.start(
             name,
@@ -90,7 +90,7 @@ class Fleet(VirtualCluster):
         self.change(name)
 
     def change(self, name: str) -> None:
-        """Give a machine other metrics and tags."""
+        """Give a machine new metrics and tags."""
         random = self.random
         metrics = [*(BUILT_IN if random.random() < 0.7 else random.sample(BUILT_IN, 2))]
         metrics += random.sample([LOAD, SWAP, TEMPERATURE], random.randint(0, 3)) + random.sample(
@@ -107,7 +107,7 @@ class Fleet(VirtualCluster):
         )
 
     def disturb(self) -> None:
-        """Let something happen."""
+        """Apply one random change or fault."""
         name = self.random.choice([*self.agents])
         match self.random.choice(["change", "change", "measure", "restart", "crash"]):
             case "change":
@@ -123,7 +123,7 @@ class Fleet(VirtualCluster):
                 self.crash(name)
 
     def disagreement(self) -> str:
-        """The first thing that a machine sees otherwise than it is, empty if there is none."""
+        """Describe the first wrong view that any machine has, or return ""."""
         for observer, agent in self.agents.items():
             for name, other in self.agents.items():
                 nodes = [node for node in machines.describe_nodes(agent) if node["name"] == name]
@@ -153,7 +153,7 @@ class Fleet(VirtualCluster):
 
 
 def check_fleet(seed: int) -> str:
-    """What is wrong in the fleet of a seed, empty if nothing is."""
+    """Run the fleet for one seed. Return a description of what went wrong, or ""."""
     loop = VirtualLoop()
     asyncio.set_event_loop(loop)
     try:

@@ -1,8 +1,6 @@
-"""A member that says whatever the format allows: of itself, of others, and of nodes that do not
-exist.
+"""A fuzzer for arbitrary well-formed messages about itself, real nodes and invented nodes.
 
-docs/wire.md describes the messages. This writes their bytes by itself, because wire.py writes only
-what a node may mean.
+It encodes the messages of docs/wire.md itself, because the real encoder produces only honest ones.
 """
 
 from __future__ import annotations
@@ -82,7 +80,7 @@ TEXTS = (
 
 
 class Liar:
-    """Knows the nodes `others`, and is itself at `own`."""
+    """A lying node with the identity `own` that knows the nodes `others`."""
 
     def __init__(self, random: Random, own: Identity, others: Sequence[Identity]) -> None:
         self._random = random
@@ -107,11 +105,11 @@ class Liar:
         ]
 
     def says(self) -> bytes:
-        """A datagram."""
+        """Return a random datagram."""
         random = self._random
         match random.randrange(40):
             case 0:
-                return sightings.FORMAT + random.choice(
+                return probes.FORMAT + random.choice(
                     (b"", random.randbytes(12), random.randbytes(12) + b"\2", random.randbytes(19))
                 )
             case 1:
@@ -160,7 +158,7 @@ class Liar:
         )
 
     def _number(self, most: int) -> int:
-        """From 1 to `most`, mostly small or very large."""
+        """Return a number from 1 to `most`, usually a very small or very large one."""
         random = self._random
         return random.choice(
             (1, 2, random.randint(1, min(most, 300)), random.randint(1, most), most - 1, most)
@@ -202,7 +200,7 @@ class Liar:
         )
 
     def _about(self) -> str:
-        """What a node says of itself."""
+        """Return a random node description."""
         random = self._random
         metrics = {}
         for _ in range(random.choice((0, 1, 4, 40))):
@@ -229,7 +227,7 @@ class Liar:
         return "\n".join(filter(None, (text, more)))
 
     def _identity(self) -> Identity:
-        """Somebody, as `own` says he is."""
+        """Return a random identity for a real or invented node."""
         random = self._random
         while True:
             one = random.choice((self._own, *self._others, *self._invented[-3:]))
@@ -445,7 +443,7 @@ class Liar:
         return bytes(out)
 
     def _rule(self) -> str:
-        """A rule for the alerts of all machines."""
+        """Return a random shared alert rule."""
         random = self._random
         values: Sequence[Any] = (
             "nan",

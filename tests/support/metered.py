@@ -1,14 +1,13 @@
-"""Real agents on metered lines: `python tests/support/metered.py --minutes 60`.
+"""Runs real agents with data budgets: `python -m tests.support.metered --minutes 60`.
 
-Twenty agents with a data budget run on this machine, and now and then a value of one of them
-crosses its alarm. The run fails when
+Twenty agents run on this machine, and periodically one of their values crosses its alarm threshold.
+The run fails if:
 
-- an agent spends more than its budget gives for the time after everybody has joined,
-- an alarm is not known to all others within a minute,
-- the agents have counted anything else than the network interface.
+- an agent exceeds its share of the budget for the time after all have joined,
+- an alarm does not reach all agents within a minute, or
+- the agents' byte counts differ from those of the network interface.
 
-It runs in a network namespace of its own, so it needs Linux with `unshare`, `ip` and `nft`, but not
-root.
+It uses its own network namespace, so it needs Linux with `unshare`, `ip` and `nft`, but not root.
 """
 
 from __future__ import annotations
@@ -43,7 +42,7 @@ metrics:
 
 
 class Fleet:
-    """The agents, which live in `folder`."""
+    """The agent processes, whose files are in `folder`."""
 
     def __init__(self, agents: int, data: str, folder: Path) -> None:
         self.hosts = [f"127.0.1.{number + 1}" for number in range(agents)]
@@ -84,27 +83,27 @@ class Fleet:
                 )
 
     def ask(self, number: int, path: str) -> Any:
-        """What an agent answers."""
+        """Return an agent's response to an HTTP request."""
         with urlopen(f"http://{self.hosts[number]}:{HTTP}{path}", timeout=10) as answer:
             return json.load(answer)
 
     def spent(self) -> list[int]:
-        """Bytes that each agent has counted."""
+        """Return the bytes that each agent has counted."""
         return [
             self.ask(number, "/v1/status")["data"]["spent_bytes"]
             for number in range(len(self.hosts))
         ]
 
     def knows(self, number: int, name: str, jobs: float) -> bool:
-        """Whether an agent shows a queue as it is."""
+        """Return whether an agent shows the current value of a queue."""
         (node,) = self.ask(number, f"/v1/nodes/{name}")["nodes"]
         value = node["metrics"]["queue"]["value"]
         return value is not None and (value >= 100) == (jobs >= 100)
 
     def alarm(self, number: int) -> float | None:
-        """Let the queue of an agent cross its alarm.
+        """Raise an agent's queue above its alarm threshold.
 
-        Returns the seconds until all know, None if that takes too long.
+        Return the seconds until all agents know, or None after a timeout.
         """
         jobs = 5 if self.queues[number].read_text() == "500" else 500
         self.queues[number].write_text(str(jobs))
@@ -114,7 +113,7 @@ class Fleet:
         )
 
     def close(self) -> None:
-        """End all agents."""
+        """Stop all agents."""
         for process in self.processes:
             process.terminate()
         for process in self.processes:
@@ -122,10 +121,7 @@ class Fleet:
 
 
 def until(condition: Callable[[], bool], patience: float) -> float | None:
-    """Wait for a condition.
-
-    Returns the seconds that it took, None if it did not come true in time.
-    """
+    """Wait for a condition. Return the seconds that it took, or None after a timeout."""
     began = time.monotonic()
     while not condition():
         if time.monotonic() - began > patience:
@@ -135,9 +131,7 @@ def until(condition: Callable[[], bool], patience: float) -> float | None:
 
 
 def on_line() -> int:
-    """Bytes of all datagrams so far at the interface, once for their sender and once for who
-    receives them.
-    """
+    """Return the bytes at the interface so far, counted for both sender and receiver."""
     listed = json.loads(
         subprocess.run(["nft", "--json", "list", "ruleset"], capture_output=True, check=True).stdout
     )
@@ -147,7 +141,7 @@ def on_line() -> int:
 
 
 def run(fleet: Fleet, minutes: float, data: str) -> list[str]:
-    """Watch the agents for some time. Returns what went wrong."""
+    """Observe the agents for a while, and return the failures."""
     faults, random, alarms = [], Random(1), []
     budget = load({"data": data}, {"PRIOMON_NAME": "x"})[0].data or 0
     size = len(fleet.hosts)
@@ -195,7 +189,7 @@ def run(fleet: Fleet, minutes: float, data: str) -> list[str]:
 
 
 def main() -> None:
-    """Run in a namespace of its own, and exit with 1 if anything went wrong."""
+    """Run in a new network namespace, and exit with 1 on any failure."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").split("\n\n")[0])
     parser.add_argument("--minutes", type=float, default=60.0)
     parser.add_argument("--agents", type=int, default=20)

@@ -20,9 +20,9 @@ from tests.support.virtual_cluster import VirtualCluster, call_each_second
 
 
 class MovingCluster(VirtualCluster):
-    """Agents with their usual periods that follow their machines.
+    """Agents with default settings and an `AddressTracker` each.
 
-    `behind` a router, a machine does not see its public address.
+    `behind` maps the names of machines behind NAT to their private addresses.
     """
 
     def __init__(self, loop: Any, count: int) -> None:
@@ -57,7 +57,7 @@ class MovingCluster(VirtualCluster):
         ]
 
     def known_at(self, name: str, place: Address) -> bool:
-        """Whether all others know the machine there."""
+        """Return whether all agents see the machine alive at this address."""
         seen = [
             node
             for other in self.agents.values()
@@ -69,9 +69,9 @@ class MovingCluster(VirtualCluster):
         ) and len(seen) == len(self.agents)
 
     def lie(self, name: str, place: Address) -> None:
-        """Let an agent tell all others that it sees them there."""
-        sightings = self.agents[name].nat_probes
-        truth = sightings.receive
+        """Make an agent answer every NAT probe with this address."""
+        probes = self.agents[name].nat_probes
+        truth = probes.receive
 
         def lie(data: bytes, source: Address) -> list[tuple[Address, bytes]]:
             lies = truth(data, place)

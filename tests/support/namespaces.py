@@ -1,6 +1,4 @@
-"""Machines of their own, as far as network and files are concerned: network namespaces on one
-switch, where real programs run.
-"""
+"""Simulates separate machines with network namespaces, in which tests run real commands."""
 
 from __future__ import annotations
 
@@ -25,7 +23,7 @@ def run_as_root(*words: str) -> None:
 
 
 class Machine:
-    """One of them. People type `priomon` there."""
+    """A machine with its own network namespace, configuration and state directory."""
 
     def __init__(self, folder: Path, space: str, name: str) -> None:
         self._space, self._programs, self.name = space, list[subprocess.Popen[str]](), name
@@ -47,7 +45,7 @@ class Machine:
         self._environment = clean | own | {"PATH": f"{program.parent}:{clean['PATH']}"}
 
     def start(self, line: str) -> subprocess.Popen[str]:
-        """Start what a person types into a shell."""
+        """Start a shell command on the machine."""
         words = ["ip", "netns", "exec", self._space, "sh", "-c", f"exec {line}"]
         self._programs.append(
             subprocess.Popen(
@@ -61,18 +59,18 @@ class Machine:
         return self._programs[-1]
 
     def ip(self, line: str) -> None:
-        """Change the machine's network."""
+        """Run an `ip` command in the machine's namespace."""
         run_as_root("ip", "-n", self._space, *line.split())
 
     def run(self, line: str) -> str:
-        """What a command prints."""
+        """Run a shell command, assert that it succeeds, and return its output."""
         program = self.start(line)
         out, errors = program.communicate(timeout=PATIENCE)
         assert program.returncode == 0, errors
         return out
 
     def nodes(self) -> dict[str, Any]:
-        """All machines that it knows, by name; none while its agent starts."""
+        """Return the nodes that the agent knows by name, or none while it is starting."""
         program = self.start("priomon nodes --json")
         out, _ = program.communicate(timeout=PATIENCE)
         return (
@@ -82,7 +80,7 @@ class Machine:
         )
 
     def node_states(self) -> dict[str, Any]:
-        """The states of all machines that it knows, by name."""
+        """Return the state of each node that the agent knows, by name."""
         return {name: node["state"] for name, node in self.nodes().items()}
 
     def stop(self) -> None:
@@ -92,7 +90,7 @@ class Machine:
 
 
 class Namespaces:
-    """Network namespaces, with links between them, and the machines in some of them."""
+    """A set of network namespaces, the links between them, and their machines."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -100,7 +98,7 @@ class Namespaces:
         self._machines: list[Machine] = []
 
     def add_namespace(self) -> str:
-        """A new one; skips the test where that is impossible."""
+        """Create a namespace, or skip the test if that is impossible."""
         space = f"priomon-{os.getpid()}-{len(self._made)}"
         try:
             run_as_root("ip", "netns", "add", space)
@@ -114,12 +112,12 @@ class Namespaces:
         run_as_root("ip", "-n", space, *line.split())
 
     def add_switch(self, space: str, name: str = "switch") -> None:
-        """Let a namespace join all that is linked to it."""
+        """Create a bridge in a namespace."""
         self.ip(space, f"link add {name} type bridge")
         self.ip(space, f"link set {name} up")
 
     def link(self, space: str, to: str, address: str, switch: str = "switch") -> None:
-        """Give a namespace an interface with this address, joined to a switch in another one."""
+        """Connect a namespace to a bridge in the namespace `to`, and assign it an address."""
         port = f"port{self._made.index(space)}"
         self.ip(to, f"link add {port} type veth peer name eth0 netns {space}")
         self.ip(to, f"link set {port} master {switch} up")
@@ -139,7 +137,7 @@ class Namespaces:
 
 @contextmanager
 def namespaces(folder: Path) -> Iterator[Namespaces]:
-    """A place to make some. Skips the test where that is impossible."""
+    """Yield an empty `Namespaces` and clean it up. Skip the test without root and iproute2."""
     if os.geteuid() or not shutil.which("ip"):
         pytest.skip("needs root and iproute2")
     made = Namespaces(folder)
@@ -151,7 +149,7 @@ def namespaces(folder: Path) -> Iterator[Namespaces]:
 
 @contextmanager
 def on_one_switch(folder: Path, names: Sequence[str]) -> Iterator[list[Machine]]:
-    """Machines with the addresses 10.0.0.1, 10.0.0.2 and so on."""
+    """Yield machines with the addresses 10.0.0.1, 10.0.0.2 and so on."""
     with namespaces(folder) as network:
         network.add_switch(switch := network.add_namespace())
         machines = []
@@ -165,10 +163,10 @@ def on_one_switch(folder: Path, names: Sequence[str]) -> Iterator[list[Machine]]
 def behind_routers(
     folder: Path, server: str, offices: Sequence[Sequence[str]]
 ) -> Iterator[list[Machine]]:
-    """A server at 203.0.113.1, and the machines of offices, each behind a router that lets nothing
-    in but answers.
+    """Yield a server at 203.0.113.1, followed by the machines of several offices.
 
-    All offices have the same private addresses.
+    Each office is behind a NAT router that lets only replies in. All use the same private
+    addresses.
     """
     if not shutil.which("nft"):
         pytest.skip("needs nftables")

@@ -1,9 +1,8 @@
-"""Two offices behind routers, and a server that everybody reaches: `python -m tests.support.offices
---minutes 60`.
+"""Runs two offices behind NAT and a public server: `python -m tests.support.offices --minutes 60`.
 
-All are real programs in network namespaces, so it needs root, `ip` and `nft`. Tells how soon all
-know all, then every five minutes what each machine sends and receives at its interface, and how
-often anybody was suspected or taken for dead.
+The agents are real processes in network namespaces, so this needs root, `ip` and `nft`. It prints
+how soon all machines know each other. Then, every five minutes, it prints each machine's traffic
+and the number of suspicions and deaths.
 """
 
 from __future__ import annotations
@@ -26,10 +25,7 @@ STEP = 300  # seconds
 
 @contextmanager
 def offices(folder: Path) -> Iterator[list[Machine]]:
-    """The machines, the server first, once all know all.
-
-    Each logs to a file with its name in `folder`.
-    """
+    """Yield the machines, server first, once all know each other. Their logs are in `folder`."""
     with behind_routers(folder, "server", OFFICES) as machines:
         server = machines[0]
         server.start(f"priomon up --log-format text 2> {folder}/server.log")
@@ -48,7 +44,7 @@ def offices(folder: Path) -> Iterator[list[Machine]]:
 
 
 def accusations(folder: Path) -> list[str]:
-    """What the logs say of nodes that were suspected or taken for dead."""
+    """Return the log lines about suspected or dead nodes."""
     lines = (line for log in folder.glob("*.log") for line in log.read_text().splitlines())
     return [line for line in lines if "node died" in line or "node suspected" in line]
 

@@ -1,4 +1,4 @@
-"""Ports that stay free while other tests run."""
+"""Allocates ports that stay free while other tests run."""
 
 from __future__ import annotations
 
@@ -11,10 +11,7 @@ PORTS = range(26_000, 32_000)
 
 
 def free_port() -> int:
-    """A port that is free for TCP and UDP at every address.
-
-    No test gets it again while this process lives.
-    """
+    """Return a port that is free for TCP and UDP. This process never returns it again."""
     for port in PORTS:
         with suppress(OSError), ExitStack() as unless_free:
             claim = unless_free.enter_context(socket.socket(socket.AF_UNIX))

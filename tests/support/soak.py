@@ -1,18 +1,15 @@
-"""Agents under fire: `python tests/support/soak.py --minutes 60`.
+"""A soak test with fault injection: `python -m tests.support.soak --minutes 60`.
 
-Thirty agents on this machine lose 20 % of their datagrams while processes are killed, paused and
-restarted, the disk that holds their state fills up, and strangers as well as holders of the key
-send hostile datagrams. Meanwhile everybody's /healthz is compared with what the others see. The run
-fails when
+Thirty agents run on this machine with 20% packet loss. Processes are killed, paused and restarted,
+the state disk fills up, and malformed datagrams arrive with and without the key. Each agent's
+/healthz is compared with how its peers see it. The run fails if:
 
-- an agent ends by itself,
-- an agent calls itself healthy while most of the others have not heard from it for a while, or the
-  other way round,
-- memory grows: an agent that was never restarted uses over 5 % more at the end than after five
-  minutes.
+- an agent exits by itself,
+- an agent reports itself healthy while most peers have not heard from it, or vice versa, or
+- an agent that was never restarted uses over 5% more memory at the end than after five minutes.
 
-It runs in a network and mount namespace of its own, so it needs Linux with `unshare`, `ip` and
-`nft`, but not root.
+It uses its own network and mount namespaces, so it needs Linux with `unshare`, `ip` and `nft`, but
+not root.
 """
 
 from __future__ import annotations
@@ -60,10 +57,7 @@ DISK = 256  # KiB for the state of half of the agents
 
 @dataclass
 class Agent:
-    """One process and what is known of it.
-
-    `since` is when it was last started, paused or resumed (monotonic seconds).
-    """
+    """One agent process. `since` is the monotonic time of its last start, pause or resume."""
 
     number: int
     process: subprocess.Popen[bytes]
@@ -84,7 +78,7 @@ class Agent:
 
 
 class Soak:
-    """Runs the agents, harms them, and takes note of what must not happen in `faults`."""
+    """Runs the agents, injects faults, and collects violations in `faults`."""
 
     def __init__(self, agents: int, minutes: float, seed: int, folder: Path) -> None:
         self.random = Random(seed)
@@ -128,12 +122,12 @@ class Soak:
             return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def fault(self, what: str) -> None:
-        """Take note of something that must not happen."""
+        """Record a violation."""
         self.faults.append(f"{time.monotonic() - self.began:.0f} s: {what}")
         print("FAULT", self.faults[-1], flush=True)
 
     async def run(self) -> None:
-        """Run to the end of the time given."""
+        """Run for the configured duration."""
         parts = (self._harm(), self._fill_disk(), self._attack(), self._judge(), self._report())
         tasks = [asyncio.create_task(part) for part in parts]
         done, _ = await asyncio.wait(
@@ -148,8 +142,9 @@ class Soak:
     # What is done to the agents
 
     async def _harm(self) -> None:
-        """Kill, pause or restart somebody every few seconds; a third is never restarted, so that
-        its memory can be compared.
+        """Kill, pause or restart an agent every few seconds.
+
+        A third of the agents are never restarted, so that their memory growth can be measured.
         """
         await asyncio.sleep(20)
         while True:
@@ -186,7 +181,7 @@ class Soak:
         agent.paused, agent.since = False, time.monotonic()
 
     async def _fill_disk(self) -> None:
-        """Fill the disk that holds the state of half of the agents, and free it again."""
+        """Repeatedly fill and free the disk that holds the state of half of the agents."""
         blob = self.disk / "blob"
         while True:
             await asyncio.sleep(self.random.uniform(20, 60))
@@ -198,7 +193,7 @@ class Soak:
             blob.unlink()
 
     async def _attack(self) -> None:
-        """Send hostile datagrams: 40 a second from strangers, 20 from somebody who has the key."""
+        """Send malformed datagrams to the agents: 40 per second without the key, and 20 with it."""
         loop = asyncio.get_running_loop()
         transport, _ = await loop.create_datagram_endpoint(
             asyncio.DatagramProtocol, local_addr=("127.0.2.1", 0)
@@ -219,9 +214,7 @@ class Soak:
                 self.deeds["hostile datagram"] += 1
 
     def _hostile(self) -> Iterator[bytes]:
-        """Payloads that no honest agent sends: nodes introduced to nobody, an address as text,
-        calls of nobody, changed bytes.
-        """
+        """Generate payloads that no honest agent sends, such as unknown senders or corrupted bytes."""
         codec, random = Codec("priomon"), self.random
         while True:
             me, victim = random.getrandbits(32), self.keys.get(random.choice(self.agents).name, 0)
@@ -255,9 +248,7 @@ class Soak:
     # What is looked at
 
     async def _judge(self) -> None:
-        """Compare what every agent says of itself with what witnesses see of it, about once a
-        second.
-        """
+        """Compare each agent's own health with its peers' view of it, about once a second."""
         while True:
             await asyncio.sleep(1)
             for agent in self.agents:
@@ -285,7 +276,7 @@ class Soak:
                 self._compare(agent, views)
 
     def _compare(self, agent: Agent, views: list[dict[str, Any]]) -> None:
-        """An agent and its neighbours may differ for as long as news and detection take, no longer."""
+        """Record a violation if an agent and its peers disagree for longer than detection takes."""
         seen = [self._sees(view, agent.name) for view in views]
         now = time.monotonic()
         if not seen or agent.healthy == (2 * sum(seen) > len(seen)):
@@ -323,7 +314,7 @@ class Soak:
         return None
 
     async def _report(self) -> None:
-        """Print a line a minute, and take note of memory."""
+        """Print one line per minute, and record memory usage."""
         while True:
             await asyncio.sleep(min(60, max(5, (self.until - self.began) / 10)))
             now = time.monotonic()
@@ -351,9 +342,7 @@ class Soak:
         return psutil.Process(agent.process.pid).memory_full_info().uss / 2**20
 
     def growth(self) -> list[tuple[str, float, float]]:
-        """Name and memory (MiB) after five minutes and at the end, of the agents that were never
-        restarted.
-        """
+        """Return the memory (MiB) after five minutes and at the end, for agents never restarted."""
         found = []
         for agent in self.agents:
             warm = [memory for age, memory in agent.memory if age >= WARM]
@@ -362,7 +351,7 @@ class Soak:
         return found
 
     def close(self) -> None:
-        """End all agents."""
+        """Stop all agents."""
         for agent in self.agents:
             agent.process.kill()
         for agent in self.agents:
@@ -371,7 +360,7 @@ class Soak:
 
 
 def main() -> None:
-    """Run in a namespace of its own, and exit with 1 if anything went wrong."""
+    """Run in new namespaces, and exit with 1 on any violation."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").split("\n\n")[0])
     parser.add_argument("--minutes", type=float, default=60.0)
     parser.add_argument("--agents", type=int, default=30)

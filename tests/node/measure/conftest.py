@@ -1,4 +1,4 @@
-"""A machine as files: what /proc and /sys hold."""
+"""Fixtures for the tests of collectors."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -10,7 +10,7 @@ from tests.support.fake_sysfs import WriteFiles
 
 @pytest.fixture
 def machine(tmp_path: Path) -> WriteFiles:
-    """Writes files below the root of a machine, and returns the root."""
+    """Return a function that writes files into a fake root directory and returns that directory."""
 
     def put(files: Mapping[str, object]) -> Path:
         for name, content in files.items():

@@ -1,4 +1,4 @@
-"""The charge of what supplies the machine."""
+"""Tests for the battery collector."""
 
 import math
 
@@ -9,7 +9,7 @@ from tests.support.fake_sysfs import WriteFiles
 SUPPLIES = "sys/class/power_supply"
 
 
-def test_the_emptiest_battery_of_the_machine_counts(machine: WriteFiles) -> None:
+def test_lowest_system_battery_is_reported(machine: WriteFiles) -> None:
     root = machine(
         {
             f"{SUPPLIES}/AC/type": "Mains",
@@ -31,7 +31,7 @@ def test_the_emptiest_battery_of_the_machine_counts(machine: WriteFiles) -> None
     assert battery.read(0) == {"battery": 40}
 
 
-def test_an_empty_bay_and_one_that_counts_on_while_it_is_full(machine: WriteFiles) -> None:
+def test_empty_bay_is_ignored_and_charge_is_capped_at_100(machine: WriteFiles) -> None:
     bays = {
         "BAT0": {"type": "Battery", "present": 0, "capacity": 0},
         "BAT1": {"type": "Battery", "present": 1, "capacity": 102},
@@ -46,7 +46,7 @@ def test_an_empty_bay_and_one_that_counts_on_while_it_is_full(machine: WriteFile
     assert Battery(root).read(0) == {"battery": 100}
 
 
-def test_one_that_is_taken_out_is_not_measured(machine: WriteFiles) -> None:
+def test_removed_battery_is_not_measured(machine: WriteFiles) -> None:
     battery = Battery(
         root := machine({f"{SUPPLIES}/BAT0/type": "Battery", f"{SUPPLIES}/BAT0/capacity": 70})
     )

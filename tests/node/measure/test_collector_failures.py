@@ -1,4 +1,4 @@
-"""Whatever a collector does, the others are read; and what is missing has a reason."""
+"""Tests that a failing collector gives a reason and does not affect other collectors."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.until import until
 
 
 class Kernel(Collector):
-    """Says what `said` has."""
+    """A collector that returns the readings in `said`."""
 
     measures = (LOAD, GPU)
     is_quick = True
@@ -33,7 +33,7 @@ class Kernel(Collector):
 
 
 class Card(Collector):
-    """A driver that hangs until `repaired` is set."""
+    """A collector that hangs until `repaired` is set."""
 
     measures = (TEMPERATURE,)
     repaired = Event()
@@ -78,7 +78,7 @@ ALL = {"load", "gpu", "battery"}
         ({}, {}),
     ],
 )
-def test_a_failure_costs_what_it_concerns(
+def test_failure_affects_only_its_own_metrics(
     machine: Machine, monkeypatch: pytest.MonkeyPatch, said: object, missing: dict[str, str]
 ) -> None:
     machine.read(SECOND, ALL)
@@ -90,14 +90,14 @@ def test_a_failure_costs_what_it_concerns(
     assert machine.values.keys().isdisjoint(missing)
 
 
-def test_only_what_is_wanted_is_read(machine: Machine) -> None:
+def test_only_collectors_of_wanted_metrics_are_read(machine: Machine) -> None:
     machine.read(SECOND, {"load"})
     assert machine.values == {"load": 1, "gpu": 5}
     machine.read(SECOND, ALL, quick=False)
     assert machine.values == {"load": 1, "gpu": 5, "battery": 1}
 
 
-def test_a_driver_that_hangs_holds_up_nothing_else(
+def test_hanging_collector_does_not_block_others(
     machine: Machine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(machine, "_worker", TimedWorker(0.2))

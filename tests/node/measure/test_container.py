@@ -1,4 +1,4 @@
-"""Limits of control groups: which count, limits that change, and the shares that follow."""
+"""Tests for cgroup limits, and for CPU and memory usage relative to them."""
 
 from pathlib import Path
 
@@ -25,7 +25,7 @@ def group(
     current: int = 0,
     cache: int = 0,
 ) -> None:
-    """A group of version 2; `usage` in microseconds."""
+    """Write the files of a v2 cgroup. `usage` is in microseconds."""
     put(folder, cpu__max=cpu, cpu__stat=f"usage_usec {usage}\nuser_usec 0", memory__max=memory)
     put(
         folder,
@@ -36,7 +36,7 @@ def group(
 
 @pytest.fixture
 def root(tmp_path: Path) -> Path:
-    """The folder of the control groups of a machine with four cores and 8 GiB."""
+    """Return the cgroup directory of a machine with four cores and 8 GiB."""
     put(tmp_path / "sys/fs/cgroup", cgroup__controllers="cpu memory")
     put(tmp_path / "proc/self", cgroup="an odd line\n0::/pod/agent")
     put(
@@ -55,13 +55,13 @@ def of(root: Path) -> Container:
     return Container(machine(root))
 
 
-def test_version_2(root: Path) -> None:
+def test_cgroup_v2_limits_and_usage_are_read(root: Path) -> None:
     group(root / "pod" / "agent", "150000 100000", 2_500_000, str(GIB), 700, 200)
     assert of(root).cpu() == CgroupUsage(2.5, 1.5)
     assert of(root).memory() == CgroupUsage(500, GIB)
 
 
-def test_the_smallest_limit_counts_and_use_is_of_its_group(root: Path) -> None:
+def test_smallest_limit_applies_with_the_usage_of_its_cgroup(root: Path) -> None:
     group(root / "pod", "100000 100000", 9_000_000, "max", 5000)
     group(root / "pod" / "agent", "200000 100000", 1_000_000, str(GIB), 700)
     assert of(root).cpu() == CgroupUsage(9.0, 1.0)
@@ -72,7 +72,7 @@ def test_the_smallest_limit_counts_and_use_is_of_its_group(root: Path) -> None:
     ("quota", "cpus", "cores"),
     [("max 100000", "0-1,5", 3.0), ("150000 100000", "7", 1.0), ("50000 100000", "0-3", 0.5)],
 )
-def test_a_set_of_cores_is_a_limit_too(root: Path, quota: str, cpus: str, cores: float) -> None:
+def test_cpuset_counts_as_a_cpu_limit(root: Path, quota: str, cpus: str, cores: float) -> None:
     own = root / "pod" / "agent"
     group(root / "pod", usage=9_000_000)
     group(own, quota, usage=1_000_000)
@@ -81,8 +81,8 @@ def test_a_set_of_cores_is_a_limit_too(root: Path, quota: str, cpus: str, cores:
     assert of(root).cpu() == CgroupUsage(1.0, cores)
 
 
-def test_inside_a_container_the_root_is_the_group(root: Path) -> None:
-    """The path in /proc is the host's, and only the container's own group is mounted."""
+def test_root_cgroup_is_used_inside_a_container(root: Path) -> None:
+    """/proc shows the host's cgroup path, but only the container's own cgroup is mounted."""
     group(root, "50000 100000", 1_000_000, "4096", 1024)
     assert of(root).cpu() == CgroupUsage(1.0, 0.5)
     assert of(root).memory() == CgroupUsage(1024, 4096)
@@ -106,19 +106,19 @@ def version_1(root: Path, quota: int, usage: int, limit: int, used: int, cache: 
     put(machine(root) / "proc/self", cgroup="4:memory:/agent\n3:cpu,cpuacct:/agent\n0::/")
 
 
-def test_version_1(root: Path) -> None:
+def test_cgroup_v1_limits_and_usage_are_read(root: Path) -> None:
     version_1(root, 25_000, 3 * SECOND, GIB, 700, 200)
     assert of(root).cpu() == CgroupUsage(3.0, 0.25)
     assert of(root).memory() == CgroupUsage(300, GIB)
 
 
-def test_version_1_with_a_set_of_cores(root: Path) -> None:
+def test_cgroup_v1_cpuset_counts_as_a_cpu_limit(root: Path) -> None:
     version_1(root, -1, 3 * SECOND, GIB, 700, 200)
     put(root / "cpuset" / "agent", cpuset__cpus="2-3")
     assert of(root).cpu() == CgroupUsage(3.0, 2.0)
 
 
-def test_version_1_without_limits(root: Path) -> None:
+def test_cgroup_v1_without_limits_is_unlimited(root: Path) -> None:
     version_1(root, -1, 3 * SECOND, 9223372036854771712, 700, 200)
     assert of(root).cpu() == CgroupUsage(3.0, 4)
     assert of(root).memory() == CgroupUsage(300, 8 * GIB)
@@ -126,12 +126,12 @@ def test_version_1_without_limits(root: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "max", "a b", "1 0"])
-def test_what_cannot_be_read_is_no_limit(root: Path, text: str) -> None:
+def test_unreadable_cgroup_file_means_no_limit(root: Path, text: str) -> None:
     put(root / "pod" / "agent", cpu__max=text, memory__max=text)
     assert not of(root)
 
 
-def test_a_limit_that_changes_counts_from_then_on(root: Path) -> None:
+def test_changed_limit_applies_to_the_next_reading(root: Path) -> None:
     own = root / "pod" / "agent"
     group(own, "100000 100000", 0)
     cpu = Cpu(machine(root), Container(machine(root)))
@@ -146,7 +146,7 @@ def test_a_limit_that_changes_counts_from_then_on(root: Path) -> None:
         cpu.read(4 * SECOND)
 
 
-def test_only_what_is_limited_below_the_machine_is_that_of_the_container(root: Path) -> None:
+def test_only_limited_resources_are_measured_for_the_container(root: Path) -> None:
     own = root / "pod" / "agent"
     group(own, "400000 100000", 1, str(8 * GIB), 1)
     assert not Container(machine(root))
@@ -159,14 +159,14 @@ def test_only_what_is_limited_below_the_machine_is_that_of_the_container(root: P
 
 
 @pytest.mark.parametrize(("current", "cache", "used"), [(5000, 0, 4096), (5, 9, 0)])
-def test_no_more_memory_is_used_than_there_is(
+def test_memory_usage_never_exceeds_the_limit(
     root: Path, current: int, cache: int, used: int
 ) -> None:
     group(root / "pod" / "agent", memory="4096", current=current, cache=cache)
     assert of(root).memory() == CgroupUsage(used, 4096)
 
 
-def test_the_scope_chooses(root: Path) -> None:
+def test_scope_selects_container_or_machine(root: Path) -> None:
     group(root / "pod" / "agent", memory="4096", current=2048)
     for scope, percent in (("auto", 50), ("machine", pytest.approx(100, abs=0.1))):
         measured = Machine(scope, root=machine(root))

@@ -1,4 +1,4 @@
-"""How busy the processors are, whatever the kernel's counters do."""
+"""Tests for the CPU collector."""
 
 import math
 
@@ -13,7 +13,7 @@ def stat(user: int, idle: int, guest: int = 0) -> dict[str, object]:
     return {"proc/stat": f"cpu  {user} 0 0 {idle} 0 0 0 0 {guest} 0\ncpu0 1 0 0 1"}
 
 
-def test_it_is_the_share_since_the_last_reading(machine: WriteFiles) -> None:
+def test_cpu_usage_covers_the_time_since_the_last_reading(machine: WriteFiles) -> None:
     cpu = Cpu(machine(stat(100, 900)))
     assert math.isnan(cpu.read(SECOND)["cpu"])  # type: ignore[arg-type]
     machine(stat(125, 975))
@@ -24,7 +24,7 @@ def test_it_is_the_share_since_the_last_reading(machine: WriteFiles) -> None:
 
 
 @pytest.mark.parametrize(("user", "idle", "percent"), [(99, 1000, 0), (210, 890, 100)])
-def test_it_stays_a_share_when_a_counter_steps_back(
+def test_cpu_usage_stays_in_range_when_a_counter_steps_back(
     machine: WriteFiles, user: int, idle: int, percent: float
 ) -> None:
     cpu = Cpu(machine(stat(100, 900)))
@@ -33,7 +33,7 @@ def test_it_stays_a_share_when_a_counter_steps_back(
     assert cpu.read(2 * SECOND) == {"cpu": percent}
 
 
-def test_a_kernel_that_counts_nothing_is_not_idle(machine: WriteFiles) -> None:
+def test_kernel_without_cpu_accounting_is_not_reported_as_idle(machine: WriteFiles) -> None:
     cpu = Cpu(machine(stat(0, 0)))
     cpu.read(SECOND)
     assert cpu.read(2 * SECOND) == {"cpu": "the kernel does not count CPU time"}

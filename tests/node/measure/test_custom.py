@@ -1,4 +1,4 @@
-"""Custom metrics: what is read, and that no source can stop, flood or outlive the agent."""
+"""Tests for reading custom metrics, and for sources that hang, flood or leave children behind."""
 
 import asyncio
 import logging
@@ -48,7 +48,7 @@ def problem(source: MetricSource) -> str:
     return found
 
 
-def test_a_command_prints_the_value() -> None:
+def test_command_output_is_the_value() -> None:
     assert value(command("/bin/echo", "1500", "ms", factor=0.001)) == 1.5
     assert "'$HOME'" in problem(command("/bin/echo", "$HOME"))  # no shell unless asked
     assert value(shell("printf 'a\\nb\\n' | wc -l")) == 2
@@ -65,23 +65,23 @@ def test_a_command_prints_the_value() -> None:
         ("yes >&2", f"more than {MAX_OUTPUT_BYTES} bytes"),
     ],
 )
-def test_a_command_that_gives_no_number_says_why(script: str, why: str) -> None:
+def test_command_without_a_number_reports_why(script: str, why: str) -> None:
     assert why in problem(shell(script))
 
 
-def test_a_program_that_does_not_exist() -> None:
+def test_missing_program_is_reported() -> None:
     assert problem(command("/no/such/program")) == "/no/such/program: No such file or directory"
 
 
-def test_a_command_that_hangs_is_given_up() -> None:
+def test_hanging_command_times_out() -> None:
     assert problem(shell("sleep 1000", timeout=0.05)) == "no answer within 0.05 s from /bin/sh"
 
 
 @pytest.mark.parametrize("starting", [False, True], ids=["while it runs", "while it starts"])
-def test_a_command_is_killed_with_its_children(
+def test_command_is_killed_with_its_children(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, starting: bool
 ) -> None:
-    """Both hold the other end of a pipe; its end of file proves that they are gone."""
+    """Parent and child both keep a pipe open, so end-of-file proves that both are gone."""
     pipe = tmp_path / "alive"
     os.mkfifo(pipe)
     reading = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)
@@ -116,7 +116,7 @@ def test_a_command_is_killed_with_its_children(
         os.close(reading)
 
 
-def test_a_check_says_whether_something_fails_and_does_not_ask_all_the_time(
+def test_check_reports_failure_and_waits_for_its_interval(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # An agent that ran in this process has a log of its own.
@@ -148,27 +148,27 @@ def test_a_check_says_whether_something_fails_and_does_not_ask_all_the_time(
     assert asyncio.run(twice()) < custom.CHECK_INTERVAL_SECONDS
 
 
-def test_a_command_is_not_told_the_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_command_does_not_inherit_the_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PRIOMON_KEY", "12")
     monkeypatch.setenv("PRIOMON_KEYS", "34")
     monkeypatch.setenv("PRIOMON_NAME", "56")
     assert value(shell("echo $PRIOMON_KEY$PRIOMON_KEYS$PRIOMON_NAME")) == 56
 
 
-def test_a_file_holds_the_value(tmp_path: Path) -> None:
+def test_file_content_is_the_value(tmp_path: Path) -> None:
     path = tmp_path / "temp"
     path.write_text("48500\n")
     assert value(source_of("file", (str(path),), factor=0.001)) == 48.5
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="there is no /proc")
-def test_a_child_that_escapes_does_not_keep_the_agents_pipes(tmp_path: Path) -> None:
+def test_escaped_child_does_not_keep_the_pipes_open(tmp_path: Path) -> None:
     file = tmp_path / "child"
     source = shell(
         f"setsid sh -c 'echo $$ > {file}; exec sleep 1000' & sleep 1000", timeout=2 * PATIENCE
     )
 
-    async def story() -> None:
+    async def scenario() -> None:
         loop, before = asyncio.get_running_loop(), open_files()
         measuring = asyncio.ensure_future(source.read())
         child = int(
@@ -184,14 +184,14 @@ def test_a_child_that_escapes_does_not_keep_the_agents_pipes(tmp_path: Path) -> 
         finally:
             os.kill(child, signal.SIGKILL)
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
 def open_files() -> int:
     return len([*Path("/proc/self/fd").iterdir()])
 
 
-def test_files_without_a_number(tmp_path: Path) -> None:
+def test_file_without_a_number_reports_why(tmp_path: Path) -> None:
     (tmp_path / "empty").touch()
     (tmp_path / "large").write_bytes(b"1" * (MAX_OUTPUT_BYTES + 1))
     os.mkfifo(tmp_path / "pipe")
@@ -205,7 +205,7 @@ def test_files_without_a_number(tmp_path: Path) -> None:
         assert why in problem(source_of("file", (str(tmp_path / name),), timeout=PATIENCE))
 
 
-def test_a_read_that_hangs_holds_one_thread_and_not_more(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hanging_read_occupies_only_one_thread(monkeypatch: pytest.MonkeyPatch) -> None:
     begun, free = threading.Event(), threading.Event()
     calls: list[str] = []
 
@@ -256,7 +256,7 @@ def served(body: bytes, status: int = 200) -> Iterator[str]:
         (b"[1, 2]", "1", 2.0),
     ],
 )
-def test_a_field_of_json_holds_the_value(body: bytes, field: str, found: float) -> None:
+def test_json_field_is_the_value(body: bytes, field: str, found: float) -> None:
     with served(body) as url:
         assert value(source_of("http", (url,), field=field, timeout=PATIENCE)) == found
 
@@ -273,12 +273,12 @@ def test_a_field_of_json_holds_the_value(body: bytes, field: str, found: float) 
         (b" " * (MAX_OUTPUT_BYTES + 1), 200, "more than"),
     ],
 )
-def test_an_answer_without_the_value_says_why(body: bytes, status: int, why: str) -> None:
+def test_response_without_the_field_reports_why(body: bytes, status: int, why: str) -> None:
     with served(body, status) as url:
         assert why in problem(source_of("http", (url,), field="a.b", timeout=PATIENCE))
 
 
-def test_nobody_answers() -> None:
+def test_refused_connection_is_reported() -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # bound and not listening, so that nobody else can be
         url = f"http://127.0.0.1:{taken.getsockname()[1]}/"
@@ -288,7 +288,7 @@ def test_nobody_answers() -> None:
         )
 
 
-def test_process_1_of_a_container_leaves_no_dead_children() -> None:
+def test_agent_as_pid_1_reaps_orphaned_children() -> None:
     script = """
 import asyncio, ctypes
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""Which metrics an agent measures by itself, and what the settings change of that."""
+"""Tests for detecting a machine's metrics, and for the settings that change the result."""
 
 from __future__ import annotations
 
@@ -50,17 +50,17 @@ def from_file(folder: Path, text: str) -> tuple[Any, ...]:
     ]
 
 
-def test_what_is_found_is_on_unless_it_is_disabled() -> None:
+def test_detected_metric_is_enabled_unless_disabled() -> None:
     assert measured() == ["load", "temperature"]
     assert measured(disable="load,swap") == ["temperature"]
 
 
 @pytest.mark.parametrize("named", ["gpu:", "gpu: {}"])
-def test_what_is_off_for_a_reason_is_on_once_it_is_named(tmp_path: Path, named: str) -> None:
+def test_costly_metric_is_enabled_when_listed(tmp_path: Path, named: str) -> None:
     assert from_file(tmp_path, f"metrics:\n  {named}\n") == (LOAD, HERE[1].metric, GPU)
 
 
-def test_what_is_changed_keeps_the_alarm_of_the_device_and_is_left_out_where_it_does_not_exist(
+def test_changed_metric_keeps_the_device_alarm_and_is_dropped_where_absent(
     tmp_path: Path,
 ) -> None:
     changed = from_file(
@@ -69,7 +69,7 @@ def test_what_is_changed_keeps_the_alarm_of_the_device_and_is_left_out_where_it_
     assert changed == (replace(LOAD, alarm=3.0), replace(TEMPERATURE, bound=2.0, alarm=98.0))
 
 
-def test_a_metric_of_your_own_takes_the_place_of_one_with_its_name(tmp_path: Path) -> None:
+def test_custom_metric_replaces_a_detected_one_with_its_name(tmp_path: Path) -> None:
     own, other = from_file(
         tmp_path, "metrics: {load: {unit: tasks, bound: 1, file: /proc/loadavg}}"
     )
@@ -77,8 +77,8 @@ def test_a_metric_of_your_own_takes_the_place_of_one_with_its_name(tmp_path: Pat
     assert other.name == "temperature"
 
 
-def test_what_people_say_of_their_machine_goes_first() -> None:
-    """Its description has room for 800 B."""
+def test_configured_metrics_take_precedence_when_the_description_is_full() -> None:
+    """A node's description is limited to 800 bytes."""
     full = "note=x" + "x" * (
         MAX_DESCRIPTION_BYTES - len(format_description((*BUILT_IN, LOAD), {"note": "x"}))
     )
@@ -86,9 +86,7 @@ def test_what_people_say_of_their_machine_goes_first() -> None:
     assert measured(tags=full + "xxxxxxx") == []
 
 
-def test_the_gpu_of_a_laptop_may_sleep(
-    machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_laptop_gpu_is_off_by_default(machine: WriteFiles, monkeypatch: pytest.MonkeyPatch) -> None:
     asked = []
 
     def measured(card: Nvidia) -> list[Metric]:
@@ -128,7 +126,7 @@ def test_the_gpu_of_a_laptop_may_sleep(
     )
 
 
-def test_a_driver_that_comes_later_is_found(
+def test_driver_loaded_later_is_detected(
     machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Nvidia, "metrics", lambda _: [GPU])
@@ -138,7 +136,7 @@ def test_a_driver_that_comes_later_is_found(
     assert detect_metrics(machine=server) == [DetectedMetric(GPU)]
 
 
-def test_a_disk_that_is_not_mounted_after_a_reboot_is_missed(
+def test_disk_missing_after_a_reboot_is_reported(
     machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(storage, "stat_filesystem", lambda path: FileSystem(path, 1, 10**11, 50.0))
@@ -169,7 +167,7 @@ def test_a_disk_that_is_not_mounted_after_a_reboot_is_missed(
 
 
 class Fans(Collector):
-    """What somebody adds: a file with a class."""
+    """A collector as a contributor would add it."""
 
     measures = (Metric("fans", "rpm", 200.0),)
 
@@ -177,7 +175,7 @@ class Fans(Collector):
         return {"fans": 1200.0}
 
 
-def test_a_new_collector_needs_nothing_but_its_class(
+def test_new_collector_needs_no_registration(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(frame, "collector_classes", lambda: [Fans, Memory, Storage])
@@ -191,14 +189,14 @@ def test_a_new_collector_needs_nothing_but_its_class(
     assert server.values == {"fans": 1200}
 
 
-def test_any_folder_gives_the_name_of_a_metric() -> None:
+def test_any_mount_point_gives_a_valid_metric_name() -> None:
     paths = ["/srv/Фото", "/srv/m²", "/srv/a-b", "/srv/7 \n$(x)", "/" + "ü" * 99]
     names = extra_storage_metrics([FileSystem(path, 1, 10**11, 50.0) for path in paths])
     assert len(names) == 4
     assert all(format_description([*BUILT_IN, Metric(name, "%", 1.0)]) for name in names)
 
 
-def test_file_systems_that_stay_and_are_large_have_metrics() -> None:
+def test_large_permanent_file_systems_get_their_own_metrics() -> None:
     sizes = {
         "/": 500,
         "/boot": 20,
@@ -218,7 +216,7 @@ def test_file_systems_that_stay_and_are_large_have_metrics() -> None:
     ]
 
 
-def test_swap_that_this_machine_lacks_may_be_disabled_but_nothing_unknown() -> None:
+def test_disable_accepts_absent_metrics_but_not_typos() -> None:
     assert load({"disable": "swap,storage_home"}, {})[0].disable == (SWAP.name, "storage_home")
 
 

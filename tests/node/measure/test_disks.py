@@ -1,4 +1,4 @@
-"""What disks read and write: each byte once, whatever is made of the disks."""
+"""Tests that disk throughput counts each byte once."""
 
 import math
 from pathlib import Path
@@ -18,7 +18,7 @@ LINES = """\
  104       0 cciss/c0d0 1 0 {} 0 0 0 0 0 0 0 0"""
 
 
-def test_real_disks_count_from_one_reading_to_the_next(machine: WriteFiles) -> None:
+def test_only_physical_disks_count_towards_throughput(machine: WriteFiles) -> None:
     counters = {
         "proc/diskstats": LINES.format(100, 200, 50),
         "sys/block/dm-0/size": 1,
@@ -38,7 +38,7 @@ def test_real_disks_count_from_one_reading_to_the_next(machine: WriteFiles) -> N
 
 
 @pytest.mark.parametrize("of_disk", [0, 30])  # older kernels count the paths only
-def test_a_disk_with_two_paths_counts_once(machine: WriteFiles, of_disk: int) -> None:
+def test_multipath_nvme_disk_counts_once(machine: WriteFiles, of_disk: int) -> None:
     lines = (
         "0 0 nvme0c0n1 1 0 {} 0 0 0 0\n0 0 nvme0c1n1 1 0 {} 0 0 0 0\n259 0 nvme0n1 1 0 {} 0 0 0 0"
     )
@@ -50,7 +50,7 @@ def test_a_disk_with_two_paths_counts_once(machine: WriteFiles, of_disk: int) ->
     assert disks.read(SECOND) == {"disk": 30 * 512}
 
 
-def test_a_machine_without_disks_has_no_such_metric(tmp_path: Path) -> None:
+def test_machine_without_disks_has_no_disk_metric(tmp_path: Path) -> None:
     disks = Disks(tmp_path)
     assert not disks.metrics()
     assert math.isnan(disks.read(SECOND)["disk"])

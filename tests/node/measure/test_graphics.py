@@ -1,4 +1,4 @@
-"""GPUs of AMD and Intel."""
+"""Tests for the collector of AMD and Intel GPUs."""
 
 import math
 from pathlib import Path
@@ -25,7 +25,7 @@ def amd(card: int, busy: int, memory: int, used: int, degrees: int = 50) -> dict
     }
 
 
-def test_all_cards_are_one_but_for_the_graphics_of_the_processor(machine: WriteFiles) -> None:
+def test_discrete_gpus_are_combined_without_the_integrated_one(machine: WriteFiles) -> None:
     cards = Graphics(
         machine(
             amd(0, 90, 16 * GB, 8 * GB)
@@ -38,7 +38,7 @@ def test_all_cards_are_one_but_for_the_graphics_of_the_processor(machine: WriteF
     assert cards.read(0) == {"gpu": 60, "gpu_memory": 37.5, "gpu_temperature": 70}
 
 
-def test_a_card_that_sleeps_has_no_load_and_is_not_woken(machine: WriteFiles) -> None:
+def test_suspended_gpu_is_idle_and_not_woken(machine: WriteFiles) -> None:
     cards = Graphics(
         machine(
             amd(0, 90, 16 * GB, 8 * GB)
@@ -53,7 +53,7 @@ def test_a_card_that_sleeps_has_no_load_and_is_not_woken(machine: WriteFiles) ->
 @pytest.mark.parametrize(
     "place", ["gt/gt0/rc6_residency_ms", "device/tile0/gt0/gtidle/idle_residency_ms"]
 )
-def test_a_card_of_intel_works_while_it_is_awake(machine: WriteFiles, place: str) -> None:
+def test_intel_gpu_load_is_its_time_awake(machine: WriteFiles, place: str) -> None:
     cards = Graphics(machine({f"sys/class/drm/card0/{place}": 1000}))
     assert cards.metrics() == [GPU]
     cards.read(SECOND)
@@ -61,6 +61,6 @@ def test_a_card_of_intel_works_while_it_is_awake(machine: WriteFiles, place: str
     assert cards.read(6 * SECOND)["gpu"] == pytest.approx(20)
 
 
-def test_a_server_that_only_draws_text_has_none(machine: WriteFiles, tmp_path: Path) -> None:
+def test_server_display_adapter_is_not_a_gpu(machine: WriteFiles, tmp_path: Path) -> None:
     machine({"sys/class/drm/card0/device/vendor": "0x1a03"})
     assert not Graphics.exists(tmp_path)

@@ -1,4 +1,4 @@
-"""A file of the kernel that stays open between two readings."""
+"""Tests for `KernelFile`, which stays open between readings."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from priomon_node import measure
 from priomon_node.measure import KernelFile
 
 
-def test_a_file_is_opened_once_and_read_whole_each_time(
+def test_file_is_opened_once_and_read_completely_each_time(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(measure, "READ_CHUNK_BYTES", 4)
@@ -23,7 +23,7 @@ def test_a_file_is_opened_once_and_read_whole_each_time(
     assert source.read() == "cpu  4"
 
 
-def test_a_file_whose_maker_began_again_is_opened_again(tmp_path: Path) -> None:
+def test_file_is_reopened_after_a_read_error(tmp_path: Path) -> None:
     (tmp_path / "stat").write_text("cpu  1")
     source = KernelFile(tmp_path / "stat")
     source.read()
@@ -35,7 +35,7 @@ def test_a_file_whose_maker_began_again_is_opened_again(tmp_path: Path) -> None:
     assert source.read() == "cpu  1"
 
 
-def test_a_file_that_is_not_there_yet_is_looked_for_again(tmp_path: Path) -> None:
+def test_missing_file_is_tried_again(tmp_path: Path) -> None:
     source = KernelFile(tmp_path / "stat")
     with pytest.raises(FileNotFoundError):
         source.read()

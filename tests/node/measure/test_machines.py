@@ -1,6 +1,4 @@
-"""All collectors on real kinds of machines, see machines/README.md; and on the same machines with
-one thing broken after the other.
-"""
+"""Runs all collectors on the machines described in machines/README.md, intact and corrupted."""
 
 from __future__ import annotations
 
@@ -35,7 +33,7 @@ def build(root: Path, files: dict[str, Any]) -> None:
 
 @pytest.fixture(params=sorted(FOLDER.glob("*.yaml")), ids=lambda path: path.stem)
 def described(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
-    """What the file of a machine says. Its file systems answer as it says too."""
+    """Load a machine's description, and fake its file systems accordingly."""
     found: dict[str, Any] = yaml.safe_load(request.param.read_text("utf-8"))
 
     def ask(path: str) -> FileSystem:
@@ -49,7 +47,7 @@ def described(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -
 
 
 def measured(root: Path, described: dict[str, Any]) -> Machine:
-    """The machine after two readings, ten seconds apart."""
+    """Return the machine after two readings, ten seconds apart."""
     build(root, described["files"])
     machine = Machine(root=root)
     machine.read(LATER - 10 * SECOND, NAMES)
@@ -58,9 +56,7 @@ def measured(root: Path, described: dict[str, Any]) -> Machine:
     return machine
 
 
-def test_each_machine_has_the_values_that_its_file_names(
-    described: dict[str, Any], tmp_path: Path
-) -> None:
+def test_each_machine_yields_its_expected_values(described: dict[str, Any], tmp_path: Path) -> None:
     machine = measured(tmp_path, described)
     values = {
         name: value for name, value in machine.values.items() if not name.startswith("storage_")
@@ -72,12 +68,10 @@ def test_each_machine_has_the_values_that_its_file_names(
 @pytest.mark.parametrize(
     "odd", ["", "-1", "99999999999999999999999", "ÿ\0 : x", "a b c d e f g h i j k l\n" * 3]
 )
-def test_one_odd_file_costs_one_collector(
+def test_one_corrupt_file_affects_at_most_one_collector(
     described: dict[str, Any], tmp_path: Path, odd: str
 ) -> None:
-    """Whatever a file says, at most the metrics of one collector are missing, and no value is one
-    that cannot be.
-    """
+    """A corrupt file must also never produce an impossible value."""
     whole = measured(tmp_path / "whole", described).values
     random = Random(len(odd))
     files = [

@@ -1,4 +1,4 @@
-"""Memory, swap and load, as the kernel tells them."""
+"""Tests for the collectors of memory, swap and load."""
 
 import math
 
@@ -13,7 +13,7 @@ def meminfo(**sizes: int) -> dict[str, object]:
     return {"proc/meminfo": "\n".join(f"{name}:  {size} kB" for name, size in sizes.items())}
 
 
-def test_load_is_told_for_each_core(machine: WriteFiles) -> None:
+def test_load_is_reported_per_core(machine: WriteFiles) -> None:
     load = Load(
         machine(
             {
@@ -26,7 +26,7 @@ def test_load_is_told_for_each_core(machine: WriteFiles) -> None:
     assert load.read(0) == {"load": 1.5}
 
 
-def test_swap_that_is_turned_off_is_not_measured_until_it_is_back(machine: WriteFiles) -> None:
+def test_swap_is_not_measured_while_turned_off(machine: WriteFiles) -> None:
     memory = Memory(
         machine(meminfo(MemTotal=100, MemAvailable=40, SwapTotal=0, SwapFree=18446744073709346016))
     )
@@ -47,13 +47,13 @@ def test_swap_that_is_turned_off_is_not_measured_until_it_is_back(machine: Write
         ({}, "the kernel reports a size of 0"),
     ],
 )
-def test_memory_of_odd_kernels(
+def test_memory_is_read_from_old_and_unusual_kernels(
     machine: WriteFiles, sizes: dict[str, int], percent: float | str
 ) -> None:
     assert Memory(machine(meminfo(**sizes))).read(0)["memory"] == percent
 
 
-def test_an_odd_line_about_zfs_costs_only_that_line(machine: WriteFiles) -> None:
+def test_malformed_zfs_line_is_skipped(machine: WriteFiles) -> None:
     arcstats = (
         "13 1 0x01 147 39984 1 1\nname type data\nnote 7 two words\nsize 4 61440\nratio 4 n/a\n"
         "c_min 4 10240"

@@ -1,4 +1,4 @@
-"""Traffic counts once: on network cards, or where there are none on the way out."""
+"""Tests that network throughput counts each byte once."""
 
 import math
 from pathlib import Path
@@ -16,9 +16,7 @@ HEADER = "Iface Destination Gateway Flags RefCnt Use Metric Mask MTU Window IRTT
 
 
 class Interfaces:
-    """A network as sysfs and procfs tell of it: interface -> whether it is a card, and the one that
-    it is a port of.
-    """
+    """Fake sysfs and procfs entries for network interfaces, their devices and their masters."""
 
     def __init__(self, folder: Path, **interfaces: tuple[bool, str]) -> None:
         self.sys, self.proc = folder / "sys", folder / "proc"
@@ -36,7 +34,7 @@ class Interfaces:
         return set(select_interfaces(self.names, self.sys, self.proc))
 
 
-def test_cards_count_and_what_is_built_on_them_does_not(tmp_path: Path) -> None:
+def test_cards_count_but_virtual_interfaces_on_them_do_not(tmp_path: Path) -> None:
     network = Interfaces(
         tmp_path,
         eth0=(True, "bond0"),
@@ -49,12 +47,12 @@ def test_cards_count_and_what_is_built_on_them_does_not(tmp_path: Path) -> None:
     assert network.counted() == {"eth0", "eth1"}
 
 
-def test_a_card_behind_another_card_does_not_count(tmp_path: Path) -> None:
+def test_card_enslaved_to_another_card_does_not_count(tmp_path: Path) -> None:
     network = Interfaces(tmp_path, eth0=(True, ""), vf0=(True, "eth0"))
     assert network.counted() == {"eth0"}
 
 
-def test_without_cards_the_default_routes_count(tmp_path: Path) -> None:
+def test_default_route_interfaces_count_without_cards(tmp_path: Path) -> None:
     network = Interfaces(tmp_path, eth0=(False, ""), eth1=(False, ""), eth2=(False, ""))
     routes = [
         "eth0 000011AC 00000000 0001 0 0 0 0000FFFF 0 0 0",
@@ -74,13 +72,13 @@ def test_without_cards_the_default_routes_count(tmp_path: Path) -> None:
     assert network.counted() == {"eth1", "eth2"}
 
 
-def test_a_network_that_leads_nowhere_else_counts_too(tmp_path: Path) -> None:
+def test_routed_interfaces_count_without_a_default_route(tmp_path: Path) -> None:
     network = Interfaces(tmp_path, br0=(False, ""), veth1=(False, "br0"))
     (network.proc / "route").write_text(HEADER + "br0 0000050A 00000000 0001 0 0 0 00FFFFFF 0 0 0")
     assert network.counted() == {"br0"}
 
 
-def test_without_any_route_all_but_loopback_count(tmp_path: Path) -> None:
+def test_all_interfaces_but_loopback_count_without_routes(tmp_path: Path) -> None:
     assert Interfaces(tmp_path, loud0=(False, "")).counted() == {"loud0"}
 
 
@@ -91,7 +89,7 @@ def dev(**octets: int) -> dict[str, object]:
     }
 
 
-def test_interfaces_can_be_named_and_are_missing_while_none_exists(machine: WriteFiles) -> None:
+def test_configured_interfaces_are_used_and_reported_when_missing(machine: WriteFiles) -> None:
     root = machine(dev(eth0=10, wg7=20) | {"sys/class/net/eth0/device/x": ""})
     chosen = Network(root, interfaces=["wg7", "wg8"])
     assert math.isnan(chosen.read(SECOND)["network"])  # type: ignore[arg-type]
@@ -113,7 +111,7 @@ def test_interfaces_can_be_named_and_are_missing_while_none_exists(machine: Writ
         ({}, {}, 0),
     ],
 )
-def test_a_rate_is_what_moved_since_the_last_reading(
+def test_rate_is_the_increase_since_the_last_reading(
     before: dict[str, int], after: dict[str, int], moved: int
 ) -> None:
     counters = RateCounter(MAX_BYTES_PER_SECOND)
@@ -125,7 +123,7 @@ def test_a_rate_is_what_moved_since_the_last_reading(
 @given(
     st.lists(st.dictionaries(st.sampled_from(["a", "b", "c"]), st.integers(0, 2**64)), min_size=2)
 )
-def test_a_rate_is_never_negative_nor_impossible(readings: list[dict[str, int]]) -> None:
+def test_rate_is_never_negative_or_impossibly_high(readings: list[dict[str, int]]) -> None:
     counters = RateCounter(MAX_BYTES_PER_SECOND)
     rates = [counters.rate(row, k * SECOND) for k, row in enumerate(readings, start=1)]
     assert all(0 <= rate <= 3 * MAX_BYTES_PER_SECOND for rate in rates[1:])

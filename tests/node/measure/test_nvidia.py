@@ -1,4 +1,4 @@
-"""GPUs of NVIDIA, by a library that answers as NVML does."""
+"""Tests for the collector of NVIDIA GPUs, with a fake NVML library."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ LOST, NOT_SUPPORTED = 15, 3  # codes of nvmlReturn_t
 
 
 class Library:
-    """Two GPUs. `failing` has the codes of functions that fail."""
+    """A fake NVML with two GPUs. `failing` maps function names to error codes."""
 
     def __init__(self) -> None:
         self.failing: dict[str, int] = {}
@@ -68,7 +68,7 @@ def library(monkeypatch: pytest.MonkeyPatch) -> Library:
     return found
 
 
-def test_all_gpus_are_one(library: Library) -> None:
+def test_all_gpus_are_combined(library: Library) -> None:
     cards = Nvidia()
     first, second, third = cards.metrics()
     assert (first, second, third.name, third.alarm) == (GPU, GPU_MEMORY, "gpu_temperature", 88)
@@ -76,7 +76,7 @@ def test_all_gpus_are_one(library: Library) -> None:
     assert library.opened == 1
 
 
-def test_one_that_is_lost_is_named_and_hides_no_other(library: Library) -> None:
+def test_lost_gpu_is_reported_and_others_are_measured(library: Library) -> None:
     library.lost = 0
     assert Nvidia().read(0) == {
         "gpu": 50,
@@ -86,7 +86,7 @@ def test_one_that_is_lost_is_named_and_hides_no_other(library: Library) -> None:
     }
 
 
-def test_one_that_was_lost_before_the_start_hides_no_other(library: Library) -> None:
+def test_gpu_lost_before_the_start_does_not_hide_others(library: Library) -> None:
     library.unreachable = {0}
     cards = Nvidia()
     assert cards.read(0) == {
@@ -100,7 +100,7 @@ def test_one_that_was_lost_before_the_start_hides_no_other(library: Library) -> 
     assert library.opened == 1
 
 
-def test_what_a_gpu_does_not_tell_is_no_metric(library: Library) -> None:
+def test_unsupported_query_gives_no_metric(library: Library) -> None:
     library.failing = {
         "nvmlDeviceGetUtilizationRates": NOT_SUPPORTED,
         "nvmlDeviceGetTemperatureThreshold": NOT_SUPPORTED,
@@ -112,7 +112,7 @@ def test_what_a_gpu_does_not_tell_is_no_metric(library: Library) -> None:
     ]
 
 
-def test_gpus_that_are_lost_are_measured_again_when_they_are_back(library: Library) -> None:
+def test_lost_gpus_are_measured_again_when_they_return(library: Library) -> None:
     cards = Nvidia()
     cards.read(0)
     library.failing = dict.fromkeys(
@@ -129,7 +129,7 @@ def test_gpus_that_are_lost_are_measured_again_when_they_are_back(library: Libra
     assert cards.read(0)["gpu"] == 75
 
 
-def test_a_driver_without_its_library_is_told_of(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_nvml_library_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(nvidia, "NVML_LIBRARY", "libno-such-library.so.1")
     cards = Nvidia()
     assert cards.metrics() == [GPU]

@@ -1,4 +1,4 @@
-"""The samples of an agent, as its settings want them."""
+"""Tests for `Sampler`."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ USUAL: Mapping[str, Value] = {
 
 
 class Machine:
-    """Says what `said` has; `read_at` is when it was asked for what takes long."""
+    """A fake machine with the readings in `said`. `read_at` records when slow collectors ran."""
 
     def __init__(self) -> None:
         self.said = dict(USUAL)
@@ -51,8 +51,8 @@ class Machine:
         return self.said
 
 
-class Story:
-    """Takes samples with these metrics, and notes what is logged."""
+class Scenario:
+    """Takes samples of the given metrics, and records the log."""
 
     def __init__(
         self, monkeypatch: pytest.MonkeyPatch, *metrics: Any, disable: tuple[str, ...] = ()
@@ -73,10 +73,10 @@ class Story:
         return found
 
 
-def test_what_is_found_is_measured_and_told_when_it_vanishes(
+def test_detected_metric_is_sampled_and_logged_when_it_vanishes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    story = Story(monkeypatch, DISK, LOAD)
+    story = Scenario(monkeypatch, DISK, LOAD)
 
     async def scenario() -> None:
         assert await story.take() == [1, 2, 3, 80, 80, 1.5]
@@ -89,8 +89,8 @@ def test_what_is_found_is_measured_and_told_when_it_vanishes(
     assert story.told == [("metric vanished", "load", "its device is gone, or sleeps")]
 
 
-def test_what_takes_long_is_read_now_and_then(monkeypatch: pytest.MonkeyPatch) -> None:
-    story = Story(monkeypatch)
+def test_slow_collectors_are_read_at_their_own_interval(monkeypatch: pytest.MonkeyPatch) -> None:
+    story = Scenario(monkeypatch)
 
     async def scenario() -> None:
         for _ in range(25):
@@ -104,10 +104,10 @@ def test_what_takes_long_is_read_now_and_then(monkeypatch: pytest.MonkeyPatch) -
     ]
 
 
-def test_a_failure_is_told_with_its_reason_and_so_is_its_end(
+def test_failure_and_recovery_are_logged(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    story = Story(monkeypatch, DISK, LOAD, disable=("cpu",))
+    story = Scenario(monkeypatch, DISK, LOAD, disable=("cpu",))
 
     async def scenario() -> None:
         closed = AccessDenied("this user may not enter the folder above it")
@@ -144,10 +144,10 @@ def test_a_failure_is_told_with_its_reason_and_so_is_its_end(
     ("answer", "why"),
     [("-3", "declare it with `signed: true`"), ("1e300", "too large for its bound")],
 )
-def test_a_value_that_no_level_expresses_costs_only_itself(
+def test_out_of_range_value_affects_only_its_metric(
     monkeypatch: pytest.MonkeyPatch, answer: str, why: str
 ) -> None:
-    story = Story(
+    story = Scenario(
         monkeypatch, CustomMetric(QUEUE, "command", ("/bin/echo", answer), timeout=60), LOAD
     )
 
@@ -160,7 +160,7 @@ def test_a_value_that_no_level_expresses_costs_only_itself(
     asyncio.run(scenario())
 
 
-def test_a_device_that_comes_after_the_agent_is_measured(
+def test_device_added_after_the_start_is_measured(
     monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
 ) -> None:
     place = machine({"proc/meminfo": "MemTotal: 9 kB"})

@@ -1,4 +1,4 @@
-"""Which file systems can fill up, from the mounts of real kinds of machines, and how full they are."""
+"""Tests for selecting file systems from mount tables, and for measuring their usage."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ DISKLESS = """\
         (DISKLESS, []),
     ],
 )
-def test_each_device_counts_once_if_it_can_fill_up(mounts: str, places: list[list[str]]) -> None:
+def test_each_writable_device_counts_once(mounts: str, places: list[list[str]]) -> None:
     assert group_mount_points(parse_mounts(mounts), KINDS) == places
 
 
@@ -78,7 +78,7 @@ def test_each_device_counts_once_if_it_can_fill_up(mounts: str, places: list[lis
         ("rw,relatime", "squashfs", "ro", False),
     ],
 )
-def test_a_disk_is_not_measured_once_an_error_made_it_read_only(
+def test_disk_remounted_read_only_is_reported_as_not_measured(
     machine: WriteFiles,
     monkeypatch: pytest.MonkeyPatch,
     of_mount: str,
@@ -103,7 +103,7 @@ def test_a_disk_is_not_measured_once_an_error_made_it_read_only(
     ("path", "name"), [("/", "storage_rootfs"), ("/media/usb", "storage_media_usb")]
 )
 @pytest.mark.parametrize("options", ["ro", "rw,emergency_ro"])
-def test_a_read_only_disk_gets_a_metric_and_hides_no_full_one(
+def test_read_only_disk_gets_a_metric_and_does_not_hide_a_full_one(
     machine: WriteFiles, monkeypatch: pytest.MonkeyPatch, path: str, name: str, options: str
 ) -> None:
     mounts = f"22 1 8:1 / /boot rw - ext4 /dev/sda1 rw\n23 22 8:2 / {path} rw - ext4 /dev/sdb1 "
@@ -131,7 +131,7 @@ def test_a_read_only_disk_gets_a_metric_and_hides_no_full_one(
     assert asyncio.run(after("rw")) == {"storage": 99}
 
 
-def test_a_read_only_disk_that_gets_no_metric_is_told_by_storage(
+def test_read_only_disk_without_a_metric_is_reported_by_storage(
     machine: WriteFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     mounts = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 8:2 / /srv rw - ext4 /dev/sdb1 ro\n"
@@ -155,7 +155,9 @@ def volume(
     )
 
 
-def test_how_full_one_is(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_usage_is_the_higher_of_bytes_and_inodes(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     monkeypatch.setattr(os, "statvfs", lambda path: volume(100, 70, 60))
     # As df: blocks reserved for root are nobody's.
     assert storage.stat_filesystem("/") == FileSystem(
@@ -169,7 +171,7 @@ def test_how_full_one_is(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Non
 
 
 class Disks:
-    """File systems that answer with a share in use, or with an error."""
+    """Fake file systems that return a usage percentage or raise an error."""
 
     def __init__(
         self,
@@ -189,7 +191,7 @@ class Disks:
         return FileSystem(path, 1, 2, answer)
 
 
-def test_a_dead_disk_is_named_and_hides_no_other(
+def test_dead_disk_is_reported_and_others_are_measured(
     monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
 ) -> None:
     dead = OSError(errno.EIO, "Input/output error")
@@ -203,7 +205,7 @@ def test_a_dead_disk_is_named_and_hides_no_other(
     assert [each.path for each in disks.storage.filesystems] == ["/", "/media/my disk"]
 
 
-def test_one_in_a_closed_folder_is_measured_elsewhere_or_told(
+def test_inaccessible_mount_is_measured_elsewhere_or_reported(
     monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
 ) -> None:
     closed = PermissionError(errno.EACCES, "Permission denied")
@@ -219,7 +221,7 @@ def test_one_in_a_closed_folder_is_measured_elsewhere_or_told(
     assert isinstance(found["/media/my disk"], AccessDenied)
 
 
-def test_a_folder_whose_name_is_no_utf_8_is_measured_too(tmp_path: Path) -> None:
+def test_mount_point_with_invalid_utf8_is_measured(tmp_path: Path) -> None:
     folder = os.fsencode(tmp_path) + b"/caf\xe9"
     os.mkdir(folder)  # noqa: PTH102
     (tmp_path / "proc/self").mkdir(parents=True)
@@ -232,7 +234,7 @@ def test_a_folder_whose_name_is_no_utf_8_is_measured_too(tmp_path: Path) -> None
     assert [each.path for each in found.filesystems] == [f"{tmp_path}/caf\N{REPLACEMENT CHARACTER}"]
 
 
-def test_without_a_list_of_mounts_the_root_counts(
+def test_root_is_measured_without_a_mount_table(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(os, "statvfs", lambda path: volume(0, 0, 0))  # in memory, without a size
@@ -242,7 +244,7 @@ def test_without_a_list_of_mounts_the_root_counts(
     assert root.read(0) == {"storage": 10, "storage_rootfs": 10}
 
 
-def test_one_that_hangs_is_waited_for_once(
+def test_hanging_file_system_is_waited_for_only_once(
     monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
 ) -> None:
     repaired, asked = Event(), []

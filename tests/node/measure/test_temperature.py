@@ -1,4 +1,4 @@
-"""The temperature of real kinds of machines, and the alarm that their devices declare."""
+"""Tests for choosing temperature sensors and their alarm thresholds."""
 
 import math
 import shutil
@@ -44,7 +44,7 @@ BOARD = {
     ("files", "degrees", "alarm"),
     [(INTEL, 61, 98), (AMD, 51.5, None), (BOARD, 48.312, 108), (INTEL | BOARD, 61, 98)],
 )
-def test_the_processor_is_meant(
+def test_processor_sensor_is_preferred(
     machine: WriteFiles, files: Mapping[str, object], degrees: float, alarm: float | None
 ) -> None:
     heat = Temperature(machine(files))
@@ -53,12 +53,12 @@ def test_the_processor_is_meant(
     assert heat.read(0) == {"temperature": degrees}
 
 
-def test_a_critical_point_that_cannot_be_is_no_alarm(machine: WriteFiles) -> None:
+def test_implausible_critical_temperature_gives_no_alarm(machine: WriteFiles) -> None:
     (metric,) = Temperature(machine(INTEL | {f"{CHIPS}3/temp1_crit": 0})).metrics()
     assert metric.alarm is None
 
 
-def test_a_thermometer_that_vanishes_is_found_again_under_another_number(
+def test_renumbered_sensor_is_found_again(
     machine: WriteFiles,
 ) -> None:
     heat = Temperature(root := machine(INTEL))
@@ -69,5 +69,5 @@ def test_a_thermometer_that_vanishes_is_found_again_under_another_number(
     assert heat.read(0) == {"temperature": 61}
 
 
-def test_a_virtual_machine_has_none(tmp_path: Path) -> None:
+def test_virtual_machine_has_no_temperature(tmp_path: Path) -> None:
     assert Temperature(tmp_path).metrics() == []

@@ -1,4 +1,4 @@
-"""Which address of its machine an agent uses, while interfaces come, go and change theirs."""
+"""Tests for choosing the agent's local address while interfaces change."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NEAR, FAR, V6 = Address("10.0.0.9", 7946), Address("10.1.0.9", 7946), Address("f
 
 
 class Machine:
-    """Its `interfaces` have addresses, and `routes` say from which of them it sends to whom."""
+    """A fake network stack. `routes` gives the source address for each destination."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.interfaces: dict[str, list[str]] = {"eth0": ["10.0.0.1"], "eth1": ["10.1.0.1"]}
@@ -79,7 +79,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
         ("::", [V6, NEAR], "10.0.0.1", "10.0.0.1"),
     ],
 )
-def test_an_agent_bound_to_all_interfaces_is_where_it_reaches_others_from(
+def test_wildcard_agent_uses_its_source_address_towards_peers(
     machine: Machine, bound: str, peers: list[Address], present: str, found: str | None
 ) -> None:
     assert machine.agent(bound).find(peers, present) == (
@@ -88,7 +88,7 @@ def test_an_agent_bound_to_all_interfaces_is_where_it_reaches_others_from(
     assert not machine.bound
 
 
-def test_a_bound_address_that_comes_late_and_goes_is_followed_on_its_interface(
+def test_bound_address_is_followed_on_its_interface(
     machine: Machine,
 ) -> None:
     machine.interfaces["eth0"] = []
@@ -106,13 +106,13 @@ def test_a_bound_address_that_comes_late_and_goes_is_followed_on_its_interface(
     assert len(machine.bound) == 1
 
 
-def test_an_address_that_goes_before_the_first_look_is_followed(machine: Machine) -> None:
+def test_address_lost_before_the_first_check_is_followed(machine: Machine) -> None:
     agent = machine.agent("10.0.0.1")
     machine.interfaces["eth0"] = ["10.0.0.2"]
     assert machine.find(agent, "10.0.0.1") == Address("10.0.0.2", 7946)
 
 
-def test_a_machine_without_neighbours_is_where_its_default_route_begins(machine: Machine) -> None:
+def test_machine_without_peers_uses_the_default_route_address(machine: Machine) -> None:
     machine.routes[DEFAULT_ROUTE_TARGETS[AF_INET]] = "10.1.0.1"
     assert machine.agent("0.0.0.0").find([V6]) == Address("10.1.0.1", 7946)
     machine.interfaces, machine.routes = (
@@ -124,8 +124,8 @@ def test_a_machine_without_neighbours_is_where_its_default_route_begins(machine:
     assert machine.agent("0.0.0.0").find([]) is None
 
 
-def test_an_address_to_which_one_can_bind_may_be_elsewhere(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As with net.ipv4.ip_nonlocal_bind, beside keepalived and HAProxy."""
+def test_bindable_address_is_not_necessarily_local(monkeypatch: pytest.MonkeyPatch) -> None:
+    """This happens with net.ipv4.ip_nonlocal_bind, which keepalived and HAProxy use."""
     monkeypatch.setattr(own_address, "_towards", lambda target: "10.0.0.1")
     assert [is_local(host) for host in ("10.0.0.1", "127.0.0.9", "::1", "203.0.113.5")] == [
         True,

@@ -1,4 +1,4 @@
-"""The exchange by which machines join: what a code is, who gets an answer, and who can read it."""
+"""Tests for invitation codes and the join handshake."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ documents = st.dictionaries(
 
 
 @given(secrets)
-def test_a_code_can_be_typed_in_capitals_with_spaces_and_with_similar_digits(secret: bytes) -> None:
+def test_code_tolerates_capitals_spaces_and_lookalike_digits(secret: bytes) -> None:
     code = encode_code(secret)
     assert decode_code(code) == secret
     assert (
@@ -44,7 +44,7 @@ def test_a_code_can_be_typed_in_capitals_with_spaces_and_with_similar_digits(sec
 
 
 @given(secrets, st.data())
-def test_a_mistyped_code_is_told(secret: bytes, data: st.DataObject) -> None:
+def test_mistyped_code_is_rejected(secret: bytes, data: st.DataObject) -> None:
     code = encode_code(secret)
     at = data.draw(st.integers(0, len(code) - 1).filter(lambda i: code[i] != "-"))
     other = data.draw(
@@ -68,7 +68,7 @@ def exchange(request: Request, document: dict[str, Any], secret: bytes = SECRET)
 
 
 @given(documents)
-def test_whoever_asked_can_read_the_answer_and_nobody_else(document: dict[str, Any]) -> None:
+def test_only_the_requester_can_read_the_response(document: dict[str, Any]) -> None:
     request, other = Request(SECRET), Request(SECRET)
     sent = exchange(request, document)
     assert request.decrypt_response(sent) == document
@@ -76,7 +76,7 @@ def test_whoever_asked_can_read_the_answer_and_nobody_else(document: dict[str, A
     assert json.dumps(document).encode() not in sent
 
 
-def test_a_request_with_any_change_proves_nothing() -> None:
+def test_modified_request_is_rejected() -> None:
     datagram = Request(SECRET).datagram
     assert len(datagram) == REQUEST_LENGTH
     for at in [*range(100), *range(100, REQUEST_LENGTH, 97), REQUEST_LENGTH - 1]:
@@ -86,7 +86,7 @@ def test_a_request_with_any_change_proves_nothing() -> None:
     assert verify_request(datagram, SECRET[::-1]) is None
 
 
-def test_an_answer_with_any_change_is_none() -> None:
+def test_modified_response_is_rejected() -> None:
     request = Request(SECRET)
     sent = exchange(request, {"keys": ["k"]})
     for at in range(len(sent)):
@@ -96,16 +96,16 @@ def test_an_answer_with_any_change_is_none() -> None:
 
 
 @given(st.binary(max_size=1300))
-def test_any_bytes_are_neither_a_request_nor_an_answer(junk: bytes) -> None:
+def test_random_bytes_are_neither_a_request_nor_a_response(junk: bytes) -> None:
     request = Request(SECRET)
     assert request.decrypt_response(junk) is None
     assert requested_invitation_id(junk) is None or verify_request(junk, SECRET) is None
 
 
-def test_a_key_that_nobody_can_have_is_not_answered() -> None:
+def test_invalid_public_key_gets_no_response() -> None:
     assert encrypt_response(bytes(32), SECRET, {}) is None
 
 
 @pytest.mark.parametrize("length", [0, 1, REQUEST_LENGTH - 1, REQUEST_LENGTH + 1])
-def test_a_request_has_one_length_so_that_no_answer_is_longer(length: int) -> None:
+def test_request_has_a_fixed_length_to_prevent_amplification(length: int) -> None:
     assert requested_invitation_id((Request(SECRET).datagram * 2)[:length]) is None

@@ -1,6 +1,4 @@
-"""Who may join: the line to type, what a guest gets, until when and how many, and what survives a
-restart.
-"""
+"""Tests for creating, using, revoking and saving invitations."""
 
 from __future__ import annotations
 
@@ -35,7 +33,7 @@ RING = Keyring((Key(bytes(range(32))), Key(bytes(range(1, 33)))))
 
 
 class Host:
-    """An agent at 10.0.0.1 that invites, and the time there."""
+    """An inviting agent at 10.0.0.1, with a fake clock."""
 
     def __init__(self, ring: Keyring | None = RING, bound: str = "0.0.0.0") -> None:
         self.now = 0.0
@@ -44,11 +42,11 @@ class Host:
         self.invitations = Invitations(self.agent, *self._given, clock=lambda: self.now)
 
     def guest(self, seconds: float = HOUR, uses: int = 1) -> Request:
-        """A machine that was told the code of a new invitation."""
+        """Create an invitation, and return a join request for it."""
         return Request(decode_code(self.invitations.invite(seconds, uses)["line"].split(" ")[-1]))
 
     def ask(self, request: Request, source: str = "10.0.0.2") -> Any:
-        """What the machine reads that sent the request, None if nothing came."""
+        """Send a join request, and return the decrypted response or None."""
         sent = self.invitations.answer_request(request.datagram, Address(source, 4000))
         assert sent is None or len(sent) <= REQUEST_LENGTH
         return None if sent is None else request.decrypt_response(sent)
@@ -58,7 +56,7 @@ class Host:
         self.invitations = Invitations(self.agent, *self._given, kept, lambda: self.now)
 
 
-def test_a_guest_gets_all_keys_in_their_order_and_the_living_nodes() -> None:
+def test_joining_machine_gets_all_keys_in_order_and_live_seeds() -> None:
     host = Host()
     host.agent.add_node(Identity("other", 1, Address("fd00::9", 7950)), 1, ((0, 1),))
     assert host.invitations.invite(HOUR, 2)["line"].startswith("priomon join 10.0.0.1 ")
@@ -69,7 +67,7 @@ def test_a_guest_gets_all_keys_in_their_order_and_the_living_nodes() -> None:
     }
 
 
-def test_the_longest_answer_fits_into_one_datagram() -> None:
+def test_largest_response_fits_into_one_datagram() -> None:
     host = Host(Keyring(tuple(Key(bytes([i] * 32)) for i in range(MAX_KEYS + 1))))
     host.agent.cluster = '"' * MAX_CLUSTER_NAME_BYTES
     for i in range(20):
@@ -83,7 +81,7 @@ def test_the_longest_answer_fits_into_one_datagram() -> None:
     assert len(guest.decrypt_response(short)["keys"]) == MAX_KEYS
 
 
-def test_an_invitation_lets_machines_in_until_it_ends() -> None:
+def test_invitation_admits_machines_until_it_expires() -> None:
     host = Host()
     guest = host.guest()
     host.now = HOUR - 1
@@ -101,7 +99,7 @@ def test_an_invitation_lets_machines_in_until_it_ends() -> None:
     ),
     st.integers(1, 4),
 )
-def test_machines_count_once_however_often_they_ask_and_the_agent_restarts(
+def test_machine_counts_once_across_retries_and_restarts(
     steps: list[tuple[int, float, bool]], uses: int
 ) -> None:
     host, came = Host(), dict[int, float]()
@@ -126,7 +124,7 @@ def test_machines_count_once_however_often_they_ask_and_the_agent_restarts(
     ]
 
 
-def test_nobody_is_answered_without_a_code() -> None:
+def test_request_without_a_valid_code_gets_no_response() -> None:
     host, stranger = Host(), Host().guest()
     assert host.ask(stranger) is None
     host.guest()
@@ -135,7 +133,7 @@ def test_nobody_is_answered_without_a_code() -> None:
     assert host.invitations.list_open()[0]["joined"] == []
 
 
-def test_all_end_at_once_and_those_who_joined_learn_nothing_more() -> None:
+def test_revoked_invitations_refuse_even_machines_that_joined() -> None:
     host = Host()
     first, second = host.guest(uses=5), host.guest(uses=5)
     assert "keys" in host.ask(first)
@@ -144,7 +142,7 @@ def test_all_end_at_once_and_those_who_joined_learn_nothing_more() -> None:
     assert host.invitations.revoke_all() == 0
 
 
-def test_only_the_latest_are_remembered() -> None:
+def test_only_the_newest_invitations_are_kept() -> None:
     host = Host()
     first, *_, last = [host.guest() for _ in range(MAX_INVITATIONS + 1)]
     assert host.ask(first) is None
@@ -152,7 +150,7 @@ def test_only_the_latest_are_remembered() -> None:
     assert "keys" in host.ask(last)
 
 
-def test_a_restarted_agent_knows_its_guests_and_nobody_else_reads_the_codes(tmp_path: Path) -> None:
+def test_invitations_survive_a_restart_in_a_private_file(tmp_path: Path) -> None:
     host = Host()
     guest = host.guest()
     asyncio.run(StateDirectory(tmp_path, Log("text", "error")).save([host.invitations.saved_file]))
@@ -164,7 +162,7 @@ def test_a_restarted_agent_knows_its_guests_and_nobody_else_reads_the_codes(tmp_
 @pytest.mark.parametrize(
     ("seconds", "uses"), [(0, 1), (float("nan"), 1), (1e9, 1), (HOUR, 0), (HOUR, 10_000)]
 )
-def test_limits(seconds: float, uses: int) -> None:
+def test_lifetime_and_uses_are_limited(seconds: float, uses: int) -> None:
     with pytest.raises(InvitationError, match="expected 1 to 1000 machines and at most 30 days"):
         Host().invitations.invite(seconds, uses)
 
@@ -179,7 +177,7 @@ def test_limits(seconds: float, uses: int) -> None:
         (lambda: Host(None), "no key that others could get; start it with `priomon up`"),
     ],
 )
-def test_an_agent_that_others_cannot_reach_or_trust_says_what_to_do(
+def test_agent_without_a_key_or_network_refuses_to_invite(
     host: Callable[[], Host], problem: str
 ) -> None:
     with pytest.raises(InvitationError, match=problem):

@@ -1,4 +1,4 @@
-"""Keys: where they come from, what is refused, that they are never shown, and the verbs."""
+"""Tests for loading and writing keys, and for the subcommands `keygen` and `keys`."""
 
 import json
 import os
@@ -37,7 +37,7 @@ def run(verb: click.Command, *arguments: str, **environment: str | None) -> Resu
 
 
 @given(st.binary(min_size=KEY_LENGTH, max_size=KEY_LENGTH))
-def test_a_key_survives_its_text_and_does_not_show_itself(secret: bytes) -> None:
+def test_key_round_trips_through_text_and_is_hidden_in_repr(secret: bytes) -> None:
     key = Key(secret)
     again = Key.parse(key.text, "here")
     assert again == key
@@ -47,7 +47,7 @@ def test_a_key_survives_its_text_and_does_not_show_itself(secret: bytes) -> None
     assert repr(secret) not in repr(key)
 
 
-def test_an_id_is_fixed_because_it_is_on_the_wire() -> None:
+def test_key_id_is_stable_across_releases() -> None:
     assert ONE.name == "981afbc7"
     assert ONE.name != TWO.name
 
@@ -56,7 +56,7 @@ def test_two_generated_keys_differ() -> None:
     assert Key.generate() != Key.generate()
 
 
-def test_a_file_holds_keys_in_order_with_comments(tmp_path: Path) -> None:
+def test_file_keys_are_loaded_in_order_ignoring_comments(tmp_path: Path) -> None:
     path = write(tmp_path / "keys", f"# the cluster's keys\n\n  {TWO.text}  # new\r\n{ONE.text}")
     ring = Keyring.load(path, {})
     assert ring is not None
@@ -67,24 +67,24 @@ def test_a_file_holds_keys_in_order_with_comments(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", ["PRIOMON_KEY", "PRIOMON_KEYS"])
 @pytest.mark.parametrize("separator", [",", " ", "\n", ", "])
-def test_a_variable_holds_keys(name: str, separator: str) -> None:
+def test_keys_are_loaded_from_a_variable(name: str, separator: str) -> None:
     ring = Keyring.load(None, {name: separator.join((ONE.text, TWO.text)), "HOME": "/"})
     assert ring is not None
     assert ring.keys == (ONE, TWO)
     assert ring.keys[1].where == f"{name}, key 2"
 
 
-def test_no_place_is_no_ring() -> None:
+def test_no_key_source_gives_no_keyring() -> None:
     assert Keyring.load(None, {"PRIOMON_BIND": "[::1]:7946"}) is None
 
 
 @pytest.mark.parametrize("environment", [{"PRIOMON_KEY": ""}, {"PRIOMON_KEYS": " , "}])
-def test_an_empty_variable_is_not_taken_for_no_key(environment: dict[str, str]) -> None:
+def test_empty_key_variable_is_an_error(environment: dict[str, str]) -> None:
     (name,) = environment
     assert refused(None, environment).startswith(f"{name} is set but empty")
 
 
-def test_keys_in_two_places_are_refused(tmp_path: Path) -> None:
+def test_keys_from_two_sources_are_refused(tmp_path: Path) -> None:
     path = write(tmp_path / "keys", ONE.text)
     assert f"in the file {path} and in PRIOMON_KEY;" in refused(path, {"PRIOMON_KEY": ONE.text})
     assert "in PRIOMON_KEY and in PRIOMON_KEYS;" in refused(
@@ -104,7 +104,7 @@ def test_keys_in_two_places_are_refused(tmp_path: Path) -> None:
         (f"{ONE.text}\n{TWO.text}\n{ONE.text}\n", ":3", f"key {ONE.name} is already there"),
     ],
 )
-def test_a_bad_file_is_refused_by_line_and_its_text_is_not_shown(
+def test_malformed_key_is_reported_by_line_without_its_text(
     tmp_path: Path, text: str, line: str, message: str
 ) -> None:
     path = write(tmp_path / "keys", text)
@@ -113,17 +113,17 @@ def test_a_bad_file_is_refused_by_line_and_its_text_is_not_shown(
     assert not any(word in told for word in text.split() if len(word) > 6)
 
 
-def test_a_repeated_key_names_both_places(tmp_path: Path) -> None:
+def test_duplicate_key_error_names_both_locations(tmp_path: Path) -> None:
     path = write(tmp_path / "keys", f"{ONE.text}\n{ONE.text}\n")
     assert refused(path, {}).startswith(f"{path}:2: key {ONE.name} is already there ({path}:1)")
 
 
-def test_a_ring_without_keys_is_refused() -> None:
+def test_empty_keyring_is_refused() -> None:
     with pytest.raises(KeyringError, match="at least one key"):
         Keyring(())
 
 
-def test_an_absent_file_and_a_folder_are_named(tmp_path: Path) -> None:
+def test_missing_file_and_directory_are_reported(tmp_path: Path) -> None:
     assert (
         refused(tmp_path / "absent", {})
         == f"cannot read the key file {tmp_path}/absent: No such file or directory"
@@ -135,7 +135,7 @@ def test_an_absent_file_and_a_folder_are_named(tmp_path: Path) -> None:
     ("mode", "verb"),
     [(0o640, "read"), (0o604, "read"), (0o620, "change"), (0o602, "change"), (0o666, "change")],
 )
-def test_a_file_open_to_others_is_refused(tmp_path: Path, mode: int, verb: str) -> None:
+def test_key_file_readable_by_others_is_refused(tmp_path: Path, mode: int, verb: str) -> None:
     path = write(tmp_path / "keys", ONE.text, mode)
     assert refused(path, {}).startswith(
         f"{path}: others can {verb} it (mode {mode:04o}); chmod 600 {path}"
@@ -143,7 +143,7 @@ def test_a_file_open_to_others_is_refused(tmp_path: Path, mode: int, verb: str) 
 
 
 @pytest.mark.parametrize("mode", [0o600, 0o400])
-def test_a_file_of_its_owner_is_read_without_a_warning(tmp_path: Path, mode: int) -> None:
+def test_private_key_file_gives_no_warning(tmp_path: Path, mode: int) -> None:
     ring = Keyring.load(write(tmp_path / "keys", ONE.text, mode), {})
     assert ring == Keyring((ONE,))
 
@@ -155,7 +155,7 @@ def read_only_mount(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("read_only_mount")
 @pytest.mark.parametrize("mode", [0o444, 0o440, 0o644])
-def test_a_mounted_secret_that_others_can_read_is_warned_of(tmp_path: Path, mode: int) -> None:
+def test_readable_key_on_a_read_only_mount_gives_a_warning(tmp_path: Path, mode: int) -> None:
     path = write(tmp_path / "keys", ONE.text, mode)
     ring = Keyring.load(path, {})
     assert ring is not None
@@ -165,11 +165,11 @@ def test_a_mounted_secret_that_others_can_read_is_warned_of(tmp_path: Path, mode
 
 
 @pytest.mark.usefixtures("read_only_mount")
-def test_a_mounted_secret_that_others_can_change_is_refused(tmp_path: Path) -> None:
+def test_writable_key_on_a_read_only_mount_is_refused(tmp_path: Path) -> None:
     assert "others can change it" in refused(write(tmp_path / "keys", ONE.text, 0o622), {})
 
 
-def test_a_written_key_is_its_owners_and_can_be_loaded(tmp_path: Path) -> None:
+def test_written_key_file_is_private_and_loadable(tmp_path: Path) -> None:
     path = tmp_path / "keys"
     before = os.umask(0)
     try:
@@ -180,14 +180,14 @@ def test_a_written_key_is_its_owners_and_can_be_loaded(tmp_path: Path) -> None:
     assert Keyring.load(path, {}) == Keyring((ONE,))
 
 
-def test_a_file_that_exists_is_left_alone(tmp_path: Path) -> None:
+def test_existing_key_file_is_not_overwritten(tmp_path: Path) -> None:
     path = write(tmp_path / "keys", ONE.text)
     with pytest.raises(KeyringError, match="exists; to add a key to it"):
         write_key(path, TWO)
     assert path.read_text() == ONE.text
 
 
-def test_keygen_writes_a_file_that_keys_shows(tmp_path: Path) -> None:
+def test_keygen_writes_a_file_that_keys_can_list(tmp_path: Path) -> None:
     path = tmp_path / "keys"
     made = run(keygen, str(path), "--json")
     assert made.exit_code == 0
@@ -200,7 +200,7 @@ def test_keygen_writes_a_file_that_keys_shows(tmp_path: Path) -> None:
     assert "exists" in again.stderr
 
 
-def test_keygen_prints_a_key_alone_on_stdout_so_that_it_can_be_added_to_a_file(
+def test_keygen_prints_only_the_key_on_stdout(
     tmp_path: Path,
 ) -> None:
     made = run(keygen)
@@ -212,14 +212,14 @@ def test_keygen_prints_a_key_alone_on_stdout_so_that_it_can_be_added_to_a_file(
     assert made.stderr == f"key {ring.keys[1].name}\n"
 
 
-def test_keygen_json_holds_key_and_id() -> None:
+def test_keygen_json_contains_key_and_id() -> None:
     made = run(keygen, "--json")
     told = json.loads(made.stdout)
     assert Key.parse(told["key"], "here").name == told["id"]
     assert made.stderr == ""
 
 
-def test_keys_tells_which_key_seals_and_never_shows_one(tmp_path: Path) -> None:
+def test_keys_shows_which_key_encrypts_but_no_secret(tmp_path: Path) -> None:
     path = write(tmp_path / "keys", f"{TWO.text}\n{ONE.text}\n")
     for arguments in ([], ["--json"]):
         shown = run(keys, *arguments, PRIOMON_KEY_FILE=str(path))
@@ -235,7 +235,7 @@ def test_keys_tells_which_key_seals_and_never_shows_one(tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("read_only_mount")
-def test_keys_passes_the_warning_on(tmp_path: Path) -> None:
+def test_keys_shows_the_permission_warning(tmp_path: Path) -> None:
     shown = run(keys, str(write(tmp_path / "keys", ONE.text, 0o444)))
     assert shown.exit_code == 0
     assert "Warning: " in shown.stderr
@@ -247,21 +247,21 @@ def test_keys_reads_the_environment() -> None:
     assert shown.stdout.split() == [ONE.name, "seals", "and", "opens", "PRIOMON_KEY,", "key", "1"]
 
 
-def test_keys_finds_those_of_up(tmp_path: Path) -> None:
+def test_keys_finds_the_key_file_of_up(tmp_path: Path) -> None:
     write_key(tmp_path / "cluster.key", ONE)
     folders = {"CONFIGURATION_DIRECTORY": str(tmp_path), "STATE_DIRECTORY": str(tmp_path)}
     assert run(keys, **folders).stdout == f"{ONE.name}  seals and opens  {tmp_path}/cluster.key:1\n"
     assert run(keys, PRIOMON_KEY=TWO.text, **folders).stdout.startswith(TWO.name)
 
 
-def test_keys_without_keys_says_what_to_do(tmp_path: Path) -> None:
+def test_keys_without_any_key_gives_advice(tmp_path: Path) -> None:
     shown = run(keys, CONFIGURATION_DIRECTORY=str(tmp_path), STATE_DIRECTORY=str(tmp_path))
     assert shown.exit_code == 1
     assert "PRIOMON_KEY_FILE or PRIOMON_KEY or PRIOMON_KEYS" in shown.stderr
     assert len(shown.stderr.splitlines()) == 1
 
 
-def test_a_bad_key_is_one_line_and_exit_code_1() -> None:
+def test_malformed_key_gives_one_line_and_exit_code_1() -> None:
     shown = run(keys, PRIOMON_KEYS="c2hvcnQ=")
     assert shown.exit_code == 1
     assert (

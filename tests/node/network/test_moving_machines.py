@@ -1,4 +1,4 @@
-"""Machines whose addresses change, go, or come late: real programs in network namespaces."""
+"""Tests for changing addresses, with real agents in network namespaces."""
 
 from __future__ import annotations
 
@@ -63,10 +63,8 @@ def test_machines_are_known_again_at_their_new_addresses(tmp_path: Path) -> None
 
 
 @pytest.mark.verify
-def test_a_cable_that_is_plugged_in_again_buries_nobody(tmp_path: Path) -> None:
-    """Each time at another moment: when the machine without a network suspects others, or has lost
-    the first of them, or all.
-    """
+def test_reconnected_machine_declares_no_peer_dead(tmp_path: Path) -> None:
+    """Reconnect while the isolated machine suspects its peers, has lost one, or has lost all."""
     names = (*NAMES, "web-5")
     alive = dict.fromkeys(names, "alive")
     with on_one_switch(tmp_path, names) as machines:

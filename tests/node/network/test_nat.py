@@ -1,6 +1,4 @@
-"""Machines whose addresses change, in virtual time: the others know them again within seconds, and
-nobody holds them dead.
-"""
+"""Tests for address changes and NAT detection, in virtual time."""
 
 from __future__ import annotations
 
@@ -36,7 +34,7 @@ def machines(virtual_loop: Any) -> MovingCluster:
     return MovingCluster(virtual_loop, 6)
 
 
-def test_a_new_lease_is_known_within_seconds_and_nobody_counts_as_dead(
+def test_new_address_is_known_within_seconds_without_deaths(
     machines: MovingCluster,
 ) -> None:
     for name, host in (("n2", "10.0.0.77"), ("n0", "10.0.0.78")):  # n0 is the seed of all
@@ -56,7 +54,7 @@ def test_a_new_lease_is_known_within_seconds_and_nobody_counts_as_dead(
     ) == (10, [])
 
 
-def test_two_machines_exchange_their_addresses(machines: MovingCluster) -> None:
+def test_two_machines_can_swap_addresses(machines: MovingCluster) -> None:
     one, other = machines.address_of("n2"), machines.address_of("n3")
     machines.move(n2=other.host, n3=one.host)
     machines.until(lambda: machines.known_at("n2", other) and machines.known_at("n3", one), SOON)
@@ -65,7 +63,7 @@ def test_two_machines_exchange_their_addresses(machines: MovingCluster) -> None:
     assert not machines.find_reports("node died")
 
 
-def test_others_tell_a_machine_behind_a_router_its_address(machines: MovingCluster) -> None:
+def test_machine_behind_nat_learns_its_public_address(machines: MovingCluster) -> None:
     machines.behind["n2"] = machines.address_of("n2")
     for host in ("203.0.113.7", "203.0.113.8"):
         machines.move(n2=host)
@@ -78,8 +76,8 @@ def test_others_tell_a_machine_behind_a_router_its_address(machines: MovingClust
     assert not machines.find_reports("node died")
 
 
-def test_others_of_format_1_tell_it_too(virtual_loop: Any) -> None:
-    """They answer only questions without a last byte, and do not try whether they reach a node."""
+def test_machine_learns_its_public_address_from_format_1_peers(virtual_loop: Any) -> None:
+    """Such peers answer only questions without the final byte, and send no trials."""
     machines = MovingCluster(virtual_loop, 1)
     machines.start("n1", "n2", "n3", release=UNKNOWN_RELEASE)
     for name in ("n1", "n2", "n3"):
@@ -95,7 +93,7 @@ def test_others_of_format_1_tell_it_too(virtual_loop: Any) -> None:
     machines.until(lambda: machines.known_at("n0", PUBLIC), SOON)
 
 
-def test_where_no_way_leads_a_node_is_answered_where_it_spoke_from(virtual_loop: Any) -> None:
+def test_node_without_a_route_is_answered_at_its_source_address(virtual_loop: Any) -> None:
     # As if some spoke only IPv6, and nobody could move.
     cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
     cluster.start(*(f"n{i}" for i in range(5)))
@@ -107,7 +105,7 @@ def test_where_no_way_leads_a_node_is_answered_where_it_spoke_from(virtual_loop:
     assert len(cluster.find_reports("node suspected")) <= 4  # before it spoke to them
 
 
-def test_an_address_that_changes_every_few_seconds_costs_little_and_loses_nothing(
+def test_flapping_address_causes_little_traffic_and_loses_no_updates(
     machines: MovingCluster,
 ) -> None:
     began, minutes = machines.loop.now, 5
@@ -139,7 +137,7 @@ def test_an_address_that_changes_every_few_seconds_costs_little_and_loses_nothin
     )
 
 
-def test_one_liar_moves_nobody(machines: MovingCluster) -> None:
+def test_one_lying_peer_cannot_change_an_address(machines: MovingCluster) -> None:
     machines.lie("n5", PUBLIC)
     for name in ("n0", "n1", "n2"):
         machines.agents[name].nat_probes.hinted = True
@@ -147,7 +145,7 @@ def test_one_liar_moves_nobody(machines: MovingCluster) -> None:
     assert not machines.find_reports("address changed")
 
 
-def test_who_was_misled_by_its_only_neighbour_returns_once_there_are_others(
+def test_node_misled_by_its_only_peer_recovers_when_others_join(
     virtual_loop: Any,
 ) -> None:
     machines = MovingCluster(virtual_loop, 2)
@@ -160,7 +158,7 @@ def test_who_was_misled_by_its_only_neighbour_returns_once_there_are_others(
     assert (by, fields["addresses"]) == ("n0", f"{machines.address_of('n0')}, {PUBLIC}")
 
 
-def test_an_address_where_it_must_not_be_is_refused_and_told_once(machines: MovingCluster) -> None:
+def test_forbidden_address_is_refused_and_reported_once(machines: MovingCluster) -> None:
     machines.forbidden.add(PUBLIC)
     machines.behind["n2"] = machines.address_of("n2")
     machines.move(n2=PUBLIC.host)
@@ -171,7 +169,7 @@ def test_an_address_where_it_must_not_be_is_refused_and_told_once(machines: Movi
     ]
 
 
-def test_machines_behind_routers_and_others_know_each_other(virtual_loop: Any) -> None:
+def test_machines_behind_nat_and_public_machines_see_each_other(virtual_loop: Any) -> None:
     machines = MovingCluster(virtual_loop, 1)
     machines.routers = [
         NatRouter("203.0.113.7", "192.168.1."),
@@ -218,17 +216,17 @@ def test_machines_behind_routers_and_others_know_each_other(virtual_loop: Any) -
     "garbage",
     [b"", b"x", FORMAT * 2, FORMAT * QUESTION_LENGTH + b"12345", FORMAT + b"n" * 12 + b"1234\0\0"],
 )
-def test_garbage_is_no_sighting(garbage: bytes) -> None:
-    sightings = NatProbes(lambda key: None, lambda peer, said: None)
-    sightings.build_questions({PUBLIC: True}, 7)
-    assert (sightings.receive(garbage, PUBLIC), sightings.answers, sightings.hinted) == (
+def test_malformed_probe_datagram_is_ignored(garbage: bytes) -> None:
+    probes = NatProbes(lambda key: None, lambda peer, said: None)
+    probes.build_questions({PUBLIC: True}, 7)
+    assert (probes.receive(garbage, PUBLIC), probes.answers, probes.hinted) == (
         [],
         [],
         False,
     )
 
 
-def test_each_one_asked_counts_once_and_tries_to_reach_the_node() -> None:
+def test_each_probed_peer_counts_once_and_sends_trials() -> None:
     home, elsewhere, others = (
         Address("10.0.0.1", 7946),
         Address("fd00::1", 7947),
@@ -257,15 +255,15 @@ def test_each_one_asked_counts_once_and_tries_to_reach_the_node() -> None:
     ]
 
 
-def test_hints_are_few_and_take_little_memory() -> None:
+def test_hints_are_rate_limited_and_use_bounded_memory() -> None:
     announced = Address("10.0.0.1", 1)
-    sightings = NatProbes(lambda _: None, lambda peer, said: None)
-    assert [sightings.should_send_hint(1, announced, now * SECOND) for now in (0, 59, 60, 61)] == [
+    probes = NatProbes(lambda _: None, lambda peer, said: None)
+    assert [probes.should_send_hint(1, announced, now * SECOND) for now in (0, 59, 60, 61)] == [
         True,
         False,
         True,
         False,
     ]
     for key in range(1, MAX_HINTED_NODES + 2):
-        sightings.should_send_hint(key, announced, 61 * SECOND)
-    assert sightings.should_send_hint(1, announced, 61 * SECOND)
+        probes.should_send_hint(key, announced, 61 * SECOND)
+    assert probes.should_send_hint(1, announced, 61 * SECOND)

@@ -1,4 +1,4 @@
-"""Machines that can only call out: real programs behind real routers."""
+"""Tests for outbound-only machines, with real agents behind NAT routers."""
 
 from __future__ import annotations
 

@@ -1,6 +1,4 @@
-"""Nodes that share no format: both logs name the other one and say what to do, once, whatever
-arrives.
-"""
+"""Tests for the notices between nodes that share no wire format."""
 
 from __future__ import annotations
 
@@ -27,7 +25,7 @@ FUTURE = Release("9.0", 7, 8)
 
 
 class LaterCodec(Codec):
-    """Has other kinds of messages than this release."""
+    """The codec of a future release, with message kinds that this release does not know."""
 
     def encode(self, *message: Any) -> bytes:
         data = super().encode(*message)
@@ -37,7 +35,7 @@ class LaterCodec(Codec):
         return super().decode(bytes([data[0] ^ 0x80]) + data[1:], replica)
 
 
-def test_both_name_the_other_in_their_logs(virtual_loop: VirtualLoop) -> None:
+def test_incompatible_nodes_name_each_other_in_their_logs(virtual_loop: VirtualLoop) -> None:
     cluster = VirtualCluster(virtual_loop)
     cluster.start("n0", "n1")
     cluster.start("n2", release=FUTURE)
@@ -67,8 +65,8 @@ def test_both_name_the_other_in_their_logs(virtual_loop: VirtualLoop) -> None:
     assert cluster.all_see("n1", "alive") is False and cluster.state("n0", "n1") == "alive"
 
 
-def test_machines_of_the_first_release_are_named_with_what_to_do(virtual_loop: VirtualLoop) -> None:
-    """Those that its agents sent, which no later release understands."""
+def test_legacy_agents_are_reported_with_upgrade_advice(virtual_loop: VirtualLoop) -> None:
+    """The datagrams are as those agents sent them, and no later release can decode them."""
     folder = Path(__file__).parents[2] / "released/d38a946"
     seal = Seal(
         Keyring((Key.parse((folder / "cluster.key").read_text().split()[0], ""),)), "released"
@@ -97,7 +95,7 @@ def test_machines_of_the_first_release_are_named_with_what_to_do(virtual_loop: V
 
 
 class Pair:
-    """Two nodes that exchange notices; `reports` is what each was told."""
+    """Two nodes that exchange notices. `reports` collects the events of each."""
 
     def __init__(self) -> None:
         self.now = 0
@@ -117,7 +115,7 @@ def host(i: int) -> Address:
     return Address(f"10.0.{i // 256}.{i % 256}", 7946)
 
 
-def test_an_answer_is_never_answered() -> None:
+def test_reply_to_a_notice_is_not_answered() -> None:
     pair = Pair()
     here, there = pair.sides
     question = here.build_notice(host(1))
@@ -129,7 +127,7 @@ def test_an_answer_is_never_answered() -> None:
     assert [fields["name"] for fields in pair.reports] == ["n0", "n1"]
 
 
-def test_a_flood_gets_one_notice_a_minute_and_one_line_in_the_log() -> None:
+def test_flood_gets_one_notice_per_minute_and_one_log_line() -> None:
     pair = Pair()
     here, there = pair.sides
     notices = []
@@ -142,7 +140,7 @@ def test_a_flood_gets_one_notice_a_minute_and_one_line_in_the_log() -> None:
     assert len(pair.reports) == 1
 
 
-def test_who_invents_addresses_gets_few_answers_and_takes_little_memory() -> None:
+def test_forged_addresses_get_few_notices_and_use_bounded_memory() -> None:
     pair = Pair()
     here, there = pair.sides
     question = there.build_notice(host(0))
@@ -160,7 +158,7 @@ def test_who_invents_addresses_gets_few_answers_and_takes_little_memory() -> Non
     )
 
 
-def test_a_later_release_may_add_to_its_notices() -> None:
+def test_trailing_bytes_in_a_notice_are_ignored() -> None:
     pair = Pair()
     question = pair.sides[1].build_notice(host(0))
     assert question is not None and question.startswith(FORMAT)

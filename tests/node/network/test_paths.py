@@ -1,4 +1,4 @@
-"""Machines with several addresses, in virtual time."""
+"""Tests for path validation between machines with several addresses, in virtual time."""
 
 from __future__ import annotations
 

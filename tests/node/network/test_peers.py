@@ -1,4 +1,4 @@
-"""Whom an agent may contact: known origins, seeds, and what it remembers."""
+"""Tests for the peer list: known nodes, seeds and remembered addresses."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ async def nobody(seed: Address) -> Sequence[Address]:
     raise OSError("no such host")
 
 
-def test_a_seed_stands_for_all_its_addresses_but_the_own() -> None:
+def test_seed_resolves_to_all_its_addresses_except_our_own() -> None:
     peers = Peers([OWN], [SEED])
     assert peers.list == []
     asyncio.run(peers.resolve(both))
     assert (peers.list, peers.unresolved) == ([A, B], [])
 
 
-def test_a_seed_that_does_not_resolve_is_told_and_keeps_what_it_had() -> None:
+def test_unresolved_seed_is_reported_and_keeps_its_addresses() -> None:
     peers = Peers([OWN], [SEED])
     asyncio.run(peers.resolve(nobody))
     assert (peers.list, peers.unresolved) == ([], [SEED])
@@ -38,7 +38,7 @@ def test_a_seed_that_does_not_resolve_is_told_and_keeps_what_it_had() -> None:
     assert (peers.list, peers.unresolved) == ([A, B], [SEED])
 
 
-def test_known_origins_come_first_and_seeds_stay() -> None:
+def test_known_nodes_come_first_and_seeds_stay() -> None:
     peers = Peers([OWN], [SEED])
     asyncio.run(peers.resolve(both))
     assert peers.is_alone
@@ -54,7 +54,7 @@ def test_remembered_peers_are_used_while_alone() -> None:
     assert (peers.known, peers.list) == ([C], [C])
 
 
-def test_one_name_that_takes_long_holds_up_no_other(virtual_loop: Any) -> None:
+def test_slow_lookup_does_not_delay_other_seeds(virtual_loop: Any) -> None:
     quick, slow = Address("quick.test", 7946), Address("slow.test", 7946)
 
     async def resolver(seed: Address) -> Sequence[Address]:
@@ -68,7 +68,7 @@ def test_one_name_that_takes_long_holds_up_no_other(virtual_loop: Any) -> None:
     assert found == [(1, [A]), (20, [B, A])]
 
 
-def test_what_was_forgotten_is_tried_one_at_a_time() -> None:
+def test_forgotten_addresses_are_retried_one_at_a_time() -> None:
     peers = Peers([OWN], [])
     peers.set_known([A, B, C])
     peers.set_known([C])
@@ -84,7 +84,7 @@ def test_what_was_forgotten_is_tried_one_at_a_time() -> None:
 
 
 class Counted(Address):
-    """An address that counts how often one is compared with another."""
+    """An address that counts equality comparisons."""
 
     compared = 0
 
@@ -95,14 +95,14 @@ class Counted(Address):
     __hash__ = Address.__hash__
 
 
-def test_the_work_of_a_change_grows_with_the_number_of_peers_and_no_faster() -> None:
+def test_updating_peers_takes_linear_time() -> None:
     peers = Peers([OWN], [])
     for first in (0, 1000):
         peers.set_known(Counted("10.0.0.1", 1 + first + number) for number in range(2000))
     assert Counted.compared < 20 * 2000
 
 
-def test_what_is_remembered_is_bounded() -> None:
+def test_remembered_addresses_are_bounded() -> None:
     peers = Peers([OWN], [])
     for number in range(2 * MAX_REMEMBERED_ADDRESSES):
         peers.set_known([Address("10.0.0.1", 1 + number)])

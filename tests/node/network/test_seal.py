@@ -1,4 +1,4 @@
-"""Sealed datagrams: what opens, what does not and why, and that no nonce is used twice."""
+"""Tests for datagram encryption, replay protection and nonce uniqueness."""
 
 import itertools
 import tracemalloc
@@ -41,7 +41,7 @@ def cause(receiver: Seal, datagram: bytes) -> str:
 
 
 @given(st.lists(st.binary(max_size=1200), max_size=5))
-def test_what_is_closed_opens_and_is_longer_by_the_overhead(payloads: list[bytes]) -> None:
+def test_payload_round_trips_and_grows_by_the_overhead(payloads: list[bytes]) -> None:
     sender, receiver = seal(), seal()
     for payload in payloads:
         datagram = sender.close(payload)
@@ -49,7 +49,7 @@ def test_what_is_closed_opens_and_is_longer_by_the_overhead(payloads: list[bytes
         assert receiver.open(datagram) == payload
 
 
-def test_equal_payloads_are_not_equal_on_the_wire_and_do_not_show() -> None:
+def test_equal_payloads_give_different_ciphertexts() -> None:
     sender = seal()
     payload = b"load of node-7: 41 %"
     first, second = sender.close(payload), sender.close(payload)
@@ -57,14 +57,14 @@ def test_equal_payloads_are_not_equal_on_the_wire_and_do_not_show() -> None:
     assert payload not in first
 
 
-def test_the_layout_is_fixed_because_nodes_of_other_releases_read_it() -> None:
+def test_layout_is_stable_across_releases() -> None:
     assert (
         seal(start=0x01020304).close(b"payload").hex()
         == "e1981afbc773656e6465722d31010203048684d5becea5513fc3f4f14672d5cf54f7b25df1a12e41"
     )
 
 
-def test_a_datagram_with_any_one_bit_changed_is_refused_and_leaves_no_trace() -> None:
+def test_flipped_bit_is_refused_without_changing_state() -> None:
     datagram, receiver = seal().close(b"payload"), seal()
     for bit in range(8 * len(datagram)):
         changed = bytearray(datagram)
@@ -76,42 +76,40 @@ def test_a_datagram_with_any_one_bit_changed_is_refused_and_leaves_no_trace() ->
 
 
 @given(st.binary(max_size=200))
-def test_any_bytes_are_refused_with_a_seal_error_only(junk: bytes) -> None:
+def test_random_bytes_raise_only_wire_error(junk: bytes) -> None:
     header = seal().close(b"")[:5]
     for datagram in (junk, header[:1] + junk, header + junk):
         assert cause(seal(), datagram) in ("plain", "short", "unknown key", "forged")
 
 
 @pytest.mark.parametrize("length", [0, 1, 5, 17, SEAL_OVERHEAD - 1])
-def test_a_datagram_too_short_for_a_seal_is_refused(length: int) -> None:
+def test_too_short_datagram_is_refused(length: int) -> None:
     assert cause(seal(), seal().close(b"payload")[:length]) == "short"
 
 
-def test_a_truncated_or_extended_datagram_is_forged() -> None:
+def test_truncated_or_extended_datagram_is_reported_as_forged() -> None:
     datagram = seal().close(b"payload")
     assert cause(seal(), datagram[:-1]) == "forged"
     assert cause(seal(), datagram + b"\0") == "forged"
 
 
-def test_a_plain_message_is_told_from_a_sealed_one() -> None:
+def test_unencrypted_message_is_reported_as_plain() -> None:
     nobody = AgentReplica(Identity("a", 1, Address("10.0.0.1", 7946)), BUILT_IN)
     assert cause(seal(), Codec("c").encode(Summary(1, 1), nobody, 0)) == "plain"
 
 
-def test_another_key_is_unknown_and_named() -> None:
+def test_unknown_key_is_reported_with_its_id() -> None:
     with pytest.raises(WireError, match=f"encrypted with key {NEW.name}") as caught:
         seal(OLD).open(seal(NEW).close(b""))
     assert caught.value.cause == "unknown key"
 
 
-def test_another_cluster_with_the_same_key_does_not_open() -> None:
+def test_datagram_of_another_cluster_with_the_same_key_is_refused() -> None:
     assert cause(seal(cluster="c"), seal(cluster="d").close(b"payload")) == "forged"
 
 
-def test_keys_rotate_without_a_moment_of_misunderstanding() -> None:
-    """Any two nodes whose rings are at most one step of the rotation apart open each other's
-    datagrams.
-    """
+def test_key_rotation_never_interrupts_communication() -> None:
+    """Nodes that are at most one rotation step apart can decrypt each other's datagrams."""
     steps: list[tuple[Key, ...]] = [(OLD,), (OLD, NEW), (NEW, OLD), (NEW,)]
     for here, there in itertools.pairwise(steps):
         for ring, other in ((here, there), (there, here)):
@@ -120,7 +118,7 @@ def test_keys_rotate_without_a_moment_of_misunderstanding() -> None:
     assert cause(seal(NEW), seal(OLD, NEW).close(b"")) == "unknown key"
 
 
-def test_a_replay_is_refused_also_long_after() -> None:
+def test_replay_is_refused_even_much_later() -> None:
     sender, receiver = seal(), seal()
     first = sender.close(b"first")
     receiver.open(first)
@@ -130,7 +128,7 @@ def test_a_replay_is_refused_also_long_after() -> None:
         assert cause(receiver, first) == "replayed"
 
 
-def test_datagrams_may_overtake_each_other_within_the_window() -> None:
+def test_reordering_within_the_window_is_accepted() -> None:
     sender, receiver = seal(), seal()
     datagrams = [sender.close(bytes([i % 256])) for i in range(REPLAY_WINDOW)]
     assert [receiver.open(datagram)[0] for datagram in reversed(datagrams)] == [
@@ -139,7 +137,7 @@ def test_datagrams_may_overtake_each_other_within_the_window() -> None:
     assert all(cause(receiver, datagram) == "replayed" for datagram in datagrams)
 
 
-def test_what_the_window_has_left_behind_is_refused_unseen() -> None:
+def test_datagram_older_than_the_window_is_refused() -> None:
     sender, receiver = seal(), seal()
     late, last_in_time, *_, newest = [sender.close(b"") for _ in range(REPLAY_WINDOW + 1)]
     receiver.open(newest)
@@ -147,7 +145,7 @@ def test_what_the_window_has_left_behind_is_refused_unseen() -> None:
     assert receiver.open(last_in_time) == b""
 
 
-def test_senders_do_not_disturb_each_other() -> None:
+def test_senders_have_separate_windows() -> None:
     receiver = seal()
     receiver.open(seal(sender=b"sender-1", start=5 * REPLAY_WINDOW).close(b""))
     assert receiver.open(seal(sender=b"sender-2").close(b"payload")) == b"payload"
@@ -172,7 +170,7 @@ def test_no_nonce_is_used_twice_when_the_counter_wraps() -> None:
 
 
 class Machine:
-    """What a snapshot of a running machine holds of time; the senders that it draws are numbered."""
+    """A seal with fake clocks, whose sender IDs are consecutive numbers."""
 
     def __init__(self) -> None:
         self.clock, self.wall, self.drawn = 5 * SECOND, 1_700_000_000 * SECOND, 0
@@ -185,16 +183,16 @@ class Machine:
         return self.drawn.to_bytes(length, "big")
 
     def sent_as(self) -> int:
-        """The number of the sender of the next datagram."""
+        """Return the sender ID of the next datagram."""
         return int.from_bytes(self.seal.close(b"")[5:13], "big")
 
     def wait(self, seconds: float, wall: float | None = None) -> None:
-        """Let time pass; the wall clock may show another."""
+        """Advance the clocks, possibly by different amounts."""
         self.clock += round(seconds * SECOND)
         self.wall += round((seconds if wall is None else wall) * SECOND)
 
 
-def test_a_sender_serves_an_hour_and_ends_when_the_wall_clock_jumps_or_the_agent_says_so() -> None:
+def test_sender_id_is_renewed_hourly_after_clock_jumps_and_on_request() -> None:
     machine = Machine()
     # Slewed by NTP, as fast as it may.
     for seconds, wall in ((0, None), (1800, 1801.8), (1799, None)):
@@ -210,7 +208,7 @@ def test_a_sender_serves_an_hour_and_ends_when_the_wall_clock_jumps_or_the_agent
     assert machine.sent_as() == 5
 
 
-def test_a_ring_is_replaced_and_tells_when_each_key_opened_last() -> None:
+def test_replaced_keyring_keeps_the_last_use_of_each_key() -> None:
     receiver = Machine()
     old, new = seal(OLD), seal(NEW, sender=b"sender-2")
     receiver.seal.open(old.close(b""))
@@ -228,7 +226,7 @@ def test_a_ring_is_replaced_and_tells_when_each_key_opened_last() -> None:
     st.integers(1, 12),
     st.lists(st.tuples(st.sampled_from([b"a", b"b"]), st.integers(0, 40)), max_size=60),
 )
-def test_the_guard_admits_what_a_memory_of_everything_would(
+def test_guard_agrees_with_an_unbounded_model(
     window: int, arrivals: list[tuple[bytes, int]]
 ) -> None:
     guard = ReplayGuard()
@@ -242,7 +240,7 @@ def test_the_guard_admits_what_a_memory_of_everything_would(
                 came.add(counter)
 
 
-def test_the_guard_forgets_who_was_silent_longest(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_guard_evicts_the_least_recent_sender(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sealing, "MAX_SENDERS", 3)
     guard = ReplayGuard()
     for sender in (b"a", b"b", b"c"):
@@ -261,7 +259,7 @@ def test_the_guard_forgets_who_was_silent_longest(monkeypatch: pytest.MonkeyPatc
     [(0, MAX_DATAGRAMS_PER_SENDER - 1), range(100 * REPLAY_WINDOW)],
     ids=["jump", "stream"],
 )
-def test_no_course_of_counters_costs_more_memory_than_the_window(counters: Iterable[int]) -> None:
+def test_guard_memory_is_bounded_by_the_window(counters: Iterable[int]) -> None:
     guard = ReplayGuard()
     tracemalloc.start()
     try:

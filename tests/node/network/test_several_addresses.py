@@ -1,4 +1,4 @@
-"""Machines with several addresses, and awkward paths: real agents in network namespaces."""
+"""Tests for multi-homed machines and restricted paths, with real agents in network namespaces."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.verify
 
 
 def start(first, *options):
-    """Start the first agent, and return it and the code of an invitation."""
+    """Start the first agent, and return it together with an invitation code."""
     agent = first.type(" ".join(["priomon up --log-format text", *options]))
     until(first.node_states)
     return agent, first.read("priomon invite").split()[-1]
@@ -30,7 +30,7 @@ def log_of(agent):
     return agent.communicate(timeout=PATIENCE)[1]
 
 
-def test_server_in_a_vpn_uses_the_addresses_that_it_hears(tmp_path):
+def test_server_in_a_vpn_uses_the_source_addresses_of_its_peers(tmp_path):
     with on_one_switch(tmp_path, ["h1", "h2", "vps"]) as machines:
         h1, h2, vps = machines
         _, code = start(h1)

@@ -1,4 +1,4 @@
-"""The agent's socket: no address, datagram or handler ends it, and its own end is told."""
+"""Tests that `UdpTransport` survives bad addresses and handlers, and reports a lost socket."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.until import PATIENCE
 
 
 class Heard(asyncio.DatagramProtocol):
-    """Collects what arrives; the datagram `fault` raises an exception."""
+    """A protocol that collects datagrams, and raises for the datagram `fault`."""
 
     def __init__(self) -> None:
         self.datagrams: asyncio.Queue[bytes] = asyncio.Queue()
@@ -48,16 +48,16 @@ def bound() -> Iterator[socket.socket]:
 
 
 def talk(
-    bound: socket.socket, story: Callable[[UdpTransport, Heard, Any], Awaitable[None]]
+    bound: socket.socket, scenario: Callable[[UdpTransport, Heard, Any], Awaitable[None]]
 ) -> None:
-    """Tell a story of a transport, its protocol, and the address at which it hears itself."""
+    """Run a test coroutine with a transport, its protocol and its own address."""
 
     async def told() -> None:
         asyncio.get_running_loop().set_exception_handler(lambda loop, context: None)
         protocol = Heard()
         transport = UdpTransport(bound, protocol)
         async with asyncio.timeout(PATIENCE):
-            await story(transport, protocol, bound.getsockname())
+            await scenario(transport, protocol, bound.getsockname())
         transport.close()
 
     asyncio.run(told())
@@ -72,25 +72,25 @@ def talk(
         (("127.0.0.1", 1 << 16), OverflowError),
     ],
 )
-def test_an_address_that_cannot_be_sent_to_is_refused_and_costs_nothing_else(
+def test_invalid_address_raises_without_closing_the_transport(
     bound: socket.socket, address: tuple[str, int], refusal: type[Exception]
 ) -> None:
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         with pytest.raises(refusal):
             transport.sendto(b"lost", address)
         transport.sendto(b"next", home)
         assert await protocol.datagrams.get() == b"next"
 
-    talk(bound, story)
+    talk(bound, scenario)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems do not tell")
-def test_a_port_where_nobody_listens_is_told_and_costs_no_other_datagram(
+def test_closed_port_is_reported_without_losing_other_datagrams(
     bound: socket.socket,
 ) -> None:
     address = "127.0.0.1", free_port()
 
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         for number in range(3):
             transport.sendto(b"lost", address)
             transport.sendto(bytes([number]), home)
@@ -99,25 +99,25 @@ def test_a_port_where_nobody_listens_is_told_and_costs_no_other_datagram(
         assert isinstance(error, ConnectionRefusedError)
         assert error.filename == Address("127.0.0.1", address[1])
 
-    talk(bound, story)
+    talk(bound, scenario)
 
 
-def test_a_fault_in_the_protocol_costs_one_datagram(bound: socket.socket) -> None:
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+def test_error_in_the_protocol_loses_only_one_datagram(bound: socket.socket) -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         for data in (b"fault", b"next"):
             transport.sendto(data, home)
         assert await protocol.datagrams.get() == b"next"
 
-    talk(bound, story)
+    talk(bound, scenario)
 
 
-def test_one_socket_speaks_ipv4_and_ipv6_and_shows_plain_addresses() -> None:
+def test_dual_stack_socket_reports_unmapped_addresses() -> None:
     try:
         both = bind(Address("::", 0))
     except (OSError, SocketError) as error:
         pytest.skip(f"no IPv6 here: {error}")
 
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         for host in ("127.0.0.1", "::1"):
             with bind(Address(host, 0)) as other:
                 transport.sendto(b"to you", other.getsockname()[:2])
@@ -128,13 +128,13 @@ def test_one_socket_speaks_ipv4_and_ipv6_and_shows_plain_addresses() -> None:
                 assert await protocol.datagrams.get() == b"to both"
                 assert protocol.source[:2] == other.getsockname()[:2]
 
-    talk(both, story)
+    talk(both, scenario)
 
 
 @pytest.mark.skipif(
     not Path("/proc/net/if_inet6").exists(), reason="this machine does not speak IPv6"
 )
-def test_an_address_of_one_cable_is_refused_with_the_reason() -> None:
+def test_binding_to_a_scoped_address_is_refused_with_a_reason() -> None:
     with pytest.raises(SocketError, match="other machines cannot use an address with %"):
         bind(Address("fe80::1%lo", 0))
 
@@ -142,7 +142,7 @@ def test_an_address_of_one_cable_is_refused_with_the_reason() -> None:
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has all of 127.0.0.0/8")
 @pytest.mark.parametrize("wildcard", ["0.0.0.0", "::"])
 @pytest.mark.parametrize(("has_pktinfo", "expected"), [(True, "127.0.0.9"), (False, "127.0.0.1")])
-def test_reply_leaves_from_the_address_that_was_asked(
+def test_reply_leaves_from_the_address_that_was_contacted(
     monkeypatch: pytest.MonkeyPatch, wildcard: str, has_pktinfo: bool, expected: str
 ) -> None:
     if wildcard == "::" and not Path("/proc/net/if_inet6").exists():
@@ -151,7 +151,7 @@ def test_reply_leaves_from_the_address_that_was_asked(
         monkeypatch.setattr(udp.pktinfo, "IP_PKTINFO", None)
         monkeypatch.setattr(udp.pktinfo, "IPV6_RECVPKTINFO", None)
 
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         with bind(Address("127.0.0.1", 0)) as client:
             client.sendto(b"question", ("127.0.0.9", home[1]))
             await protocol.datagrams.get()
@@ -161,12 +161,12 @@ def test_reply_leaves_from_the_address_that_was_asked(
                 (expected, home[1]),
             )
 
-    talk(bind(Address(wildcard, 0)), story)
+    talk(bind(Address(wildcard, 0)), scenario)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems do not report errors")
-def test_reply_is_sent_although_the_address_that_was_asked_is_gone() -> None:
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+def test_reply_is_sent_after_the_contacted_address_is_gone() -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         with bind(Address("127.0.0.1", 0)) as client:
             endpoint = udp.Endpoint(*client.getsockname())
             lost = udp.pktinfo.IN_PKTINFO.pack(0, socket.inet_aton("192.0.2.77"), bytes(4))
@@ -177,11 +177,11 @@ def test_reply_is_sent_although_the_address_that_was_asked_is_gone() -> None:
             assert isinstance(await protocol.errors.get(), ConnectionRefusedError)
             assert protocol.errors.empty()
 
-    talk(bind(Address("0.0.0.0", 0)), story)
+    talk(bind(Address("0.0.0.0", 0)), scenario)
 
 
-def test_a_transport_moves_to_another_socket(bound: socket.socket) -> None:
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+def test_transport_can_replace_its_socket(bound: socket.socket) -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         with bind(Address("127.0.0.1", 0)) as other:
             new = other.getsockname()
             transport.replace_socket(other)
@@ -190,11 +190,11 @@ def test_a_transport_moves_to_another_socket(bound: socket.socket) -> None:
             assert protocol.source == new
             transport.close()
 
-    talk(bound, story)
+    talk(bound, scenario)
 
 
-def test_a_lost_socket_is_told(bound: socket.socket) -> None:
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+def test_lost_socket_raises_socket_error(bound: socket.socket) -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         with open(os.devnull) as nothing:  # noqa: PTH123
             os.dup2(nothing.fileno(), bound.fileno())
         with pytest.raises(OSError, match="non-socket"):
@@ -203,20 +203,20 @@ def test_a_lost_socket_is_told(bound: socket.socket) -> None:
             await transport.closed()
         assert [type(end) for end in protocol.ended] == [SocketError]
 
-    talk(bound, story)
+    talk(bound, scenario)
 
 
-def test_a_socket_that_is_closed_on_purpose_is_not_lost(bound: socket.socket) -> None:
-    async def story(transport: UdpTransport, protocol: Heard, home: Any) -> None:
+def test_closing_on_purpose_raises_no_error(bound: socket.socket) -> None:
+    async def scenario(transport: UdpTransport, protocol: Heard, home: Any) -> None:
         transport.close()
         transport.close()
         await transport.closed()
         assert protocol.ended == [None]
 
-    talk(bound, story)
+    talk(bound, scenario)
 
 
-def test_the_kernel_learns_the_interface_of_a_link_local_address_and_nobody_else_does(
+def test_link_local_interface_appears_only_in_socket_addresses(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(udp, "_interfaces", BoundedDict[str, int](9))

@@ -1,4 +1,4 @@
-"""Settings: which place wins, what is refused and how it is said, and the verb that shows them."""
+"""Tests for loading settings, for their error messages, and for `priomon config`."""
 
 import json
 from collections.abc import Iterable, Mapping
@@ -61,7 +61,7 @@ def problems(
     return caught.value.problems
 
 
-def test_nothing_is_needed_and_nothing_listens_beyond_this_machine(
+def test_defaults_are_valid_and_listen_only_on_loopback(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("socket.gethostname", lambda: "edge7")
@@ -76,7 +76,7 @@ def test_nothing_is_needed_and_nothing_listens_beyond_this_machine(
     assert (agent.gossip.period, agent.gossip.fanout, agent.sample_interval) == (SECOND, 1, SECOND)
 
 
-def test_flags_win_over_the_environment_and_that_over_the_file(tmp_path: Path) -> None:
+def test_flags_override_variables_which_override_the_file(tmp_path: Path) -> None:
     file = written(tmp_path, "# ours\nfanout: 2\nperiod: 2\ncluster: edge\n")
     agent, origins = load(
         {"fanout": "4", "name": None, "seeds": ()},
@@ -93,7 +93,7 @@ def test_flags_win_over_the_environment_and_that_over_the_file(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("text", ["a, b:1,[::1]", "[a, 'b:1', '[::1]:7946']", "['a,b:1', '[::1]']"])
-def test_a_list_may_be_written_with_commas_or_as_a_list(tmp_path: Path, text: str) -> None:
+def test_list_accepts_commas_or_yaml_syntax(tmp_path: Path, text: str) -> None:
     expected = (Address("a", 7946), Address("b", 1), Address("::1", 7946))
     assert (
         settings(written(tmp_path, f"seeds: {text if text[0] == '[' else json.dumps(text)}")).seeds
@@ -102,8 +102,8 @@ def test_a_list_may_be_written_with_commas_or_as_a_list(tmp_path: Path, text: st
     assert settings(seeds=("a,b:1", "[::1]")).seeds == expected
 
 
-def test_a_word_means_the_same_in_every_place(tmp_path: Path) -> None:
-    """YAML would make a truth of `off` and a number of `010`."""
+def test_value_means_the_same_in_flag_variable_and_file(tmp_path: Path) -> None:
+    """Plain YAML would turn `off` into a boolean and `010` into a number."""
     file = written(tmp_path, "http: off\ncluster: 010\nadvertise: bound\nstate_dir:\n")
     for agent in (
         settings(file),
@@ -118,7 +118,7 @@ def test_a_word_means_the_same_in_every_place(tmp_path: Path) -> None:
         )
 
 
-def test_detection_is_as_the_core_has_it_unless_told_otherwise(tmp_path: Path) -> None:
+def test_detection_settings_default_to_those_of_the_core(tmp_path: Path) -> None:
     assert settings().detection == DetectionSettings()
     told = settings(
         written(tmp_path, "detector: phi\nprobe_timeout: 0.25"),
@@ -135,7 +135,7 @@ def test_detection_is_as_the_core_has_it_unless_told_otherwise(tmp_path: Path) -
     )
 
 
-def test_how_it_gossips_is_the_core_s_unless_told(tmp_path: Path) -> None:
+def test_gossip_settings_default_to_those_of_the_core(tmp_path: Path) -> None:
     assert settings().gossip == GossipSettings()
     told = settings(
         written(tmp_path, "strategy: tree\nflushes: 3"),
@@ -153,7 +153,7 @@ def test_how_it_gossips_is_the_core_s_unless_told(tmp_path: Path) -> None:
     )
 
 
-def test_paths_in_a_file_are_relative_to_it(tmp_path: Path) -> None:
+def test_paths_are_relative_to_the_settings_file(tmp_path: Path) -> None:
     agent = settings(
         written(tmp_path, "key_file: keys\nstate_dir: /var/lib/priomon"), http_token_file="token"
     )
@@ -164,7 +164,7 @@ def test_paths_in_a_file_are_relative_to_it(tmp_path: Path) -> None:
     )
 
 
-def test_every_mistake_is_told_at_once_with_its_place(tmp_path: Path) -> None:
+def test_all_problems_are_reported_with_their_locations(tmp_path: Path) -> None:
     file = written(tmp_path, "fanuot: 2\nperiod: 250 ms\nseeds:\n  - '::1:7946'\n")
     told = problems(
         file,
@@ -204,7 +204,7 @@ disable: [power]
 """
 
 
-def test_a_file_for_a_later_release_keeps_no_agent_down(tmp_path: Path) -> None:
+def test_unknown_settings_of_a_later_release_only_warn(tmp_path: Path) -> None:
     file, told = written(tmp_path, LATER), list[str]()
     agent = collect_warnings(lambda: settings(file, {"PRIOMON_QUIET_HOURS": "22-7"}), told.append)
     assert told == [
@@ -220,7 +220,7 @@ def test_a_file_for_a_later_release_keeps_no_agent_down(tmp_path: Path) -> None:
     assert (agent.declared[0].bound, agent.alerts[0].wait) == (4, 300)
 
 
-def test_a_name_that_a_shell_may_misread_still_starts_with_a_warning() -> None:
+def test_name_that_is_unsafe_in_a_shell_only_warns() -> None:
     told: list[str] = []
     assert collect_warnings(lambda: load({"name": "web 1"}, {})[0].name, told.append) == "web 1"
     assert len(told) == 1 and "choose one of letters, digits" in told[0]
@@ -228,7 +228,7 @@ def test_a_name_that_a_shell_may_misread_still_starts_with_a_warning() -> None:
     assert len(told) == 1
 
 
-def test_a_password_in_a_file_that_others_can_read_is_a_warning(tmp_path: Path) -> None:
+def test_password_in_a_readable_file_warns(tmp_path: Path) -> None:
     told: list[str] = []
     for text, mode, warnings in (
         ("notify: smtps://me:s3cret@mail.example/", 0o644, 1),
@@ -262,16 +262,14 @@ def test_a_password_in_a_file_that_others_can_read_is_a_warning(tmp_path: Path) 
         ("command:echo it's loud", "command echo: it has an unclosed quote"),
     ],
 )
-def test_a_channel_that_can_tell_nobody_is_a_warning(
-    tmp_path: Path, channel: str, fault: str
-) -> None:
+def test_misconfigured_channel_warns(tmp_path: Path, channel: str, fault: str) -> None:
     told: list[str] = []
     file = written(tmp_path, f'notify: [ntfy:topic, command:echo, "{channel}"]')
     assert len(collect_warnings(lambda: load({}, {}, file)[0].notify, told.append)) == 3
     assert told == [f"{file}:1: notify: nobody is told through {fault}"]
 
 
-def test_a_wrong_file_is_told_in_a_few_lines(tmp_path: Path) -> None:
+def test_long_list_of_problems_is_truncated(tmp_path: Path) -> None:
     told: list[str] = []
     collect_warnings(
         lambda: load({}, {}, written(tmp_path, "".join(f"k{i}: x\n" for i in range(5000)))),
@@ -293,9 +291,7 @@ def test_a_wrong_file_is_told_in_a_few_lines(tmp_path: Path) -> None:
     assert len(str(caught.value).splitlines()) == MAX_REPORTED_PROBLEMS + 1
 
 
-def test_former_settings_say_what_replaced_them(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_removed_setting_warns_with_advice(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(deprecated.SETTINGS, "rhythm", "period")
     file, told = written(tmp_path, "experiment: off\nperiod: 4\n"), list[str]()
     agent = collect_warnings(
@@ -316,15 +312,15 @@ METRICS_SINCE = [
 @pytest.mark.parametrize(
     "names", [READERS, RULE_KEYS, METRIC_KEYS, [rule.name for rule in RULES], METRICS_SINCE]
 )
-def test_no_name_passes_for_a_mistyped_other_one(names: Iterable[str]) -> None:
-    """An older release would take a setting that it does not know for a typing error, and end."""
+def test_no_valid_name_looks_like_a_typo_of_another(names: Iterable[str]) -> None:
+    """Otherwise an older release would take a new setting for a typo and refuse to start."""
     assert [
         (name, meant) for name in names if (meant := suggest_name(name, {*names} - {name}))
     ] == []
 
 
 @pytest.mark.parametrize("name", ["perod", "prriod", "peroid", "periods", "Period", "priod"])
-def test_a_typing_error_is_told_with_what_was_meant(name: str) -> None:
+def test_typo_is_reported_with_a_suggestion(name: str) -> None:
     assert suggest_name(name, READERS) == "period"
 
 
@@ -342,7 +338,7 @@ def test_a_typing_error_is_told_with_what_was_meant(name: str) -> None:
         ("#" * 1_000_001, None, "more than 1000000 bytes"),
     ],
 )
-def test_a_file_that_cannot_be_read_says_where(
+def test_invalid_file_is_reported_with_its_line(
     tmp_path: Path, text: str | bytes, line: int | None, what: str
 ) -> None:
     path = tmp_path / "agent.yaml"
@@ -352,7 +348,7 @@ def test_a_file_that_cannot_be_read_says_where(
     assert what in told
 
 
-def test_a_missing_file_and_an_empty_one(tmp_path: Path) -> None:
+def test_missing_file_is_an_error_but_an_empty_one_is_not(tmp_path: Path) -> None:
     assert "cannot be read: No such file" in problems(tmp_path / "none.yaml")[0]
     assert settings(written(tmp_path, "# nothing\n")) == settings()
 
@@ -373,7 +369,7 @@ def test_a_missing_file_and_an_empty_one(tmp_path: Path) -> None:
         ({"bind": "127.8.0.1:0", "http": "localhost:0"}, {}, []),
     ],
 )
-def test_without_secrets_only_this_machine_is_served(
+def test_non_loopback_addresses_need_credentials(
     given: dict[str, object], environment: dict[str, str], wrong: list[str]
 ) -> None:
     told = () if not wrong else problems(None, environment, **given)
@@ -394,18 +390,18 @@ def test_without_secrets_only_this_machine_is_served(
         "PRIOMON_AGENTS_SERVICE_PORT",
     ],
 )
-def test_variables_that_kubernetes_makes_of_a_service_are_no_mistakes(name: str) -> None:
+def test_kubernetes_service_variables_are_ignored(name: str) -> None:
     assert load({}, {name: "tcp://10.0.0.1:7946"})[0] == settings()
 
 
-def test_an_empty_variable_is_not_set() -> None:
+def test_empty_variable_counts_as_unset() -> None:
     assert load({}, {"PRIOMON_KEY_FILE": "", "PRIOMON_NAME": ""})[1] == load({}, {})[1]
 
 
 @given(
     st.sampled_from(["10.0.0.1", "edge-7.example.org", "::1", "fe80::1:2"]), st.integers(1, 65535)
 )
-def test_an_address_is_read_as_it_is_shown(host: str, port: int) -> None:
+def test_address_round_trips_through_text(host: str, port: int) -> None:
     address = Address(host, port)
     text = to_json_value(address)
     assert isinstance(text, str)
@@ -430,7 +426,7 @@ def test_an_address_is_read_as_it_is_shown(host: str, port: int) -> None:
         "7950",
     ],
 )
-def test_what_is_no_address_is_refused(text: str) -> None:
+def test_invalid_address_is_refused(text: str) -> None:
     with pytest.raises(SettingError):
         parse_address(text, 1)
 
@@ -453,7 +449,7 @@ disable: users
 """
 
 
-def test_metrics_are_changed_and_added(tmp_path: Path) -> None:
+def test_metrics_can_be_changed_and_added(tmp_path: Path) -> None:
     agent = settings(written(tmp_path, METRICS))
     assert [metric.name for metric in agent.declared] == [
         "cpu",
@@ -491,7 +487,7 @@ def test_metrics_are_changed_and_added(tmp_path: Path) -> None:
     assert (users.kind, users.target) == ("command", ("who", "-q", "a b"))
 
 
-def test_every_field_of_a_metric_can_be_written() -> None:
+def test_every_metric_field_has_a_key() -> None:
     assert {each.name for each in fields(Metric) if each.init} - {"name"} == set(METRIC_READERS)
 
 
@@ -538,26 +534,26 @@ def test_every_field_of_a_metric_can_be_written() -> None:
         ("cpu: {file: f}", "metrics.cpu: file: this metric is built in"),
     ],
 )
-def test_a_wrong_metric_is_told_once(tmp_path: Path, line: str, what: str) -> None:
+def test_invalid_metric_is_reported_once(tmp_path: Path, line: str, what: str) -> None:
     path = written(tmp_path, f"metrics:\n  {line}\n")
     (told,) = problems(path)
     assert told.startswith(f"{path}:2: {what}")
 
 
-def test_more_metrics_than_a_datagram_names_are_refused(tmp_path: Path) -> None:
+def test_too_many_metrics_are_refused(tmp_path: Path) -> None:
     lines = "".join(f"  m{k}: {{unit: x, bound: 1, file: f}}\n" for k in range(53))
     assert problems(written(tmp_path, f"metrics:\n{lines}")) == (
         f"{tmp_path}/agent.yaml:1: metrics: expected at most 56 in all, found 57",
     )
 
 
-def test_metrics_are_no_variable() -> None:
+def test_metrics_cannot_be_set_by_a_variable() -> None:
     assert problems(None, {"PRIOMON_METRICS": "cpu"}) == (
         "environment PRIOMON_METRICS: metrics: expected names with their keys, in a settings file",
     )
 
 
-def test_every_setting_but_mappings_has_a_flag_that_says_its_default() -> None:
+def test_every_scalar_setting_has_a_flag_that_shows_its_default() -> None:
     told = {option.name: option for option in setting_options()}
     assert set(told) == {field.name for field in fields(AgentSettings)} - {*FILE_ONLY} | {
         "file",
@@ -571,14 +567,14 @@ def test_every_setting_but_mappings_has_a_flag_that_says_its_default() -> None:
 @pytest.mark.parametrize(
     "field", [field for field in fields(AgentSettings) if field.name not in ("name", *FILE_ONLY)]
 )
-def test_a_documented_default_is_what_it_says(field: Field[object]) -> None:
-    """Writing the default, as it is documented, changes nothing."""
+def test_documented_default_equals_the_real_default(field: Field[object]) -> None:
+    """Setting a value to its documented default must change nothing."""
     assert getattr(settings(**{field.name: field.metadata["default"]}), field.name) == getattr(
         settings(), field.name
     )
 
 
-def test_the_verb_shows_values_and_origins(tmp_path: Path) -> None:
+def test_config_shows_values_and_their_sources(tmp_path: Path) -> None:
     file = written(tmp_path, METRICS)
     result = CliRunner().invoke(
         config,
@@ -599,7 +595,7 @@ def test_the_verb_shows_values_and_origins(tmp_path: Path) -> None:
     assert lines["metrics"].startswith("cpu (%, bound 10), memory (%, bound 2)")
 
 
-def test_the_verb_speaks_json_and_takes_its_file_from_the_environment(tmp_path: Path) -> None:
+def test_config_supports_json_and_a_file_from_the_environment(tmp_path: Path) -> None:
     environment = {"PRIOMON_CONFIG": str(written(tmp_path, "period: 0.25"))}
     told = json.loads(CliRunner().invoke(config, ["--json"], env=environment).stdout)
     assert told["period"]["value"] == 0.25
@@ -613,7 +609,7 @@ def test_the_verb_speaks_json_and_takes_its_file_from_the_environment(tmp_path: 
     assert told["seeds"]["value"] == []
 
 
-def test_the_verb_shows_what_up_uses_where_it_has_run(tmp_path: Path) -> None:
+def test_config_shows_the_defaults_of_up_after_up_has_run(tmp_path: Path) -> None:
     environment = {
         "CONFIGURATION_DIRECTORY": str(tmp_path),
         "STATE_DIRECTORY": str(tmp_path / "state"),
@@ -635,7 +631,7 @@ def test_the_verb_shows_what_up_uses_where_it_has_run(tmp_path: Path) -> None:
     )
 
 
-def test_the_verb_refuses_with_all_reasons() -> None:
+def test_config_reports_all_problems() -> None:
     result = CliRunner().invoke(config, ["--fanout", "x", "--period", "-1"])
     assert result.exit_code == click.UsageError.exit_code
     assert "--fanout" in result.stderr
@@ -643,7 +639,7 @@ def test_the_verb_refuses_with_all_reasons() -> None:
 
 
 @pytest.mark.parametrize("host", ["localhost", "localhost.localdomain"])
-def test_a_name_that_many_machines_have_is_no_default(
+def test_localhost_is_refused_as_the_default_name(
     monkeypatch: pytest.MonkeyPatch, host: str
 ) -> None:
     monkeypatch.setattr("socket.gethostname", lambda: host)
@@ -671,12 +667,12 @@ def test_a_name_that_many_machines_have_is_no_default(
         ),
     ],
 )
-def test_settings_of_http_that_do_not_go_together(given: dict[str, object], told: str) -> None:
+def test_conflicting_http_settings_are_refused(given: dict[str, object], told: str) -> None:
     (problem,) = problems(None, **given)
     assert told in problem
 
 
-def test_the_size_of_the_history_has_a_unit() -> None:
+def test_history_size_needs_a_unit() -> None:
     assert [settings(history=text).history for text in ("100 MB", "1.5GB", "off")] == [
         100,
         1500,
