@@ -35,7 +35,7 @@ from priomon_core.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
 from priomon_core.metrics import ABSENT, BUILT_IN, MAX_LEVEL, STANDARD_METRICS, Metric, Priority
 from priomon_core.table import MAX_VERSION
 from priomon_core.wire import cluster_tag
-from priomon_node.network import nat as sightings
+from priomon_node.network import nat
 from priomon_node.network import other_releases
 from priomon_node.network.nat import FROM_RELAY, TO_RELAY
 
@@ -109,7 +109,7 @@ class Liar:
         random = self._random
         match random.randrange(40):
             case 0:
-                return probes.FORMAT + random.choice(
+                return nat.FORMAT + random.choice(
                     (b"", random.randbytes(12), random.randbytes(12) + b"\2", random.randbytes(19))
                 )
             case 1:
