@@ -401,9 +401,20 @@ def make_lone_agent(
     """Return an agent with a period of one second and one peer address."""
     peers, rounds = Peers([HOME], [PEER]), GossipSettings(strategy=strategy, period=SECOND)
     agent = Agent(
-        Identity("a", 1, HOME), BUILT_IN, rounds, detection or DetectionSettings(), "test", peers, sample, SECOND, seal,
-        lambda *_, **__: None, Random(1), Random(2), clock,
-    )  # fmt: skip
+        Identity("a", 1, HOME),
+        BUILT_IN,
+        rounds,
+        detection or DetectionSettings(),
+        "test",
+        peers,
+        sample,
+        SECOND,
+        seal,
+        lambda *_, **__: None,
+        Random(1),
+        Random(2),
+        clock,
+    )
     agent.node.peers = [PEER]
     return agent
 
@@ -454,7 +465,7 @@ def test_paused_process_uses_a_new_sender_id(
         await asyncio.sleep(10.5)
         before = len(wire.sent)
         virtual_loop.now += 30
-        # Nothing says that the agent wakes before it hears.
+        # A datagram may arrive before the agent's timer fires.
         agent.datagram_received(ping, tuple(PEER))
         await asyncio.sleep(10)
         agent.connection_lost(None)
@@ -471,9 +482,19 @@ def test_agent_clock_includes_suspended_time(monkeypatch: pytest.MonkeyPatch) ->
     home = Address("127.0.0.1", 7946)
     monkeypatch.setattr(time, "clock_gettime_ns", {time.CLOCK_BOOTTIME: 7}.get)
     agent = Agent(
-        Identity("a", 1, home), BUILT_IN, GossipSettings(), DetectionSettings(), "test", Peers([home], []),
-        lambda _: (), SECOND, None, lambda *_, **__: None, Random(1), Random(2),
-    )  # fmt: skip
+        Identity("a", 1, home),
+        BUILT_IN,
+        GossipSettings(),
+        DetectionSettings(),
+        "test",
+        Peers([home], []),
+        lambda _: (),
+        SECOND,
+        None,
+        lambda *_, **__: None,
+        Random(1),
+        Random(2),
+    )
     assert agent.now_ns() == 7
 
 

@@ -28,7 +28,7 @@ class Watched:
     def __init__(self, loop: Any, monkeypatch: pytest.MonkeyPatch, alone: bool = True) -> None:
         self.noted: list[tuple[float, Any]] = []
         self.peers = Peers([HERE], [SEED])
-        self.alone = alone
+        self.is_alone = alone
         self.identity = SimpleNamespace(address=HERE)
         self._loop = loop
         monkeypatch.setattr(peers, "lookup", self._look_up)
@@ -62,7 +62,7 @@ def test_seeds_are_resolved_periodically_and_when_they_change(
     agent = Watched(virtual_loop, monkeypatch)
 
     def reseed() -> None:
-        agent.alone = False
+        agent.is_alone = False
         agent.peers.set_seeds([OTHER_SEED])
 
     virtual_loop.call_later(6, reseed)

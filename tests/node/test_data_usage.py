@@ -26,7 +26,7 @@ class Agent:
 
     def __init__(self, budget: int, nodes: int = 20) -> None:
         self.interface_bytes = 0
-        self.node = SimpleNamespace(strategy=SimpleNamespace(thrift=1))
+        self.node = SimpleNamespace(strategy=SimpleNamespace(throttle_factor=1))
         self.replica = SimpleNamespace(
             key=1,
             roster_size=nodes,
@@ -129,13 +129,14 @@ def test_damaged_file_only_resets_the_count(tmp_path: Path, text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("days", "spent", "thrift"), [(10, 3.2, 1), (10, 3.9, 2), (10, 4.5, 12), (29.5, 9.9, 12)]
+    ("days", "spent", "throttle_factor"),
+    [(10, 3.2, 1), (10, 3.9, 2), (10, 4.5, 12), (29.5, 9.9, 12)],
 )
 def test_agent_is_throttled_before_its_budget_runs_out(
-    tmp_path: Path, days: float, spent: float, thrift: int
+    tmp_path: Path, days: float, spent: float, throttle_factor: int
 ) -> None:
     scenario = Scenario(tmp_path, JUNE).live(days * DAY, round(spent * MB))
-    assert scenario.agent.node.strategy.throttle_factor == thrift
+    assert scenario.agent.node.strategy.throttle_factor == throttle_factor
 
 
 def test_too_small_budget_is_reported_once_with_a_suggestion(tmp_path: Path) -> None:

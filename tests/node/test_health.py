@@ -40,7 +40,7 @@ PEER = Address("10.0.0.2", 7946)
 
 
 class Lonely:
-    """A fake agent that last received a message at time 0, with errors as (kind, cause, seconds)."""
+    """A fake agent that last got a message at time 0. Errors are (kind, cause, seconds)."""
 
     last_round: int | None = 0
     last_heard = 0
@@ -55,9 +55,9 @@ class Lonely:
     ) -> None:
         self.replica = SimpleNamespace(key=1, pace=lambda _: pace)
         self.now, self.peers, self.period = round(now * SECOND), SimpleNamespace(list=peers), period
-        self.cut_off = True
+        self.is_cut_off = True
         self.datagram_errors = DatagramErrors()
-        self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
+        self.other_releases = SimpleNamespace(identity_at=lambda _: None, legacy_addresses=list)
         for what, cause, at in noted:
             self.datagram_errors.record(what, cause, str(PEER), round(at * SECOND))
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 import priomon_node
-from priomon_core import liveness
+from priomon_core import events
 from priomon_core.events import (
     Died,
     Event,
@@ -45,9 +45,7 @@ EVENTS: list[tuple[Event, str, dict[str, Any]]] = [
 
 def test_examples_cover_every_event_type() -> None:
     declared = {
-        kind
-        for kind in vars(liveness).values()
-        if isinstance(kind, type) and issubclass(kind, Event)
+        kind for kind in vars(events).values() if isinstance(kind, type) and issubclass(kind, Event)
     }
     assert {type(event) for event, *_ in EVENTS} == declared - {Event} == {*EVENT_TYPES.values()}
 

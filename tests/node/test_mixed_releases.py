@@ -20,7 +20,7 @@ from tests.support.ports import free_port
 from tests.until import until
 
 NAMES = ("db-1", "db-2", "web-1")
-# Of each agent, in which everybody would have died or been told of that does so wrongly.
+# Per agent: enough for any false death or notification to show up.
 SAMPLES = 60
 SETTINGS = """
 metrics: {{queue: {{unit: jobs, bound: 2, priority: high, file: "{0}/queue"}}}}
@@ -35,7 +35,7 @@ class Machines:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.agents: dict[str, Running] = {}
-        # The last release trips over a key in /etc.
+        # Earlier releases would pick up a key in /etc.
         home = {"CONFIGURATION_DIRECTORY": str(folder), "STATE_DIRECTORY": str(folder)}
         self.environment = {"PRIOMON_KEY": Key.generate().text, **home}
         (folder / "queue").write_text("17\n")

@@ -11,7 +11,7 @@ import pytest
 from priomon_core.compat.notes import Note
 from priomon_core.config import SECOND
 from priomon_core.identity import Address, Identity
-from priomon_node import state
+from priomon_node import persistence, state
 from priomon_node.persistence import (
     MEMBERS_REFRESH_SECONDS,
     agent_files,
@@ -32,7 +32,7 @@ class Disk(StateDirectory):
         self.files: list[bytes] = []
         self._loop = loop
         self._wanted = wanted
-        monkeypatch.setattr(state, "time", SimpleNamespace(time=lambda: NOON + loop.now))
+        monkeypatch.setattr(persistence, "time", SimpleNamespace(time=lambda: NOON + loop.now))
 
     async def write(self, stored: Any, content: Any) -> bool:
         self.files += [stored.write(content).encode()] if stored is self._wanted else []

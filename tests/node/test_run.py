@@ -96,7 +96,7 @@ def test_signal_stops_an_agent_with_an_open_event_stream(
         assert events.readline() == b": connected\n"
         agent.process.send_signal(number)
         assert agent.process.wait(PATIENCE) == 0
-        # The whole stream, in which a slow machine may have told of more.
+        # Read the whole stream, which may have more events on a slow machine.
         assert events.read().endswith(b"\n")
     assert "stopped name=one" in agent.log
     assert "Traceback" not in agent.log

@@ -71,7 +71,7 @@ class Inside:
         """Run the agent until it stops, concurrently with a test coroutine."""
         say = self._say
         log: Any = SimpleNamespace(
-            info=say, warning=say, error=say, report=say, level=lambda level: None, listeners=[]
+            info=say, warning=say, error=say, report=say, set_level=lambda level: None, listeners=[]
         )
 
         async def both() -> None:
@@ -87,7 +87,7 @@ def test_isolated_agent_broadcasts_to_find_peers(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(running, "BROADCAST_INTERVAL_SECONDS", 0.01)
-    monkeypatch.setattr(running, "is_loopback", lambda _: False)  # from there it would call nobody
+    monkeypatch.setattr(running, "is_loopback", lambda _: False)  # loopback never broadcasts
     called = asyncio.Event()
     monkeypatch.setattr(
         Agent,
@@ -210,7 +210,7 @@ def test_agent_survives_running_out_of_files_and_threads(
         resource.setrlimit(resource.RLIMIT_NOFILE, (3, usual[1]))
         try:
             assert (
-                "no room for another thread"
+                "cannot start another thread"
                 in (await agent.until_said("cannot be measured"))["reason"]
             )
             assert (
@@ -233,7 +233,7 @@ def test_agent_survives_running_out_of_files_and_threads(
 def test_agent_exits_when_its_protocol_keeps_failing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(health, "MAX_FAILING_NS", 0)
     monkeypatch.setattr(health, "CHECK_INTERVAL_SECONDS", 0.1)
-    monkeypatch.setattr(Agent, "_renew", lambda *_: 1 / 0)
+    monkeypatch.setattr(Agent, "_renew_identity", lambda *_: 1 / 0)
     agent = Inside(monkeypatch, period=0.02)
 
     async def nothing() -> None:
@@ -264,7 +264,7 @@ def test_keys_and_tokens_can_be_reloaded(monkeypatch: pytest.MonkeyPatch, tmp_pa
             try:
                 status = await asyncio.to_thread(client.request, "GET", "/v1/status", "keys")
             finally:
-                # Who refuses tells the time too.
+                # A refusal includes the date too.
                 assert client.clock_offset == pytest.approx(0.0, abs=300)
         return [key["id"] for key in status["keys"]]
 

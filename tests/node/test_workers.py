@@ -49,7 +49,7 @@ def test_failure_to_start_a_thread_raises_and_is_retried(
         worker = Worker()
         with monkeypatch.context() as full:
             full.setattr("priomon_node.concurrency.start_new_thread", refuse)
-            with pytest.raises(OSError, match="no room for another thread"):
+            with pytest.raises(OSError, match="cannot start another thread"):
                 await worker.call(lambda: 7)
         assert await worker.call(lambda: 7) == 7
         monkeypatch.setattr("priomon_node.concurrency.start_new_thread", refuse)

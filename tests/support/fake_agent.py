@@ -62,7 +62,7 @@ class FakeAgent:
         )
         self.former_names: dict[int, str] = {}
         self.datagram_errors = DatagramErrors()
-        self.other_releases = SimpleNamespace(at=lambda _: None, too_old=list)
+        self.other_releases = SimpleNamespace(identity_at=lambda _: None, legacy_addresses=list)
         self.peers = SimpleNamespace(
             unresolved=[], list=[Address("10.0.0.2", 7946), Address("10.0.0.3", 7946)]
         )

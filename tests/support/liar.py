@@ -35,11 +35,10 @@ from priomon_core.messages import ACCUSATIONS, MAX_INCARNATION, Claim, State
 from priomon_core.metrics import ABSENT, BUILT_IN, MAX_LEVEL, STANDARD_METRICS, Metric, Priority
 from priomon_core.table import MAX_VERSION
 from priomon_core.wire import cluster_tag
-from priomon_node.network import nat
-from priomon_node.network import other_releases
+from priomon_node.network import nat, other_releases
 from priomon_node.network.nat import FROM_RELAY, TO_RELAY
 
-LARGEST = 1100  # bytes of a datagram
+MAX_DATAGRAM_BYTES = 1100  # bytes of a datagram
 LETTERS = "aZ09_-.:@ é界𒐫"
 HOSTS = (
     "10.0.0.99",
@@ -143,7 +142,7 @@ class Liar:
             out += body()
             if claims:
                 put_claims(out, claims)
-            if len(out) <= LARGEST:
+            if len(out) <= MAX_DATAGRAM_BYTES:
                 return bytes(out)
 
     # What messages are made of

@@ -34,7 +34,7 @@ INSIDE = "METERED_INSIDE"
 MONTH = 31 * 86_400
 WARM = 60.0  # seconds until all have joined and know each other
 EVERY = 900.0  # seconds between two alarms
-PATIENCE = 60.0  # seconds until all know of one
+ALARM_TIMEOUT_SECONDS = 60.0  # for an alarm to reach all agents
 SETTINGS = """
 metrics:
   queue: {{unit: jobs, bound: 10, alarm: 100, file: {file}}}
@@ -109,7 +109,8 @@ class Fleet:
         self.queues[number].write_text(str(jobs))
         others = [*range(len(self.hosts))]
         return until(
-            lambda: all(self.knows(other, f"n{number:02}", jobs) for other in others), PATIENCE
+            lambda: all(self.knows(other, f"n{number:02}", jobs) for other in others),
+            ALARM_TIMEOUT_SECONDS,
         )
 
     def close(self) -> None:
@@ -152,7 +153,7 @@ def run(fleet: Fleet, minutes: float, data: str) -> list[str]:
         except OSError:
             return False
 
-    if until(joined, 10 * PATIENCE) is None:
+    if until(joined, 10 * ALARM_TIMEOUT_SECONDS) is None:
         return ["not all agents have joined"]
     time.sleep(WARM)
     before, began = fleet.spent(), time.monotonic()
@@ -166,7 +167,7 @@ def run(fleet: Fleet, minutes: float, data: str) -> list[str]:
         alarms.append(fleet.alarm(number))
         if alarms[-1] is None:
             faults.append(
-                f"an alarm of n{number:02} was not known everywhere after {PATIENCE:.0f} s"
+                f"an alarm of n{number:02} was not known everywhere after {ALARM_TIMEOUT_SECONDS:.0f} s"
             )
         passed = time.monotonic() - began
         spent = [now - then for now, then in zip(fleet.spent(), before, strict=True)]

@@ -48,8 +48,8 @@ from priomon_node.network.seal import Seal
 GOSSIP, HTTP = 7946, 7947
 INSIDE = "SOAK_INSIDE"
 # Seconds that an agent and its neighbours may differ: the longest silence of cpu, and detection at
-# 20 % loss.
-PATIENCE = 45.0
+# 20% loss.
+MAX_DISAGREEMENT_SECONDS = 45.0
 WARM = 300.0  # seconds after which memory must not grow any more
 WITNESSES = 5  # nodes that are asked what they see of the others
 DISK = 256  # KiB for the state of half of the agents
@@ -139,7 +139,7 @@ class Soak:
         for task in done:
             task.result()
 
-    # What is done to the agents
+    # Fault injection
 
     async def _harm(self) -> None:
         """Kill, pause or restart an agent every few seconds.
@@ -245,7 +245,7 @@ class Soak:
             yield bytes(changed)
             yield random.randbytes(random.randrange(1200))
 
-    # What is looked at
+    # Checks
 
     async def _judge(self) -> None:
         """Compare each agent's own health with its peers' view of it, about once a second."""
@@ -281,7 +281,7 @@ class Soak:
         now = time.monotonic()
         if not seen or agent.healthy == (2 * sum(seen) > len(seen)):
             agent.agrees_since = now
-        elif now - max(agent.agrees_since, agent.since) > PATIENCE:
+        elif now - max(agent.agrees_since, agent.since) > MAX_DISAGREEMENT_SECONDS:
             own = "healthy" if agent.healthy else "not healthy"
             self.fault(
                 f"{agent.name} is {own} by its own account, and {sum(seen)} of {len(seen)} others "

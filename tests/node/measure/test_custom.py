@@ -105,9 +105,9 @@ def test_command_is_killed_with_its_children(
         measuring = asyncio.ensure_future(source.read())
         assert await heard() == b"\n"
         now = loop.time
-        loop.time = lambda: now() + source.timeout  # type: ignore[method-assign]
+        loop.time = lambda: now() + source.definition.timeout  # type: ignore[method-assign]
         loop.call_later(0.0, given_up.set)
-        assert await measuring == f"no answer within {source.timeout:g} s from /bin/sh"
+        assert await measuring == f"no answer within {source.definition.timeout:g} s from /bin/sh"
         assert await heard() == b""
 
     try:
@@ -175,7 +175,7 @@ def test_escaped_child_does_not_keep_the_pipes_open(tmp_path: Path) -> None:
             await asyncio.to_thread(until, lambda: file.exists() and file.read_text().strip())
         )
         now = loop.time
-        loop.time = lambda: now() + source.timeout  # type: ignore[method-assign]
+        loop.time = lambda: now() + source.definition.timeout  # type: ignore[method-assign]
         try:
             assert "no answer within" in str(await measuring)
             for _ in range(3):  # until the loop has closed them
@@ -215,7 +215,7 @@ def test_hanging_read_occupies_only_one_thread(monkeypatch: pytest.MonkeyPatch) 
         free.wait()
         return b"7"
 
-    monkeypatch.setattr(custom, "_content", hang)
+    monkeypatch.setattr(custom, "_read_file", hang)
     source = source_of("file", ("slow",), timeout=0.01)
 
     async def twice() -> None:
@@ -280,7 +280,7 @@ def test_response_without_the_field_reports_why(body: bytes, status: int, why: s
 
 def test_refused_connection_is_reported() -> None:
     with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))  # bound and not listening, so that nobody else can be
+        taken.bind(("127.0.0.1", 0))  # reserves the port without listening
         url = f"http://127.0.0.1:{taken.getsockname()[1]}/"
         assert (
             problem(source_of("http", (url,), field="a", timeout=PATIENCE))
@@ -293,16 +293,16 @@ def test_agent_as_pid_1_reaps_orphaned_children() -> None:
 import asyncio, ctypes
 from contextlib import suppress
 from pathlib import Path
-from priomon_node.concurrency import output
+from priomon_node.concurrency import run_command
 
 ctypes.CDLL(None).prctl(36, 1)  # PR_SET_CHILD_SUBREAPER: it inherits orphans, as process 1 does
 
 async def story():
     with suppress(TimeoutError):
-        await asyncio.wait_for(output(["sh", "-c", "sleep 60 | cat"]), 0.2)
-    await output(["sh", "-c", "sleep 0.01 & echo 1"])
+        await asyncio.wait_for(run_command(["sh", "-c", "sleep 60 | cat"]), 0.2)
+    await run_command(["sh", "-c", "sleep 0.01 & echo 1"])
     while Path("/proc/thread-self/children").read_text():
-        await output(["true"])
+        await run_command(["true"])
 
 asyncio.run(story())
 """

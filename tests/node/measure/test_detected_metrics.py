@@ -182,7 +182,8 @@ def test_new_collector_needs_no_registration(
     (tmp_path / "agent.yaml").write_text("metrics: {fans: {alarm: 90}}")
     server = Machine(root=tmp_path)
     settings = add_detected_metrics(
-        load({}, {}, tmp_path / "agent.yaml")[0], detect_metrics(machine=server)
+        load({}, {}, tmp_path / "agent.yaml", find_metric=frame.find_known_metric)[0],
+        detect_metrics(machine=server),
     )
     assert replace(Fans.measures[0], alarm=90.0) in settings.metrics
     server.read(0, {"fans"})

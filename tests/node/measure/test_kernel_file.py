@@ -28,7 +28,7 @@ def test_file_is_reopened_after_a_read_error(tmp_path: Path) -> None:
     source = KernelFile(tmp_path / "stat")
     source.read()
     assert source._descriptor is not None
-    # Which cannot be read, as a file of lxcfs that was started again.
+    # Reads now fail, as they do after lxcfs restarts.
     broken = os.open(tmp_path, os.O_RDONLY)
     os.dup2(broken, source._descriptor)
     os.close(broken)

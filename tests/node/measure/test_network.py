@@ -103,8 +103,8 @@ def test_configured_interfaces_are_used_and_reported_when_missing(machine: Write
     ("before", "after", "moved"),
     [
         ({"eth0": 100, "eth1": 5}, {"eth0": 160, "eth1": 6}, 61),
-        ({"eth0": 100}, {"eth0": 30}, 30),  # it began again, and carried 30 B since
-        ({"eth0": 100}, {"eth0": 110, "tun0": 9_000_000}, 10),  # carried before it was seen
+        ({"eth0": 100}, {"eth0": 30}, 30),  # reset, then 30 bytes
+        ({"eth0": 100}, {"eth0": 110, "tun0": 9_000_000}, 10),  # a new interface
         ({"eth0": 100, "tun0": 50}, {"eth0": 110}, 10),  # gone
         ({"wan": 3_717_616_438}, {"wan": 3_717_611_343}, 0),  # it stepped back a little
         ({"wan": 10**18, "lan": 5}, {"wan": 2 * 10**18, "lan": 7}, 2),  # no card is that fast

@@ -43,11 +43,11 @@ class Machine:
     def read(self, now: int, wanted: object, quick: bool | None = None) -> None:
         self.read_at += [] if quick else [now]
 
-    def look(self) -> list[Any]:
+    def scan(self) -> list[Any]:
         return []
 
     @property
-    def found(self) -> dict[str, Value]:
+    def readings(self) -> dict[str, Value]:
         return self.said
 
 
@@ -110,7 +110,7 @@ def test_failure_and_recovery_are_logged(
     story = Scenario(monkeypatch, DISK, LOAD, disable=("cpu",))
 
     async def scenario() -> None:
-        closed = AccessDenied("this user may not enter the folder above it")
+        closed = AccessDenied("this user may not enter its parent directory")
         story.machine.said |= {
             "cpu": "broken",
             "load": "the kernel is odd",

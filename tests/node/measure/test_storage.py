@@ -56,7 +56,7 @@ DISKLESS = """\
 @pytest.mark.parametrize(
     ("mounts", "places"),
     [
-        # None on a server that may be gone.
+        # Network mounts are skipped.
         (SERVER, [["/"], ["/var", "/srv/bound"], ["/media/my disk"]]),
         (HARDENED, [["/"], ["/var"]]),
         (SUBVOLUMES, [["/", "/home"]]),
@@ -73,7 +73,7 @@ def test_each_writable_device_counts_once(mounts: str, places: list[list[str]]) 
         ("rw,relatime", "ext4", "rw,errors=remount-ro", False),
         ("rw,relatime", "ext4", "rw,errors=remount-ro,emergency_ro", True),
         ("rw,relatime", "ext4", "ro,errors=remount-ro", True),  # before Linux 6.15
-        ("ro,relatime", "ext4", "ro", False),  # as somebody wanted it
+        ("ro,relatime", "ext4", "ro", False),  # read-only on purpose
         ("ro,relatime", "ext4", "rw", False),  # as a service sees it
         ("rw,relatime", "squashfs", "ro", False),
     ],
@@ -159,7 +159,7 @@ def test_usage_is_the_higher_of_bytes_and_inodes(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(os, "statvfs", lambda path: volume(100, 70, 60))
-    # As df: blocks reserved for root are nobody's.
+    # As in df, blocks reserved for root are neither used nor free.
     assert storage.stat_filesystem("/") == FileSystem(
         "/", 30 * 4096, 90 * 4096, pytest.approx(100 / 3)
     )

@@ -25,7 +25,7 @@ class Machine:
         self.routes: dict[Address, str] = {NEAR: "10.0.0.1", FAR: "10.1.0.1", V6: "fd00::1"}
         self.bound: list[Address] = []
         self.told: list[tuple[str, str]] = []
-        monkeypatch.setattr(own_address, "_towards", lambda target: self.routes.get(target))
+        monkeypatch.setattr(own_address, "_route_source", lambda target: self.routes.get(target))
         monkeypatch.setattr("psutil.net_if_addrs", self._list)
         monkeypatch.setattr(
             own_address,
@@ -67,13 +67,13 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
     ("bound", "peers", "present", "found"),
     [
         ("0.0.0.0", [NEAR, FAR], "10.0.0.1", "10.0.0.1"),
-        # It reaches somebody from there, so it stays.
+        # The current address still reaches a peer, so it is kept.
         ("0.0.0.0", [NEAR, FAR], "10.1.0.1", "10.1.0.1"),
         ("0.0.0.0", [NEAR, FAR], "10.0.0.7", "10.0.0.1"),
-        ("0.0.0.0", [V6], "10.0.0.1", None),  # it does not speak that, and has not lost its address
-        ("0.0.0.0", [], "10.0.0.7", "10.0.0.1"),  # nobody is known, and no way leads out
+        ("0.0.0.0", [V6], "10.0.0.1", None),  # an unsupported address family
+        ("0.0.0.0", [], "10.0.0.7", "10.0.0.1"),  # no peers and no default route
         ("0.0.0.0", [], "127.0.0.1", "10.0.0.1"),  # the network came late
-        ("0.0.0.0", [], "", "10.0.0.1"),  # it starts
+        ("0.0.0.0", [], "", "10.0.0.1"),  # at start-up
         ("0.0.0.0", [FAR], "", "10.1.0.1"),
         ("::", [V6, NEAR], "10.0.0.7", "fd00::1"),
         ("::", [V6, NEAR], "10.0.0.1", "10.0.0.1"),
@@ -126,7 +126,7 @@ def test_machine_without_peers_uses_the_default_route_address(machine: Machine) 
 
 def test_bindable_address_is_not_necessarily_local(monkeypatch: pytest.MonkeyPatch) -> None:
     """This happens with net.ipv4.ip_nonlocal_bind, which keepalived and HAProxy use."""
-    monkeypatch.setattr(own_address, "_towards", lambda target: "10.0.0.1")
+    monkeypatch.setattr(own_address, "_route_source", lambda target: "10.0.0.1")
     assert [is_local(host) for host in ("10.0.0.1", "127.0.0.9", "::1", "203.0.113.5")] == [
         True,
         True,

@@ -72,7 +72,7 @@ def test_only_the_requester_can_read_the_response(document: dict[str, Any]) -> N
     request, other = Request(SECRET), Request(SECRET)
     sent = exchange(request, document)
     assert request.decrypt_response(sent) == document
-    assert other.decrypt_response(sent) is None  # not even somebody who knows the code
+    assert other.decrypt_response(sent) is None  # even with the code
     assert json.dumps(document).encode() not in sent
 
 

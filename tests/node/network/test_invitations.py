@@ -87,7 +87,7 @@ def test_invitation_admits_machines_until_it_expires() -> None:
     host.now = HOUR - 1
     assert "keys" in host.ask(guest)
     host.now = HOUR
-    assert host.ask(guest) == {"refused": "it has ended"}
+    assert host.ask(guest) == {"refused": "it has expired or was revoked"}
     assert host.invitations.list_open() == []
 
 
@@ -138,7 +138,7 @@ def test_revoked_invitations_refuse_even_machines_that_joined() -> None:
     first, second = host.guest(uses=5), host.guest(uses=5)
     assert "keys" in host.ask(first)
     assert host.invitations.revoke_all() == 2
-    assert host.ask(first) == host.ask(second) == {"refused": "it has ended"}
+    assert host.ask(first) == host.ask(second) == {"refused": "it has expired or was revoked"}
     assert host.invitations.revoke_all() == 0
 
 
@@ -172,7 +172,7 @@ def test_lifetime_and_uses_are_limited(seconds: float, uses: int) -> None:
     [
         (
             lambda: Host(bound="127.0.0.1"),
-            "where only this machine reaches it; start it with `priomon up`",
+            "which other machines cannot reach; start it with `priomon up`",
         ),
         (lambda: Host(None), "no key that others could get; start it with `priomon up`"),
     ],

@@ -101,7 +101,7 @@ def test_keys_from_two_sources_are_refused(tmp_path: Path) -> None:
         (f"{ONE.text[:20]} {ONE.text[20:]}\n", ":1", "expected a key as 44 characters of base64"),
         (f"{ONE.text}{TWO.text}\n", ":1", "expected a key as 44 characters of base64"),
         ("schlüssel\n", ":1", "expected a key as 44 characters of base64"),
-        (f"{ONE.text}\n{TWO.text}\n{ONE.text}\n", ":3", f"key {ONE.name} is already there"),
+        (f"{ONE.text}\n{TWO.text}\n{ONE.text}\n", ":3", f"key {ONE.name} is a duplicate of"),
     ],
 )
 def test_malformed_key_is_reported_by_line_without_its_text(
@@ -115,7 +115,7 @@ def test_malformed_key_is_reported_by_line_without_its_text(
 
 def test_duplicate_key_error_names_both_locations(tmp_path: Path) -> None:
     path = write(tmp_path / "keys", f"{ONE.text}\n{ONE.text}\n")
-    assert refused(path, {}).startswith(f"{path}:2: key {ONE.name} is already there ({path}:1)")
+    assert refused(path, {}).startswith(f"{path}:2: key {ONE.name} is a duplicate of {path}:1")
 
 
 def test_empty_keyring_is_refused() -> None:
@@ -266,5 +266,5 @@ def test_malformed_key_gives_one_line_and_exit_code_1() -> None:
     assert shown.exit_code == 1
     assert (
         shown.stderr
-        == "Error: PRIOMON_KEYS, key 1: expected 32 bytes, found 5; keygen makes a key\n"
+        == "Error: PRIOMON_KEYS, key 1: expected 32 bytes, found 5; `priomon keygen` creates a key\n"
     )

@@ -47,7 +47,7 @@ def test_new_address_is_known_within_seconds_without_deaths(
         "10.0.0.3:7946",
         "10.0.0.1:7946",
     ]
-    # Nobody says that it was away.
+    # The moves are logged as renewals, not as restarts.
     assert (
         len(machines.find_reports("node renewed")),
         machines.find_reports("node restarted"),
@@ -70,7 +70,7 @@ def test_machine_behind_nat_learns_its_public_address(machines: MovingCluster) -
         machines.until(lambda: machines.known_at("n2", Address(host, 7946)), SOON)  # noqa: B023
         machines.wait(70)  # hints to one address pause for a minute
         assert machines.known_at("n2", Address(host, 7946))
-    machines.behind.clear()  # it is taken elsewhere
+    machines.behind.clear()  # the machine moves again
     machines.move(n2="10.0.0.3")
     machines.until(lambda: machines.known_at("n2", Address("10.0.0.3", 7946)), SOON)
     assert not machines.find_reports("node died")
@@ -94,7 +94,7 @@ def test_machine_learns_its_public_address_from_format_1_peers(virtual_loop: Any
 
 
 def test_node_without_a_route_is_answered_at_its_source_address(virtual_loop: Any) -> None:
-    # As if some spoke only IPv6, and nobody could move.
+    # As if some nodes had only IPv6, and none could change its address.
     cluster = VirtualCluster(virtual_loop, DetectionSettings(), GossipSettings())
     cluster.start(*(f"n{i}" for i in range(5)))
     cluster.until(cluster.all_alive, 20)

@@ -9,7 +9,7 @@ import pytest
 from priomon_core.config import SECOND, DetectionSettings, GossipSettings
 from priomon_core.identity import Address
 from priomon_core.nat_addresses import nat_address
-from priomon_node.network import nat, paths
+from priomon_node.network import address_tracker, nat, paths
 from priomon_node.network.paths import PathSelector
 from priomon_node.network.peers import PeerClient
 from tests.support.moving_cluster import MovingCluster
@@ -122,7 +122,7 @@ def test_replayed_datagrams_redirect_nothing(virtual_loop, has_route):
 def test_machine_leaves_a_working_address_only_for_its_successor(
     virtual_loop, monkeypatch, is_successor
 ):
-    monkeypatch.setattr(nat, "is_successor", lambda host, former: is_successor)
+    monkeypatch.setattr(address_tracker, "is_successor", lambda host, former: is_successor)
     machines = MovingCluster(virtual_loop, 3)
     old = machines.address_of("n2")
     machines.move(n2="10.0.0.77")

@@ -72,7 +72,7 @@ def test_forgotten_addresses_are_retried_one_at_a_time() -> None:
     peers = Peers([OWN], [])
     peers.set_known([A, B, C])
     peers.set_known([C])
-    assert peers.list == [C]  # who was known a moment ago may have moved
+    assert peers.list == [C]  # a removed node may have moved
     tried = []
     for _ in range(4):
         asyncio.run(peers.resolve(nobody))

@@ -194,13 +194,13 @@ class Machine:
 
 def test_sender_id_is_renewed_hourly_after_clock_jumps_and_on_request() -> None:
     machine = Machine()
-    # Slewed by NTP, as fast as it may.
+    # NTP slews the clock at its maximum rate.
     for seconds, wall in ((0, None), (1800, 1801.8), (1799, None)):
         machine.wait(seconds, wall)
         assert machine.sent_as() == 1
     machine.wait(2)
     assert machine.sent_as() == 2
-    for jump in (86400, -86400):  # a restored machine is told the time
+    for jump in (86400, -86400):  # a restored machine corrects its clock
         machine.wait(1, jump)
         before = machine.drawn
         assert machine.sent_as() == machine.sent_as() == before + 1

@@ -68,7 +68,7 @@ def talk(
     [
         (("\0", 7946), TypeError),
         (("127.0.0.1", 0), OSError),
-        (("192.0.2.1", 9), OSError),  # no way leads there from loopback
+        (("192.0.2.1", 9), OSError),  # not routable from loopback
         (("127.0.0.1", 1 << 16), OverflowError),
     ],
 )
@@ -219,7 +219,7 @@ def test_closing_on_purpose_raises_no_error(bound: socket.socket) -> None:
 def test_link_local_interface_appears_only_in_socket_addresses(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(udp, "_interfaces", BoundedDict[str, int](9))
+    monkeypatch.setattr(udp, "_link_local_interfaces", BoundedDict[str, int](9))
     lo = socket.if_nametoindex("lo")
     assert udp.to_sockaddr("fe80::1", 9) == ("fe80::1", 9, 0, 0)
     heard = [

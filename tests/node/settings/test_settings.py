@@ -223,7 +223,7 @@ def test_unknown_settings_of_a_later_release_only_warn(tmp_path: Path) -> None:
 def test_name_that_is_unsafe_in_a_shell_only_warns() -> None:
     told: list[str] = []
     assert collect_warnings(lambda: load({"name": "web 1"}, {})[0].name, told.append) == "web 1"
-    assert len(told) == 1 and "choose one of letters, digits" in told[0]
+    assert len(told) == 1 and "use only letters, digits" in told[0]
     assert collect_warnings(lambda: load({"name": "Büro-1"}, {})[0].name, told.append) == "Büro-1"
     assert len(told) == 1
 
@@ -241,7 +241,7 @@ def test_password_in_a_readable_file_warns(tmp_path: Path) -> None:
         assert [line for line in told if "s3cret" not in line] == [
             (
                 f"{file}:1: notify has a password that others can read; "
-                "move it into a file of its own, and write `notify: file:PATH` here"
+                "move it into a separate file, and write `notify: file:PATH` here"
             )
         ][:warnings]
         told.clear()
@@ -250,7 +250,10 @@ def test_password_in_a_readable_file_warns(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("channel", "fault"),
     [
-        ("smtp://mail.example.org/", "smtp mail.example.org: it has no recipient; add ?to=ADDRESS"),
+        (
+            "smtp://mail.example.org/",
+            "smtp mail.example.org cannot send notifications: the URL has no recipient; add ?to=ADDRESS",
+        ),
         (
             "ntfy:https://ntfy.example.org/",
             "ntfy ntfy.example.org: its topic needs 1 to 64 of A-Z, a-z, 0-9, _ and -",
@@ -266,7 +269,7 @@ def test_misconfigured_channel_warns(tmp_path: Path, channel: str, fault: str) -
     told: list[str] = []
     file = written(tmp_path, f'notify: [ntfy:topic, command:echo, "{channel}"]')
     assert len(collect_warnings(lambda: load({}, {}, file)[0].notify, told.append)) == 3
-    assert told == [f"{file}:1: notify: nobody is told through {fault}"]
+    assert told == [f"{file}:1: notify: {fault}"]
 
 
 def test_long_list_of_problems_is_truncated(tmp_path: Path) -> None:
@@ -298,12 +301,12 @@ def test_removed_setting_warns_with_advice(tmp_path: Path, monkeypatch: pytest.M
         lambda: settings(file, {"PRIOMON_RHYTHM": "3"}, experiment="on"), told.append
     )
     assert told == [
-        f"flag --experiment: experiment is no setting any more; {deprecated.SETTINGS['experiment']}"
+        f"flag --experiment: experiment is no longer a setting; {deprecated.SETTINGS['experiment']}"
     ]
     assert agent.period == 3
 
 
-# Of which every release knows.
+# Names that every release knows.
 METRICS_SINCE = [
     metric.name for metric in (*BUILT_IN, *STANDARD_METRICS) if not metric.name.startswith("gpu")
 ]
@@ -327,14 +330,14 @@ def test_typo_is_reported_with_a_suggestion(name: str) -> None:
 @pytest.mark.parametrize(
     ("text", "line", "what"),
     [
-        ("bind: [", 1, "not YAML"),
-        ("a: &x 1\nb: *x", 2, "no aliases"),
+        ("bind: [", 1, "invalid YAML"),
+        ("a: &x 1\nb: *x", 2, "aliases are not supported"),
         ("fanout: 1\nfanout: 2", 2, "twice"),
         ("metrics:\n  {[a]: 1}", 2, "text as a key"),
         ("- 1", 1, "at the top"),
         (b"name: x\ncluster: \xff", 2, "UTF-8"),
-        ("fanout: 1\x07", None, "not YAML"),
-        ("x: " + "[" * 5000, None, "not YAML"),
+        ("fanout: 1\x07", None, "invalid YAML"),
+        ("x: " + "[" * 5000, None, "invalid YAML"),
         ("#" * 1_000_001, None, "more than 1000000 bytes"),
     ],
 )
@@ -509,8 +512,14 @@ def test_every_metric_field_has_a_key() -> None:
             "a: {unit: x, bund: 1, file: f}",
             "metrics.a.bund: there is no such key; did you mean bound?",
         ),
-        ("a: {unit: x, bound: 1, http: 'http://h/'}", "metrics.a: field names the value"),
-        ("a: {unit: x, bound: 1, file: f, field: g}", "metrics.a: field names the value"),
+        (
+            "a: {unit: x, bound: 1, http: 'http://h/'}",
+            "metrics.a: http and field must be used together",
+        ),
+        (
+            "a: {unit: x, bound: 1, file: f, field: g}",
+            "metrics.a: http and field must be used together",
+        ),
         (
             "a: {unit: x, bound: 1, http: 'file:///etc/passwd', field: g}",
             "metrics.a.http: expected an address",
@@ -549,7 +558,7 @@ def test_too_many_metrics_are_refused(tmp_path: Path) -> None:
 
 def test_metrics_cannot_be_set_by_a_variable() -> None:
     assert problems(None, {"PRIOMON_METRICS": "cpu"}) == (
-        "environment PRIOMON_METRICS: metrics: expected names with their keys, in a settings file",
+        "environment PRIOMON_METRICS: metrics: expected a mapping from metric names to their keys, in a settings file",
     )
 
 
@@ -645,7 +654,7 @@ def test_localhost_is_refused_as_the_default_name(
     monkeypatch.setattr("socket.gethostname", lambda: host)
     assert problems() == (
         (
-            f"name: this machine is called {host}, as many are; "
+            f"name: this machine is called {host}, which is not unique; "
             "give the node a name of its own with --name"
         ),
     )
@@ -659,11 +668,11 @@ def test_localhost_is_refused_as_the_default_name(
     [
         (
             {"http_tls_certificate": "c.pem"},
-            "a certificate needs its key; name that with http_tls_key",
+            "a certificate needs its key; set http_tls_key too",
         ),
         (
             {"http_tls_key": "k.pem"},
-            "a key needs its certificate; name that with http_tls_certificate",
+            "a key needs its certificate; set http_tls_certificate too",
         ),
     ],
 )

@@ -2,7 +2,7 @@ about: >
   A server with 256 cores, 2 TiB of memory, a disk that two paths lead to, and a disk that does not answer. One of its two processors has no
   thermometer any more, and a card has told a nonsensical number of bytes.
 values: {cpu: 75, memory: 90, network: 2000000000, storage: 88, load: 1.5, disk: 5120000, temperature: 81}
-missing: {/scratch: Input/output error, /var/lib/app: this user may not enter the folder above it}
+missing: {/scratch: Input/output error, /var/lib/app: this user may not enter its parent directory}
 disks: {/: 88, /scratch: EIO, /var/lib/app: EACCES}
 files:
   proc/stat: |
