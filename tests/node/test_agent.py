@@ -111,12 +111,12 @@ class Cluster:
 
 def values_of(agent: Agent, name: str) -> dict[str, float] | None:
     """Return the values that an agent has for a node, or None if it has none yet."""
-    holdings = agent.replica.latest
-    identity = holdings.current(name)
-    slot = None if identity is None else holdings.find(identity.key)
+    replica_store = agent.replica.latest
+    identity = replica_store.current(name)
+    slot = None if identity is None else replica_store.find(identity.key)
     if slot is None or not agent.replica.versions[slot]:
         return None
-    levels = dict(holdings.changes(slot, 0, agent.replica.versions[slot]))
+    levels = dict(replica_store.changes(slot, 0, agent.replica.versions[slot]))
     return {
         metric.name: round(metric.value(levels[index]), 6)
         for index, metric in enumerate(BUILT_IN)
@@ -138,11 +138,11 @@ async def cluster(sealing: Sealing) -> AsyncIterator[Cluster]:
 
 
 def run(scenario: Callable[[Cluster], Awaitable[None]], sealing: Sealing = lambda _: None) -> None:
-    async def told() -> None:
+    async def reported() -> None:
         async with cluster(sealing) as agents:
             await scenario(agents)
 
-    asyncio.run(told())
+    asyncio.run(reported())
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
@@ -225,12 +225,12 @@ def test_different_strategies_interoperate_and_are_reported_once() -> None:
                 sum(agent.counters["datagrams_received"] for agent in cluster.agents) > heard + 100
             )
         )
-        told = [
+        reported = [
             (fields["ours"], fields["source"])
             for kind, fields in cluster.reports
             if kind == "peer has another strategy"
         ]
-        assert len(told) == len(set(told)) == 6
+        assert len(reported) == len(set(reported)) == 6
         assert ("tree", "scuttlebutt") in {
             (f["ours"], f["theirs"])
             for kind, f in cluster.reports
@@ -359,7 +359,7 @@ def test_undecryptable_datagrams_are_counted_by_cause() -> None:
             for kind, fields in cluster.reports
             if fields.get("cause") == "other release"
         ]
-        assert why == "this release knows no messages of kind 0x11; their sender runs another one"
+        assert why == "unknown message kind 0x11; the sender runs another release"
         await cluster.until(lambda: all(knows_all(each, "ab") for each in cluster.agents))
 
     run(scenario, sealed(ring(1)))
@@ -507,7 +507,11 @@ class FailingStrategy(Strategy):
 
 @pytest.mark.parametrize(
     ("sensor", "strategy"),
-    [(OSError("no /proc"), "tree"), (ZeroDivisionError(), "tree"), (None, f"{__name__}:Faulty")],
+    [
+        (OSError("no /proc"), "tree"),
+        (ZeroDivisionError(), "tree"),
+        (None, f"{__name__}:FailingStrategy"),
+    ],
 )
 def test_failing_sensor_or_strategy_is_retried_once_per_period(
     virtual_loop: Any, sensor: Exception | None, strategy: str

@@ -82,9 +82,9 @@ def test_problems_are_logged_when_they_start_and_end(
     monkeypatch.setattr(
         health, "find_problems", lambda agent: [silence] if 12 < virtual_loop.now < 31 else []
     )
-    told: list[tuple[float, str, dict[str, Any]]] = []
+    reported: list[tuple[float, str, dict[str, Any]]] = []
     log: Any = SimpleNamespace(
-        report=lambda kind, **fields: told.append((virtual_loop.now, kind, fields))
+        report=lambda kind, **fields: reported.append((virtual_loop.now, kind, fields))
     )
     agent: Any = SimpleNamespace()
 
@@ -94,7 +94,7 @@ def test_problems_are_logged_when_they_start_and_end(
         telling.cancel()
 
     virtual_loop.run_until_complete(scenario())
-    assert told == [
+    assert reported == [
         (15, "nobody answers", {"peer": "10.0.0.1:7946", "likely": "no agent runs there"}),
         (35, "problem is over", {"problem": "nobody answers"}),
     ]

@@ -26,7 +26,7 @@ class Agent:
 
     def __init__(self, budget: int, nodes: int = 20) -> None:
         self.interface_bytes = 0
-        self.node = SimpleNamespace(strategy=SimpleNamespace(throttle_factor=1))
+        self.node = SimpleNamespace(strategy=SimpleNamespace(thrift=1))
         self.replica = SimpleNamespace(
             key=1,
             roster_size=nodes,
@@ -39,13 +39,13 @@ class Scenario:
     """Runs of an agent that share the state directory `folder`."""
 
     def __init__(self, folder: Path, now: float, budget: int = 10 * MB, nodes: int = 20) -> None:
-        self.now, self.told = now, list[dict[str, Any]]()
+        self.now, self.reported = now, list[dict[str, Any]]()
         self.agent = Agent(budget, nodes)
         self.state = StateDirectory(folder, Log("text", "error"))
         self.spending = DataUsage(
             cast(Any, self.agent),
             budget,
-            lambda _, **fields: self.told.append(fields),
+            lambda _, **fields: self.reported.append(fields),
             lambda: self.now,
         )
 
@@ -100,7 +100,7 @@ def test_month_resumes_after_a_wrong_clock_is_corrected(
     scenario = Scenario(tmp_path, JUNE + 11 * DAY).live() if restarts else scenario
     scenario.now = JUNE + 11 * DAY
     scenario.spending.update()
-    assert (scenario.spending.spent_bytes, scenario.agent.node.strategy.throttle_factor) == (
+    assert (scenario.spending.spent_bytes, scenario.agent.node.strategy.thrift) == (
         3 * MB + 1000 * len(wrong),
         1,
     )
@@ -113,7 +113,7 @@ def test_month_resumes_after_a_wrong_clock_is_corrected(
 def test_first_start_with_a_fast_clock_does_not_throttle(tmp_path: Path, ahead: int) -> None:
     Scenario(tmp_path, JUNE + ahead * DAY).live(60, 1000)
     scenario = Scenario(tmp_path, JUNE).live(10 * DAY, 3 * MB)
-    assert scenario.agent.node.strategy.throttle_factor == 1
+    assert scenario.agent.node.strategy.thrift == 1
     for second in (-1, 1):
         scenario.now = JUNE + 30 * DAY + second
         scenario.spending.update()
@@ -136,16 +136,19 @@ def test_agent_is_throttled_before_its_budget_runs_out(
     tmp_path: Path, days: float, spent: float, throttle_factor: int
 ) -> None:
     scenario = Scenario(tmp_path, JUNE).live(days * DAY, round(spent * MB))
-    assert scenario.agent.node.strategy.throttle_factor == throttle_factor
+    assert scenario.agent.node.strategy.thrift == throttle_factor
 
 
 def test_too_small_budget_is_reported_once_with_a_suggestion(tmp_path: Path) -> None:
     scenario = Scenario(tmp_path, JUNE, budget=MB).live(60, 100)
     scenario.spending.update()
-    (told,) = scenario.told
+    (reported,) = scenario.reported
     smallest = scenario.spending.status()["smallest_bytes"]
-    assert told["nodes"] == 20 and f"--data {format_megabytes(smallest)}/month" in told["advice"]
-    assert Scenario(tmp_path, JUNE, budget=smallest).live().told == []
+    assert (
+        reported["nodes"] == 20
+        and f"--data {format_megabytes(smallest)}/month" in reported["advice"]
+    )
+    assert Scenario(tmp_path, JUNE, budget=smallest).live().reported == []
 
 
 def test_agent_without_a_budget_is_never_throttled(tmp_path: Path) -> None:
@@ -155,4 +158,4 @@ def test_agent_without_a_budget_is_never_throttled(tmp_path: Path) -> None:
         "budget_bytes": None,
         "smallest_bytes": None,
     }
-    assert scenario.agent.node.strategy.throttle_factor == 1
+    assert scenario.agent.node.strategy.thrift == 1

@@ -143,7 +143,7 @@ def test_why_over_http_matches_the_core(cluster: VirtualCluster) -> None:
     assert len(answer["why"]["accusers"]) >= 2
     assert cluster.ask(app, "/v1/why/n33") == (
         404,
-        {"error": "no node 'n33' is known here; did you mean 'n3'?"},
+        {"error": "unknown node 'n33'; did you mean 'n3'?"},
     )
     agent.watch = None
     assert cluster.ask(app, "/v1/why/n3") == (
@@ -404,9 +404,11 @@ def test_temporary_name_from_a_conflict_is_not_reported_missing(
     cluster: VirtualCluster,
 ) -> None:
     def follow(agent: Agent) -> None:
-        alerts = SimpleNamespace(outages=SimpleNamespace(lost=False))
-        program: Any = SimpleNamespace(agent=agent, alerts=alerts, called=agent.identity.name)
-        cluster.loop.create_task(call_each_second(partial(Program._see_members, program)))
+        alerts = SimpleNamespace(outages=SimpleNamespace(lacks_majority=False))
+        program: Any = SimpleNamespace(
+            agent=agent, alerts=alerts, previous_name=agent.identity.name
+        )
+        cluster.loop.create_task(call_each_second(partial(Program._update_members, program)))
 
     elder = cluster.agents["n3"]
     for agent in cluster.agents.values():

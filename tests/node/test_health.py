@@ -39,7 +39,7 @@ def test_stopped_agent_is_not_stuck() -> None:
 PEER = Address("10.0.0.2", 7946)
 
 
-class Lonely:
+class SilentAgent:
     """A fake agent that last got a message at time 0. Errors are (kind, cause, seconds)."""
 
     last_round: int | None = 0
@@ -73,21 +73,24 @@ def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
 @pytest.mark.parametrize(
     ("agent", "expected"),
     [
-        (Lonely(30), []),
-        (Lonely(31), [(NO_ANSWER, "", str(PEER), NO_ANSWER_CAUSES)]),
-        (Lonely(60, period=20 * SECOND), []),
-        (Lonely(1200, pace=600 * SECOND), []),
-        (Lonely(1201, pace=600 * SECOND), [(NO_ANSWER, "", str(PEER), NO_ANSWER_CAUSES)]),
-        (Lonely(31, peers=()), [(NO_ANSWER, "", "", "no name of a seed resolves")]),
+        (SilentAgent(30), []),
+        (SilentAgent(31), [(NO_ANSWER, "", str(PEER), NO_ANSWER_CAUSES)]),
+        (SilentAgent(60, period=20 * SECOND), []),
+        (SilentAgent(1200, pace=600 * SECOND), []),
+        (SilentAgent(1201, pace=600 * SECOND), [(NO_ANSWER, "", str(PEER), NO_ANSWER_CAUSES)]),
         (
-            Lonely(31, *times(4, SEND_FAILED, "EPERM")),
+            SilentAgent(31, peers=()),
+            [(NO_ANSWER, "", "", "none of the seed names can be resolved")],
+        ),
+        (
+            SilentAgent(31, *times(4, SEND_FAILED, "EPERM")),
             [
                 (SEND_FAILED, "EPERM", str(PEER), "a firewall on this machine blocks UDP"),
                 (NO_ANSWER, "EPERM", str(PEER), "a firewall on this machine blocks UDP"),
             ],
         ),
         (
-            Lonely(10, *times(4, SEND_FAILED, "EACCES")),  # a single peer may be to blame
+            SilentAgent(10, *times(4, SEND_FAILED, "EACCES")),  # a single peer may be to blame
             [
                 (
                     SEND_FAILED,
@@ -101,26 +104,26 @@ def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
             ],
         ),
         (
-            Lonely(31, *times(4, BOUNCED, "ECONNREFUSED")),
+            SilentAgent(31, *times(4, BOUNCED, "ECONNREFUSED")),
             [(NO_ANSWER, "ECONNREFUSED", str(PEER), "no agent runs at that address")],
         ),
-        (Lonely(10, *times(3, UNREADABLE, "plain")), []),  # strays
+        (SilentAgent(10, *times(3, UNREADABLE, "plain")), []),  # strays
         (
-            Lonely(10, *times(4, UNREADABLE, "plain")),
+            SilentAgent(10, *times(4, UNREADABLE, "plain")),
             [(UNREADABLE, "plain", str(PEER), "their sender has no key")],
         ),
-        (Lonely(10, *times(9, UNREADABLE, "malformed")), []),  # nothing to be done about it
-        (Lonely(10, *times(9, BOUNCED, "ECONNREFUSED")), []),  # others die
+        (SilentAgent(10, *times(9, UNREADABLE, "malformed")), []),  # nothing to be done about it
+        (SilentAgent(10, *times(9, BOUNCED, "ECONNREFUSED")), []),  # others die
     ],
 )
 def test_errors_and_silence_give_the_expected_problems(
-    agent: Lonely, expected: list[Problem]
+    agent: SilentAgent, expected: list[Problem]
 ) -> None:
     assert find_problems(agent) == expected
 
 
 def test_errors_expire_after_a_minute_and_are_counted_afresh() -> None:
-    agent = Lonely(63.1, *times(4, UNREADABLE, "plain"))
+    agent = SilentAgent(63.1, *times(4, UNREADABLE, "plain"))
     agent.last_heard = agent.now
     assert find_problems(agent) == []
     agent.datagram_errors.record(UNREADABLE, "plain", "10.0.0.3:1", agent.now)
@@ -128,13 +131,13 @@ def test_errors_expire_after_a_minute_and_are_counted_afresh() -> None:
 
 
 def test_stopped_agent_has_no_problems() -> None:
-    agent = Lonely(3600)
+    agent = SilentAgent(3600)
     agent.last_round = None
     assert find_problems(agent) == []
 
 
 def test_problem_with_one_peer_persists_while_others_work() -> None:
-    agent = Lonely(10, *times(4, SEND_FAILED, "EACCES"), *times(4, UNREADABLE, "plain"))
+    agent = SilentAgent(10, *times(4, SEND_FAILED, "EACCES"), *times(4, UNREADABLE, "plain"))
     agent.datagram_errors.record(UNREADABLE, "plain", "10.0.0.3:7946", agent.now)
     for what in (SEND_FAILED, UNREADABLE):
         agent.datagram_errors.clear(what, "10.0.0.3:7946")

@@ -53,7 +53,7 @@ class Onlooker:
     def __init__(self, agent: Agent) -> None:
         self._agent = agent
         self._alerts = AlertEvaluator(agent, RULES, lambda *_, **__: None)
-        messenger: Any = SimpleNamespace(use=lambda *_: None)
+        messenger: Any = SimpleNamespace(set_channels=lambda *_: None)
         self._shared = SharedConfig(agent, self._alerts, messenger, lambda: None)
         self._notifier = Notifier(agent.node, self._alerts.outages)
         self._recorder = Recorder(agent, lambda: agent.now_ns())
@@ -68,8 +68,8 @@ class Onlooker:
         )
         self._shared.apply()
         self._alerts.evaluate()
-        told = self._notifier.due_changes(self._alerts.incident_states(), agent.now_ns())
-        self._notifier.mark_sent(told, agent.now_ns())
+        reported = self._notifier.due_changes(self._alerts.incident_states(), agent.now_ns())
+        self._notifier.mark_sent(reported, agent.now_ns())
         agent.flush()
         build_overview(agent, self._alerts.notices())
         render_metrics(agent, agent.counters, MACHINE)

@@ -50,11 +50,11 @@ def test_examples_cover_every_event_type() -> None:
     assert {type(event) for event, *_ in EVENTS} == declared - {Event} == {*EVENT_TYPES.values()}
 
 
-@pytest.mark.parametrize(("event", "kind", "told"), EVENTS)
+@pytest.mark.parametrize(("event", "kind", "expected"), EVENTS)
 def test_event_has_a_name_and_readable_fields(
-    event: Event, kind: str, told: dict[str, Any]
+    event: Event, kind: str, expected: dict[str, Any]
 ) -> None:
-    assert (event_type_name(event), event_fields(event)) == (kind, told)
+    assert (event_type_name(event), event_fields(event)) == (kind, expected)
 
 
 def test_every_reported_event_has_a_style() -> None:

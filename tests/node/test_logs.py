@@ -45,8 +45,13 @@ def test_json_has_the_fields_next_to_the_message() -> None:
     (entry,) = logged.entries
     time = entry.pop("time")
     assert entry == {
-        "level": "warning", "logger": "priomon_node", "message": "peer lost", "name": "edge7", "port": 7946, "why": "gone",
-    }  # fmt: skip
+        "level": "warning",
+        "logger": "priomon_node",
+        "message": "peer lost",
+        "name": "edge7",
+        "port": 7946,
+        "why": "gone",
+    }
     assert str(time).endswith("Z")
 
 
@@ -106,10 +111,10 @@ def test_flood_is_counted_and_does_not_suppress_other_messages() -> None:
     logged.log.info("datagram dropped", source=100)
     logged.now = 2 * RATE_LIMIT_REFILL_SECONDS
     logged.log.info("datagram dropped", source=101)
-    told = [
+    received = [
         (entry["source"], entry["suppressed"]) for entry in logged.entries if "suppressed" in entry
     ]
-    assert told == [(99, 7), (101, 1)]
+    assert received == [(99, 7), (101, 1)]
 
 
 def test_idle_bucket_refills_only_to_the_burst_size() -> None:

@@ -101,11 +101,13 @@ class Machines:
     def messages(self) -> list[tuple[str, str]]:
         """Return the notifications that have been sent, with their machines."""
         file = self.folder / "messages"
-        told: list[dict[str, Any]] = (
+        notifications: list[dict[str, Any]] = (
             [json.loads(line) for line in file.read_text().splitlines()] if file.exists() else []
         )
         return sorted(
-            (alert["node"], alert["state"]) for message in told for alert in message["alerts"]
+            (alert["node"], alert["state"])
+            for message in notifications
+            for alert in message["alerts"]
         )
 
 
@@ -139,7 +141,7 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
         machines.start(name, earlier)
     firing = [("db-1", "firing"), ("web-1", "firing")]
     until(lambda: machines.messages() == firing)
-    until(lambda: all(map(told_at, machines.agents.values())))
+    until(lambda: all(map(alerts_are_notified, machines.agents.values())))
 
     version = facts(HERE / commit)["version"]
     releases = dict.fromkeys(NAMES, version)
@@ -155,7 +157,7 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
             assert any(past["metrics"]["queue"]["mean"]), (name, other)
         (silence,) = agent.get("/v1/silences")["silences"]
         assert (silence["nodes"], silence["reason"]) == ("db-2*", "upgrade")
-        until(lambda: told_at(agent))  # noqa: B023
+        until(lambda: alerts_are_notified(agent))  # noqa: B023
         mixed = {*releases.values()} == {version, __version__}
         for client in (earlier, {}):  # also an old client understands a new agent
             table = machines.tell(name, client, "nodes")
@@ -176,7 +178,7 @@ def test_cluster_keeps_its_state_during_a_rolling_upgrade(commit: str, machines:
     assert machines.messages() == firing
 
 
-def told_at(agent: Running) -> bool:
+def alerts_are_notified(agent: Running) -> bool:
     """Return whether an agent shows all queue alerts, with notifications sent unless silenced."""
     alerts = {
         alert["node"]: alert

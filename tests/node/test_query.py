@@ -83,11 +83,11 @@ async def cluster(size: int) -> AsyncIterator[list[Agent]]:
 
 
 def run(size: int, scenario: Callable[[list[Agent]], Awaitable[None]]) -> None:
-    async def told() -> None:
+    async def run_scenario() -> None:
         async with cluster(size) as agents:
             await scenario(agents)
 
-    asyncio.run(told())
+    asyncio.run(run_scenario())
 
 
 @pytest.mark.parametrize(
@@ -146,9 +146,9 @@ def test_invalid_query_is_refused_and_stopping_fails_open_queries() -> None:
         reading = asyncio.ensure_future(agents[0].query("n1", parse_level("all"), 60 * SECOND))
         await asyncio.sleep(0)
         agents[0].connection_lost(None)
-        with pytest.raises(QueryError, match="has ended"):
+        with pytest.raises(QueryError, match="has stopped"):
             await reading
-        with pytest.raises(QueryError, match="does not take part"):
+        with pytest.raises(QueryError, match="is not gossiping"):
             await agents[0].query("n1", parse_level("local"), SECOND)
 
     run(3, scenario)
@@ -218,7 +218,7 @@ def test_query_prints_json(service: Service) -> None:
 def test_query_prints_a_table(service: Service) -> None:
     lines = query(service, "n1", "--deadline", "20").stdout.splitlines()
     assert lines[0].split() == ["metric", "value", "between", "age"]
-    assert lines[1].split()[:6] == ["cpu", "10", "%", "5", "to", "15"]
+    assert lines[1].split()[:5] == ["cpu", "10%", "5", "to", "15%"]
     assert lines[5].startswith("version 1, from n0, after ")
     assert [line.split()[:2] for line in lines[6:]] == [["answered", "version"], ["n1", "1"]]
 
@@ -236,7 +236,7 @@ def test_partial_result_is_printed_with_exit_code_1(service: Service) -> None:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (("n11",), "no node 'n11' is known here; did you mean 'n1'?"),
+        (("n11",), "unknown node 'n11'; did you mean 'n1'?"),
         (("n1", "--level", "most"), "expected local, from(n), majority, all or agree(n)"),
         (("n1", "--level", "from(3)"), "level from(3): expected at most 2"),
     ],

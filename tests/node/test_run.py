@@ -118,7 +118,7 @@ def test_sighup_reloads_unless_the_terminal_was_closed(start: Start) -> None:
 def test_leave_stops_the_agent(start: Start, tmp_path: Path) -> None:
     write_key(tmp_path / "token", Key.generate())  # which is as good a token as any
     agent = start("one", "--http-command-token-file", str(tmp_path / "token"))
-    verb = [
+    command = [
         sys.executable,
         "-m",
         "priomon_node",
@@ -127,7 +127,7 @@ def test_leave_stops_the_agent(start: Start, tmp_path: Path) -> None:
         f"http://127.0.0.1:{agent.http}",
     ]
     environment = {**UNCOMMON, "PRIOMON_HTTP_COMMAND_TOKEN_FILE": str(tmp_path / "token")}
-    asked = subprocess.run(verb, capture_output=True, text=True, env=environment, check=False)
+    asked = subprocess.run(command, capture_output=True, text=True, env=environment, check=False)
     assert (asked.returncode, asked.stderr) == (0, "")
     assert agent.process.wait(PATIENCE) == 0
     assert "stopped name=one" in agent.log

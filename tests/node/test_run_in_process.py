@@ -75,10 +75,10 @@ class Inside:
         )
 
         async def both() -> None:
-            told = asyncio.ensure_future(scenario())
+            scenario_task = asyncio.ensure_future(scenario())
             async with asyncio.timeout(PATIENCE):
                 await running.run(self._settings, self._environment, log)
-                await told
+                await scenario_task
 
         asyncio.run(both())
 

@@ -160,10 +160,8 @@ def test_file_of_a_later_release_is_reported_and_left_unchanged(memory: Remember
         return [*state.warnings()]
 
     (complaint,) = asyncio.run(live())
-    assert (
-        "peers.json" in complaint
-        and "a later release of PrioMon wrote it: version 2, and this one knows 1" in complaint
-    )
+    assert "peers.json" in complaint
+    assert "wrote it in version 2, and this release reads up to version 1" in complaint
     assert len(memory.warnings) == 1
     assert (memory.folder / "peers.json").read_text() == later
 
@@ -264,7 +262,8 @@ def test_joined_cluster_is_read_from_files_of_any_release(
     for wrong in ("{", '{"cluster": "edge"}', '{"version": 2}'):
         place.cluster_file.write_text(wrong)
         with pytest.warns(
-            SettingWarning, match="cluster.json cannot be read: .*; `priomon join` writes it again"
+            SettingWarning,
+            match="cluster.json cannot be read: .*; to recreate it, run `priomon join",
         ):
             assert place.read_joined_cluster() == {}
 

@@ -62,7 +62,7 @@ def test_failing_task_restarts_with_exponential_backoff(virtual_loop: Any) -> No
 
 def test_part_counts_as_healthy_after_the_recovery_time(virtual_loop: Any) -> None:
     async def scenario() -> None:
-        supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))  # type: ignore[arg-type]
+        supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))
         supervisor.record_failure("rounds", ExceptionGroup("several", [OSError("full")]))
         assert [part["reason"] for part in supervisor.status()] == ["OSError: full"]
         await asyncio.sleep(RECOVERY_SECONDS)
@@ -76,7 +76,7 @@ def test_failing_check_does_not_block_other_checks(virtual_loop: Any) -> None:
     looked: list[float] = []
 
     async def scenario() -> None:
-        supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))  # type: ignore[arg-type]
+        supervisor = Supervisor(SimpleNamespace(error=lambda *_, **__: None))
         supervisor.start(
             {}, {"odd": lambda: 1 / 0, "fine": lambda: looked.append(virtual_loop.now)}
         )

@@ -32,11 +32,11 @@ def test_machines_join_with_the_printed_command(machines: list[Machine]) -> None
     assert line.startswith("priomon join 10.0.0.1 ")
     fresh.start(line)
     joining = running.start(line)
-    _, told = joining.communicate(timeout=PATIENCE)
-    assert (joining.returncode, "web-3 has joined, and goes on where it runs" in told) == (
+    _, stderr = joining.communicate(timeout=PATIENCE)
+    assert (joining.returncode, "web-3 has joined without a restart" in stderr) == (
         0,
         True,
-    ), told
+    ), stderr
     for machine in machines:
         assert until(
             lambda: len(seen := machine.node_states()) == len(NAMES) and seen  # noqa: B023

@@ -121,11 +121,11 @@ class Fleet:
             process.wait()
 
 
-def until(condition: Callable[[], bool], patience: float) -> float | None:
+def until(condition: Callable[[], bool], timeout: float) -> float | None:
     """Wait for a condition. Return the seconds that it took, or None after a timeout."""
     began = time.monotonic()
     while not condition():
-        if time.monotonic() - began > patience:
+        if time.monotonic() - began > timeout:
             return None
         time.sleep(0.5)
     return time.monotonic() - began
@@ -167,7 +167,7 @@ def run(fleet: Fleet, minutes: float, data: str) -> list[str]:
         alarms.append(fleet.alarm(number))
         if alarms[-1] is None:
             faults.append(
-                f"an alarm of n{number:02} was not known everywhere after {ALARM_TIMEOUT_SECONDS:.0f} s"
+                f"n{number:02}'s alarm did not reach all within {ALARM_TIMEOUT_SECONDS:.0f} s"
             )
         passed = time.monotonic() - began
         spent = [now - then for now, then in zip(fleet.spent(), before, strict=True)]

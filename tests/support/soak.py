@@ -214,7 +214,7 @@ class Soak:
                 self.deeds["hostile datagram"] += 1
 
     def _hostile(self) -> Iterator[bytes]:
-        """Generate payloads that no honest agent sends, such as unknown senders or corrupted bytes."""
+        """Generate payloads that no honest agent sends, such as corrupted messages."""
         codec, random = Codec("priomon"), self.random
         while True:
             me, victim = random.getrandbits(32), self.keys.get(random.choice(self.agents).name, 0)

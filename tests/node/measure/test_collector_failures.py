@@ -75,7 +75,7 @@ ALL = {"load", "gpu", "battery"}
             {"load": -1.0, "gpu": 5.0},
             {"load": "the kernel reports -1 per core, which is impossible"},
         ),
-        ({"load": 1.0, "gpu": 3e9}, {"gpu": "the kernel reports 3e+09 %, which is impossible"}),
+        ({"load": 1.0, "gpu": 3e9}, {"gpu": "the kernel reports 3e+09%, which is impossible"}),
         ({"load": 1.0, "gpu": "it sleeps"}, {"gpu": "it sleeps"}),
         ({"load": float("inf"), "gpu": float("nan")}, {}),
         ({}, {}),

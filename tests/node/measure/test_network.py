@@ -82,10 +82,10 @@ def test_all_interfaces_but_loopback_count_without_routes(tmp_path: Path) -> Non
     assert Interfaces(tmp_path, loud0=(False, "")).counted() == {"loud0"}
 
 
-def dev(**octets: int) -> dict[str, object]:
+def dev(**totals: int) -> dict[str, object]:
     return {
         "proc/self/net/dev": "\n\n"
-        + "\n".join(f"{name}:{count} 1 0 0 0 0 0 0 {count} 1" for name, count in octets.items())
+        + "\n".join(f"{name}:{count} 1 0 0 0 0 0 0 {count} 1" for name, count in totals.items())
     }
 
 

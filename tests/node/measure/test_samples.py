@@ -57,14 +57,14 @@ class Scenario:
     def __init__(
         self, monkeypatch: pytest.MonkeyPatch, *metrics: Any, disable: tuple[str, ...] = ()
     ) -> None:
-        self.machine, self.told = Machine(), list[tuple[str, ...]]()
+        self.machine, self.logged = Machine(), list[tuple[str, ...]]()
         monkeypatch.setattr(samples, "this_machine", lambda *_: self.machine)
         log: Any = SimpleNamespace(info=self.note, warning=self.note)
         self.samples = Sampler(AgentSettings(metrics=(*BUILT_IN, *metrics), disable=disable), log)
         self.now = 0
 
     def note(self, kind: str, **fields: str) -> None:
-        self.told.append((kind, *fields.values()))
+        self.logged.append((kind, *fields.values()))
 
     async def take(self) -> list[float]:
         self.now += SECOND
@@ -86,7 +86,7 @@ def test_detected_metric_is_sampled_and_logged_when_it_vanishes(
         await story.take()
 
     asyncio.run(scenario())
-    assert story.told == [("metric vanished", "load", "its device is gone, or sleeps")]
+    assert story.logged == [("metric vanished", "load", "its device is gone, or sleeps")]
 
 
 def test_slow_collectors_are_read_at_their_own_interval(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -133,7 +133,7 @@ def test_failure_and_recovery_are_logged(
         await story.take()
 
     asyncio.run(scenario())
-    kinds = sorted((kind, what) for kind, what, *_ in story.told)
+    kinds = sorted((kind, what) for kind, what, *_ in story.logged)
     assert kinds == [
         *(("cannot be measured", name) for name in ("/srv/x", "load", "memory")),
         *(("measured again", name) for name in ("load", "memory")),

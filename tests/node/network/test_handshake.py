@@ -32,13 +32,7 @@ documents = st.dictionaries(
 def test_code_tolerates_capitals_spaces_and_lookalike_digits(secret: bytes) -> None:
     code = encode_code(secret)
     assert decode_code(code) == secret
-    assert (
-        decode_code(
-            " "
-            f"{code.upper().replace('-', ' ').replace('O', '0').replace('L', '1').replace('B', '8')}"
-        )
-        == secret
-    )
+    assert decode_code(" " + code.upper().translate(str.maketrans("-OLB", " 018"))) == secret
     assert len(code) == 24
     assert set(code) <= set("abcdefghijklmnopqrstuvwxyz234567-")  # safe in every shell
 

@@ -31,9 +31,9 @@ def refused(path: Path | None, environment: dict[str, str]) -> str:
     return str(caught.value)
 
 
-def run(verb: click.Command, *arguments: str, **environment: str | None) -> Result:
+def run(command: click.Command, *arguments: str, **environment: str | None) -> Result:
     clean = dict.fromkeys(("PRIOMON_KEY", "PRIOMON_KEYS", "PRIOMON_KEY_FILE"))
-    return CliRunner().invoke(main, [str(verb.name), *arguments], env=clean | environment)
+    return CliRunner().invoke(main, [str(command.name), *arguments], env=clean | environment)
 
 
 @given(st.binary(min_size=KEY_LENGTH, max_size=KEY_LENGTH))
@@ -108,9 +108,9 @@ def test_malformed_key_is_reported_by_line_without_its_text(
     tmp_path: Path, text: str, line: str, message: str
 ) -> None:
     path = write(tmp_path / "keys", text)
-    told = refused(path, {})
-    assert told.startswith(f"{path}{line}: {message}")
-    assert not any(word in told for word in text.split() if len(word) > 6)
+    output_seen = refused(path, {})
+    assert output_seen.startswith(f"{path}{line}: {message}")
+    assert not any(word in output_seen for word in text.split() if len(word) > 6)
 
 
 def test_duplicate_key_error_names_both_locations(tmp_path: Path) -> None:
@@ -132,13 +132,13 @@ def test_missing_file_and_directory_are_reported(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("mode", "verb"),
+    ("mode", "word"),
     [(0o640, "read"), (0o604, "read"), (0o620, "change"), (0o602, "change"), (0o666, "change")],
 )
-def test_key_file_readable_by_others_is_refused(tmp_path: Path, mode: int, verb: str) -> None:
+def test_key_file_readable_by_others_is_refused(tmp_path: Path, mode: int, word: str) -> None:
     path = write(tmp_path / "keys", ONE.text, mode)
     assert refused(path, {}).startswith(
-        f"{path}: others can {verb} it (mode {mode:04o}); chmod 600 {path}"
+        f"{path}: others can {word} it (mode {mode:04o}); chmod 600 {path}"
     )
 
 
@@ -191,10 +191,10 @@ def test_keygen_writes_a_file_that_keys_can_list(tmp_path: Path) -> None:
     path = tmp_path / "keys"
     made = run(keygen, str(path), "--json")
     assert made.exit_code == 0
-    told = json.loads(made.stdout)
+    output_seen = json.loads(made.stdout)
     shown = run(keys, str(path))
     assert shown.exit_code == 0
-    assert shown.stdout.split() == [told["id"], "seals", "and", "opens", f"{path}:1"]
+    assert shown.stdout.split() == [output_seen["id"], "seals", "and", "opens", f"{path}:1"]
     again = run(keygen, str(path))
     assert again.exit_code == 1
     assert "exists" in again.stderr
@@ -214,8 +214,8 @@ def test_keygen_prints_only_the_key_on_stdout(
 
 def test_keygen_json_contains_key_and_id() -> None:
     made = run(keygen, "--json")
-    told = json.loads(made.stdout)
-    assert Key.parse(told["key"], "here").name == told["id"]
+    output_seen = json.loads(made.stdout)
+    assert Key.parse(output_seen["key"], "here").name == output_seen["id"]
     assert made.stderr == ""
 
 
@@ -265,6 +265,6 @@ def test_malformed_key_gives_one_line_and_exit_code_1() -> None:
     shown = run(keys, PRIOMON_KEYS="c2hvcnQ=")
     assert shown.exit_code == 1
     assert (
-        shown.stderr
-        == "Error: PRIOMON_KEYS, key 1: expected 32 bytes, found 5; `priomon keygen` creates a key\n"
+        shown.stderr == "Error: PRIOMON_KEYS, key 1: expected 32 bytes, found 5; "
+        "`priomon keygen` creates a key\n"
     )

@@ -54,8 +54,8 @@ def test_incompatible_nodes_name_each_other_in_their_logs(virtual_loop: VirtualL
         "release": "PrioMon 9.0",
         "advice": "install a newer PrioMon here",
     }
-    told = cluster.find_reports("node speaks no common format")
-    assert sorted(told, key=str) == [("n0", n2), ("n2", n0)]
+    reported = cluster.find_reports("node speaks no common format")
+    assert sorted(reported, key=str) == [("n0", n2), ("n2", n0)]
     assert [problem[2:] for problem in find_problems(cluster.agents["n0"])] == [
         ("n2 at 10.0.0.3:7946", "it runs PrioMon 9.0; install a newer PrioMon here")
     ]
@@ -88,8 +88,10 @@ def test_legacy_agents_are_reported_with_upgrade_advice(virtual_loop: VirtualLoo
         problem.likely
         == "each runs a PrioMon that is too old to talk to this one; install this release there"
     )
-    told = [fields["address"] for _, fields in cluster.find_reports("node speaks no common format")]
-    assert told == ["10.0.0.8:7946", "10.0.0.9:7946"]
+    reported = [
+        fields["address"] for _, fields in cluster.find_reports("node speaks no common format")
+    ]
+    assert reported == ["10.0.0.8:7946", "10.0.0.9:7946"]
     cluster.wait(700)
     assert find_problems(agent) == []
 

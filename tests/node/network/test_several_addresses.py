@@ -46,7 +46,7 @@ def test_server_in_a_vpn_uses_the_source_addresses_of_its_peers(tmp_path):
         wait_until_all_are_alive(machines)
         expected = {"10.0.0.1:7946": "100.64.0.1:7946", "10.0.0.2:7946": "100.64.0.2:7946"}
         until(lambda: json.loads(vps.run("priomon status --json"))["paths"] == expected)
-        assert "Reached by" in vps.start("priomon doctor").communicate(timeout=PATIENCE)[0]
+        assert "Reachable from" in vps.start("priomon doctor").communicate(timeout=PATIENCE)[0]
         assert "node died" not in log_of(agent)
 
 

@@ -52,7 +52,7 @@ def talk(
 ) -> None:
     """Run a test coroutine with a transport, its protocol and its own address."""
 
-    async def told() -> None:
+    async def main() -> None:
         asyncio.get_running_loop().set_exception_handler(lambda loop, context: None)
         protocol = Heard()
         transport = UdpTransport(bound, protocol)
@@ -60,7 +60,7 @@ def talk(
             await scenario(transport, protocol, bound.getsockname())
         transport.close()
 
-    asyncio.run(told())
+    asyncio.run(main())
 
 
 @pytest.mark.parametrize(

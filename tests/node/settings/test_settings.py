@@ -84,8 +84,8 @@ def test_flags_override_variables_which_override_the_file(tmp_path: Path) -> Non
         file,
     )
     assert (agent.fanout, agent.period, agent.cluster, agent.seeds) == (4, 0.5, "edge", ())
-    told = {name: origin for name, origin in origins.items() if origin != "default"}
-    assert told == {
+    messages = {name: origin for name, origin in origins.items() if origin != "default"}
+    assert messages == {
         "fanout": "flag --fanout",
         "period": "environment PRIOMON_PERIOD",
         "cluster": f"{file}:4",
@@ -120,12 +120,12 @@ def test_value_means_the_same_in_flag_variable_and_file(tmp_path: Path) -> None:
 
 def test_detection_settings_default_to_those_of_the_core(tmp_path: Path) -> None:
     assert settings().detection == DetectionSettings()
-    told = settings(
+    messages = settings(
         written(tmp_path, "detector: phi\nprobe_timeout: 0.25"),
         {"PRIOMON_SUSPICION": "5"},
         tombstone="60",
     ).detection
-    assert told == DetectionSettings(
+    assert messages == DetectionSettings(
         detector="phi", probe_timeout=SECOND // 4, suspicion=5, tombstone=60 * SECOND
     )
     assert problems(detector="pulse", suspicion="0", probe_timeout="0") == (
@@ -137,13 +137,13 @@ def test_detection_settings_default_to_those_of_the_core(tmp_path: Path) -> None
 
 def test_gossip_settings_default_to_those_of_the_core(tmp_path: Path) -> None:
     assert settings().gossip == GossipSettings()
-    told = settings(
+    messages = settings(
         written(tmp_path, "strategy: tree\nflushes: 3"),
         {"PRIOMON_REPAIR": "20"},
         hot="3",
         degree="4",
     ).gossip
-    assert told == GossipSettings(strategy="tree", flushes=3, repair=20, hot=3, degree=4)
+    assert messages == GossipSettings(strategy="tree", flushes=3, repair=20, hot=3, degree=4)
     assert problems(strategy="demon", degree="1") == (
         (
             "flag --strategy: strategy: expected scuttlebutt, rumor, tree or MODULE:CLASS, "
@@ -166,14 +166,14 @@ def test_paths_are_relative_to_the_settings_file(tmp_path: Path) -> None:
 
 def test_all_problems_are_reported_with_their_locations(tmp_path: Path) -> None:
     file = written(tmp_path, "fanuot: 2\nperiod: 250 ms\nseeds:\n  - '::1:7946'\n")
-    told = problems(
+    messages = problems(
         file,
         {"PRIOMON_LOG_LEVEL": "loud", "PRIOMON_BINDD": "x"},
         fanout="0",
         advertise="here",
         disable="cpus",
     )
-    assert told == (
+    assert messages == (
         f"{file}:1: there is no setting fanuot; did you mean fanout?",
         f"{file}:2: period: expected a number, found '250 ms'",
         (
@@ -205,9 +205,11 @@ disable: [power]
 
 
 def test_unknown_settings_of_a_later_release_only_warn(tmp_path: Path) -> None:
-    file, told = written(tmp_path, LATER), list[str]()
-    agent = collect_warnings(lambda: settings(file, {"PRIOMON_QUIET_HOURS": "22-7"}), told.append)
-    assert told == [
+    file, messages = written(tmp_path, LATER), list[str]()
+    agent = collect_warnings(
+        lambda: settings(file, {"PRIOMON_QUIET_HOURS": "22-7"}), messages.append
+    )
+    assert messages == [
         f"{file}:1: this release has no setting retention",
         f"{file}:3: alerts.network_flaky: this release has no such rule",
         f"{file}:4: alerts.down.snooze: this release has no such key",
@@ -221,15 +223,17 @@ def test_unknown_settings_of_a_later_release_only_warn(tmp_path: Path) -> None:
 
 
 def test_name_that_is_unsafe_in_a_shell_only_warns() -> None:
-    told: list[str] = []
-    assert collect_warnings(lambda: load({"name": "web 1"}, {})[0].name, told.append) == "web 1"
-    assert len(told) == 1 and "use only letters, digits" in told[0]
-    assert collect_warnings(lambda: load({"name": "Büro-1"}, {})[0].name, told.append) == "Büro-1"
-    assert len(told) == 1
+    messages: list[str] = []
+    assert collect_warnings(lambda: load({"name": "web 1"}, {})[0].name, messages.append) == "web 1"
+    assert len(messages) == 1 and "use only letters, digits" in messages[0]
+    assert (
+        collect_warnings(lambda: load({"name": "Büro-1"}, {})[0].name, messages.append) == "Büro-1"
+    )
+    assert len(messages) == 1
 
 
 def test_password_in_a_readable_file_warns(tmp_path: Path) -> None:
-    told: list[str] = []
+    messages: list[str] = []
     for text, mode, warnings in (
         ("notify: smtps://me:s3cret@mail.example/", 0o644, 1),
         ("notify: smtps://me:s3cret@mail.example/", 0o600, 0),
@@ -237,14 +241,14 @@ def test_password_in_a_readable_file_warns(tmp_path: Path) -> None:
     ):
         file = written(tmp_path, text)
         file.chmod(mode)
-        collect_warnings(lambda: load({}, {}, file), told.append)  # noqa: B023
-        assert [line for line in told if "s3cret" not in line] == [
+        collect_warnings(lambda: load({}, {}, file), messages.append)  # noqa: B023
+        assert [line for line in messages if "s3cret" not in line] == [
             (
                 f"{file}:1: notify has a password that others can read; "
                 "move it into a separate file, and write `notify: file:PATH` here"
             )
         ][:warnings]
-        told.clear()
+        messages.clear()
 
 
 @pytest.mark.parametrize(
@@ -252,33 +256,35 @@ def test_password_in_a_readable_file_warns(tmp_path: Path) -> None:
     [
         (
             "smtp://mail.example.org/",
-            "smtp mail.example.org cannot send notifications: the URL has no recipient; add ?to=ADDRESS",
+            "smtp mail.example.org: the URL has no recipient; add ?to=ADDRESS",
         ),
         (
             "ntfy:https://ntfy.example.org/",
-            "ntfy ntfy.example.org: its topic needs 1 to 64 of A-Z, a-z, 0-9, _ and -",
+            "ntfy ntfy.example.org: the topic must be 1 to 64 letters, digits, underscores "
+            "or hyphens",
         ),
         (
             "command:/no/such/siren --loud",
-            "command /no/such/siren: there is no program /no/such/siren",
+            "command /no/such/siren: the program /no/such/siren was not found",
         ),
-        ("command:echo it's loud", "command echo: it has an unclosed quote"),
+        ("command:echo it's loud", "command echo: the command has an unclosed quote"),
     ],
 )
 def test_misconfigured_channel_warns(tmp_path: Path, channel: str, fault: str) -> None:
-    told: list[str] = []
+    messages: list[str] = []
     file = written(tmp_path, f'notify: [ntfy:topic, command:echo, "{channel}"]')
-    assert len(collect_warnings(lambda: load({}, {}, file)[0].notify, told.append)) == 3
-    assert told == [f"{file}:1: notify: {fault}"]
+    assert len(collect_warnings(lambda: load({}, {}, file)[0].notify, messages.append)) == 3
+    name, _, reason = fault.partition(": ")
+    assert messages == [f"{file}:1: notify: {name} cannot send notifications: {reason}"]
 
 
 def test_long_list_of_problems_is_truncated(tmp_path: Path) -> None:
-    told: list[str] = []
+    messages: list[str] = []
     collect_warnings(
         lambda: load({}, {}, written(tmp_path, "".join(f"k{i}: x\n" for i in range(5000)))),
-        told.append,
+        messages.append,
     )
-    assert (len(told), told[-1]) == (
+    assert (len(messages), messages[-1]) == (
         MAX_REPORTED_PROBLEMS + 1,
         f"and {5000 - MAX_REPORTED_PROBLEMS:,} more",
     )
@@ -296,11 +302,11 @@ def test_long_list_of_problems_is_truncated(tmp_path: Path) -> None:
 
 def test_removed_setting_warns_with_advice(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(deprecated.SETTINGS, "rhythm", "period")
-    file, told = written(tmp_path, "experiment: off\nperiod: 4\n"), list[str]()
+    file, messages = written(tmp_path, "experiment: off\nperiod: 4\n"), list[str]()
     agent = collect_warnings(
-        lambda: settings(file, {"PRIOMON_RHYTHM": "3"}, experiment="on"), told.append
+        lambda: settings(file, {"PRIOMON_RHYTHM": "3"}, experiment="on"), messages.append
     )
-    assert told == [
+    assert messages == [
         f"flag --experiment: experiment is no longer a setting; {deprecated.SETTINGS['experiment']}"
     ]
     assert agent.period == 3
@@ -346,9 +352,9 @@ def test_invalid_file_is_reported_with_its_line(
 ) -> None:
     path = tmp_path / "agent.yaml"
     path.write_bytes(text if isinstance(text, bytes) else text.encode())
-    (told,) = problems(path)
-    assert told.startswith(f"{path}:{line}: " if line else f"{path}: ")
-    assert what in told
+    (messages,) = problems(path)
+    assert messages.startswith(f"{path}:{line}: " if line else f"{path}: ")
+    assert what in messages
 
 
 def test_missing_file_is_an_error_but_an_empty_one_is_not(tmp_path: Path) -> None:
@@ -375,8 +381,8 @@ def test_missing_file_is_an_error_but_an_empty_one_is_not(tmp_path: Path) -> Non
 def test_non_loopback_addresses_need_credentials(
     given: dict[str, object], environment: dict[str, str], wrong: list[str]
 ) -> None:
-    told = () if not wrong else problems(None, environment, **given)
-    assert [line.split(": ")[1] for line in told] == wrong
+    messages = () if not wrong else problems(None, environment, **given)
+    assert [line.split(": ")[1] for line in messages] == wrong
     if not wrong:
         assert to_json_value(settings(None, environment, **given).bind) == given.get(
             "bind", "127.0.0.1:7946"
@@ -545,8 +551,8 @@ def test_every_metric_field_has_a_key() -> None:
 )
 def test_invalid_metric_is_reported_once(tmp_path: Path, line: str, what: str) -> None:
     path = written(tmp_path, f"metrics:\n  {line}\n")
-    (told,) = problems(path)
-    assert told.startswith(f"{path}:2: {what}")
+    (messages,) = problems(path)
+    assert messages.startswith(f"{path}:2: {what}")
 
 
 def test_too_many_metrics_are_refused(tmp_path: Path) -> None:
@@ -558,19 +564,20 @@ def test_too_many_metrics_are_refused(tmp_path: Path) -> None:
 
 def test_metrics_cannot_be_set_by_a_variable() -> None:
     assert problems(None, {"PRIOMON_METRICS": "cpu"}) == (
-        "environment PRIOMON_METRICS: metrics: expected a mapping from metric names to their keys, in a settings file",
+        "environment PRIOMON_METRICS: metrics: expected a mapping from metric names to their keys, "
+        "in a settings file",
     )
 
 
 def test_every_scalar_setting_has_a_flag_that_shows_its_default() -> None:
-    told = {option.name: option for option in setting_options()}
-    assert set(told) == {field.name for field in fields(AgentSettings)} - {*FILE_ONLY} | {
+    messages = {option.name: option for option in setting_options()}
+    assert set(messages) == {field.name for field in fields(AgentSettings)} - {*FILE_ONLY} | {
         "file",
         *deprecated.SETTINGS,
     }
     for field in fields(AgentSettings):
         if field.name not in FILE_ONLY:
-            assert f"[default: {field.metadata['default']}]" in str(told[field.name].help)
+            assert f"[default: {field.metadata['default']}]" in str(messages[field.name].help)
 
 
 @pytest.mark.parametrize(
@@ -606,16 +613,16 @@ def test_config_shows_values_and_their_sources(tmp_path: Path) -> None:
 
 def test_config_supports_json_and_a_file_from_the_environment(tmp_path: Path) -> None:
     environment = {"PRIOMON_CONFIG": str(written(tmp_path, "period: 0.25"))}
-    told = json.loads(CliRunner().invoke(config, ["--json"], env=environment).stdout)
-    assert told["period"]["value"] == 0.25
-    assert told["period"]["origin"].endswith("agent.yaml:1")
-    assert told["bind"] == told["bind"] | {
+    messages = json.loads(CliRunner().invoke(config, ["--json"], env=environment).stdout)
+    assert messages["period"]["value"] == 0.25
+    assert messages["period"]["origin"].endswith("agent.yaml:1")
+    assert messages["bind"] == messages["bind"] | {
         "value": "127.0.0.1:7946",
         "origin": "default",
         "unit": "host:port",
     }
-    assert told["advertise"]["value"] is None
-    assert told["seeds"]["value"] == []
+    assert messages["advertise"]["value"] is None
+    assert messages["seeds"]["value"] == []
 
 
 def test_config_shows_the_defaults_of_up_after_up_has_run(tmp_path: Path) -> None:
@@ -633,8 +640,8 @@ def test_config_shows_the_defaults_of_up_after_up_has_run(tmp_path: Path) -> Non
     ] == ["ntfy"]
     file.unlink()
     write_key(tmp_path / "cluster.key", Key.generate())
-    told = json.loads(CliRunner().invoke(config, ["--json"], env=environment).stdout)
-    assert (told["bind"]["value"], told["state_dir"]["value"]) == (
+    messages = json.loads(CliRunner().invoke(config, ["--json"], env=environment).stdout)
+    assert (messages["bind"]["value"], messages["state_dir"]["value"]) == (
         "0.0.0.0:7946",
         str(tmp_path / "state"),
     )
@@ -664,7 +671,7 @@ def test_localhost_is_refused_as_the_default_name(
 
 
 @pytest.mark.parametrize(
-    ("given", "told"),
+    ("given", "messages"),
     [
         (
             {"http_tls_certificate": "c.pem"},
@@ -676,9 +683,9 @@ def test_localhost_is_refused_as_the_default_name(
         ),
     ],
 )
-def test_conflicting_http_settings_are_refused(given: dict[str, object], told: str) -> None:
+def test_conflicting_http_settings_are_refused(given: dict[str, object], messages: str) -> None:
     (problem,) = problems(None, **given)
-    assert told in problem
+    assert messages in problem
 
 
 def test_history_size_needs_a_unit() -> None:
