@@ -200,6 +200,13 @@ class AgentSettings:
     repair: int = _from_core(GossipSettings, "repair", "rounds", values.small_count("rounds"))
     hot: int = _from_core(GossipSettings, "hot", "pushes", values.small_count("pushes"))
     degree: int = _from_core(GossipSettings, "degree", "links", values.small_count("links", 2))
+    datagram_limit: int = _setting(
+        "1200",
+        "bytes",
+        values.parse_datagram_limit,
+        "Largest UDP payload that this node sends, from 900 to 1200. Lower it on all machines if a "
+        "tunnel with a small MTU drops large datagrams.",
+    )
     data: int | None = _setting(
         "off",
         "amount",

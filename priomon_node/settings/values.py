@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 GOSSIP_PORT = 7946
 HTTP_PORT = 7947
 MAX_CLUSTER_NAME_BYTES = 63
+MIN_DATAGRAM_LIMIT = 900  # the size of a short join request
+MAX_DATAGRAM_LIMIT = 1200  # fits the minimum MTU of IPv6
 MAX_FILE_BYTES = 1_000_000
 MAX_REPORTED_PROBLEMS = 20
 # The `difflib` similarity from which a name counts as a typo. A test checks that no two valid names
@@ -288,6 +290,11 @@ def parse_data_budget(raw: RawValue) -> int:
         if budget:
             return budget
     raise SettingError(f"expected an amount such as 10MB/month or 1GB/month, found {text!r}")
+
+
+def parse_datagram_limit(raw: RawValue) -> int:
+    """Parse the largest UDP payload in bytes."""
+    return round(number_between(MIN_DATAGRAM_LIMIT, MAX_DATAGRAM_LIMIT, "bytes")(raw))
 
 
 def parse_strategy(raw: RawValue) -> str:

@@ -697,3 +697,10 @@ def test_history_size_needs_a_unit() -> None:
     for text in ("100", "0 MB", "many MB"):
         with pytest.raises(SettingsError, match="expected a size such as 100 MB or 1 GB"):
             settings(history=text)
+
+
+def test_datagram_limit_that_join_recommends_reaches_the_core(tmp_path: Path) -> None:
+    assert load({}, {})[0].gossip.datagram_limit == GossipSettings().datagram_limit
+    assert load({}, {}, written(tmp_path, "datagram_limit: 900"))[0].gossip.datagram_limit == 900
+    with pytest.raises(SettingsError, match="expected 900 to 1200 bytes, found 100"):
+        load({"datagram_limit": "100"}, {})
