@@ -16,9 +16,7 @@ from urllib.parse import urlsplit
 from priomon_node.alerts import ChannelError
 from priomon_node.concurrency import run_command
 from priomon_node.redaction import redact
-from priomon_node.settings.channels import CHANNELS
-from priomon_node.settings.channels import Channel as Channel
-from priomon_node.settings.channels import read_channels as read_channels
+from priomon_node.settings.channels import CHANNELS, Channel
 
 State = Literal["firing", "resolved"]
 

@@ -26,7 +26,6 @@ from priomon_core.metrics import BUILT_IN
 from priomon_core.replica import AgentReplica
 from priomon_core.wire import Codec
 from priomon_lab.cli.main import main as lab
-from priomon_node.alerts.channel import Channel
 from priomon_node.alerts.message import compose_message
 from priomon_node.alerts.message import make_test_part as trial
 from priomon_node.alerts.send import mail
@@ -45,6 +44,7 @@ from priomon_node.network.peers import PeerClient
 from priomon_node.network.seal import Seal, SealError
 from priomon_node.network.tokens import Permission, sign_ticket
 from priomon_node.settings.agent import load
+from priomon_node.settings.channels import Channel
 from priomon_node.settings.values import SettingsError
 from priomon_node.state import replace_file
 from priomon_node.web.api import create_app

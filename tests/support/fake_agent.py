@@ -21,7 +21,6 @@ from priomon_core.messages import Update
 from priomon_core.metrics import BUILT_IN, Metric
 from priomon_core.replica import AgentReplica
 from priomon_core.shared.stores import Stores
-from priomon_node.alerts.channel import Channel
 from priomon_node.alerts.dispatcher import Dispatcher
 from priomon_node.alerts.evaluator import AlertEvaluator
 from priomon_node.alerts.shared_config import SharedConfig
@@ -31,6 +30,7 @@ from priomon_node.measure.system import MemoryUsage
 from priomon_node.network.errors import DatagramErrors
 from priomon_node.network.keys import Key, Keyring
 from priomon_node.network.nat import Routes
+from priomon_node.settings.channels import Channel
 from priomon_node.settings.rules import BUILT_IN_RULES as RULES
 from priomon_node.shared_state import SharedState
 from priomon_node.slow_lines import SlowLineNotices

@@ -47,7 +47,7 @@ class Observer:
         self.agent = agent
         gossip = GossipSettings()
         strategy = Scuttlebutt(agent.replica, gossip)
-        agent.detection = FailureDetection(
+        agent.watch = FailureDetection(
             agent.replica, strategy, agent.replica, gossip, DetectionSettings(), Random(1)
         )
         self.alerts = AlertEvaluator(agent, rules, self._report, read_history, query_disk)
@@ -71,16 +71,16 @@ class Observer:
 
     def crash(self, *names):
         for name in names:
-            self.agent.detection.condemn(origin_key(name, 1), self.agent.now, "test")
+            self.agent.watch.condemn(origin_key(name, 1), self.agent.now, "test")
 
     def announce(self, state, *names):
         """Let machines announce that they are alive or are leaving."""
-        membership = self.agent.detection.membership
+        membership = self.agent.watch.membership
         for name in names:
             key = origin_key(name, 1)
             known = membership.peer_state(key)
             incarnation = 1 + (known.incarnation if known else 0)
-            membership.hear(Claim(key, state, incarnation), self.agent.now)
+            membership.apply_claim(Claim(key, state, incarnation), self.agent.now)
 
     def wait(self, minutes):
         """Let time pass, with an evaluation every two seconds."""

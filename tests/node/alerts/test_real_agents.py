@@ -13,18 +13,13 @@ from priomon_node.logs import NO_AGENT, Log
 from priomon_node.network.keys import Key, write_key
 from priomon_node.shared_state import SharedState
 from priomon_node.state import StateDirectory
-from tests.node import test_run
 from tests.support.agent_server import run
 from tests.support.fake_agent import FakeAgent
 from tests.until import until
 
-start = test_run.start  # a fixture
-
 
 @pytest.mark.verify  # a resolution takes a minute
-def test_killed_agent_and_its_return_send_one_notification_each(
-    start: test_run.Start, hook
-) -> None:
+def test_killed_agent_and_its_return_send_one_notification_each(start, hook) -> None:
     options = ("--period", "0.5", "--notify", f"http://{hook.address}/")
     first = start("first", *options)
     seeds = ("--seeds", first.address)

@@ -156,7 +156,7 @@ def test_test_subcommand_reports_each_channels_result(alerts: Callable[..., Resu
     assert done.exit_code == 1
     assert "command false, on this machine: failed 0 s ago: false exited with code 1" in done.stdout
     assert (
-        "no channel 'ntfy' here; there is command echo, command false"
+        "unknown channel 'ntfy'; available: command echo, command false"
         in alerts("test", "ntfy").output
     )
 

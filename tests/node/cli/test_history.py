@@ -200,7 +200,7 @@ def test_events_are_fetched_in_several_requests_if_needed(
             ["--metric", "cpu"],
             "--metric needs a machine, such as me, or --csv for all machines",
         ),
-        (["web-4"], "no node 'web-4' is known here"),
+        (["web-4"], "unknown node 'web-4'"),
     ],
 )
 def test_invalid_arguments_give_a_clear_error(

@@ -105,8 +105,9 @@ def test_ctrl_c_while_a_command_loads_prints_nothing(command: str, loading: str)
 def test_agent_without_a_key_does_not_import_cryptography() -> None:
     program = """if True:
         import sys
-        from tests.node.alerts.test_shared_config import Joined, VirtualLoop
-        cluster = Joined(VirtualLoop())
+        from tests.support.alerting import SharedConfigCluster
+        from tests.support.virtual_cluster import VirtualLoop
+        cluster = SharedConfigCluster(VirtualLoop())
         cluster.rings["n0"] = None
         cluster.start("n0")
         cluster.shared["n0"].set_rule({"rule": "memory_full", "above": 90})

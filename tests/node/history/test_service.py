@@ -179,7 +179,7 @@ def test_node_events_are_recorded_from_the_agents_reports(harness: Harness) -> N
     answer = asyncio.run(harness.history.query_node("b", START, START + 200, 2))
     assert answer["events"] == [
         {"unix_seconds": START + 100, "kind": "died", "text": "b is down"},
-        {"unix_seconds": START + 120, "kind": "alert", "text": "over: the disk of b is full"},
+        {"unix_seconds": START + 120, "kind": "alert", "text": "resolved: the disk of b is full"},
         {"unix_seconds": START + 120, "kind": "returned", "text": "is up"},
     ]
     assert answer["metrics"]["cpu"]["mean"] == [None, None]  # it died at once
