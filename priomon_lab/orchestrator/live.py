@@ -22,17 +22,16 @@ from priomon_lab.orchestrator.traces import TraceMerger
 from priomon_node.client import ClientError, Json
 from priomon_results.measure.observer import ClusterSnapshot, Observer
 from priomon_results.measure.summary import Summary, summarise
-from priomon_results.measure.warmup import Traffic, Windows
-from priomon_results.recording import Recorder, select_tracked_slots
+from priomon_results.measure.warmup import Traffic
 from priomon_results.store import RunWriter
 from priomon_sim.engine.generations import Generations
 from priomon_sim.invariants.check import cluster_info
 from priomon_sim.network import topology
-from priomon_sim.runner.build import ClusterPlan
-from priomon_sim.runner.events import EventDispatcher, fault_rows, max_suspicion_time
+from priomon_sim.runner.build import ClusterPlan, create_dispatcher
+from priomon_sim.runner.events import fault_rows
 from priomon_sim.runner.experiment import code_version
-from priomon_sim.runner.probes import line_bandwidths, make_ending
-from priomon_sim.runner.replay import replay_header
+from priomon_sim.runner.probes import create_observer, line_bandwidths, make_ending
+from priomon_sim.runner.replay import create_recorder, replay_header
 from priomon_sim.scenario.document import Scenario
 
 POLL_INTERVAL_SECONDS = 1.0
@@ -129,21 +128,9 @@ class LiveRun:
             plan.timeline.generations, labels=plan.names
         )
         measure, detection = scenario.measure, scenario.detection.settings()
-        suspicion_time = max_suspicion_time(detection, scenario.nodes, plan.gossip.period)
-        self._dispatcher = EventDispatcher(plan.timeline.actions, generations, suspicion_time)
-        actions = plan.timeline.actions
-        windows = Windows(len(plan.metrics), measure.after, actions[0][0] if actions else None)
-        self.observer = _LatestProbe(
-            writer,
-            plan.metrics,
-            scenario.nodes,
-            measure.spread_origins,
-            self._dispatcher.verdicts,
-            windows,
-        )
-        self._recorder = self._dispatcher.recorder = Recorder(
-            plan.metrics, generations.node, select_tracked_slots(generations.slots)
-        )
+        self._dispatcher = create_dispatcher(scenario, plan, generations)
+        self.observer = create_observer(_LatestProbe, scenario, plan, self._dispatcher, writer)
+        self._recorder = create_recorder(plan, generations, self._dispatcher)
         history = History(
             cluster_info(plan, generations, detection),
             plan.timeline.actions,
