@@ -136,7 +136,7 @@ def test_nodes_and_why_report_a_dead_machine(agent: Any) -> None:
     with Service(agent, None).running() as service:
         assert run("nodes", "--url", service.url).stdout.splitlines()[:2] == [
             "1 of 2 machines is fine",
-            "  a/b c is down. Last load: cpu 50%.",
+            "  a/b c is down. Last known usage: cpu 50%.",
         ]
         lines = run("why", "a/b c", "--url", service.url).stdout.splitlines()
         assert lines[:2] == [

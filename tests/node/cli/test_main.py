@@ -108,7 +108,7 @@ def test_agent_without_a_key_does_not_import_cryptography() -> None:
         from tests.support.alerting import SharedConfigCluster
         from tests.support.virtual_cluster import VirtualLoop
         cluster = SharedConfigCluster(VirtualLoop())
-        cluster.rings["n0"] = None
+        cluster.keyrings["n0"] = None
         cluster.start("n0")
         cluster.shared["n0"].set_rule({"rule": "memory_full", "above": 90})
         cluster.wait(300)
