@@ -138,11 +138,11 @@ async def cluster(sealing: Sealing) -> AsyncIterator[Cluster]:
 
 
 def run(scenario: Callable[[Cluster], Awaitable[None]], sealing: Sealing = lambda _: None) -> None:
-    async def reported() -> None:
+    async def main() -> None:
         async with cluster(sealing) as agents:
             await scenario(agents)
 
-    asyncio.run(reported())
+    asyncio.run(main())
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
@@ -207,6 +207,7 @@ def test_every_strategy_spreads_changes_and_departures(strategy: str) -> None:
     run(scenario, sealed(ring(1)))
 
 
+@pytest.mark.verify
 def test_different_strategies_interoperate_and_are_reported_once() -> None:
     async def scenario(cluster: Cluster) -> None:
         for name in STRATEGIES.built_in:

@@ -96,10 +96,7 @@ def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
                     SEND_FAILED,
                     "EACCES",
                     str(PEER),
-                    (
-                        "a route of this machine prohibits it, or that is a broadcast address, "
-                        "which no agent has"
-                    ),
+                    "a route on this machine prohibits it, or the address is a broadcast address",
                 )
             ],
         ),

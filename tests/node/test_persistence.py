@@ -99,7 +99,7 @@ def test_restored_notes_lose_the_downtime_from_their_lifetime(
     assert len(disk.files) == 1
     virtual_loop.now = SAVE_INTERVAL_SECONDS + 100
     restarted: Any = FakeAgent()
-    virtual_loop.run_until_complete(state.restore_stores(restarted, disk))
+    virtual_loop.run_until_complete(persistence.restore_stores(restarted, disk))
     assert [(note.key, note.life) for note in restarted.notes.find("", 0)] == [("long", 3500)]
 
 

@@ -218,7 +218,7 @@ def test_query_prints_json(service: Service) -> None:
 def test_query_prints_a_table(service: Service) -> None:
     lines = query(service, "n1", "--deadline", "20").stdout.splitlines()
     assert lines[0].split() == ["metric", "value", "between", "age"]
-    assert lines[1].split()[:5] == ["cpu", "10%", "5", "to", "15%"]
+    assert lines[1].split()[:5] == ["cpu", "10%", "5%", "to", "15%"]
     assert lines[5].startswith("version 1, from n0, after ")
     assert [line.split()[:2] for line in lines[6:]] == [["answered", "version"], ["n1", "1"]]
 

@@ -75,10 +75,9 @@ class Inside:
         )
 
         async def both() -> None:
-            scenario_task = asyncio.ensure_future(scenario())
             async with asyncio.timeout(PATIENCE):
-                await running.run(self._settings, self._environment, log)
-                await scenario_task
+                agent = running.run(self._settings, self._environment, log)
+                await asyncio.gather(agent, scenario())  # fails at once if either raises
 
         asyncio.run(both())
 
@@ -178,7 +177,7 @@ def test_failing_part_is_reported_and_the_agent_keeps_running(
             status = await asyncio.to_thread(client.request, "GET", "/v1/status", "failing")
             overview = await asyncio.to_thread(client.request, "GET", "/v1/overview", "notices")
         assert [part["part"] for part in status["failing"]] == ["alerts"]
-        assert "A part of this agent fails: alerts." in overview["notices"][0]["text"]
+        assert "A part of this agent is failing: alerts" in overview["notices"][0]["text"]
         os.kill(os.getpid(), signal.SIGTERM)
 
     agent.run(look)
@@ -193,6 +192,8 @@ def test_agent_survives_running_out_of_files_and_threads(
     def refuse(*_: object) -> None:
         raise RuntimeError("can't start new thread")
 
+    monkeypatch.setattr("priomon_node.measure.samples.SLOW_INTERVAL_NS", 0)
+    monkeypatch.setattr("priomon_node.network.address_tracker.ADDRESS_CHECK_INTERVAL_NS", 0)
     agent = Inside(
         monkeypatch,
         period=0.02,
@@ -274,7 +275,7 @@ def test_keys_and_tokens_can_be_reloaded(monkeypatch: pytest.MonkeyPatch, tmp_pa
         os.kill(os.getpid(), signal.SIGHUP)
         await agent.until_said("reloaded")
         assert await keys("after") == [new.name, old.name]
-        with pytest.raises(ClientError, match="a valid token is needed"):
+        with pytest.raises(ClientError, match="a valid token is required"):
             await keys("before")
         os.kill(os.getpid(), signal.SIGTERM)
 
@@ -303,7 +304,7 @@ def test_agent_without_a_key_refuses_a_public_address(monkeypatch: pytest.Monkey
     async def nothing() -> None:
         pass
 
-    with pytest.raises(PriomonError, match=r"9\.9\.9\.9 is a public address, .* make a key"):
+    with pytest.raises(PriomonError, match=r"9\.9\.9\.9 is a public address, .* create a key"):
         Inside(monkeypatch, advertise=Address("9.9.9.9", 7946), insecure=True).run(nothing)
 
 
@@ -367,7 +368,7 @@ def test_advertised_name_is_resolved_periodically(
     monkeypatch.setattr(running, "resolve", look_up)
     program: Any = running.Program.__new__(running.Program)
     program.settings, program.seal = AgentSettings(name="inside", advertise=name), SimpleNamespace()
-    program.agent = SimpleNamespace(identity=SimpleNamespace(address=here), move=moved.append)
+    program.agent = SimpleNamespace(identity=SimpleNamespace(address=here), set_address=moved.append)
     program.log = SimpleNamespace(warning=lambda kind, **_: said.append(kind))
 
     async def scenario() -> None:

@@ -86,7 +86,7 @@ def test_detected_metric_is_sampled_and_logged_when_it_vanishes(
         await story.take()
 
     asyncio.run(scenario())
-    assert story.logged == [("metric vanished", "load", "its device is gone, or sleeps")]
+    assert story.logged == [("metric vanished", "load", "its device is gone or suspended")]
 
 
 def test_slow_collectors_are_read_at_their_own_interval(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -24,7 +24,7 @@ class Machine:
         self.interfaces: dict[str, list[str]] = {"eth0": ["10.0.0.1"], "eth1": ["10.1.0.1"]}
         self.routes: dict[Address, str] = {NEAR: "10.0.0.1", FAR: "10.1.0.1", V6: "fd00::1"}
         self.bound: list[Address] = []
-        self.reports_seen: list[tuple[str, str]] = []
+        self.reported: list[tuple[str, str]] = []
         monkeypatch.setattr(own_address, "_route_source", lambda target: self.routes.get(target))
         monkeypatch.setattr("psutil.net_if_addrs", self._list)
         monkeypatch.setattr(
@@ -49,12 +49,12 @@ class Machine:
                 raise PriomonError("make a key first")
 
         def report(kind: str, address: str, **_: str) -> None:
-            self.reports_seen.append((kind, address))
+            self.reported.append((kind, address))
 
         return OwnAddress(Address(host, 7946), check, report)
 
     def find(self, agent: OwnAddress, present: str) -> Address | None:
-        transport: Any = SimpleNamespace(move=self.bound.append)
+        transport: Any = SimpleNamespace(replace_socket=self.bound.append)
         return agent.find([], present, transport)
 
 
@@ -94,12 +94,12 @@ def test_bound_address_is_followed_on_its_interface(
     machine.interfaces["eth0"] = []
     agent = machine.agent("10.0.0.1", forbidden=["10.0.0.66"])
     assert [machine.find(agent, "10.0.0.1") for _ in range(2)] == 2 * [Address("10.0.0.1", 7946)]
-    assert machine.reports_seen == [("own address is missing", "10.0.0.1:7946")]
+    assert machine.reported == [("own address is missing", "10.0.0.1:7946")]
     for host in ("10.0.0.1", "10.0.0.2"):
         machine.interfaces["eth0"] = [host]
         assert machine.find(agent, "10.0.0.1") == Address(host, 7946)
     assert machine.bound == [Address("10.0.0.2", 7946)]
-    assert machine.reports_seen[1:] == [("bound to another address", "10.0.0.2:7946")]
+    assert machine.reported[1:] == [("bound to another address", "10.0.0.2:7946")]
     machine.interfaces["eth0"] = ["10.0.0.66"]
     with pytest.raises(PriomonError, match="make a key first"):
         machine.find(agent, "10.0.0.2")

@@ -174,7 +174,7 @@ def test_lifetime_and_uses_are_limited(seconds: float, uses: int) -> None:
             lambda: Host(bound="127.0.0.1"),
             "which other machines cannot reach; start it with `priomon up`",
         ),
-        (lambda: Host(None), "no key that others could get; start it with `priomon up`"),
+        (lambda: Host(None), "no key to share; start it with `priomon up`"),
     ],
 )
 def test_agent_without_a_key_or_network_refuses_to_invite(

@@ -108,9 +108,9 @@ def test_malformed_key_is_reported_by_line_without_its_text(
     tmp_path: Path, text: str, line: str, message: str
 ) -> None:
     path = write(tmp_path / "keys", text)
-    output_seen = refused(path, {})
-    assert output_seen.startswith(f"{path}{line}: {message}")
-    assert not any(word in output_seen for word in text.split() if len(word) > 6)
+    printed = refused(path, {})
+    assert printed.startswith(f"{path}{line}: {message}")
+    assert not any(word in printed for word in text.split() if len(word) > 6)
 
 
 def test_duplicate_key_error_names_both_locations(tmp_path: Path) -> None:
@@ -191,10 +191,10 @@ def test_keygen_writes_a_file_that_keys_can_list(tmp_path: Path) -> None:
     path = tmp_path / "keys"
     made = run(keygen, str(path), "--json")
     assert made.exit_code == 0
-    output_seen = json.loads(made.stdout)
+    printed = json.loads(made.stdout)
     shown = run(keys, str(path))
     assert shown.exit_code == 0
-    assert shown.stdout.split() == [output_seen["id"], "seals", "and", "opens", f"{path}:1"]
+    assert shown.stdout.split() == [printed["id"], "encrypts", "and", "decrypts", f"{path}:1"]
     again = run(keygen, str(path))
     assert again.exit_code == 1
     assert "exists" in again.stderr
@@ -214,8 +214,8 @@ def test_keygen_prints_only_the_key_on_stdout(
 
 def test_keygen_json_contains_key_and_id() -> None:
     made = run(keygen, "--json")
-    output_seen = json.loads(made.stdout)
-    assert Key.parse(output_seen["key"], "here").name == output_seen["id"]
+    printed = json.loads(made.stdout)
+    assert Key.parse(printed["key"], "here").name == printed["id"]
     assert made.stderr == ""
 
 
@@ -244,13 +244,24 @@ def test_keys_shows_the_permission_warning(tmp_path: Path) -> None:
 
 def test_keys_reads_the_environment() -> None:
     shown = run(keys, PRIOMON_KEY=ONE.text)
-    assert shown.stdout.split() == [ONE.name, "seals", "and", "opens", "PRIOMON_KEY,", "key", "1"]
+    assert shown.stdout.split() == [
+        ONE.name,
+        "encrypts",
+        "and",
+        "decrypts",
+        "PRIOMON_KEY,",
+        "key",
+        "1",
+    ]
 
 
 def test_keys_finds_the_key_file_of_up(tmp_path: Path) -> None:
     write_key(tmp_path / "cluster.key", ONE)
     folders = {"CONFIGURATION_DIRECTORY": str(tmp_path), "STATE_DIRECTORY": str(tmp_path)}
-    assert run(keys, **folders).stdout == f"{ONE.name}  seals and opens  {tmp_path}/cluster.key:1\n"
+    assert (
+        run(keys, **folders).stdout
+        == f"{ONE.name}  encrypts and decrypts  {tmp_path}/cluster.key:1\n"
+    )
     assert run(keys, PRIOMON_KEY=TWO.text, **folders).stdout.startswith(TWO.name)
 
 

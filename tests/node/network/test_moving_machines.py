@@ -57,9 +57,9 @@ def test_machines_are_known_again_at_their_new_addresses(tmp_path: Path) -> None
 
         for agent in agents:
             agent.terminate()
-            _, wait_for_events = agent.communicate(timeout=PATIENCE)
-            assert "node died" not in wait_for_events
-            assert "alert fires" not in wait_for_events
+            _, logged = agent.communicate(timeout=PATIENCE)
+            assert "node died" not in logged
+            assert "alert fires" not in logged
 
 
 @pytest.mark.verify
@@ -85,9 +85,9 @@ def test_reconnected_machine_declares_no_peer_dead(tmp_path: Path) -> None:
             machines[-1].ip("link set eth0 up")
             until(lambda: all(machine.node_states() == alive for machine in machines))
             print(f"cut {number + 1}: until {count} {kind}")
-        wait_for_events = [
+        logged = [
             json.loads(line) for file in events[:-1] for line in file.read_text().splitlines()
         ]
-        died = [event for event in wait_for_events if event["event"] == "node died"]
+        died = [event for event in logged if event["event"] == "node died"]
         assert "web-5" in {event["name"] for event in died}
         assert [event for event in died if event["name"] != "web-5"] == []

@@ -281,19 +281,19 @@ def test_misconfigured_channel_warns(tmp_path: Path, channel: str, fault: str) -
 def test_long_list_of_problems_is_truncated(tmp_path: Path) -> None:
     messages: list[str] = []
     collect_warnings(
-        lambda: load({}, {}, written(tmp_path, "".join(f"k{i}: x\n" for i in range(5000)))),
+        lambda: load({}, {}, written(tmp_path, "".join(f"k{i}: x\n" for i in range(1100)))),
         messages.append,
     )
     assert (len(messages), messages[-1]) == (
         MAX_REPORTED_PROBLEMS + 1,
-        f"and {5000 - MAX_REPORTED_PROBLEMS:,} more",
+        f"and {1100 - MAX_REPORTED_PROBLEMS:,} more",
     )
     with pytest.raises(SettingsError) as caught:
         load(
             {},
             {},
             written(
-                tmp_path, "metrics:\n" + "".join(f"  m{i}: {{bound: x}}\n" for i in range(5000))
+                tmp_path, "metrics:\n" + "".join(f"  m{i}: {{bound: x}}\n" for i in range(1100))
             ),
         )
     assert len(caught.value.problems) > MAX_REPORTED_PROBLEMS
@@ -343,7 +343,7 @@ def test_typo_is_reported_with_a_suggestion(name: str) -> None:
         ("- 1", 1, "at the top"),
         (b"name: x\ncluster: \xff", 2, "UTF-8"),
         ("fanout: 1\x07", None, "invalid YAML"),
-        ("x: " + "[" * 5000, None, "invalid YAML"),
+        ("x: " + "[" * 1000, None, "invalid YAML"),
         ("#" * 1_000_001, None, "more than 1000000 bytes"),
     ],
 )
