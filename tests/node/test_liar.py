@@ -197,17 +197,39 @@ def containers(agent: Agent, but: Sequence[object]) -> Iterator[tuple[int, objec
                 waiting.append(each)
 
 
+# The limits on the tables and queues that peers can fill.
+SIZE_LIMITS = {
+    "MAX_CLAIMS",
+    "MAX_CONTACTS",
+    "MAX_DEPARTED",
+    "MAX_ENDPOINTS",
+    "MAX_EVENTS",
+    "MAX_FORMER_NAMES",
+    "MAX_HINTED_NODES",
+    "MAX_MEMBERS",
+    "MAX_MISMATCHED_PEERS",
+    "MAX_MISSING",
+    "MAX_NOTES",
+    "MAX_ORIGINS",
+    "MAX_OUT_OF_ORDER",
+    "MAX_PEERS_PER_ERROR",
+    "MAX_PIECES",
+    "MAX_READS",
+    "MAX_REFUSED_ADDRESSES",
+    "MAX_REMEMBERED_ADDRESSES",
+}
+
+
 def test_memory_stays_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     """The limits are lowered here, so that the lies reach them quickly."""
     most = 10
-    for module in [
-        module
-        for name, module in sys.modules.items()
-        if name.startswith(("priomon_core.", "priomon_node."))
-    ]:
-        for name, limit in vars(module).items():
-            if name.startswith("MOST_") and isinstance(limit, int) and limit > most:
+    lowered = set()
+    for module_name, module in list(sys.modules.items()):
+        if module_name.startswith(("priomon_core.", "priomon_node.")):
+            for name in SIZE_LIMITS & vars(module).keys():
                 monkeypatch.setattr(module, name, most)
+                lowered.add(name)
+    assert lowered == SIZE_LIMITS
     scene = Scene(1)
     try:
         scene.lie(600, scene.agents[:1])

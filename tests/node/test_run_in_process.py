@@ -368,7 +368,9 @@ def test_advertised_name_is_resolved_periodically(
     monkeypatch.setattr(running, "resolve", look_up)
     program: Any = running.Program.__new__(running.Program)
     program.settings, program.seal = AgentSettings(name="inside", advertise=name), SimpleNamespace()
-    program.agent = SimpleNamespace(identity=SimpleNamespace(address=here), set_address=moved.append)
+    program.agent = SimpleNamespace(
+        identity=SimpleNamespace(address=here), set_address=moved.append
+    )
     program.log = SimpleNamespace(warning=lambda kind, **_: said.append(kind))
 
     async def scenario() -> None:
