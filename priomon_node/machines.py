@@ -1,4 +1,4 @@
-"""What an agent knows about each machine and about itself, as values that can be sent as JSON.
+"""Describes each machine, and the agent itself, as values that can be sent as JSON.
 
 The page, the terminal view, the API, Prometheus and the alerts all read the same `Machine` records.
 A record is rebuilt only when the machine publishes something or changes state, so following a

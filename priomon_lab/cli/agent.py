@@ -27,7 +27,7 @@ Examples:
       --key-file cluster.key --bind 0.0.0.0:7946""",
 )
 def agent(file: Path | None, once: bool, **options: object) -> None:
-    """Run an agent like `priomon run`, and let an orchestrator use it in experiments.
+    """Run an agent that an orchestrator can use in experiments.
 
     Anyone who has a command token can inject samples into this node and delay or drop its
     datagrams. Do not use it for monitoring.

@@ -56,7 +56,7 @@ def cluster(
     as_json: bool,
     quiet: bool,
 ) -> None:
-    """Run SCENARIO on real agents, simulate it, and compare the results.
+    """Compare SCENARIO on real agents with its simulation.
 
     Each node is an agent process on the loopback interface. It samples the scenario's workload, or
     this machine if the scenario has no workload. The scenario's latency and loss are applied to its

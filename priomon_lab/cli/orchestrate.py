@@ -94,7 +94,7 @@ def orchestrate(
     scenarios: Path,
     results: Path,
 ) -> None:
-    """Serve a web UI to start, watch and evaluate runs on real agents.
+    """Serve a web UI for runs on real agents.
 
     If SCENARIO is given, it starts immediately. Otherwise you choose one in the UI. Each run is
     also simulated, and the results are compared.

@@ -47,7 +47,7 @@ Examples:
     help="Print {rows, seconds, skipped, file} on stdout at the end.",
 )
 def record(file: str, every: float, seconds: float, force: bool, as_json: bool) -> None:
-    """Record this machine's cpu, memory, network and storage into FILE.
+    """Record this machine's built-in metrics into FILE.
 
     FILE is CSV, compressed if its name ends in .gz; "-" is standard output. Ctrl-C ends the
     recording early and keeps its rows.

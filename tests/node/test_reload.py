@@ -38,7 +38,7 @@ class Reloading(Program):
             ReloadStep(lambda new: self.applied.append(new.seeds), ("seeds",)),
         ]
 
-    def _read(self) -> AgentSettings:
+    def _read_settings(self) -> AgentSettings:
         if isinstance(self.next_settings, Exception):
             raise self.next_settings
         return self.next_settings  # type: ignore[no-any-return]

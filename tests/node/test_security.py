@@ -47,6 +47,7 @@ from priomon_node.settings.agent import load
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.values import SettingsError
 from priomon_node.state import replace_file
+from priomon_node.web.access import COOKIE_PREFIX, cookie_value
 from priomon_node.web.api import create_app
 from tests.node.test_liar import tell
 from tests.support import http_access as access
@@ -335,7 +336,7 @@ def test_ticket_is_read_only_and_expires(monkeypatch: pytest.MonkeyPatch) -> Non
 def test_cross_site_request_is_rejected() -> None:
     """Other websites cannot use your browser."""
     page = {
-        "cookie": f"{access.COOKIE_PREFIX}={access.cookie_value('commander')}",
+        "cookie": f"{COOKIE_PREFIX}={cookie_value('commander')}",
         "host": "web-1:7947",
     }
     for site in (
@@ -490,7 +491,7 @@ def test_names_are_escaped_in_csv_and_mail(monkeypatch: pytest.MonkeyPatch) -> N
             sent.append(letter)
             return {}
 
-    monkeypatch.setattr("priomon_node.alerts.send._SecureServer", Server)
+    monkeypatch.setattr("priomon_node.alerts.send._SecureSmtpClient", Server)
     mail(
         f"{CHANNEL}?to=a@example.org",
         compose_message([trial("=?utf-8?q?x=0AReply-To:_y@example.org=0AX:?=")], "c", "s", ""),

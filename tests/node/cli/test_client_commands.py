@@ -157,7 +157,7 @@ def test_nodes_and_why_report_a_dead_machine(agent: Any) -> None:
         ("nodes", "/v1/overview"),
         ("show", "'metrics'"),
         ("status", "'unready'"),
-        ("why", "'output'"),
+        ("why", "'told'"),
         ("doctor", "/v1/overview"),
     ],
 )

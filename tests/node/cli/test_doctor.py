@@ -289,7 +289,7 @@ def test_peers_get_a_ticket_and_no_token(
 
 def test_answers_ping_detects_open_and_closed_ports(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("priomon_node.network.nat.PING_TIMEOUT_SECONDS", PATIENCE)
-    agent: Any = SimpleNamespace(ping=lambda: b"ping")
+    agent: Any = SimpleNamespace(encode_ping=lambda: b"ping")
 
     async def ask() -> tuple[bool, bool]:
         loop = asyncio.get_running_loop()

@@ -92,7 +92,7 @@ def test_group_or_world_readable_file_causes_a_warning(
     file = write_secret(tmp_path, "s3cret", mode=mode)
     tokens = Tokens(file)
     assert tokens.permissions == {"s3cret": Permission.READ}
-    advice = f"chmod 600 {file}, and make a new token if they may have"
+    advice = f"chmod 600 {file}, and replace the token if it may have leaked"
     assert tokens.warnings == [f"others can {action} {file} (mode {mode:04o}); {advice}"]
 
 

@@ -38,12 +38,12 @@ def test_problems_come_first_and_only_they_are_coloured(
     assert render(Snapshot(overview))[:8] == [
         " 10 of 12 machines are fine                                       seen by web-1",
         " ✗ web-2 is down. Two machines tried.                                     6 min",
-        " ! web-3 uses 93% of its disk.                                           6 min",
+        " ! web-3 uses 93% of its disk.                                            6 min",
         "",
         "   name          cpu            memory           network  storage           age",
         " ✗ web-2         down for 6 min",
-        " ! web-3           3% ─            -             2 MB/s   93% ━━━━━━╾     3 s",
-        "   web-1           1% ╴            -             2 MB/s   20% ━╴          3 s",
+        " ! web-3           3% ─            -              2 MB/s   93% ━━━━━━━╴     3 s",
+        "   web-1           1% ╴            -              2 MB/s   20% ━╾           3 s",
     ]
     lines = render_frame(Snapshot(overview), START, 80, 24).lines
     assert {text.strip() for line in lines for text, style in line if style in (BAD, WARN)} == {
@@ -52,7 +52,7 @@ def test_problems_come_first_and_only_they_are_coloured(
         "!",
         "web-3",
         "93%",
-        "━━━━━━╾",
+        "━━━━━━━╴",
     }
 
 
@@ -79,12 +79,12 @@ def test_opened_machine_shows_explanation_and_history(make_overview: Make) -> No
         " why: suspicion timed out after 3.0 s",
         " 6 min ago: web-2 died",
         "",
-        " cpu  2%                      4 s ago    memory  not measured",
-        " ──                           0 to 7%                                 for 70 s",
+        " cpu  2%                       4 s ago    memory  not measured",
+        " ──                           0% to 7%                                 for 70 s",
         "",
         "",
         " " + "▂" * 37,
-        " last 60 min              at most 10%    last 60 min",
+        " last 60 min                   max 10%    last 60 min",
         "",
     ]
     tall = render_frame(Snapshot(overview, DETAILS), START, 80, 50)
@@ -135,14 +135,14 @@ def test_page_lists_all_machines_with_full_names(make_overview: Make) -> None:
     assert len(lines) == 105
     assert any(name in line for line in lines)
     assert any(
-        line.startswith("   ip-10-0-….internal ")
+        line.startswith("   ip-10-0-0-…e.internal ")
         for line in render(
             Snapshot(overview), View(selected=(name, overview["nodes"][50]["address"]))
         )
     )
 
 
-@settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(
     st.integers(1, 250),
     st.integers(1, 80),

@@ -325,7 +325,7 @@ def test_login_cookie_hides_token_and_is_http_only(origin: str, secure: bool) ->
                 "server": ("10.0.0.1", 7947),
             }
         ),
-        render_error,
+        answer,
         "s3cret",
     )
     given_cookie, *marks = answer.headers["set-cookie"].split("; ")

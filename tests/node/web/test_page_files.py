@@ -67,7 +67,7 @@ def test_html_has_no_inline_scripts_or_styles(path: Path) -> None:
 )
 def test_imported_modules_exist(path: Path) -> None:
     text = path.read_text("utf-8")
-    imported = re.findall(r'^import .* from "([^"]+)";$', text, re.MULTILINE)
+    imported = re.findall(r'^import [^;]* from "([^"]+)";$', text, re.MULTILINE)
     assert len(imported) == len(re.findall(r"^import\b", text, re.MULTILINE))
     for name in imported:
         assert (path.parent / name).is_file(), name
