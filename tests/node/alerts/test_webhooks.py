@@ -8,6 +8,7 @@ import pytest
 from priomon_node.alerts import ChannelError
 from priomon_node.alerts.channel import SubprocessTransport
 from priomon_node.alerts.send import alertmanager, mail, ntfy, webhook
+from priomon_node.measure.custom import MetricSource
 from priomon_node.redaction import redact
 from priomon_node.settings.channels import Channel
 from priomon_node.settings.metrics import read_metrics
@@ -127,13 +128,13 @@ def test_failing_metric_does_not_reveal_its_url(hook, url, monkeypatch):
 
     monkeypatch.setattr("priomon_node.measure.custom._fetch", refuse)
     keys = {"unit": "jobs", "bound": "1", "field": "length", "http": url.format(hook.address)}
-    source = read_metrics(
+    definition = read_metrics(
         RawValue(
             {"queue": RawValue({key: RawValue(value, "x") for key, value in keys.items()}, "x")},
             "x",
         )
     )[-1]
-    shown = f"{source} {asyncio.run(source.read())}"
+    shown = f"{definition} {asyncio.run(MetricSource(definition).read())}"
     assert hook.address in shown
     assert "SECRET" not in shown
 

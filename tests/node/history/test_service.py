@@ -546,5 +546,5 @@ def test_http_api_serves_history_and_reports_errors(harness: Harness) -> None:
     program.history = None
     assert ask("") == (
         409,
-        {"error": "this agent keeps no history; set state_dir, and history to a size"},
+        {"error": "this agent keeps no history; set `state_dir`, and set `history` to a size"},
     )
