@@ -107,7 +107,7 @@ def times(count: int, what: str, cause: str) -> list[tuple[str, str, float]]:
         (SilentAgent(10, *times(3, UNREADABLE, "plain")), []),  # strays
         (
             SilentAgent(10, *times(4, UNREADABLE, "plain")),
-            [(UNREADABLE, "plain", str(PEER), "their sender has no key")],
+            [(UNREADABLE, "plain", str(PEER), "the sender has no key")],
         ),
         (SilentAgent(10, *times(9, UNREADABLE, "malformed")), []),  # nothing to be done about it
         (SilentAgent(10, *times(9, BOUNCED, "ECONNREFUSED")), []),  # others die

@@ -51,7 +51,7 @@ def test_payload_round_trips_and_grows_by_the_overhead(payloads: list[bytes]) ->
 
 def test_equal_payloads_give_different_ciphertexts() -> None:
     sender = seal()
-    payload = b"load of node-7: 41 %"
+    payload = b"load of node-7: 41%"
     first, second = sender.close(payload), sender.close(payload)
     assert first[17:] != second[17:]
     assert payload not in first
