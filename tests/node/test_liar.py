@@ -16,6 +16,7 @@ from array import array
 from collections import deque
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
+from importlib import import_module
 from random import Random
 from types import BuiltinFunctionType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
@@ -211,6 +212,7 @@ SIZE_LIMITS = {
     "MAX_MISSING",
     "MAX_NOTES",
     "MAX_ORIGINS",
+    "MAX_OUT_OF_ORDER",
     "MAX_PEERS_PER_ERROR",
     "MAX_PIECES",
     "MAX_READS",
@@ -222,6 +224,7 @@ SIZE_LIMITS = {
 def test_memory_stays_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     """The limits are lowered here, so that the lies reach them quickly."""
     most = 10
+    import_module("priomon_core.tree")  # strategies are loaded on first use
     lowered = set()
     for module_name, module in list(sys.modules.items()):
         if module_name.startswith(("priomon_core.", "priomon_node.")):

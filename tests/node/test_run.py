@@ -170,7 +170,7 @@ def test_unresolved_seed_does_not_stop_the_agent(start: Start, seed: str) -> Non
             ["--bind", "0.0.0.0:0"],
             "there is no key, so anyone could join and forge data; create a key with `priomon keygen`",
         ),
-        (["--http", "0.0.0.0:0"], "there is neither a key nor a token; see key_file"),
+        (["--http", "0.0.0.0:0"], "there is neither a key nor a token; set key_file"),
         (["--fanout", "0"], "flag --fanout: fanout: expected 1 to 99 peers, found '0'"),
         (["--seeds", "10.0.0.1:http"], "flag --seeds: seeds: expected host:port"),
         (["--state-dri", "x"], "--state-dir"),

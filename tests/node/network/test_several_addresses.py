@@ -15,9 +15,9 @@ pytestmark = pytest.mark.verify
 
 def start(first, *options):
     """Start the first agent, and return it together with an invitation code."""
-    agent = first.type(" ".join(["priomon up --log-format text", *options]))
+    agent = first.start(" ".join(["priomon up --log-format text", *options]))
     until(first.node_states)
-    return agent, first.read("priomon invite").split()[-1]
+    return agent, first.run("priomon invite").split()[-1]
 
 
 def wait_until_all_are_alive(machines):
