@@ -17,7 +17,6 @@ The level `ABSENT + n` means that the metric has not been measured for n seconds
 from __future__ import annotations
 
 import math
-from bisect import bisect_left
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Literal, NoReturn
@@ -124,8 +123,15 @@ class Metric:
         if abs(self.alarm) >= self.value(self.largest_level):
             self._reject(f"the alarm {self.alarm} is too large for the bound; widen the bound")
         lowest = -self.largest_level if self.signed else 0
-        levels = range(lowest, self.largest_level + 1)
-        return lowest + bisect_left(levels, self.alarm, key=self.value)
+        highest = self.largest_level + 1
+        # A binary search. `bisect` cannot index this many levels on a 32-bit machine.
+        while lowest < highest:
+            middle = (lowest + highest) // 2
+            if self.value(middle) < self.alarm:
+                lowest = middle + 1
+            else:
+                highest = middle
+        return lowest
 
     @property
     def longest_silence(self) -> float:

@@ -111,7 +111,7 @@ def hide_from_process_list(*secrets: str) -> None:
 
     mysql does the same with passwords. This works on Linux and does nothing elsewhere.
     """
-    with suppress(OSError, ValueError):
+    with suppress(OSError, ValueError, IndexError):  # emulators show a shorter /proc/self/stat
         stat_fields = Path("/proc/self/stat").read_text().rpartition(")")[2].split()
         start = int(stat_fields[_ARG_START_FIELD])
         arguments = Path("/proc/self/cmdline").read_bytes()

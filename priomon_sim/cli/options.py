@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
 import click
+
+from priomon_sim.runner.host import usable_cores
 
 POOL_KINDS = ("processes", "serial", "dask")
 
@@ -98,7 +99,7 @@ def count_workers(on: str, jobs: int | None) -> int:
     """Return how many runs to compute in parallel on this machine."""
     if on == "serial":
         return 1
-    return jobs or len(os.sched_getaffinity(0))
+    return jobs or usable_cores()
 
 
 def start_workers(on: str) -> None:

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import gc
 import re
-import resource
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -29,6 +28,7 @@ from priomon_sim.engine.driver import Driver
 from priomon_sim.network.latency import UNIFORM
 from priomon_sim.network.links import LinkModel, Links, Loss
 from priomon_sim.network.topology import OtherNodes
+from priomon_sim.runner.host import peak_memory_bytes
 
 DEGREE = 16
 MESSAGES_PER_EXCHANGE = 3
@@ -70,7 +70,7 @@ def exchange(nodes: int, seconds: int, loss: float, seed: int = 1) -> dict[str, 
         "microseconds_per_event": wall / driver.clock.events * 1e6,
         "bytes_per_node_per_second": sum(driver.traffic.bytes_sent) / nodes / seconds,
         "coverage": float(np.count_nonzero(driver.versions)) / nodes**2,
-        "peak_memory_mb": resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024,
+        "peak_memory_mb": peak_memory_bytes() / 2**20,
         "trace_hash": driver.traffic.trace_hash(),
     }
 

@@ -34,6 +34,7 @@ from priomon_sim.faults.targets import match_nodes
 from priomon_sim.network import links, topology
 from priomon_sim.network.latency import CONSTANT
 from priomon_sim.runner.events import EventDispatcher, max_suspicion_time
+from priomon_sim.runner.host import free_swap_bytes
 from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.errors import join_words
 from priomon_sim.scenario.timeline import Timeline
@@ -369,7 +370,7 @@ def _edge_models(
 
 def available_memory() -> int:
     """Return the bytes that this process can still allocate, including swap space."""
-    available = int(psutil.virtual_memory().available + psutil.swap_memory().free)
+    available = int(psutil.virtual_memory().available) + free_swap_bytes()
     if hasattr(psutil, "RLIMIT_AS"):  # ulimit -v
         process = psutil.Process()
         limit, _ = process.rlimit(psutil.RLIMIT_AS)

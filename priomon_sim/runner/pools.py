@@ -11,11 +11,11 @@ import signal
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed
 from contextlib import closing, suppress
-from multiprocessing import forkserver, get_context
+from multiprocessing import get_all_start_methods, get_context
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from queue import SimpleQueue
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 from priomon_core.errors import PriomonError
 
@@ -30,7 +30,7 @@ PRELOADED_MODULES = ["priomon_sim.sweeps.worker"]
 GRACE_SECONDS = 30.0
 # The likely cause of a worker's death, by exit code.
 EXIT_CODE_HINTS = {
-    -signal.SIGKILL: "; it may have run out of memory",
+    -9: "; it may have run out of memory",  # SIGKILL
     1: '; if a script starts the sweep, it must do so under `if __name__ == "__main__":`',
 }
 
@@ -91,15 +91,24 @@ class WorkerPool(Pool[T, R]):
         )
 
 
+def _start_method() -> Literal["forkserver", "spawn"]:
+    """Return the fastest safe way to start workers. Windows cannot fork."""
+    return "forkserver" if "forkserver" in get_all_start_methods() else "spawn"
+
+
 def start_fork_server() -> None:
     """Start the process that workers are forked from, unless it is running already.
 
-    This returns immediately. The server imports the simulator in the background.
+    This returns immediately. The server imports the simulator in the background. Where there is no
+    fork server, each worker imports the simulator itself.
     """
     for name in THREAD_COUNT_VARIABLES:
         os.environ.setdefault(name, "1")
-    get_context("forkserver").set_forkserver_preload(PRELOADED_MODULES)
-    forkserver.ensure_running()
+    if _start_method() == "forkserver":
+        from multiprocessing import forkserver
+
+        forkserver.set_forkserver_preload(PRELOADED_MODULES)
+        forkserver.ensure_running()
 
 
 class ProcessPool(WorkerPool[T, R]):
@@ -115,7 +124,7 @@ class ProcessPool(WorkerPool[T, R]):
             self._idle.put(None)
 
     def _start_worker(self) -> tuple[BaseProcess, Connection]:
-        context = get_context("forkserver")
+        context = get_context(_start_method())
         parent_end, child_end = context.Pipe()
         process = context.Process(target=_serve_tasks, args=(child_end, self.work), daemon=True)
         process.start()
