@@ -212,7 +212,6 @@ SIZE_LIMITS = {
     "MAX_MISSING",
     "MAX_NOTES",
     "MAX_ORIGINS",
-    "MAX_OUT_OF_ORDER",
     "MAX_PEERS_PER_ERROR",
     "MAX_PIECES",
     "MAX_READS",
