@@ -1,0 +1,124 @@
+"""Resolves names, vets addresses and opens sockets on behalf of one probe."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import socket
+from collections.abc import Awaitable, Callable
+from functools import partial
+from itertools import chain, zip_longest
+from typing import Any, NamedTuple
+
+from priomon_node.concurrency import Worker
+from priomon_node.probes.guard import AddressGuard, parse_address
+from priomon_node.probes.result import Cause, ProbeError
+from priomon_node.probes.target import Target
+
+# The head start that each address of a name gets over the next one (RFC 8305, Happy Eyeballs).
+ATTEMPT_DELAY_SECONDS = 0.25
+_NO_SUCH_NAME = (socket.EAI_NONAME, getattr(socket, "EAI_NODATA", socket.EAI_NONAME))
+
+
+class Endpoint(NamedTuple):
+    """One result of a name lookup."""
+
+    family: socket.AddressFamily
+    sockaddr: tuple[Any, ...]
+
+
+class Connector:
+    """The network access of one probe. `worker` is the thread for name lookups."""
+
+    def __init__(self, target: Target, worker: Worker, guard: AddressGuard | None) -> None:
+        self._worker = worker
+        self._guard = guard
+        self.timeout_cause = Cause.TIMEOUT
+        self.timeout_reason = f"{target} did not answer"
+        """The reason if the deadline passes now. Each step of a probe updates it."""
+
+    async def resolve(self, host: str, port: int) -> list[Endpoint]:
+        """Return the addresses of a host, alternating between IPv6 and IPv4.
+
+        Raises `ProbeError`.
+        """
+        previous_step = self.timeout_cause, self.timeout_reason
+        self.timeout_cause = Cause.RESOLVER
+        self.timeout_reason = f"the lookup of {host} did not finish"
+        lookup = partial(socket.getaddrinfo, host, port, type=socket.SOCK_STREAM)
+        try:
+            entries = await self._worker.call(lookup)
+        except UnicodeError:
+            raise ProbeError(Cause.UNKNOWN_HOST, f"{host} is not a valid host name") from None
+        except OSError as error:
+            if isinstance(error, socket.gaierror) and error.errno in _NO_SUCH_NAME:
+                raise ProbeError(Cause.UNKNOWN_HOST, f"the name {host} does not exist") from None
+            reason = f"the lookup of {host} failed: {error.strerror}"
+            raise ProbeError(Cause.RESOLVER, reason) from None
+        self.timeout_cause, self.timeout_reason = previous_step
+        by_family: dict[socket.AddressFamily, list[Endpoint]] = {}
+        for family, _, _, _, sockaddr in entries:
+            by_family.setdefault(family, []).append(Endpoint(family, sockaddr))
+        alternating = chain.from_iterable(zip_longest(*by_family.values()))
+        return [endpoint for endpoint in alternating if endpoint is not None]
+
+    def vet(self, address: str) -> None:
+        """Raise `ProbeError` if the guard forbids connecting to this IP address."""
+        if self._guard is not None and (objection := self._guard(parse_address(address))):
+            raise ProbeError(Cause.BLOCKED, f"{address} is not allowed: {objection}")
+
+    async def try_addresses(
+        self, target: Target, attempt: Callable[[Endpoint], Awaitable[None]]
+    ) -> None:
+        """Run `attempt` on the target's addresses with staggered starts, until one succeeds.
+
+        Raises `ProbeError` if all of them fail.
+        """
+        errors: list[ProbeError] = []
+
+        async def try_address(endpoint: Endpoint, delay: float) -> bool:
+            await asyncio.sleep(delay)
+            try:
+                self.vet(endpoint.sockaddr[0])
+                await attempt(endpoint)
+            except ProbeError as error:
+                errors.append(error)
+            except OSError as error:
+                errors.append(describe_connection_error(str(target), error))
+            else:
+                return True
+            return False
+
+        endpoints = await self.resolve(target.host, target.port)
+        tasks = [
+            asyncio.create_task(try_address(endpoint, index * ATTEMPT_DELAY_SECONDS))
+            for index, endpoint in enumerate(endpoints)
+        ]
+        pending = set(tasks)
+        try:
+            while pending:
+                done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+                if any(task.result() for task in done):
+                    return
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)  # until their sockets are closed
+        # A refusal says more about the target than a missing route for the other IP version.
+        raise min(errors, key=lambda error: error.cause == Cause.UNREACHABLE)
+
+
+async def connect_tcp(endpoint: Endpoint) -> None:
+    """Open a TCP connection and close it again. Raises `OSError`."""
+    with socket.socket(endpoint.family, socket.SOCK_STREAM) as sock:
+        sock.setblocking(False)
+        await asyncio.get_running_loop().sock_connect(sock, endpoint.sockaddr)
+
+
+def describe_connection_error(peer: str, error: OSError) -> ProbeError:
+    """Convert the error of a failed attempt to reach `peer`."""
+    if isinstance(error, ConnectionRefusedError):
+        return ProbeError(Cause.REFUSED, f"{peer} refused the connection")
+    # asyncio replaces `strerror` with a text of its own.
+    detail = os.strerror(error.errno) if error.errno else "all of its addresses failed"
+    return ProbeError(Cause.UNREACHABLE, f"{peer} is unreachable: {detail}")

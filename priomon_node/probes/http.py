@@ -1,0 +1,389 @@
+"""Requests a URL with aiohttp, much as a browser would.
+
+aiohttp provides HTTP, TLS, cookies, proxies and the race between IPv6 and IPv4. Redirects are
+followed here, because the proxy and the login have to be chosen anew for each of them. Every
+request uses a new connection, so that a server that no longer accepts connections is noticed.
+
+Importing this module costs about 10 MB, so only `prober` does it, and only when needed.
+"""
+
+from __future__ import annotations
+
+import errno
+import socket
+import ssl
+from base64 import b64encode
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from functools import cache
+from http import HTTPStatus
+from urllib.parse import quote, unquote_to_bytes, urljoin, urlsplit
+from urllib.request import getproxies, proxy_bypass
+
+import aiohttp
+from aiohttp.abc import AbstractResolver, ResolveResult
+from aiohttp.connector import Connection
+from yarl import URL
+
+from priomon_node.probes.connector import (
+    ATTEMPT_DELAY_SECONDS,
+    Connector,
+    describe_connection_error,
+)
+from priomon_node.probes.guard import is_own_machine, parse_address
+from priomon_node.probes.result import Cause, Certificate, ProbeError
+from priomon_node.probes.target import DEFAULT_PORTS, HttpOptions, Target, is_ip_address
+
+MAX_REDIRECTS = 10
+MAX_SEARCHED_BYTES = 1_000_000
+MAX_HEADER_BYTES = 65_536  # aiohttp's default of 8 kB is too small for some security policies
+REDIRECT_STATUSES = (301, 302, 303, 307, 308)
+# Bot filters such as Cloudflare's reject the default user agents of Python's HTTP libraries.
+HEADERS = {"User-Agent": "priomon", "Accept-Encoding": "identity"}
+
+_URL_PUNCTUATION = "%/:=&?~+!$,;'@()*[]"
+# OpenSSL's X509_V_ERR codes.
+_CERTIFICATE_PROBLEMS = {
+    9: "is not valid yet",
+    10: "has expired",
+    18: "is self-signed",
+    19: "is from an unknown authority",
+    20: "is from an unknown authority, or its chain is incomplete",
+    62: "is for another name",
+    64: "is for another address",
+}
+
+
+@cache
+def tls_context(verify: bool) -> ssl.SSLContext:
+    """Return the shared TLS context. The first call may read the system's certificates."""
+    if verify:
+        context = ssl.create_default_context()
+        # Python 3.13 sets this flag, which rejects many private authorities that 3.12 accepts.
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    else:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+    context.set_alpn_protocols(["http/1.1"])
+    return context
+
+
+class HttpRequest:
+    """One GET request with its redirects. The caller sets the deadline."""
+
+    def __init__(
+        self, target: Target, options: HttpOptions, connector: Connector, use_proxy: bool
+    ) -> None:
+        self._target = target
+        self._options = options
+        self._connector = connector
+        self._use_proxy = use_proxy
+        self._needs_body = bool(options.contains)
+        self._sockets: list[socket.socket] = []
+        # The state of the current hop.
+        self._peer = str(target)  # the server, as messages name it
+        self._proxy: URL | None = None
+        self._blocked: ProbeError | None = None
+        self.certificate: Certificate | None = None
+        """See `ProbeResult.certificate`."""
+        self.redirected_to = ""
+        """See `ProbeResult.redirected_to`."""
+
+    async def check(self) -> None:
+        """Raise `ProbeError` unless the response has the expected status and text.
+
+        The body is read only as far as needed, so an endless stream passes.
+        """
+        text = self._options.contains
+        async with self._open() as response:
+            if not text:
+                return
+            self._connector.timeout_reason = f"{self._peer} did not send {text!r}"
+            spellings = {text.encode()}
+            with suppress(LookupError, ValueError):  # an unknown or unsuitable character set
+                spellings.add(text.encode(response.charset or "utf-8"))
+            overlap = max(map(len, spellings))
+            window = b""
+            searched = 0
+            reason = f"the response of {self._peer} does not contain {text!r}"
+            async for chunk in response.content.iter_any():
+                window = window[-overlap:] + chunk[: MAX_SEARCHED_BYTES - searched]
+                if any(spelling in window for spelling in spellings):
+                    return
+                searched += len(chunk)
+                if searched >= MAX_SEARCHED_BYTES:
+                    reason += f" in its first {MAX_SEARCHED_BYTES / 1e6:g} MB"
+                    break
+            raise ProbeError(Cause.CONTENT, reason)
+
+    async def read(self, max_bytes: int) -> bytes:
+        """Return the body of the response. Raises `ProbeError`."""
+        self._needs_body = True
+        async with self._open() as response:
+            self._connector.timeout_reason = f"{self._peer} did not finish its response"
+            body = bytearray()
+            async for chunk in response.content.iter_any():
+                body += chunk
+                if len(body) > max_bytes:
+                    reason = f"{self._peer} sent more than {max_bytes} bytes"
+                    raise ProbeError(Cause.CONTENT, reason)
+            return bytes(body)
+
+    @asynccontextmanager
+    async def _open(self) -> AsyncIterator[aiohttp.ClientResponse]:
+        """Yield the final response if its status is accepted, and convert aiohttp's errors."""
+        transport = aiohttp.TCPConnector(
+            resolver=_Resolver(self._connector),
+            socket_factory=self._create_socket,
+            happy_eyeballs_delay=ATTEMPT_DELAY_SECONDS,
+            use_dns_cache=False,
+            force_close=True,
+        )
+        session = aiohttp.ClientSession(
+            connector=transport,
+            headers=HEADERS,
+            # `unsafe` accepts cookies from IP addresses too.
+            cookie_jar=aiohttp.CookieJar(unsafe=True, quote_cookie=False),
+            timeout=aiohttp.ClientTimeout(total=None),
+            response_class=self._response_class(),
+            max_line_size=MAX_HEADER_BYTES,
+            max_field_size=MAX_HEADER_BYTES,
+        )
+        try:
+            async with session, await self._follow_redirects(session) as response:
+                yield response
+        except (aiohttp.ClientError, aiohttp.http.HttpProcessingError, OSError) as error:
+            raise self._describe_error(error) from None
+        finally:
+            # Otherwise asyncio waits 30 s for a hanging server to confirm the end of TLS.
+            for sock in self._sockets:
+                with suppress(OSError):
+                    sock.shutdown(socket.SHUT_RDWR)
+
+    async def _follow_redirects(self, session: aiohttp.ClientSession) -> aiohttp.ClientResponse:
+        first_url = url = _encode_url(self._target.url)
+        for _ in range(MAX_REDIRECTS + 1):
+            self.redirected_to = "" if url.host == first_url.host else url.host or ""
+            headers = _login_header(self._target.url) if _may_log_in(first_url, url) else {}
+            response = await self._get(session, url, headers)
+            if self._options.accepts(response.status):
+                return response
+            response.close()
+            answer = f"{self._peer} answered {_describe_status(response.status)}"
+            location = response.headers.get("Location")
+            if response.status not in REDIRECT_STATUSES or not location:
+                raise ProbeError(Cause.STATUS, answer)
+            url = _encode_url(location, base=url)
+            if not self._options.follow_redirects:
+                raise ProbeError(Cause.REDIRECT, f"{answer}, a redirect to {_describe_peer(url)}")
+        reason = f"{_describe_peer(first_url)} redirected more than {MAX_REDIRECTS} times"
+        raise ProbeError(Cause.REDIRECT, reason)
+
+    async def _get(
+        self, session: aiohttp.ClientSession, url: URL, headers: dict[str, str]
+    ) -> aiohttp.ClientResponse:
+        self._peer = _describe_peer(url)
+        self._blocked = None
+        self._proxy = _find_proxy(url) if self._use_proxy else None
+        self._connector.timeout_reason = f"{self._peer} did not accept a connection"
+        if self._proxy is not None:
+            self._connector.timeout_reason += " through the proxy"
+        return await session.get(
+            url,
+            headers=headers,
+            allow_redirects=False,
+            proxy=self._proxy,
+            ssl=tls_context(self._options.verify_tls) if url.scheme == "https" else True,
+            # Some servers compress unasked. A body that is not needed must not fail the check.
+            auto_decompress=self._needs_body,
+            middlewares=(self._send_once,),
+        )
+
+    async def _send_once(
+        self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+    ) -> aiohttp.ClientResponse:
+        """Keep aiohttp from silently repeating a request that the server has dropped."""
+        try:
+            return await send(request)
+        except aiohttp.ClientError as error:
+            raise self._describe_error(error) from None
+
+    def _create_socket(self, address_info: aiohttp.AddrInfoType) -> socket.socket:
+        """Create the socket for one connection attempt, unless the guard forbids its address."""
+        family, kind, protocol, _, sockaddr = address_info
+        if self._proxy is None:  # a proxy is the user's choice, and hides the server's address
+            try:
+                self._connector.vet(str(sockaddr[0]))
+            except ProbeError as error:
+                self._blocked = error
+                raise PermissionError(errno.EACCES, str(error)) from None  # try the next address
+        self._sockets.append(socket.socket(family, kind, protocol))
+        return self._sockets[-1]
+
+    def _response_class(self) -> type[aiohttp.ClientResponse]:
+        """Return a response class that reports its connection, which a short response releases
+        before the caller sees it.
+        """
+        on_connected = self._on_connected
+
+        class Response(aiohttp.ClientResponse):
+            async def start(self, connection: Connection) -> aiohttp.ClientResponse:
+                if self.method != "CONNECT":
+                    on_connected(self.url, connection)
+                return await super().start(connection)
+
+        return Response
+
+    def _on_connected(self, url: URL, connection: Connection) -> None:
+        self._connector.timeout_reason = f"{self._peer} did not answer"
+        if url.scheme != "https" or connection.transport is None:
+            return
+        found = _read_certificate(url.host or "", connection.transport.get_extra_info("ssl_object"))
+        if found and (self.certificate is None or found.not_after < self.certificate.not_after):
+            self.certificate = found
+
+    def _describe_error(self, error: Exception) -> ProbeError:
+        """Convert an error of aiohttp, without its text, which may quote the URL or the body."""
+        peer = self._peer
+        match error:
+            case aiohttp.ClientConnectorCertificateError():
+                return _describe_certificate_error(peer, error.certificate_error)
+            case aiohttp.ClientSSLError():
+                code = getattr(error.os_error, "reason", None) or "unknown error"
+                detail = code.lower().replace("_", " ")
+                return ProbeError(Cause.TLS, f"the TLS handshake with {peer} failed: {detail}")
+            case aiohttp.ClientProxyConnectionError():
+                failure = describe_connection_error(f"the proxy for {peer}", error.os_error)
+                return ProbeError(Cause.PROXY, str(failure))
+            case aiohttp.ClientHttpProxyError():
+                status = _describe_status(error.status)
+                return ProbeError(Cause.PROXY, f"the proxy for {peer} answered {status}")
+            case aiohttp.ClientConnectorError() if not isinstance(
+                error.os_error, ConnectionResetError
+            ):
+                return self._blocked or describe_connection_error(peer, error.os_error)
+            case aiohttp.ClientConnectionError() | OSError():
+                return ProbeError(Cause.PROTOCOL, f"{peer} closed the connection without an answer")
+            case aiohttp.InvalidURL():
+                return ProbeError(Cause.UNKNOWN_HOST, f"{peer} is not a valid address")
+            case aiohttp.ClientPayloadError():
+                return ProbeError(Cause.PROTOCOL, f"{peer} sent an incomplete or corrupt response")
+            case _:
+                return ProbeError(Cause.PROTOCOL, f"{peer} did not answer with valid HTTP")
+
+
+class _Resolver(AbstractResolver):
+    """Lets aiohttp look up names through a `Connector`."""
+
+    def __init__(self, connector: Connector) -> None:
+        self._connector = connector
+
+    async def resolve(
+        self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_UNSPEC
+    ) -> list[ResolveResult]:
+        """Return the addresses of a host. Raises `ProbeError`."""
+        return [
+            ResolveResult(
+                hostname=host, host=sockaddr[0], port=port, family=found_family, proto=0, flags=0
+            )
+            for found_family, sockaddr in await self._connector.resolve(host, port)
+        ]
+
+    async def close(self) -> None:
+        """Do nothing, because the resolver holds no resources."""
+
+
+def _encode_url(text: str, base: URL | None = None) -> URL:
+    """Return a URL in ASCII and without its login. `base` is the URL that redirected to it.
+
+    Existing escapes stay as they are, because a signature may cover them. Raises `ProbeError`.
+    """
+    with suppress(ValueError):
+        parts = urlsplit(text if base is None else urljoin(str(base), text))
+        if parts.scheme in DEFAULT_PORTS and parts.hostname:
+            origin = URL.build(scheme=parts.scheme, host=parts.hostname, port=parts.port)
+            path = parts.path or "/"
+            if parts.query:
+                path += f"?{parts.query}"
+            escaped = quote(path, safe=_URL_PUNCTUATION, errors="surrogateescape")
+            url = URL(f"{origin}{escaped}", encoded=True)
+            if url.host:  # raises if it is invalid Punycode
+                return url
+    if base is None:
+        raise ProbeError(Cause.UNKNOWN_HOST, "the URL has an invalid host name")
+    raise ProbeError(Cause.REDIRECT, f"{_describe_peer(base)} redirected to an invalid URL")
+
+
+def _login_header(url: str) -> dict[str, str]:
+    """Return the header for the login in a URL, if it has one."""
+    parts = urlsplit(url)
+    if not parts.username and not parts.password:
+        return {}
+    login = unquote_to_bytes(f"{parts.username}:{parts.password or ''}")
+    return {"Authorization": f"Basic {b64encode(login).decode()}"}
+
+
+def _may_log_in(first_url: URL, url: URL) -> bool:
+    """Return whether `url` has the first URL's origin, or is its usual upgrade to HTTPS."""
+    if url.raw_host != first_url.raw_host:
+        return False
+    before, after = (first_url.scheme, first_url.port), (url.scheme, url.port)
+    return before == after or (before, after) == (("http", 80), ("https", 443))
+
+
+def _find_proxy(url: URL) -> URL | None:
+    """Return the proxy that the environment sets for a URL. Raises `ProbeError`.
+
+    Loopback is always reached directly, because a proxy would answer for its own machine.
+    """
+    host = (url.raw_host or "").removesuffix(".")
+    if f".{host}".endswith(".localhost"):
+        return None
+    if is_ip_address(host) and is_own_machine(parse_address(host)):
+        return None
+    proxy = getproxies().get(url.scheme)
+    if not proxy or proxy_bypass(f"{host}:{url.port}"):
+        return None
+    with suppress(ValueError):
+        parsed = URL(proxy if "://" in proxy else f"http://{proxy}")
+        if parsed.scheme in DEFAULT_PORTS and parsed.host:
+            return parsed
+    raise ProbeError(Cause.PROXY, f"{url.scheme}_proxy is not the URL of an HTTP proxy")
+
+
+def _read_certificate(host: str, tls: ssl.SSLObject | None) -> Certificate | None:
+    if tls is None:
+        return None
+    if fields := tls.getpeercert():
+        not_before = ssl.cert_time_to_seconds(str(fields["notBefore"]))
+        return Certificate(host, not_before, ssl.cert_time_to_seconds(str(fields["notAfter"])))
+    # `ssl` decodes only certificates that it has verified. This import costs 2 MB.
+    from cryptography import x509
+
+    try:
+        parsed = x509.load_der_x509_certificate(tls.getpeercert(binary_form=True) or b"")
+        start, end = parsed.not_valid_before_utc, parsed.not_valid_after_utc
+        return Certificate(host, start.timestamp(), end.timestamp())
+    except (ValueError, x509.InvalidVersion):  # some devices have malformed certificates
+        return None
+
+
+def _describe_certificate_error(peer: str, error: Exception) -> ProbeError:
+    problem = _CERTIFICATE_PROBLEMS.get(getattr(error, "verify_code", 0))
+    if problem is None:
+        problem = f"is invalid: {getattr(error, 'verify_message', 'unknown error')}"
+    return ProbeError(Cause.CERTIFICATE, f"the certificate of {peer} {problem}")
+
+
+def _describe_peer(url: URL) -> str:
+    """Return the host of a URL, with its port unless that is the default."""
+    return str(Target("http", url.host or "", 0 if url.is_default_port() else url.port or 0))
+
+
+def _describe_status(status: int) -> str:
+    """Return a text such as "HTTP 502 Bad Gateway", without trusting the server's own phrase."""
+    try:
+        return f"HTTP {status} {HTTPStatus(status).phrase}"
+    except ValueError:
+        return f"HTTP {status}"

@@ -1,0 +1,70 @@
+"""The outcome of a probe."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import NamedTuple
+
+from priomon_core.errors import PriomonError
+
+MAX_EXPIRY_WARNING_SECONDS = 21 * 24 * 3600
+
+
+class Cause(StrEnum):
+    """Why a probe failed. The values appear in the API."""
+
+    UNKNOWN_HOST = "unknown_host"  # the resolver says that the name does not exist
+    RESOLVER = "resolver"  # the resolver failed, which says nothing about the target
+    REFUSED = "refused"
+    UNREACHABLE = "unreachable"
+    TIMEOUT = "timeout"
+    BLOCKED = "blocked"  # the address guard rejected the address
+    CERTIFICATE = "certificate"
+    TLS = "tls"
+    PROXY = "proxy"
+    PROTOCOL = "protocol"  # the response is invalid or incomplete
+    REDIRECT = "redirect"
+    STATUS = "status"
+    CONTENT = "content"
+    COMMAND = "command"
+    UNAVAILABLE = "unavailable"  # this machine cannot run the probe, so the target may be fine
+
+
+class ProbeError(PriomonError):
+    """A failed probe. The message is a `ProbeResult.reason`."""
+
+    def __init__(self, cause: Cause, reason: str) -> None:
+        super().__init__(reason)
+        self.cause = cause
+
+
+class Certificate(NamedTuple):
+    """The validity period of a host's certificate, in Unix time."""
+
+    host: str
+    not_before: float
+    not_after: float
+
+    def expires_soon(self, now: float) -> bool:
+        """Return whether less than a sixth of the lifetime, and less than 21 days, is left.
+
+        Tools usually renew when a third is left, so this also suits certificates of a few days.
+        """
+        lifetime = self.not_after - self.not_before
+        return self.not_after - now < min(lifetime / 6, MAX_EXPIRY_WARNING_SECONDS)
+
+
+class ProbeResult(NamedTuple):
+    """The findings of one probe."""
+
+    cause: Cause | None
+    """None if the probe succeeded."""
+    reason: str = ""
+    """A clause such as "db:5432 refused the connection". It never quotes a login, path or body,
+    and it stays the same for as long as the fault does."""
+    seconds: float = 0.0
+    """The time until the probe succeeded or failed, including name lookups and redirects."""
+    certificate: Certificate | None = None
+    """Of the certificates that were accepted along the redirects, the one that expires first."""
+    redirected_to: str = ""
+    """The host at which the redirects ended, if it is not the target's."""

@@ -1,0 +1,52 @@
+"""Tests for ping probes, in a network namespace of their own."""
+
+import json
+import subprocess
+import sys
+
+import pytest
+
+from priomon_node.probes.ping import NOT_PERMITTED
+from tests.support.namespaces import namespaces
+from tests.until import PATIENCE
+
+SCRIPT = """
+import asyncio, encodings.idna, json, os, sys
+from pathlib import Path
+from priomon_node.probes.prober import Prober
+from priomon_node.probes.target import parse_target
+
+def ping(address, timeout=float(sys.argv[1])):
+    return asyncio.run(Prober(parse_target(address), timeout).probe())[:2]
+
+def set_option(name, value):
+    Path("/proc/sys/net/ipv4", name).write_text(value)
+
+set_option("ping_group_range", "1 0")
+found = {"raw": [ping("127.0.0.1"), ping("::1")], "no route": ping("192.0.2.1")}
+os.seteuid(65534)
+found["forbidden"] = ping("127.0.0.1")
+os.seteuid(0)
+set_option("ping_group_range", "0 0")
+os.seteuid(65534)
+found["unprivileged"] = [ping("127.0.0.1"), ping("::1")]
+os.seteuid(0)
+set_option("icmp_echo_ignore_all", "1")
+found["silent"] = ping("127.0.0.1", timeout=0.2)
+print(json.dumps(found))
+"""
+
+
+@pytest.mark.verify
+def test_ping_with_each_kind_of_socket_and_failure(tmp_path):
+    with namespaces(tmp_path) as network:
+        command = ["ip", "netns", "exec", network.add_namespace(), sys.executable, "-c", SCRIPT]
+        done = subprocess.run(
+            [*command, "30"], capture_output=True, text=True, timeout=PATIENCE, check=False
+        )
+    assert done.returncode == 0, done.stderr
+    found = json.loads(done.stdout)
+    assert found["raw"] == found["unprivileged"] == [[None, ""]] * 2
+    assert found["no route"] == ["unreachable", "192.0.2.1 is unreachable: Network is unreachable"]
+    assert found["forbidden"] == ["unavailable", NOT_PERMITTED]
+    assert found["silent"][1].endswith("within 0.2 s")

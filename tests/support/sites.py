@@ -1,0 +1,128 @@
+"""Web servers on loopback for tests of probes and health checks."""
+
+from __future__ import annotations
+
+import os
+import socket
+import ssl
+import threading
+from contextlib import ExitStack, suppress
+from datetime import UTC, datetime, timedelta
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from ipaddress import ip_address
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from priomon_node.probes.target import is_ip_address
+
+
+class Request(BaseHTTPRequestHandler):
+    """A request, as the `respond` function of a `Site` receives it."""
+
+    def do_GET(self):
+        self.server.requests.append(self)
+        with suppress(OSError):  # probes hang up without reading the body
+            self.server.respond(self)
+
+    do_CONNECT = do_GET  # noqa: N815
+
+    def reply(self, status=200, body=b"ok", **headers):
+        self.send_response(status)
+        for name, value in ({"Content_Length": len(body)} | headers).items():
+            self.send_header(name.replace("_", "-"), value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    def hang(self):
+        """Send nothing more until the client disconnects."""
+        self.rfile.read()
+
+    def log_message(self, *_):
+        pass
+
+
+class Site(ThreadingHTTPServer):
+    """A running server that records its `requests`. `certificate` is from `write_certificate`."""
+
+    request_queue_size = 64
+
+    def __init__(self, respond=Request.reply, certificate=None, host="127.0.0.1"):
+        super().__init__((host, 0), Request)
+        self.respond = respond
+        self.requests = []
+        self.address = f"{host}:{self.server_port}"
+        self.url = f"{'https' if certificate else 'http'}://{self.address}"
+        if certificate:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(certificate)
+            self.socket = context.wrap_socket(
+                self.socket, server_side=True, do_handshake_on_connect=False
+            )
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+    def handle_error(self, *_):
+        """Ignore clients that reject the certificate."""
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+def write_certificate(path, days_left=60, lifetime_days=90):
+    """Write a self-signed certificate for 127.0.0.1 with its key, and return its expiry."""
+    key = ec.generate_private_key(ec.SECP256R1())
+    name = x509.Name.from_rfc4514_string(f"CN={path.stem}")
+    expiry = datetime.now(UTC).replace(microsecond=0) + timedelta(days=days_left)
+    names = x509.SubjectAlternativeName([x509.IPAddress(ip_address("127.0.0.1"))])
+    certificate = (
+        x509.CertificateBuilder(name, name, key.public_key(), x509.random_serial_number())
+        .not_valid_before(expiry - timedelta(days=lifetime_days))
+        .not_valid_after(expiry)
+        .add_extension(names, critical=False)
+        .sign(key, hashes.SHA256())
+    )
+    pem = serialization.Encoding.PEM
+    private = key.private_bytes(
+        pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+    path.write_bytes(certificate.public_bytes(pem) + private)
+    return expiry.timestamp()
+
+
+@pytest.fixture
+def serve():
+    """A function that starts a `Site`, which runs until the test ends."""
+    with ExitStack() as stack:
+        yield lambda *arguments, **options: stack.enter_context(Site(*arguments, **options))
+
+
+@pytest.fixture
+def closed_port():
+    """A port of 127.0.0.1 that is reserved for the test and refuses connections."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield reserved.getsockname()[1]
+
+
+@pytest.fixture
+def hosts(monkeypatch):
+    """The only names that resolve, each to a list of addresses or an error. Unsets proxies too."""
+    table = {}
+    resolve = socket.getaddrinfo
+
+    def getaddrinfo(host, *arguments, **options):
+        if is_ip_address(host):
+            return resolve(host, *arguments, **options)
+        found = table.get(host, socket.gaierror(socket.EAI_NONAME, "Name or service not known"))
+        if isinstance(found, OSError):
+            raise found
+        return [entry for address in found for entry in resolve(address, *arguments, **options)]
+
+    monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+    for name in list(os.environ):
+        if name.lower().endswith("_proxy"):
+            monkeypatch.delenv(name)
+    return table
