@@ -197,24 +197,36 @@ class TimedWorker:
 MAX_OUTPUT_BYTES = 65_536
 MAX_STDERR_CHARACTERS = 200  # quoted in an error message
 STDIN_POLL_SECONDS = 0.2
+EXIT_POLL_SECONDS = 0.2
 KILL_TIMEOUT_SECONDS = 0.5  # for a killed command to close its pipes
 SECRET_VARIABLE_PREFIXES = ("PRIOMON_KEY", "PRIOMON_NOTIFY")  # hidden from commands
 
 _unreaped_groups: set[int] = set()  # process groups of finished commands
 
 
+class CommandError(ValueError):
+    """A command exited with a code other than 0. `stderr` is the end of its error output."""
+
+    def __init__(self, exit_code: int, stderr: bytes) -> None:
+        self.exit_code = exit_code
+        self.stderr = stderr.decode(errors="replace").strip()[-MAX_STDERR_CHARACTERS:]
+        super().__init__(f"exit code {exit_code} {self.stderr}".strip())
+
+
 async def run_command(
     arguments: Sequence[str],
     stdin: bytes = b"",
     keep_stdin_open: Callable[[], bool] = lambda: False,
+    exit_code_only: bool = False,
 ) -> bytes:
     """Run a command and return its standard output. Cancelling the call kills the command.
 
     The command reads `stdin`, and gets end-of-file once `keep_stdin_open()` is false. Raises
-    `ValueError` if the command fails or prints too much.
+    `ValueError` if the command fails or prints too much. With `exit_code_only`, it may print any
+    amount and leave children behind, and the result is empty.
     """
     _reap_orphans()
-    starting = asyncio.ensure_future(_start_process(arguments, has_stdin=bool(stdin)))
+    starting = asyncio.ensure_future(_start_process(arguments, bool(stdin), not exit_code_only))
 
     def kill() -> None:
         with suppress(ProcessLookupError):
@@ -222,13 +234,15 @@ async def run_command(
 
     try:
         process = await asyncio.shield(starting)
-        assert process.stdout
         assert process.stderr
         writing = asyncio.ensure_future(_write_stdin(process.stdin, stdin, keep_stdin_open))
         try:
-            stdout, stderr = await asyncio.gather(
-                _read_limited(process.stdout, kill), _read_limited(process.stderr, kill)
-            )
+            if process.stdout is None:
+                stdout, stderr = b"", await _read_until_exit(process, process.stderr)
+            else:
+                stdout, stderr = await asyncio.gather(
+                    _read_limited(process.stdout, kill), _read_limited(process.stderr, kill)
+                )
             exit_code = await process.wait()
             _reap_orphans(process.pid)
         finally:
@@ -250,12 +264,13 @@ async def run_command(
     check_output_size(stdout)
     check_output_size(stderr)
     if exit_code:
-        message = stderr.decode(errors="replace").strip()[-MAX_STDERR_CHARACTERS:]
-        raise ValueError(f"exit code {exit_code} {message}".strip())
+        raise CommandError(exit_code, stderr)
     return stdout
 
 
-async def _start_process(arguments: Sequence[str], has_stdin: bool) -> asyncio.subprocess.Process:
+async def _start_process(
+    arguments: Sequence[str], has_stdin: bool, has_stdout: bool
+) -> asyncio.subprocess.Process:
     environment = {
         name: value
         for name, value in os.environ.items()
@@ -264,7 +279,7 @@ async def _start_process(arguments: Sequence[str], has_stdin: bool) -> asyncio.s
     return await asyncio.create_subprocess_exec(
         *arguments,
         stdin=asyncio.subprocess.PIPE if has_stdin else asyncio.subprocess.DEVNULL,
-        stdout=asyncio.subprocess.PIPE,
+        stdout=asyncio.subprocess.PIPE if has_stdout else asyncio.subprocess.DEVNULL,
         stderr=asyncio.subprocess.PIPE,
         env=environment,
         start_new_session=True,
@@ -306,6 +321,25 @@ async def _read_limited(stream: asyncio.StreamReader, kill: Callable[[], None]) 
         if len(data) > MAX_OUTPUT_BYTES:
             kill()
     return data
+
+
+async def _read_until_exit(
+    process: asyncio.subprocess.Process, stream: asyncio.StreamReader
+) -> bytes:
+    """Return the end of a stream once it closes or the process exits, and close the pipes then.
+
+    `process.wait` would also wait for every child that has inherited the stream.
+    """
+    tail = b""
+    exit_seen = False
+    while not (stream.at_eof() or exit_seen):
+        exit_seen = process.returncode is not None  # if so, read once more
+        with suppress(TimeoutError):
+            async with asyncio.timeout(EXIT_POLL_SECONDS):
+                tail = (tail + await stream.read(MAX_OUTPUT_BYTES))[-MAX_OUTPUT_BYTES:]
+    if exit_seen:
+        process._transport.close()  # type: ignore[attr-defined]
+    return tail
 
 
 def check_output_size(output: bytes) -> bytes:

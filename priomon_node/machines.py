@@ -28,6 +28,7 @@ from priomon_core.messages import State
 from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STEPS_PER_BOUND, Metric
 from priomon_core.nat_addresses import describe_router, local_address_of
 from priomon_core.reads import Outcome
+from priomon_core.shared.checks import read_check_failures
 from priomon_core.shared.filesystems import FileSystem, read_filesystems
 from priomon_node.health import find_problems
 from priomon_node.measure.system import MemoryUsage
@@ -71,6 +72,8 @@ class Machine(NamedTuple):
     host_responds: bool = False
     """Whether the host rejects datagrams, which means that it is up but its agent is not."""
     filesystems: tuple[FileSystem, ...] = ()
+    check_failures: tuple[tuple[str, str], ...] = ()
+    """The name and reason of each failing health check."""
 
     @property
     def is_live(self) -> bool:
@@ -140,9 +143,10 @@ def _gossiped_machines(agent: Agent, before: Machines) -> Iterator[tuple[Machine
             accuser_count = len(peer.suspicion.accusers) if peer.suspicion else 0
             host_responds = agent.is_port_closed(str(identity.address))
         filesystems = tuple(read_filesystems(agent.node.stores.status, identity.name))
+        check_failures = read_check_failures(agent.node.stores.status, identity.name)
 
         # These are the last fields of `Machine`. All the others change only with the version.
-        status = (state, state_since_ns, accuser_count, host_responds, filesystems)
+        status = (state, state_since_ns, accuser_count, host_responds, filesystems, check_failures)
         previous = before.get(key)
         if previous and previous.version == version and previous[-len(status) :] == status:
             yield key, previous

@@ -332,6 +332,7 @@ class Program:
         return {
             "members": self._update_members,
             "file systems": self._publish_filesystems,
+            "health checks": lambda: self.shared_state.publish_checks(self.samples.checks),
             "slow lines": self.slow_line_notices.update,
             "data budget": self.data_usage.update,
             "alerts": self.alerts.poll,

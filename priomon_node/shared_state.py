@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator, Mapping
 
 from priomon_core.config import SECOND
+from priomon_core.shared.checks import publish_check_failures
 from priomon_core.shared.filesystems import FileSystem, publish_filesystems, read_filesystems
 from priomon_node.agent import Agent
 from priomon_node.concurrency import sleep_until_tick
 from priomon_node.measure import storage
+from priomon_node.measure.checks import HealthCheck
 from priomon_node.persistence import store_file
 from priomon_node.state import StateDirectory
 
@@ -84,6 +86,11 @@ class SharedState:
         if filesystems or self._publish_at:
             publish_filesystems(status, filesystems, now)
             self._publish_at = now + PUBLISH_INTERVAL_NS
+
+    def publish_checks(self, checks: Mapping[str, HealthCheck]) -> None:
+        """Publish the reasons of this machine's failing health checks."""
+        reasons = {name: check.failure for name, check in checks.items() if check.failure}
+        publish_check_failures(self._stores.status, reasons, self._agent.now_ns())
 
     def warnings(self) -> Iterator[str]:
         """Yield a message for each store that is nearly full or has left something out."""

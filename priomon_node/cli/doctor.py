@@ -20,6 +20,7 @@ from priomon_core.formatting import format_duration, format_names
 from priomon_core.identity import Address
 from priomon_node import slow_lines
 from priomon_node.cli import examples
+from priomon_node.cli.checks import check_findings
 from priomon_node.cli.common import agent_options
 from priomon_node.cli.doctor_history import history_findings
 from priomon_node.client import Client, Json, UnreachableError
@@ -107,12 +108,16 @@ def _check_version(status: Json, url: str) -> Iterator[Finding]:
 def _check_agent(status: Json, notices: Sequence[Json]) -> Iterator[Finding]:
     """Yield this machine's own problems, including those that the page does not show."""
     checked_separately = (CUT_OFF, slow_lines.RULE, "same_name")
+    failing = {check["name"] for check in status.get("checks", ()) if check["state"] == "failing"}
     for notice in notices:
+        if notice.get("metric") in failing:  # reported below, with advice
+            continue
         if notice["node"] == status["name"] and notice.get("rule") not in checked_separately:
             yield Finding(False, notice["text"])
     for source in status.get("unmeasured", ()):  # older agents do not report these
         if not source["broken"]:
             yield Finding(None, f"Not measuring {source['what']}: {source['why']}")
+    yield from map(Finding._make, check_findings(status))
     for seed in status["unresolved_seeds"]:
         advice = "correct the setting `seeds`, or check this machine's DNS"
         yield Finding(False, f"The seed {seed} does not resolve", advice)

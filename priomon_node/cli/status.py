@@ -9,6 +9,7 @@ import click
 
 from priomon_core.formatting import format_quantity
 from priomon_node.cli import examples
+from priomon_node.cli.checks import describe_check
 from priomon_node.cli.common import agent_options, format_columns, print_result
 from priomon_node.settings.values import format_megabytes
 from priomon_node.slow_lines import describe_slow_line
@@ -30,6 +31,7 @@ STATUS_KEYS_SHOWN_SEPARATELY = (
     "data",
     "failing",
     "unmeasured",
+    "checks",
     "paths",
     "slow_lines",
 )
@@ -64,6 +66,8 @@ def _health_rows(status: Json) -> Iterator[Row]:
         yield f"problem: {problem['what']}", ", ".join(filter(None, parts))
     for source in status.get("unmeasured", ()):
         yield f"not measured: {source['what']}", source["why"]
+    for check in status.get("checks", ()):
+        yield f"check {check['name']}", describe_check(check)
     for part in status.get("failing", ()):
         yield f"failing: {part['part']}", f"{part['failures']} times, {part['reason']}"
     for announced, used in status.get("paths", {}).items():

@@ -28,6 +28,7 @@ from priomon_core.metrics import BATTERY, BUILT_IN, GPU, STANDARD_METRICS, STORA
 from priomon_node.concurrency import TimedWorker, Worker, now_ns
 from priomon_node.logs import Log
 from priomon_node.measure import ROOT, SLOW_INTERVAL_NS, AccessDenied, Collector, Value, system
+from priomon_node.measure.checks import HealthCheck
 from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
 from priomon_node.measure.storage import FileSystem, Storage, extra_storage_metrics
@@ -300,6 +301,11 @@ class Sampler:
             name: value for name, value in self._custom_readings.items() if name in sources
         }
         self._measured: set[str] = set()
+
+    @property
+    def checks(self) -> dict[str, HealthCheck]:
+        """The health checks, by name."""
+        return {name: source.check for name, source in self._sources.items() if source.check}
 
     def expect_disks(self, disks: Mapping[str, str]) -> AgentSettings:
         """Expect the mounts of the previous run, and return the settings with their metrics.

@@ -10,16 +10,16 @@
         factor: 0.001
 
 A custom metric is a number from a command, a file or a JSON response. A health check is a metric
-too: 0 while a URL responds or a command succeeds, and otherwise 1.
+too: 0 while a URL, port or host responds or a command succeeds, and otherwise 1.
 """
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any, Literal, get_args
-from urllib.parse import urlsplit
 
 from priomon_core.config import FILTERS
 from priomon_core.description import standard_metric
@@ -33,6 +33,7 @@ from priomon_core.metrics import (
     Priority,
     Scale,
 )
+from priomon_node.probes.target import HttpOptions, Target, parse_target, parse_url
 from priomon_node.redaction import redact
 from priomon_node.settings.series import family_names
 from priomon_node.settings.values import (
@@ -52,13 +53,19 @@ from priomon_node.settings.values import (
 SourceKind = Literal["command", "file", "http", "check"]
 MetricLookup = Callable[[str], Metric | None]  # finds a metric that agents can detect, by name
 
+_DEFAULT_HTTP_OPTIONS = HttpOptions()
+SHELL_OPERATORS = frozenset({"|", "||", "&&"})
+# A word of a command line, with its quotes and backslashes still in place.
+_RAW_WORD = re.compile(r"""(?:[^\s'"\\]|\\.|'[^']*'|"(?:[^"\\]|\\.)*")+""", re.DOTALL)
+
 
 @dataclass(frozen=True, slots=True)
 class CustomMetric:
     """The declaration of a custom metric.
 
-    `target` is a command with its arguments, or a single path or URL. `field` is the dotted path of
-    the value in a JSON response. Readings are multiplied by `factor`. `timeout` is in seconds.
+    `target` is a command with its arguments, or a single path, URL or address. `field` is the
+    dotted path of the value in a JSON response. Readings are multiplied by `factor`. `timeout` is
+    in seconds.
     """
 
     metric: Metric
@@ -67,6 +74,14 @@ class CustomMetric:
     field: str = ""
     factor: float = 1.0
     timeout: float = 2.0
+    http: HttpOptions = _DEFAULT_HTTP_OPTIONS
+
+    @property
+    def probe_target(self) -> Target | None:
+        """The URL, port or host to contact, or None for a command or a file."""
+        if self.kind in ("http", "check") and len(self.target) == 1:
+            return parse_target(self.target[0])
+        return None
 
     def __str__(self) -> str:
         source = f"{self.kind} {redact(' '.join(self.target))}"
@@ -97,23 +112,35 @@ def _parse_command(raw: RawValue) -> tuple[str, ...]:
     return tuple(arguments)
 
 
+def _parse_shell(raw: RawValue) -> tuple[str, ...]:
+    return ("/bin/sh", "-c", parse_text(raw))
+
+
 def _parse_url(raw: RawValue) -> tuple[str, ...]:
-    url = parse_text(raw)
-    try:
-        parts = urlsplit(url)
-        is_valid = parts.scheme in ("http", "https") and bool(parts.hostname)
-    except ValueError:  # such as an unclosed bracket
-        is_valid = False
-    if not is_valid:
-        raise SettingError(
-            f"expected an address such as http://127.0.0.1:9000/status, found {redact(url)!r}"
-        )
-    return (url,)
+    return (parse_url(parse_text(raw)).url,)
 
 
 def _parse_check(raw: RawValue) -> tuple[str, ...]:
-    first_word = parse_text(raw).split()[0]
-    return _parse_url(raw) if "://" in first_word else _parse_command(raw)
+    """Parse a probe's target or a command. Only a pipeline or a list of commands gets a shell."""
+    if isinstance(raw.value, list):
+        return _parse_command(raw)
+    text = parse_text(raw)
+    if "://" in text.split()[0]:
+        return _parse_url(raw)
+    arguments = _parse_command(raw)  # also rejects unbalanced quotes
+    if SHELL_OPERATORS.isdisjoint(_RAW_WORD.findall(text)):
+        return arguments
+    return _parse_shell(raw)
+
+
+def _parse_statuses(raw: RawValue) -> tuple[int, ...]:
+    """Parse one HTTP status code or a list of them."""
+    items = raw.value if isinstance(raw.value, list) else [raw]
+    codes = [parse_text(item) for item in items]
+    if not codes or not all(re.fullmatch(r"[2-5][0-9][0-9]", code) for code in codes):
+        found = ", ".join(codes) or "none"
+        raise SettingError(f"expected status codes such as 401 or [200, 401], found {found}")
+    return tuple(map(int, codes))
 
 
 # The keys that are fields of `Metric`.
@@ -136,9 +163,18 @@ SOURCE_KINDS: dict[str, SourceKind] = {
     "http": "http",
     "check": "check",
 }
-READERS = METRIC_READERS | {
+# The keys that are fields of `HttpOptions`.
+HTTP_READERS: dict[str, Callable[[RawValue], Any]] = {
+    "status": _parse_statuses,
+    "contains": parse_text,
+    "follow_redirects": parse_bool,
+    "verify_tls": parse_bool,
+}
+READERS = {
+    **METRIC_READERS,
+    **HTTP_READERS,
     "command": _parse_command,
-    "shell": lambda raw: ("/bin/sh", "-c", parse_text(raw)),
+    "shell": _parse_shell,
     "file": lambda raw: (str(parse_path(raw)),),
     "http": _parse_url,
     "check": _parse_check,
@@ -230,5 +266,15 @@ def _build_custom(name: str, keys: dict[str, Any]) -> CustomMetric:
             "field is the path of the value in the JSON response, such as queue.length"
         )
     metric = Metric(name, **{key: value for key, value in keys.items() if key in METRIC_READERS})
-    options = {key: keys[key] for key in ("field", "factor", "timeout") if key in keys}
-    return CustomMetric(metric, SOURCE_KINDS[source], keys[source], **options)
+    options: dict[str, Any] = {
+        key: keys[key] for key in ("field", "factor", "timeout") if key in keys
+    }
+    http_keys = {key: keys[key] for key in HTTP_READERS if key in keys}
+    http = HttpOptions(**http_keys)
+    custom = CustomMetric(metric, SOURCE_KINDS[source], keys[source], http=http, **options)
+    target = custom.probe_target  # raises if it is malformed
+    if http_keys and (target is None or target.kind != "http"):
+        raise SettingError(f"{', '.join(http_keys)}: can be used only with a URL")
+    if "contains" in keys and source != "check":
+        raise SettingError("contains: can be used only with check")
+    return custom

@@ -369,6 +369,7 @@ class Api:
         return machines.describe_agent(self._agent) | {
             "machine": machines.describe_capacity(program.samples.machine),
             "unmeasured": unmeasured,
+            "checks": [check.describe() for check in program.samples.checks.values()],
             "history": None if program.history is None else program.history.status(),
             "state_dir_trouble": program.state.failure,
             "failing": program.supervisor.status(),

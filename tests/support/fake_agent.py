@@ -130,7 +130,7 @@ def fake_program(agent: Any, *channels: str) -> Any:
     return SimpleNamespace(
         shared=SharedConfig(agent, alerts, messenger, lambda: Keyring((Key(b"k" * 32),))),
         agent=agent,
-        samples=SimpleNamespace(machine=MACHINE, missing={}),
+        samples=SimpleNamespace(machine=MACHINE, missing={}, checks={}),
         alerts=alerts,
         slow_line_notices=SlowLineNotices(lambda: agent),
         messenger=messenger,

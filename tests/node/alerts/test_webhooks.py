@@ -123,10 +123,10 @@ def test_responses_do_not_reveal_a_topic_or_a_path(hook, echoing):
 
 @pytest.mark.parametrize("url", ["http://{}/status?token=SECRET", "http://admin:SECRET@{}/"])
 def test_failing_metric_does_not_reveal_its_url(hook, url, monkeypatch):
-    def refuse(url, *_):
-        raise ValueError(f"cannot open {url.partition('//')[2]}")
+    def refuse(*_):
+        raise ValueError(f"cannot open {url.format(hook.address).partition('//')[2]}")
 
-    monkeypatch.setattr("priomon_node.measure.custom._fetch", refuse)
+    monkeypatch.setattr("priomon_node.probes.prober.Prober.fetch", refuse)
     keys = {"unit": "jobs", "bound": "1", "field": "length", "http": url.format(hook.address)}
     definition = read_metrics(
         RawValue(

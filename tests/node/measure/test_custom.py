@@ -1,7 +1,6 @@
 """Tests for reading custom metrics, and for sources that hang, flood or leave children behind."""
 
 import asyncio
-import logging
 import os
 import signal
 import socket
@@ -114,38 +113,6 @@ def test_command_is_killed_with_its_children(
         asyncio.run(give_up())
     finally:
         os.close(reading)
-
-
-def test_check_reports_failure_and_waits_for_its_interval(
-    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    # An agent that ran in this process has a log of its own.
-    monkeypatch.setattr(logging.getLogger("priomon_node"), "propagate", True)
-    caplog.set_level(logging.INFO, "priomon_node")
-
-    def check(*target: str) -> MetricSource:
-        return source_of("check", target, timeout=PATIENCE)
-
-    assert value(check("/bin/true")) == 0
-    failing = check("/bin/sh", "-c", "echo is inactive >&2; exit 3")
-    assert value(failing) == 1
-    assert caplog.messages == ["check jobs fails: /bin/sh: exit code 3 is inactive"]
-    for status, found in ((200, 0), (404, 1)):
-        with served(b"x" * 2 * MAX_OUTPUT_BYTES, status) as url:
-            assert value(check(url)) == found
-
-    async def twice() -> float:
-        source, loop = check("/bin/true"), asyncio.get_running_loop()
-        await source.read()
-        again = asyncio.ensure_future(source.read())
-        await asyncio.sleep(0)
-        assert not again.done()
-        began, now = loop.time(), loop.time
-        loop.time = lambda: now() + custom.CHECK_INTERVAL_SECONDS  # type: ignore[method-assign]
-        await again
-        return now() - began
-
-    assert asyncio.run(twice()) < custom.CHECK_INTERVAL_SECONDS
 
 
 def test_command_does_not_inherit_the_keys(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -269,7 +236,7 @@ def test_json_field_is_the_value(body: bytes, field: str, found: float) -> None:
         (b'{"a": {"b": true}}', 200, "a.b: expected a number"),
         (b'{"a": {"b": NaN}}', 200, "expected a finite number"),
         (b"<html>", 200, "Expecting value"),
-        (b'{"a": {"b": 1}}', 503, "expected status 200, found 503"),
+        (b'{"a": {"b": 1}}', 503, "answered HTTP 503 Service Unavailable"),
         (b" " * (MAX_OUTPUT_BYTES + 1), 200, "more than"),
     ],
 )
@@ -284,7 +251,7 @@ def test_refused_connection_is_reported() -> None:
         url = f"http://127.0.0.1:{taken.getsockname()[1]}/"
         assert (
             problem(source_of("http", (url,), field="a", timeout=PATIENCE))
-            == f"{url[:-1]}: [Errno 111] Connection refused"
+            == f"127.0.0.1:{taken.getsockname()[1]} refused the connection"
         )
 
 

@@ -103,6 +103,7 @@ def test_nodes_and_status_describe_the_agent(agent: Any, app: App) -> None:
         "slow_lines": [],
         "failing": [],
         "unmeasured": [],
+        "checks": [],
     }
     assert ask(app, "/v1/status")[2] == as_json(machines.describe_agent(agent) | around)
 

@@ -1,0 +1,142 @@
+"""Runs the health checks of a settings file.
+
+A check is a metric: 0 while it passes and 1 while it fails. Its last result, which has the reason,
+is kept for the API, and the reason is published for alerts.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import re
+import time
+from pathlib import PurePath
+from typing import Any
+
+from priomon_node.concurrency import CommandError, run_command
+from priomon_node.measure import Value
+from priomon_node.probes.guard import PublicRedirectGuard
+from priomon_node.probes.prober import Prober
+from priomon_node.probes.result import Cause, ProbeResult
+from priomon_node.redaction import redact
+from priomon_node.settings.metrics import CustomMetric
+
+CHECK_INTERVAL_SECONDS = 30.0
+
+log = logging.getLogger(__name__)
+
+
+class HealthCheck:
+    """One health check, which probes a target or runs a command."""
+
+    def __init__(self, definition: CustomMetric) -> None:
+        self._definition = definition
+        self._prober = None
+        if (target := definition.probe_target) is not None:
+            self._prober = Prober(target, definition.timeout, definition.http, use_proxy=True)
+        self._due = -math.inf  # in event loop time
+        # A command may print anything, so this is not part of the reason, which is published.
+        self._stderr = ""
+        self.result: ProbeResult | None = None
+        """The latest result, or None before the first."""
+
+    async def read(self) -> Value:
+        """Run the check if it is due. Return 0 or 1, or why this machine cannot run it."""
+        now = asyncio.get_running_loop().time()
+        if self.result is None or now >= self._due:
+            self._due = now + CHECK_INTERVAL_SECONDS
+            result = await self._run()
+            self._log_change(self.result or ProbeResult(None), result)
+            self.result = result
+        if self.result.cause == Cause.UNAVAILABLE:
+            return self.result.reason
+        return 0.0 if self.result.cause is None else 1.0
+
+    @property
+    def failure(self) -> str:
+        """The reason why the check fails, or "" if it passes or could not run."""
+        if self.result is None or self.result.cause == Cause.UNAVAILABLE:
+            return ""
+        return self.result.reason
+
+    def describe(self) -> dict[str, Any]:
+        """Return the check's entry in `/v1/status`."""
+        result = self.result or ProbeResult(None)
+        state = "failing" if self.failure else "passing"
+        if self.result is None or result.cause == Cause.UNAVAILABLE:
+            state = "unknown"
+        certificate = None
+        if result.certificate is not None:
+            certificate = {
+                "host": result.certificate.host,
+                "expires_at": result.certificate.not_after,
+                "expires_soon": result.certificate.expires_soon(time.time()),
+            }
+        return {
+            "name": self._definition.metric.name,
+            "state": state,
+            "cause": result.cause,
+            "reason": result.reason or None,
+            "stderr": self._stderr or None,
+            "response_seconds": None if state == "unknown" else result.seconds,
+            "redirected_to": result.redirected_to or None,
+            "certificate": certificate,
+        }
+
+    async def _run(self) -> ProbeResult:
+        try:
+            if self._prober is None:
+                return await self._run_command()
+            return await self._prober.probe(PublicRedirectGuard())
+        except Exception as error:  # no failure may affect the other metrics
+            detail = redact(f"{type(error).__name__}: {error}", *self._definition.target)
+            return ProbeResult(Cause.UNAVAILABLE, f"the check could not run ({detail})")
+
+    async def _run_command(self) -> ProbeResult:
+        arguments, timeout = self._definition.target, self._definition.timeout
+        program = _name_program(arguments)
+        cause, reason, stderr = None, "", ""
+        started = time.monotonic()
+        try:
+            async with asyncio.timeout(timeout):
+                await run_command(arguments, exit_code_only=True)
+        except CommandError as error:
+            cause, reason = Cause.COMMAND, f"{program} exited with code {error.exit_code}"
+            if error.exit_code < 0:
+                reason = f"{program} was killed by signal {-error.exit_code}"
+            stderr = redact(" ".join(error.stderr.split()), *arguments)
+        except TimeoutError:
+            cause, reason = Cause.TIMEOUT, f"{program} did not finish within {timeout:g} s"
+        except OSError as error:
+            cause, reason = Cause.COMMAND, f"{program} cannot be started: {error.strerror}"
+            if isinstance(error, FileNotFoundError) and arguments == (program,) and "." in program:
+                reason += f" (if it is a host, write ping:{program} or {program}:PORT)"
+        self._stderr = stderr
+        return ProbeResult(cause, reason, time.monotonic() - started)
+
+    def _log_change(self, previous: ProbeResult, result: ProbeResult) -> None:
+        name = self._definition.metric.name
+        if result.cause == Cause.UNAVAILABLE:
+            return  # the sampler logs metrics that are not measured
+        if result.cause is not None:
+            if result.reason != previous.reason:
+                stderr = f": {self._stderr}" if self._stderr else ""
+                log.warning("check %s fails: %s%s", name, result.reason, stderr)
+            return
+        if previous.cause is not None:
+            log.info("check %s succeeds again", name)
+        if result.redirected_to and result.redirected_to != previous.redirected_to:
+            log.info(
+                "check %s succeeds, but only after a redirect to %s; "
+                "set follow_redirects: false if that should count as a failure",
+                name,
+                result.redirected_to,
+            )
+
+
+def _name_program(arguments: tuple[str, ...]) -> str:
+    """Return how a reason refers to a command, without revealing a word such as PASSWORD=x."""
+    name = PurePath(arguments[0]).name
+    is_plain = "=" not in arguments[0] and re.fullmatch(r"[\w.+-]+", name)
+    return name if is_plain and name not in ("sh", "bash") else "the command"
