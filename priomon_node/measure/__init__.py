@@ -4,6 +4,9 @@ A collector is a subclass of `Collector` with a `read` method. samples.py discov
 runs those that apply to the machine, validates their values and catches their errors. To add a
 collector, add its module to this package; it does not have to be registered anywhere.
 
+psutil is the portable base (portable.py). A collector reads Linux's /proc and /sys itself only
+where that is more correct, and its module says why.
+
 A malformed line, device or value must cost only that value. A collector therefore omits what it
 cannot read, or returns the reason instead. It looks for a missing or suspended device again at the
 next reading.
@@ -14,6 +17,7 @@ from __future__ import annotations
 import math
 import os
 import re
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from functools import cache
 from pathlib import Path
@@ -24,9 +28,12 @@ from priomon_core.metrics import Metric
 from priomon_node.concurrency import now_ns
 
 ROOT = Path("/")
+IS_LINUX = sys.platform == "linux"  # tests turn this off to get the collectors of other systems
 SLOW_INTERVAL_NS = 10 * SECOND  # between readings of collectors that may block
 READ_CHUNK_BYTES = 1 << 16
 KEY_VALUE_LINE = re.compile(r"^(\w+):?[ \t]+(\d+)", re.MULTILINE | re.ASCII)
+COUNTER_32_BIT_LIMIT = 1 << 32
+WRAP_WINDOW = 1 << 29  # a counter that falls from this close to the limit has wrapped
 
 Entry = TypeVar("Entry")
 
@@ -65,7 +72,11 @@ class Collector:
     is_quick: ClassVar[bool] = False
     """True if `read` never blocks and runs for every sample. Otherwise it runs in a thread."""
     in_containers: ClassVar[bool] = False
-    """True if the collector applies inside a container with limits, not only to the host."""
+    """True if the collector applies inside a container, not only to the host."""
+    linux_only: ClassVar[bool] = False
+    """True if the collector has no source on other systems."""
+    guest_file: ClassVar[str] = ""
+    """A file that makes the collector apply in a container if the runtime virtualises it."""
 
     def __init__(
         self,
@@ -76,6 +87,7 @@ class Collector:
         self._root = root
         self._limits = limits
         self._interfaces = interfaces
+        self._is_linux = is_linux()
         self.prepare()
 
     @classmethod
@@ -113,6 +125,11 @@ class Collector:
         raise NotImplementedError
 
 
+def is_linux() -> bool:
+    """Return whether the Linux-specific sources are in use."""
+    return IS_LINUX
+
+
 class KernelFile:
     """A file in /proc or /sys that is read repeatedly.
 
@@ -125,12 +142,14 @@ class KernelFile:
 
     def read(self, encoding: str = "ascii", errors: str = "replace") -> str:
         """Return the file's current content. Raises `OSError`."""
+        if not hasattr(os, "pread"):  # Windows
+            return self._path.read_bytes().decode(encoding, errors)
         if self._descriptor is not None:
             try:
                 return self._read_all(self._descriptor).decode(encoding, errors)
             except OSError:  # a file system such as lxcfs may have restarted, so reopen the file
                 self.close()
-        self._descriptor = os.open(self._path, os.O_RDONLY | os.O_CLOEXEC)
+        self._descriptor = os.open(self._path, os.O_RDONLY)
         return self._read_all(self._descriptor).decode(encoding, errors)
 
     @staticmethod
@@ -192,6 +211,16 @@ def count_cores(root: Path) -> int:
     return count or os.cpu_count() or 1
 
 
+def find_virtualised_files(root: Path) -> Set[str]:
+    """Return the files in /proc that a runtime such as lxcfs replaces with the container's own."""
+    if not is_linux():
+        return frozenset()
+    mountinfo = read_or_empty(root / "proc/self/mountinfo", "latin-1")
+    mounts = re.findall(r" (/proc/(?:meminfo|stat|diskstats)) .* - (\S+) ", mountinfo)
+    # Outside a container, the systemd unit mounts the kernel's own files there.
+    return {path for path, kind in mounts if kind != "proc"}
+
+
 class RateCounter:
     """Converts cumulative counters, such as the bytes of each interface, into one total rate.
 
@@ -205,15 +234,16 @@ class RateCounter:
     def rate(self, counts: Mapping[str, int], now: int) -> float:
         """Return the total increase per second since the previous call.
 
-        The result is NaN on the first call, and if no time has passed. A new counter contributes
-        from its second reading on, because its first value covers an unknown interval.
+        The result is NaN on the first call, if no time has passed, and if all counters are new. A
+        new counter contributes from its second reading on, because its first value covers an
+        unknown interval.
         """
         previous, self._previous = self._previous, (now, counts)
         if previous is None:
             return math.nan
         previous_time, previous_counts = previous
         seconds = (now - previous_time) / SECOND
-        if seconds <= 0:
+        if seconds <= 0 or (counts and counts.keys().isdisjoint(previous_counts)):
             return math.nan
         total = 0
         for name, count in counts.items():
@@ -229,4 +259,6 @@ class RateCounter:
             return count - previous
         if count > previous // 2:
             return 0  # some drivers step back a little
-        return count  # the counter was reset, or wrapped at 2^32
+        if 0 < COUNTER_32_BIT_LIMIT - previous <= WRAP_WINDOW:
+            return COUNTER_32_BIT_LIMIT - previous + count
+        return count  # the counter was reset

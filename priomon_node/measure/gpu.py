@@ -63,7 +63,7 @@ class Card:
         previous_time, previous_idle_ms = self._previous_idle
         idle_ms = read_number(self._idle_file)
         self._previous_idle = now, idle_ms
-        if now <= previous_time:
+        if now <= previous_time or idle_ms < previous_idle_ms:  # a reset of the GPU clears it
             return math.nan
         percent = 100 * (1 - (idle_ms - previous_idle_ms) * NS_PER_MS / (now - previous_time))
         if math.isnan(percent):
@@ -82,8 +82,10 @@ class Graphics(Collector):
 
     measures = GPU, GPU_MEMORY, GPU_TEMPERATURE
     in_containers = True
+    linux_only = True
 
     def prepare(self) -> None:
+        self._folders = _card_folders(self._root)
         cards = _find_cards(self._root)
         largest = max(finite_values(card.memory_bytes for card in cards), default=0.0)
         # An integrated GPU is recognised by having far less memory than the largest one.
@@ -104,6 +106,8 @@ class Graphics(Collector):
         return metrics + temperatures[:1]
 
     def read(self, now: int) -> Mapping[str, Value]:
+        if _card_folders(self._root) != self._folders:  # a GPU was plugged in or removed
+            self.prepare()
         awake = [card for card in self._cards if not card.is_suspended]
         loads = list(finite_values(card.load_percent(now) for card in awake))
         loads += [0.0] * (len(self._cards) - len(awake))
@@ -116,11 +120,15 @@ class Graphics(Collector):
         }
 
 
-def _find_cards(root: Path) -> list[Card]:
-    """Return the GPUs whose load can be read. Connectors such as card0-HDMI-A-1 are skipped."""
+def _card_folders(root: Path) -> list[Path]:
+    """Return the directories of all GPUs. Connectors such as card0-HDMI-A-1 are skipped."""
     folders = sorted(root.glob("sys/class/drm/card*"))
-    cards = [Card(folder) for folder in folders if folder.name.removeprefix("card").isdecimal()]
-    return [card for card in cards if card.is_measured]
+    return [folder for folder in folders if folder.name.removeprefix("card").isdecimal()]
+
+
+def _find_cards(root: Path) -> list[Card]:
+    """Return the GPUs whose load can be read."""
+    return [card for card in map(Card, _card_folders(root)) if card.is_measured]
 
 
 def finite_values(values: Iterable[float]) -> Iterator[float]:
@@ -149,6 +157,7 @@ class Nvidia(Collector):
 
     measures = GPU, GPU_MEMORY, GPU_TEMPERATURE
     in_containers = True
+    linux_only = True
 
     def prepare(self) -> None:
         import ctypes  # imported late, so that machines without such a GPU save its memory

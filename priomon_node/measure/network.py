@@ -2,7 +2,8 @@
 
 Traffic through a bridge, bond, VLAN or veth pair also passes a network card, so only cards count:
 interfaces that have a device in sysfs. A container has no cards, so the interfaces of its default
-routes count instead.
+routes count instead. psutil cannot tell cards from other interfaces, so on other systems the name
+of an interface decides.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from priomon_node.measure import (
     RateCounter,
     Value,
     parse_lines,
+    portable,
     read_or_empty,
 )
 
@@ -43,18 +45,29 @@ class Network(Collector):
         self._next_selection = 0
 
     def read(self, now: int) -> Mapping[str, Value]:
-        lines = self._file.read("utf-8", "surrogateescape").splitlines()[2:]
-        totals = dict(parse_lines(lines, _parse_interface))
+        totals = self._read_totals()
+        if not totals:
+            return {NETWORK.name: "the kernel lists no network interfaces"}
         if now >= self._next_selection or totals.keys() != self._all_names:
             self._next_selection = now + SLOW_INTERVAL_NS
             self._all_names = totals.keys()
-            # /proc/self is visible even where the rest of /proc is hidden.
-            sys, proc = self._root / "sys/class/net", self._root / "proc/self/net"
-            self._selected = set(self._interfaces) or select_interfaces(totals, sys, proc)
+            self._selected = set(self._interfaces) or self._select_cards(totals)
         selected = {name: total for name, total in totals.items() if name in self._selected}
         if self._interfaces and not selected:
             return {NETWORK.name: f"there is no interface {' or '.join(self._interfaces)}"}
         return {NETWORK.name: self._rate_counter.rate(selected, now)}
+
+    def _read_totals(self) -> dict[str, int]:
+        if not self._is_linux:
+            return portable.interface_bytes()
+        lines = self._file.read("utf-8", "surrogateescape").splitlines()[2:]
+        return dict(parse_lines(lines, _parse_interface))
+
+    def _select_cards(self, names: Iterable[str]) -> Set[str]:
+        if not self._is_linux:
+            return portable.select_cards(names)
+        # /proc/self is visible even where the rest of /proc is hidden.
+        return select_interfaces(names, self._root / "sys/class/net", self._root / "proc/self/net")
 
 
 def _parse_interface(line: str) -> tuple[str, int]:

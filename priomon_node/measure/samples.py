@@ -27,7 +27,16 @@ from priomon_core.formatting import format_names
 from priomon_core.metrics import BATTERY, BUILT_IN, GPU, STANDARD_METRICS, STORAGE, Metric
 from priomon_node.concurrency import TimedWorker, Worker, now_ns
 from priomon_node.logs import Log
-from priomon_node.measure import ROOT, SLOW_INTERVAL_NS, AccessDenied, Collector, Value, system
+from priomon_node.measure import (
+    ROOT,
+    SLOW_INTERVAL_NS,
+    AccessDenied,
+    Collector,
+    Value,
+    find_virtualised_files,
+    is_linux,
+    system,
+)
 from priomon_node.measure.checks import HealthCheck
 from priomon_node.measure.custom import MetricSource
 from priomon_node.measure.gpu import Nvidia
@@ -70,9 +79,9 @@ class Machine:
     def __init__(
         self, scope: str = "auto", interfaces: Sequence[str] = (), root: Path = ROOT
     ) -> None:
-        container = system.Container(root)
         self._root = root
-        self._limits = container if container and scope == "auto" else None
+        self._limits = system.Container(root) if scope == "auto" and is_linux() else None
+        self._virtualised = find_virtualised_files(root)
         self._interfaces = interfaces
         self._worker = TimedWorker()
         self._readings: dict[type[Collector], Mapping[str, Value]] = {}
@@ -80,14 +89,33 @@ class Machine:
         self.scan()
 
     def scan(self) -> Sequence[Collector]:
-        """Update and return the collectors that apply now, since drivers may be loaded later."""
+        """Update and return the collectors that apply now, since drivers and limits can change."""
+        if self._limits is not None:
+            self._limits.refresh()
         collectors = {}
         for cls in collector_classes():
-            if cls.exists(self._root) and (self._limits is None or cls.in_containers):
+            if self._applies(cls) and cls.exists(self._root):
                 existing = self._collectors.get(cls)
                 collectors[cls] = existing or cls(self._root, self._limits, self._interfaces)
         self._collectors = collectors
         return list(collectors.values())
+
+    def _applies(self, cls: type[Collector]) -> bool:
+        """Return whether a collector works on this system, and would not measure another's."""
+        if cls.linux_only and not is_linux():
+            return False
+        if cls.in_containers:
+            return True
+        if self._limits:
+            return False
+        return not self._virtualised or cls.guest_file in self._virtualised
+
+    @property
+    def limited(self) -> tuple[bool, bool]:
+        """Whether CPU and memory are measured against the limits of a container."""
+        if self._limits is None:
+            return False, False
+        return self._limits.limits_cpu, self._limits.limits_memory
 
     @property
     def memory(self) -> system.MemoryUsage | None:
@@ -270,6 +298,7 @@ class Sampler:
         self.machine = this_machine(settings.scope, settings.interfaces or ())
         self._known_collectors = set(self.machine.scan())
         self._broken_disks = self.machine.storage.broken
+        self._limited = self.machine.limited
         self._worker = Worker()
         self._next_slow_read = 0
         self._sources: dict[str, MetricSource] = {}
@@ -322,17 +351,22 @@ class Sampler:
         return settings
 
     async def rescan(self) -> AgentSettings | None:
-        """Return updated settings if a device appeared or a disk broke or recovered, else None."""
+        """Return updated settings if the machine has changed, or else None.
+
+        That is when a device appears, a disk breaks or recovers, or a limit is set or lifted.
+        """
         collectors = set(self.machine.scan())
         broken_disks = self.machine.storage.broken
-        disks_changed = broken_disks != self._broken_disks
-        if collectors <= self._known_collectors and not disks_changed:
+        limited = self.machine.limited
+        may_lose_metrics = broken_disks != self._broken_disks or limited != self._limited
+        if collectors <= self._known_collectors and not may_lose_metrics:
             return None
         updated = await Worker().call(partial(add_detected_metrics, self._settings))
         self._known_collectors = collectors
         self._broken_disks = broken_disks
+        self._limited = limited
         has_new_metrics = set(updated.declared) - set(self._settings.declared)
-        return updated if disks_changed or has_new_metrics else None
+        return updated if may_lose_metrics or has_new_metrics else None
 
     def __call__(self, now: int) -> list[float]:
         """Take a sample, using the last value of sources that are read in the background."""

@@ -7,6 +7,11 @@ each call runs in a thread with a timeout, and the other file systems are still 
 
 A file system that the kernel made read-only after an error gets its own metric, which is reported
 as not measured. That raises an alert, while `storage` continues with the other file systems.
+
+On Linux, the mounts come from /proc/self/mountinfo, because psutil cannot tell a read-only view in
+a sandbox from a broken file system. Disks are selected through sysfs, because psutil also lists
+partitions and volumes. Usage comes from `statvfs` where that exists, because psutil omits inodes
+and, on macOS, the other volumes of an APFS container.
 """
 
 from __future__ import annotations
@@ -16,6 +21,7 @@ import os
 import re
 import stat
 from collections.abc import Container, Iterable, Mapping, Sequence, Set
+from contextlib import suppress
 from dataclasses import dataclass, field
 from errno import ENOTDIR
 from functools import partial
@@ -31,16 +37,31 @@ from priomon_node.measure import (
     RateCounter,
     Value,
     parse_lines,
+    portable,
     read_or_empty,
+    zfs,
 )
 
 # Prefixes of file system types. The second group is remounted read-only after an error.
-NETWORK_FILESYSTEMS = ("nfs", "cifs", "smb", "ceph", "lustre", "fuse.sshfs", "fuse.glusterfs")
-REMOUNTED_FILESYSTEMS = ("ext", "btrfs", "f2fs", "vfat", "exfat")
+NETWORK_FILESYSTEMS = (
+    *("nfs", "cifs", "smb", "afs", "ceph", "lustre", "gpfs", "beegfs"),
+    *("fuse.sshfs", "fuse.glusterfs", "fuse.ceph", "fuse.rclone", "fuse.s3fs"),
+)
+REMOUNTED_FILESYSTEMS = (
+    *("ext", "btrfs", "bcachefs", "f2fs", "vfat", "exfat"),
+    *("jfs", "nilfs2", "ocfs2", "reiserfs", "ubifs"),
+)
+# Local file systems that the kernel lists as "nodev", because they use a pool or raw flash.
+LOCAL_NODEV_FILESYSTEMS = ("zfs", "ubifs", "jffs2", "yaffs2")
+NO_FILESYSTEM = (
+    "no local, writable file system can be read; "
+    "if this machine has none, add `disable: storage` to the settings"
+)
 
 # The conditions for a file system to get its own metric.
 MAX_MOUNT_DEPTH = 3  # deeper mount points usually belong to containers
-IGNORED_MOUNT_PREFIXES = ("/boot", "/efi", "/media", "/run", "/snap")  # static or temporary
+# These are static or temporary.
+IGNORED_MOUNT_PREFIXES = ("/boot", "/efi", "/media", "/run", "/snap", "/Volumes")
 MIN_METRIC_DISK_BYTES = 10e9
 MAX_DISK_METRICS = 4
 
@@ -65,7 +86,7 @@ class FileSystem:
 
 def storage_metric_name(path: str) -> str:
     """Return the metric name for a mount point, such as storage_home for /home."""
-    name = path.strip("/")[:40] or "rootfs"
+    name = path[0] if portable.WINDOWS_DRIVE.match(path) else path.strip("/")[:40] or "rootfs"
     return STORAGE_PREFIX + "".join(char if f"_{char}".isidentifier() else "_" for char in name)
 
 
@@ -86,12 +107,15 @@ def extra_storage_metrics(filesystems: Iterable[FileSystem]) -> list[str]:
 
 def stat_filesystem(path: str) -> FileSystem:
     """Return the usage of the file system that is mounted at `path`. Raises `OSError`."""
+    if not hasattr(os, "statvfs"):  # Windows
+        used, free = portable.filesystem_bytes(path)
+        return FileSystem(path, used, used + free, _percent_used(used, free))
     if not stat.S_ISDIR(Path(path).stat().st_mode):  # containers also mount single files
         raise NotADirectoryError(ENOTDIR, os.strerror(ENOTDIR), path)
     stats = os.statvfs(path)
     # As in df, blocks that are reserved for root count as neither used nor free.
-    used_blocks = stats.f_blocks - stats.f_bfree
-    inodes_percent = _percent_used(stats.f_files - stats.f_ffree, stats.f_favail)
+    used_blocks = max(stats.f_blocks - stats.f_bfree, 0)
+    inodes_percent = _percent_used(max(stats.f_files - stats.f_ffree, 0), stats.f_favail)
     return FileSystem(
         _display_path(path),
         used_blocks * stats.f_frsize,
@@ -110,7 +134,9 @@ class Storage(Collector):
     def prepare(self) -> None:
         self._worker = TimedWorker()
         self._mountinfo = ""
-        self._mount_groups = [["/"]]
+        self._volumes = [portable.Volume(["/"])]
+        self._pool_sizes: dict[str, int] = {}  # in bytes, or 0 if unknown
+        self._next_pool_listing = 0
         self._mounted_names: set[str] = set()  # the metric names of all mount points, of any type
         self._broken_without_metric: set[str] = set()
         self.broken: Mapping[str, str] = {}
@@ -134,17 +160,12 @@ class Storage(Collector):
     def read(self, now: int) -> Mapping[str, Value]:
         """Return the usage of each file system by metric name, and the highest as `storage`."""
         self._refresh_mounts()
-        filesystems: list[FileSystem] = []
         errors: dict[str, Value] = {}
-        for mount_points in self._mount_groups:
-            if any(storage_metric_name(path) in self.excluded for path in mount_points):
-                continue
-            filesystem = self._stat_any(mount_points, errors)
-            if filesystem is not None and filesystem.size:
-                filesystems.append(filesystem)
-        self.filesystems = filesystems
+        by_mount_point = self._read_filesystems(now, errors)
+        self.filesystems = filesystems = list(dict.fromkeys(by_mount_point.values()))
 
-        fullest: Value = max((filesystem.percent for filesystem in filesystems), default=0.0)
+        percents = [filesystem.percent for filesystem in filesystems]
+        fullest: Value = max(percents) if percents else NO_FILESYSTEM
         for name, path in self.broken.items():
             if name in self.excluded:
                 continue
@@ -163,12 +184,59 @@ class Storage(Collector):
 
         readings: dict[str, Value] = {}
         # If two mount points map to the same metric name, the fuller one wins.
-        for filesystem in sorted(filesystems, key=lambda filesystem: filesystem.percent):
-            readings[storage_metric_name(filesystem.path)] = filesystem.percent
+        for path, filesystem in sorted(by_mount_point.items(), key=lambda item: item[1].percent):
+            readings[storage_metric_name(path)] = filesystem.percent
         for subject, message in errors.items():
             readings[_display_path(subject)] = message
         readings[STORAGE.name] = fullest
         return readings
+
+    def _read_filesystems(self, now: int, errors: dict[str, Value]) -> dict[str, FileSystem]:
+        """Return the file systems by mount point. The datasets of a ZFS pool share one."""
+        filesystems: dict[str, FileSystem] = {}
+        pools: dict[str, dict[str, zfs.Space]] = {}
+        excluded_paths = set()
+        for mount_points, pool in self._volumes:
+            is_excluded = any(storage_metric_name(path) in self.excluded for path in mount_points)
+            if is_excluded and not pool:  # an excluded dataset still takes space in its pool
+                continue
+            filesystem = self._stat_any(mount_points, {} if is_excluded else errors)
+            if filesystem is None or not filesystem.size:
+                continue
+            filesystems[filesystem.path] = filesystem
+            if is_excluded:
+                excluded_paths.add(filesystem.path)
+            if pool:
+                space = zfs.Space(filesystem.used, filesystem.size - filesystem.used)
+                pools.setdefault(pool, {})[filesystem.path] = space
+        if pools:
+            filesystems.update(self._combine_pools(now, pools))
+        return {
+            path: filesystem
+            for path, filesystem in filesystems.items()
+            if filesystem.path not in excluded_paths
+        }
+
+    def _combine_pools(
+        self, now: int, pools: Mapping[str, Mapping[str, zfs.Space]]
+    ) -> dict[str, FileSystem]:
+        """Return each pool as one file system, under the mount points of its datasets.
+
+        The pool is named after the shortest of them. Datasets with a quota are left out.
+        """
+        if now >= self._next_pool_listing:
+            self._next_pool_listing = now + zfs.LIST_INTERVAL_NS
+            with suppress(OSError):  # the command hangs while a pool is suspended
+                listed = self._worker.call("zfs list", partial(zfs.list_pools, self._root))
+                for name in pools.keys() & listed.keys():
+                    self._pool_sizes[name] = zfs.pool_size(pools[name], listed[name])
+        combined: dict[str, FileSystem] = {}
+        for name, datasets in pools.items():
+            shared = {path: datasets[path] for path in zfs.datasets_without_quota(datasets)}
+            used, free = zfs.combine_datasets(shared, self._pool_sizes.get(name, 0))
+            pool = FileSystem(min(shared, key=len), used, used + free, _percent_used(used, free))
+            combined.update(dict.fromkeys(shared, pool))
+        return combined
 
     def _stat_any(self, mount_points: Sequence[str], errors: dict[str, Value]) -> FileSystem | None:
         """Read one file system through the first of its mount points that works.
@@ -191,6 +259,11 @@ class Storage(Collector):
         return None
 
     def _refresh_mounts(self) -> None:
+        if not self._is_linux:
+            self._volumes = portable.find_volumes()
+            paths = [path for volume in self._volumes for path in volume.mount_points]
+            self._mounted_names = set(map(storage_metric_name, paths))
+            return
         # Latin-1 preserves the bytes, because directory names may be in any encoding.
         mountinfo = read_or_empty(self._root / "proc/self/mountinfo", "latin-1")
         if mountinfo == self._mountinfo:
@@ -198,7 +271,11 @@ class Storage(Collector):
         self._mountinfo = mountinfo
         mounts = parse_mounts(mountinfo)
         types = read_or_empty(self._root / "proc/filesystems")
-        self._mount_groups = group_mount_points(mounts, types)
+        pools = {mount.path: mount.zfs_pool for mount in mounts}
+        groups = group_mount_points(mounts, types)
+        self._volumes = [portable.Volume(paths, pools[paths[0]]) for paths in groups]
+        if "/" not in pools:  # a chroot does not list the file system that contains it
+            self._volumes.insert(0, portable.Volume(["/"]))
         # Reversed, so that the first mount point of each device wins.
         broken = {mount.device: mount.path for mount in reversed(mounts) if mount.is_broken}
         self.broken = {storage_metric_name(path): path for path in broken.values()}
@@ -216,6 +293,7 @@ class Mount(NamedTuple):
     kind: str
     options: Sequence[str]
     is_writable: bool
+    zfs_pool: str = ""
 
     @classmethod
     def parse(cls, line: str) -> Mount:
@@ -223,10 +301,11 @@ class Mount(NamedTuple):
         mount_fields, _, filesystem_fields = line.partition(" - ")
         device, _, escaped_path, mount_options = mount_fields.split(" ")[2:6]
         # The kernel escapes spaces as octal in every field but the last.
-        kind, _, options = filesystem_fields.split(" ", 2)
+        kind, source, options = filesystem_fields.split(" ", 2)
         path = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), escaped_path)
         path = os.fsdecode(path.encode("latin-1"))
-        return cls(path, device, kind, options.split(","), mount_options.startswith("rw"))
+        pool = source.partition("/")[0] if kind == "zfs" else ""
+        return cls(path, device, kind, options.split(","), mount_options.startswith("rw"), pool)
 
     @property
     def is_broken(self) -> bool:
@@ -249,7 +328,7 @@ def group_mount_points(mounts: Iterable[Mount], proc_filesystems: str) -> list[l
 
     `proc_filesystems` is the content of /proc/filesystems.
     """
-    device_types = {"zfs"}
+    device_types = set(LOCAL_NODEV_FILESYSTEMS)
     for line in proc_filesystems.splitlines():
         if line.strip() and not line.startswith("nodev"):
             device_types.add(line.split()[-1])
@@ -281,6 +360,7 @@ class Disks(Collector):
     """The bytes per second read and written by all disks."""
 
     measures = (DISK,)
+    guest_file = "/proc/diskstats"
 
     def prepare(self) -> None:
         self._rate_counter = RateCounter(MAX_BYTES_PER_SECOND)
@@ -294,8 +374,10 @@ class Disks(Collector):
         totals = self._read_totals()
         return {DISK.name: self._rate_counter.rate(totals, now) if totals else math.nan}
 
-    def _read_totals(self) -> dict[str, int]:
+    def _read_totals(self) -> Mapping[str, int]:
         """Return the bytes that each physical disk has read and written since boot."""
+        if not self._is_linux:
+            return portable.disk_bytes()
         lines = read_or_empty(self._root / "proc/diskstats").splitlines()
         totals = dict(parse_lines(lines, _parse_diskstats))
         if totals.keys() != self._all_names:

@@ -4,11 +4,17 @@ In a container, 100% is what the container may use, not what its host has. Contr
 limit CPU by a time quota, a set of cores, or both. A limit can be set at any level between the
 process and the root. The smallest limit applies, and usage is read from the group that sets it.
 cgroup v2 has one tree; v1 has one tree per controller and different file names.
+
+psutil knows nothing of cgroups. On Linux, memory comes from /proc/meminfo, because psutil counts
+unused huge pages and the ZFS cache as used, which raises alerts on healthy machines. CPU times come
+from /proc/stat, which stays open: psutil opens it for every sample, which makes an idle agent use
+about 9% more CPU time.
 """
 
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -24,15 +30,25 @@ from priomon_node.measure import (
     KernelFile,
     Value,
     count_cores,
+    find_virtualised_files,
     parse_key_values,
     parse_lines,
+    portable,
     read_or_empty,
 )
 
-# Columns of /proc/stat. The guest times after the first eight are already included in those.
-TIME_COLUMNS = 8
-IDLE_COLUMNS = slice(3, 5)  # idle and iowait
+# Columns of /proc/stat. The guest times that follow are already included in these.
+CPU_STATES = ("user", "nice", "system", "idle", "iowait", "irq", "softirq", "steal")
+TIME_COLUMNS = len(CPU_STATES)
+IDLE_COLUMNS = slice(3, 5)
+IDLE_STATES = CPU_STATES[IDLE_COLUMNS]
+MAX_STALLED_NS = 5 * SECOND  # how long a CPU reading is repeated while the counters stand still
+LOAD_INTERVAL_NS = 5 * SECOND  # kernels update the load average this often
 KB = 1024
+# The lines of /proc/meminfo that every sample needs. Parsing all of them would be slow.
+MEMINFO_LINE = re.compile(
+    r"\n(MemTotal|MemAvailable|SwapTotal|SwapFree|HugePages_Total|Hugepagesize|Hugetlb):[ \t]+(\d+)"
+)
 
 
 class CgroupUsage(NamedTuple):
@@ -49,16 +65,21 @@ class MemoryUsage(NamedTuple):
     size: int
 
 
+class _CpuCounters(NamedTuple):
+    """The CPU time spent in each state, and when they last advanced."""
+
+    advanced_at: int
+    times: Mapping[str, float]
+
+
 class Container:
     """The cgroup limits of this process. The object is false if nothing is limited.
 
-    Limits can change at run time, so each call reads them again.
+    Limits can change at run time, so each call reads them again. `refresh` notices new ones.
     """
 
     def __init__(self, root: Path = ROOT) -> None:
-        self._host_cores = count_cores(root)
-        meminfo = parse_key_values(read_or_empty(root / "proc/meminfo"))
-        self._host_bytes = KB * meminfo.get("MemTotal", 0) or math.inf
+        self._root = root
         groups = _read_own_cgroups(root)
         tree = root / "sys/fs/cgroup"
         self._read_cpu: Callable[[Path], CgroupUsage]
@@ -73,6 +94,13 @@ class Container:
             self._read_memory = _read_memory_v1
         self.limits_cpu = False
         self.limits_memory = False
+        self.refresh()
+
+    def refresh(self) -> None:
+        """Find out again what is limited. Both the limits and the host's size can change."""
+        self._host_cores = count_cores(self._root)
+        meminfo = parse_key_values(read_or_empty(self._root / "proc/meminfo"))
+        self._host_bytes = KB * meminfo.get("MemTotal", 0) or math.inf
         with suppress(OSError):
             self.limits_cpu = self.cpu().limit < self._host_cores
         with suppress(OSError):
@@ -163,9 +191,10 @@ def _read_memory_v1(folder: Path) -> CgroupUsage:
 
 
 def _read_memory(folder: Path, usage_file: str, stat_prefix: str, limit: float) -> CgroupUsage:
-    """Return memory usage without the page cache. Shared memory cannot be dropped, so it counts."""
+    """Return memory usage without caches. Shared memory cannot be dropped, so it counts."""
     stat = parse_key_values((folder / "memory.stat").read_text())
     cache = sum(stat.get(f"{stat_prefix}{name}_file", 0) for name in ("active", "inactive"))
+    cache += stat.get("slab_reclaimable", 0)  # cached directory entries and inodes
     used = int((folder / usage_file).read_text()) - cache
     return CgroupUsage(min(max(used, 0), limit), limit)
 
@@ -179,46 +208,69 @@ class Cpu(Collector):
 
     def prepare(self) -> None:
         self._file = KernelFile(self._root / "proc/stat")
-        self._container = self._limits if self._limits and self._limits.limits_cpu else None
-        self._previous_time: int | None = None
-        self._previous_counters = 0.0, 0.0  # busy and total CPU time
+        self._previous: _CpuCounters | None = None
         self._percent = math.nan
 
     def read(self, now: int) -> Mapping[str, Value]:
-        previous_time = self._previous_time
-        previous_busy, previous_total = self._previous_counters
-        if self._container is not None:
-            busy, cores = self._container.cpu()
-            elapsed = 0.0 if previous_time is None else (now - previous_time) / SECOND
-            total = previous_total + elapsed * cores
+        cores = 0.0
+        if self._limits is not None and self._limits.limits_cpu:
+            used, cores = self._limits.cpu()
+            times = {"cgroup": used}
         else:
-            first_line = self._file.read().partition("\n")[0]
-            times = [int(column) for column in first_line.split()[1 : TIME_COLUMNS + 1]]
-            total = sum(times)
-            busy = total - sum(times[IDLE_COLUMNS])
-        self._previous_time = now
-        self._previous_counters = busy, total
-        if previous_time is not None:
-            if total > previous_total:
-                percent = 100 * (busy - previous_busy) / (total - previous_total)
-                self._percent = min(max(percent, 0.0), 100.0)  # the idle counter may step back
-            elif not total:
+            times = self._read_times()
+        previous = self._previous
+        if previous is None or previous.times.keys() != times.keys():
+            self._previous = _CpuCounters(now, times)
+            return {CPU.name: self._percent}
+
+        # A counter that falls counts as 0. Steal time can keep falling after a live migration.
+        busy = total = 0.0
+        for state, counter in times.items():
+            spent = counter - previous.times[state]
+            if spent > 0:
+                total += spent
+                if state not in IDLE_STATES:
+                    busy += spent
+        if cores:
+            total = cores * (now - previous.advanced_at) / SECOND
+        if total <= 0:
+            self._previous = _CpuCounters(previous.advanced_at, times)
+            if now - previous.advanced_at > MAX_STALLED_NS or not any(times.values()):
                 return {CPU.name: "the kernel does not count CPU time"}
-        return {CPU.name: self._percent}  # unchanged if the counters have not advanced
+            return {CPU.name: self._percent}  # the counters advance only every few milliseconds
+        self._previous = _CpuCounters(now, times)
+        is_cgroup_replaced = cores and times["cgroup"] < previous.times["cgroup"]
+        self._percent = math.nan if is_cgroup_replaced else min(100 * busy / total, 100.0)
+        return {CPU.name: self._percent}
+
+    def _read_times(self) -> dict[str, float]:
+        """Return the time that all cores have spent in each state, in the system's own unit."""
+        if not self._is_linux:
+            return portable.cpu_times()
+        columns = self._file.read().partition("\n")[0].split()[1 : TIME_COLUMNS + 1]
+        return dict(zip(CPU_STATES, map(int, columns), strict=False))  # old kernels have fewer
 
 
 class Load(Collector):
-    """The one-minute load average per core."""
+    """The one-minute load average per core. A container would see the load of its host."""
 
     measures = (LOAD,)
     is_quick = True
 
+    @classmethod
+    def exists(cls, root: Path) -> bool:
+        return portable.has_load_average()
+
     def prepare(self) -> None:
-        self._file = KernelFile(self._root / "proc/loadavg")
-        self._cores = count_cores(self._root)
+        self._load = math.nan
+        self._next_read = 0
 
     def read(self, now: int) -> Mapping[str, Value]:
-        return {LOAD.name: float(self._file.read().split()[0]) / self._cores}
+        if now >= self._next_read:
+            # The cores are counted each time, because a virtual machine can gain or lose some.
+            self._load = portable.load_average() / portable.count_cores()
+            self._next_read = now + LOAD_INTERVAL_NS
+        return {LOAD.name: self._load}
 
 
 class Memory(Collector):
@@ -230,32 +282,55 @@ class Memory(Collector):
 
     def prepare(self) -> None:
         self._file = KernelFile(self._root / "proc/meminfo")
-        self._container = self._limits if self._limits and self._limits.limits_memory else None
         self._arcstats = self._root / "proc/spl/kstat/zfs/arcstats"
         self._has_zfs = False
-        # With lxcfs, /proc/meminfo describes the container, but the ZFS cache is still the host's.
-        uses_lxcfs = " /proc/meminfo " in read_or_empty(self._root / "proc/self/mountinfo")
-        self._next_zfs_check = math.inf if uses_lxcfs else 0  # the module may be loaded later
+        self._next_zfs_check = 0  # the module may be loaded later
+        # With lxcfs, the ZFS cache and the huge pages are still those of the host.
+        self._is_guest = "/proc/meminfo" in find_virtualised_files(self._root)
+        self._portable_swap = math.nan
+        self._next_swap_read = 0
         self.usage: MemoryUsage | None = None
         """The last reading in bytes, or None if it failed."""
 
     def read(self, now: int) -> Mapping[str, Value]:
         self.usage = None
-        if self._container is not None:
-            used, limit = self._container.memory()
+        if self._limits is not None and self._limits.limits_memory:
+            used, limit = self._limits.memory()
             self.usage = MemoryUsage(round(used), round(limit))
             return {MEMORY.name: 100 * used / limit}
-        # The lines from "Dirty:" on are not needed, and parsing them is slow.
-        meminfo = parse_key_values(self._file.read().partition("\nDirty:")[0])
-        readings: dict[str, Value] = {SWAP.name: _swap_percent(meminfo)}
-        total = KB * meminfo.get("MemTotal", 0)
-        if not total:
+        read = self._read_linux if self._is_linux else self._read_portable
+        available, total, swap_percent = read(now)
+        readings: dict[str, Value] = {SWAP.name: swap_percent}
+        if total <= 0:
             readings[MEMORY.name] = "the kernel reports a size of 0"
-            return readings
-        available = _available_bytes(meminfo) + self._reclaimable_zfs_bytes(now)
-        self.usage = MemoryUsage(total - min(available, total), total)
-        readings[MEMORY.name] = 100 * self.usage.used / total
+        elif available is None:
+            readings[MEMORY.name] = "the kernel does not report how much is free"
+        else:
+            self.usage = MemoryUsage(total - min(available, total), total)
+            readings[MEMORY.name] = 100 * self.usage.used / total
         return readings
+
+    def _read_portable(self, now: int) -> tuple[int | None, int, float]:
+        """Return the available bytes, the total bytes, and the percentage of swap in use."""
+        if now >= self._next_swap_read:  # this takes milliseconds on Windows
+            self._next_swap_read = now + SLOW_INTERVAL_NS
+            self._portable_swap = portable.swap_percent()
+        return *portable.memory_bytes(), self._portable_swap
+
+    def _read_linux(self, now: int) -> tuple[int | None, int, float]:
+        """Return the same as `_read_portable`, corrected for huge pages and the ZFS cache."""
+        text = self._file.read()
+        meminfo = {name: int(number) for name, number in MEMINFO_LINE.findall("\n" + text)}
+        total = KB * meminfo.get("MemTotal", 0)
+        available: int | None = KB * meminfo.get("MemAvailable", 0)
+        if not available or available > total:
+            available = _estimate_available_bytes(parse_key_values(text))
+        if available is not None and not self._is_guest:
+            available += self._reclaimable_zfs_bytes(now)
+            # Only programs that ask for huge pages can use them, so they are left out altogether.
+            # Whether that pool is full or empty says nothing about running out of memory.
+            total -= _huge_page_bytes(meminfo)
+        return available, total, _swap_percent(meminfo)
 
     def _reclaimable_zfs_bytes(self, now: int) -> int:
         """Return the part of the ZFS cache that the kernel counts as used but ZFS can release."""
@@ -275,11 +350,20 @@ def _swap_percent(meminfo: Mapping[str, int]) -> float:
     return 100 * max(total - meminfo.get("SwapFree", 0), 0) / total
 
 
-def _available_bytes(meminfo: Mapping[str, int]) -> int:
-    if "MemAvailable" in meminfo:
-        return KB * meminfo["MemAvailable"]
-    # Kernels before 3.14 have no MemAvailable.
-    return KB * sum(meminfo.get(name, 0) for name in ("MemFree", "Buffers", "Cached"))
+def _estimate_available_bytes(meminfo: Mapping[str, int]) -> int | None:
+    """Estimate the available memory where MemAvailable is missing, 0, or larger than the total."""
+    if "MemFree" not in meminfo:
+        return KB * meminfo["MemAvailable"] if "MemAvailable" in meminfo else None
+    caches = sum(meminfo.get(name, 0) for name in ("Buffers", "Cached", "SReclaimable"))
+    droppable = max(caches - meminfo.get("Shmem", 0), 0)  # shared memory is part of Cached
+    return KB * (meminfo["MemFree"] + droppable)
+
+
+def _huge_page_bytes(meminfo: Mapping[str, int]) -> int:
+    """Return the memory that is set aside for huge pages."""
+    default_size_pool = meminfo.get("HugePages_Total", 0) * meminfo.get("Hugepagesize", 0)
+    pools = meminfo.get("Hugetlb", default_size_pool)  # of all page sizes, since Linux 4.16
+    return KB * pools if pools < meminfo.get("MemTotal", 0) else 0
 
 
 def _parse_arcstat(line: str) -> tuple[str, int]:

@@ -70,6 +70,7 @@ class Temperature(Collector):
     """The temperature of the processor, or of the board if the processor has no sensor."""
 
     measures = (TEMPERATURE,)
+    linux_only = True
 
     @classmethod
     def exists(cls, root: Path) -> bool:

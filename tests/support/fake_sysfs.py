@@ -1,6 +1,25 @@
-"""The type of the `machine` fixture, which writes a fake /proc and /sys."""
+"""Helpers for tests that write a fake /proc and /sys."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-WriteFiles = Callable[[Mapping[str, object]], Path]
+import psutil
+import pytest
+
+from priomon_node.measure import count_cores, portable
+
+WriteFiles = Callable[[Mapping[str, object]], Path]  # the type of the `machine` fixture
+
+
+def redirect_psutil(monkeypatch: pytest.MonkeyPatch, root: Path) -> None:
+    """Make psutil take the load and the cores from the files below `root`.
+
+    `psutil.PROCFS_PATH` does not cover those two.
+    """
+
+    def getloadavg():
+        return [float(load) for load in (root / "proc/loadavg").read_text().split()[:3]]
+
+    monkeypatch.setattr(psutil, "cpu_count", lambda: count_cores(root))
+    monkeypatch.setattr(psutil, "getloadavg", getloadavg)
+    monkeypatch.setattr(portable, "has_load_average", (root / "proc/loadavg").exists)

@@ -52,3 +52,9 @@ def test_removed_battery_is_not_measured(machine: WriteFiles) -> None:
     )
     (root / SUPPLIES / "BAT0/capacity").unlink()
     assert math.isnan(battery.read(0)["battery"])
+
+
+def test_charge_is_computed_if_the_driver_reports_no_percentage(machine: WriteFiles) -> None:
+    files = {"type": "Battery", "charge_now": 1500, "charge_full": 6000}
+    root = machine({f"{SUPPLIES}/BAT0/{name}": value for name, value in files.items()})
+    assert Battery(root).read(0) == {"battery": 25}

@@ -1,12 +1,18 @@
 """Tests for cgroup limits, and for CPU and memory usage relative to them."""
 
+import asyncio
+import math
 from pathlib import Path
 
 import pytest
 
 from priomon_core.config import SECOND
+from priomon_core.metrics import LOAD
+from priomon_node.logs import Log
+from priomon_node.measure import samples
 from priomon_node.measure.samples import Machine
 from priomon_node.measure.system import CgroupUsage, Container, Cpu, Memory, MemoryUsage
+from priomon_node.settings.agent import AgentSettings
 
 GIB = 1 << 30
 
@@ -172,3 +178,40 @@ def test_scope_selects_container_or_machine(root: Path) -> None:
         measured = Machine(scope, root=machine(root))
         measured.read(SECOND, {"memory"})
         assert measured.values == {"memory": percent}
+
+
+def test_limit_that_is_set_or_lifted_at_run_time_is_noticed(
+    root: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    own = root / "pod" / "agent"
+    group(own, current=GIB)
+    measured = Machine(root=machine(root))
+    monkeypatch.setattr(samples, "this_machine", lambda *_: measured)
+    sampler = samples.Sampler(samples.add_detected_metrics(AgentSettings()), Log("text", "error"))
+
+    def rescan(limit: str) -> tuple[bool, float]:
+        group(own, memory=limit, current=GIB)
+        settings = asyncio.run(sampler.rescan())
+        measured.read(SECOND, {"memory"})
+        return LOAD in settings.declared, round(measured.values["memory"])
+
+    assert rescan(str(4 * GIB)) == (False, 25)
+    assert rescan("max") == (True, 100)
+
+
+def test_cgroup_whose_counter_restarts_is_not_reported_as_idle(root: Path) -> None:
+    own = root / "pod" / "agent"
+    group(own, "100000 100000", 9_000_000)
+    cpu = Cpu(machine(root), of(root))
+    cpu.read(SECOND)
+    group(own, "100000 100000", 100_000)
+    assert math.isnan(cpu.read(2 * SECOND)["cpu"])
+    group(own, "100000 100000", 600_000)
+    assert cpu.read(3 * SECOND) == {"cpu": pytest.approx(50)}
+
+
+def test_reclaimable_kernel_memory_is_not_counted(root: Path) -> None:
+    own = root / "pod" / "agent"
+    group(own, memory="4096", current=4000)
+    put(own, memory__stat="inactive_file 1000\nslab_reclaimable 2000")
+    assert of(root).memory() == CgroupUsage(1000, 4096)

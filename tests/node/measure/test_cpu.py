@@ -37,3 +37,20 @@ def test_kernel_without_cpu_accounting_is_not_reported_as_idle(machine: WriteFil
     cpu = Cpu(machine(stat(0, 0)))
     cpu.read(SECOND)
     assert cpu.read(2 * SECOND) == {"cpu": "the kernel does not count CPU time"}
+
+
+def test_steal_time_that_runs_backwards_counts_as_zero(machine: WriteFiles) -> None:
+    cpu = Cpu(machine({"proc/stat": "cpu  1000 0 0 9000 0 0 0 1800000000000"}))
+    cpu.read(SECOND)
+    machine({"proc/stat": "cpu  1090 0 0 9010 0 0 0 1799200000000"})
+    assert cpu.read(2 * SECOND) == {"cpu": 90}
+
+
+def test_old_value_is_not_repeated_when_the_counters_stop(machine: WriteFiles) -> None:
+    cpu = Cpu(machine(stat(100, 900)))
+    cpu.read(0)
+    machine(stat(125, 975))
+    readings = [cpu.read(second * SECOND)["cpu"] for second in range(1, 8)]
+    assert readings == [25] * 6 + ["the kernel does not count CPU time"]
+    machine(stat(175, 1025))
+    assert cpu.read(8 * SECOND) == {"cpu": 50}

@@ -64,3 +64,17 @@ def test_intel_gpu_load_is_its_time_awake(machine: WriteFiles, place: str) -> No
 def test_server_display_adapter_is_not_a_gpu(machine: WriteFiles, tmp_path: Path) -> None:
     machine({"sys/class/drm/card0/device/vendor": "0x1a03"})
     assert not Graphics.exists(tmp_path)
+
+
+def test_idle_counter_that_restarts_is_not_full_load(machine: WriteFiles) -> None:
+    idle_file = "sys/class/drm/card0/power/rc6_residency_ms"
+    graphics = Graphics(machine({idle_file: 90_000}))
+    graphics.read(SECOND)
+    machine({idle_file: 500})
+    assert math.isnan(graphics.read(2 * SECOND)["gpu"])
+
+
+def test_gpu_that_is_plugged_in_later_counts(machine: WriteFiles) -> None:
+    graphics = Graphics(machine({"sys/class/drm/card0/device/gpu_busy_percent": 10}))
+    machine({"sys/class/drm/card1/device/gpu_busy_percent": 90})
+    assert graphics.read(0)["gpu"] == 50

@@ -15,6 +15,7 @@ from priomon_core.config import SECOND
 from priomon_node.measure import storage
 from priomon_node.measure.samples import Machine, collector_classes
 from priomon_node.measure.storage import FileSystem
+from tests.support.fake_sysfs import redirect_psutil
 
 FOLDER = Path(__file__).parent / "machines"
 NAMES = {metric.name for kind in collector_classes() for metric in kind.measures}
@@ -49,10 +50,12 @@ def described(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -
 def measured(root: Path, described: dict[str, Any]) -> Machine:
     """Return the machine after two readings, ten seconds apart."""
     build(root, described["files"])
-    machine = Machine(root=root)
-    machine.read(LATER - 10 * SECOND, NAMES)
-    build(root, described["later"])
-    machine.read(LATER, NAMES)
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        redirect_psutil(monkeypatch, root)
+        machine = Machine(root=root)
+        machine.read(LATER - 10 * SECOND, NAMES)
+        build(root, described["later"])
+        machine.read(LATER, NAMES)
     return machine
 
 

@@ -5,7 +5,7 @@ import math
 import pytest
 
 from priomon_core.metrics import LOAD, MEMORY, SWAP
-from priomon_node.measure.system import Load, Memory, MemoryUsage
+from priomon_node.measure.system import LOAD_INTERVAL_NS, Load, Memory, MemoryUsage
 from tests.support.fake_sysfs import WriteFiles
 
 
@@ -22,8 +22,8 @@ def test_load_is_reported_per_core(machine: WriteFiles) -> None:
             }
         )
     )
-    assert load.metrics() == [LOAD]
     assert load.read(0) == {"load": 1.5}
+    assert load.metrics() == [LOAD]
 
 
 def test_swap_is_not_measured_while_turned_off(machine: WriteFiles) -> None:
@@ -62,3 +62,49 @@ def test_malformed_zfs_line_is_skipped(machine: WriteFiles) -> None:
         meminfo(MemTotal=100, MemAvailable=10) | {"proc/spl/kstat/zfs/arcstats": arcstats}
     )
     assert Memory(root).read(0)["memory"] == 40
+
+
+@pytest.mark.parametrize("free_pages", [720, 0])
+@pytest.mark.parametrize("summary", [{"Hugetlb": 720 * 1024}, {}])  # since Linux 4.16
+def test_huge_pages_are_left_out(machine: WriteFiles, free_pages: int, summary) -> None:
+    sizes = meminfo(
+        MemTotal=760 * 1024,
+        MemAvailable=30 * 1024,
+        Dirty=0,
+        HugePages_Total=720,
+        HugePages_Free=free_pages,
+        Hugepagesize=1024,
+        **summary,
+    )
+    assert Memory(machine(sizes)).read(0)["memory"] == 25
+
+
+@pytest.mark.parametrize(
+    ("available", "shared", "percent"),
+    [(0, 0, 55), (999, 0, 55), (0, 30, 85)],  # shared memory is part of Cached, but stays
+)
+def test_impossible_available_memory_is_estimated(
+    machine: WriteFiles, available: int, shared: int, percent: float
+) -> None:
+    sizes = meminfo(
+        MemTotal=100,
+        MemFree=10,
+        MemAvailable=available,
+        Buffers=5,
+        Cached=30,
+        Dirty=0,
+        Shmem=shared,
+    )
+    assert Memory(machine(sizes)).read(0)["memory"] == percent
+
+
+def test_memory_without_any_free_figure_is_not_called_full(machine: WriteFiles) -> None:
+    reading = Memory(machine(meminfo(MemTotal=100))).read(0)["memory"]
+    assert reading == "the kernel does not report how much is free"
+
+
+def test_load_follows_cores_that_are_added(machine: WriteFiles) -> None:
+    load = Load(machine({"proc/loadavg": "2 2 2", "proc/stat": "cpu 1\ncpu0 1"}))
+    assert load.read(0) == {"load": 2}
+    machine({"proc/stat": "cpu 1\ncpu0 1\ncpu1 1"})
+    assert load.read(LOAD_INTERVAL_NS) == {"load": 1}

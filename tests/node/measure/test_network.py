@@ -126,4 +126,20 @@ def test_rate_is_the_increase_since_the_last_reading(
 def test_rate_is_never_negative_or_impossibly_high(readings: list[dict[str, int]]) -> None:
     counters = RateCounter(MAX_BYTES_PER_SECOND)
     rates = [counters.rate(row, k * SECOND) for k, row in enumerate(readings, start=1)]
-    assert all(0 <= rate <= 3 * MAX_BYTES_PER_SECOND for rate in rates[1:])
+    assert all(math.isnan(rate) or 0 <= rate <= 3 * MAX_BYTES_PER_SECOND for rate in rates[1:])
+
+
+def test_rate_is_unknown_when_all_interfaces_are_new() -> None:
+    counters = RateCounter(MAX_BYTES_PER_SECOND)
+    counters.rate({"eth0": 100}, SECOND)
+    assert math.isnan(counters.rate({"wlan0": 900}, 2 * SECOND))
+
+
+def test_32_bit_counter_loses_nothing_when_it_wraps() -> None:
+    counters = RateCounter(MAX_BYTES_PER_SECOND)
+    counters.rate({"eth0": 2**32 - 700}, SECOND)
+    assert counters.rate({"eth0": 300}, 2 * SECOND) == 1000
+
+
+def test_empty_list_of_interfaces_is_not_zero_traffic(machine: WriteFiles) -> None:
+    assert Network(machine(dev())).read(0) == {"network": "the kernel lists no network interfaces"}

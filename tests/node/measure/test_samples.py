@@ -37,6 +37,7 @@ class Machine:
 
     def __init__(self) -> None:
         self.said = dict(USUAL)
+        self.limited = False, False
         self.read_at: list[int] = []
         self.storage = SimpleNamespace(expect=lambda names: None, broken={})
 

@@ -107,7 +107,7 @@ def test_read_only_disk_gets_a_metric_and_does_not_hide_a_full_one(
     machine: WriteFiles, monkeypatch: pytest.MonkeyPatch, path: str, name: str, options: str
 ) -> None:
     mounts = f"22 1 8:1 / /boot rw - ext4 /dev/sda1 rw\n23 22 8:2 / {path} rw - ext4 /dev/sdb1 "
-    Disks(monkeypatch, machine, mounts + "rw", {"/boot": 99, path: 40})
+    Disks(monkeypatch, machine, mounts + "rw", {"/": 1, "/boot": 99, path: 40})
     measured = samples.Machine(root=machine({}))
     monkeypatch.setattr(samples, "this_machine", lambda *_: measured)
     taking = samples.Sampler(samples.add_detected_metrics(AgentSettings()), Log("text", "error"))
@@ -231,7 +231,7 @@ def test_mount_point_with_invalid_utf8_is_measured(tmp_path: Path) -> None:
     (tmp_path / "proc/filesystems").write_text(KINDS)
     found = Storage(tmp_path)
     assert found.read(0)["storage"]
-    assert [each.path for each in found.filesystems] == [f"{tmp_path}/caf\N{REPLACEMENT CHARACTER}"]
+    assert found.filesystems[-1].path == f"{tmp_path}/caf\N{REPLACEMENT CHARACTER}"
 
 
 def test_root_is_measured_without_a_mount_table(
@@ -239,7 +239,7 @@ def test_root_is_measured_without_a_mount_table(
 ) -> None:
     monkeypatch.setattr(os, "statvfs", lambda path: volume(0, 0, 0))  # in memory, without a size
     root = Storage(tmp_path)
-    assert root.read(0) == {"storage": 0}
+    assert root.read(0) == {"storage": storage.NO_FILESYSTEM}
     monkeypatch.setattr(os, "statvfs", lambda path: volume(10, 9, 9))
     assert root.read(0) == {"storage": 10, "storage_rootfs": 10}
 
@@ -268,3 +268,24 @@ def test_hanging_file_system_is_waited_for_only_once(
     repaired.set()
     until(lambda: "/" not in disks.storage.read(0))
     assert disks.storage.read(0) == {"storage_rootfs": 20, "storage_var": 30, "storage": 30}
+
+
+def test_chroot_measures_the_file_system_that_contains_it(
+    monkeypatch: pytest.MonkeyPatch, machine: WriteFiles
+) -> None:
+    disks = Disks(monkeypatch, machine, "22 28 0:21 / /proc rw - proc proc rw", {"/": 40.0})
+    assert disks.storage.read(0)["storage"] == 40
+
+
+@pytest.mark.parametrize("mounts", [DISKLESS, HARDENED])
+def test_storage_is_missing_when_no_file_system_can_be_read(
+    monkeypatch: pytest.MonkeyPatch, machine: WriteFiles, mounts: str
+) -> None:
+    dead = OSError(errno.EIO, "Input/output error")
+    disks = Disks(monkeypatch, machine, mounts, {"/": dead, "/var": dead})
+    assert disks.storage.read(0)["storage"] == storage.NO_FILESYSTEM
+
+
+def test_file_systems_on_raw_flash_are_measured() -> None:
+    mounts = parse_mounts("30 1 0:17 / /data rw - ubifs ubi0:data rw")
+    assert group_mount_points(mounts, "nodev\tubifs\n") == [["/data"]]

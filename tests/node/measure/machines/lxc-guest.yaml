@@ -1,6 +1,6 @@
 about: >
   A container of Proxmox. lxcfs says that more swap is free than there is, and the cache of ZFS that it sees is its host's.
-values: {cpu: 20, memory: 75, network: 20, storage: 44, load: 0.5, swap: 0}
+values: {cpu: 20, memory: 75, network: 20, storage: 44, swap: 0}
 disks: {/: 44}
 files:
   proc/stat: "cpu  10 0 10 80 0 0 0 0 0 0\ncpu0 10 0 10 80 0 0 0 0 0 0\n"

@@ -34,6 +34,6 @@ files:
   sys/class/thermal/thermal_zone0/type: cpu-thermal
   sys/class/thermal/thermal_zone0/temp: 48312
 later:
-  proc/stat: "cpu  700 0 500 799 0 0 0 0 0 0\n"
+  proc/stat: "cpu  700 0 500 799 0 0 0 0 0 0\ncpu0\ncpu1\ncpu2\ncpu3\n"
   proc/self/net/dev: "\n\n wlan0: 1000 1 0 0 0 0 0 0 1000 1 0 0 0 0 0 0\n  mon0: 1000 1 0 0 0 0 0 0 1000 1 0 0 0 0 0 0\n"
   proc/diskstats: " 179 0 mmcblk0 1 0 600 0 1 0 600 0 0 0 0\n 179 1 mmcblk0p1 1 0 600 0 1 0 600 0 0 0 0\n"

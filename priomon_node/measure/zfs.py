@@ -1,0 +1,87 @@
+"""Computes how full a ZFS pool is.
+
+A dataset reports its own used bytes, but the free bytes of the whole pool. Twelve datasets that
+fill 96% of a pool therefore each look 67% full, and have to be added up. Snapshots, zvols and
+unmounted datasets appear in no mounted dataset, so the pool's size comes from `zfs list` if this
+process may run it.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from priomon_core.config import SECOND
+from priomon_node.measure import parse_lines
+
+DEVICE = "dev/zfs"
+LIST_ARGUMENTS = ("list", "-H", "-p", "-d", "0", "-o", "name,used,available")
+LIST_INTERVAL_NS = 300 * SECOND  # a pool's size rarely changes, and starting a process is costly
+LIST_TIMEOUT_SECONDS = 1.0
+# Datasets are read one after another while data is written, so their free space differs a little.
+FREE_TOLERANCE = 0.01  # as a share of the free space
+USED_TOLERANCE = 0.001  # as a share of the used space, which matters when the pool is nearly full
+
+
+class Space(NamedTuple):
+    """Used and free bytes."""
+
+    used: int
+    free: int
+
+
+def list_pools(root: Path) -> dict[str, Space]:
+    """Return the space of each pool by name, or nothing if `zfs list` is unavailable."""
+    if not os.access(root / DEVICE, os.R_OK | os.W_OK):
+        return {}
+    program = shutil.which("zfs") or shutil.which("zfs", path="/usr/sbin:/sbin")
+    if program is None:
+        return {}
+    try:
+        output = subprocess.run(
+            [program, *LIST_ARGUMENTS],
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            timeout=LIST_TIMEOUT_SECONDS,
+            env={},  # the agent's environment may hold keys
+            check=True,
+        ).stdout
+    except (OSError, subprocess.SubprocessError):
+        return {}
+    return dict(parse_lines(output.decode(errors="replace").splitlines(), _parse_pool))
+
+
+def _parse_pool(line: str) -> tuple[str, Space]:
+    name, used, free = line.split("\t")
+    return name, Space(int(used), int(free))
+
+
+def datasets_without_quota(datasets: Mapping[str, Space]) -> list[str]:
+    """Return the datasets that share the most free space. A quota leaves the others less."""
+    most_free = max(space.free for space in datasets.values())
+    lowest_free = most_free - _tolerance(most_free, datasets)
+    return [path for path, space in datasets.items() if space.free >= lowest_free]
+
+
+def pool_size(datasets: Mapping[str, Space], listed: Space) -> int:
+    """Return the size of a listed pool, or 0 if quotas hide its free space from all `datasets`."""
+    most_free = max(space.free for space in datasets.values())
+    if most_free < listed.free - _tolerance(listed.free, datasets):
+        return 0
+    return listed.used + listed.free
+
+
+def combine_datasets(datasets: Mapping[str, Space], size: int) -> Space:
+    """Return the space of a pool from its datasets without a quota. `size` is 0 if unknown."""
+    free = min(space.free for space in datasets.values())
+    visible = sum(space.used for space in datasets.values())
+    return Space(max(visible, size - free), free)
+
+
+def _tolerance(free: int, datasets: Mapping[str, Space]) -> float:
+    used = sum(space.used for space in datasets.values())
+    return max(FREE_TOLERANCE * free, USED_TOLERANCE * used)
