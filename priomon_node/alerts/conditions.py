@@ -24,6 +24,7 @@ from priomon_core.metrics import (
     CHECK_UNIT,
     GPU_MEMORY,
     GPU_TEMPERATURE,
+    MEMORY,
     STEPS_PER_BOUND,
     STORAGE,
     SWAP,
@@ -46,6 +47,8 @@ ABSENCE_RULE_STATES = {DOWN: State.DEAD, AWAY: State.LEFT}
 OPTIONAL_METRICS = {
     metric.name for metric in (SWAP, TEMPERATURE, BATTERY, GPU_MEMORY, GPU_TEMPERATURE)
 }
+# Idle pages fill a small swap file over time, which is harmless while less memory is in use.
+SWAP_ALARM_MEMORY_PERCENT = 80.0
 
 
 class Finding(NamedTuple):
@@ -193,11 +196,22 @@ class Conditions:
             )
         else:
             threshold = self._reached_threshold(rule, incident, metric, reading.level)
-            if threshold is None:
+            if threshold is None or self._is_harmless_swap(rule, incident, machine, metric):
                 return None
             statement = wording.describe_threshold(metric, value, threshold)
         finding = Finding.from_statement(rule, machine.name, self.now, statement)
         return finding._replace(is_check=metric.unit == CHECK_UNIT)
+
+    def _is_harmless_swap(
+        self, rule: Rule, incident: str, machine: Machine, metric: Metric
+    ) -> bool:
+        """Return whether swap is at its default alarm threshold while memory is plentiful."""
+        is_default = (metric.name, metric.unit, metric.alarm) == (SWAP.name, SWAP.unit, SWAP.alarm)
+        memory = machine.readings.get(MEMORY.name)
+        if not is_default or rule.has_threshold or memory is None:
+            return False
+        hysteresis = STEPS_PER_BOUND - 1 if incident in self.holding else 0
+        return memory.level < memory.metric.level(SWAP_ALARM_MEMORY_PERCENT) - hysteresis
 
     def _check_filesystem(
         self, rule: Rule, machine: Machine, filesystem: FileSystem

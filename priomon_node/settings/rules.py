@@ -142,8 +142,11 @@ class Rule:
     def is_shown_while_pending(self) -> bool:
         """Whether the page shows the alert before it fires.
 
-        A full disk, full memory or an alarm is a problem at once. A busy CPU is not.
+        A full disk, full memory or an alarm is a problem at once. A busy CPU is not. A machine
+        that cannot measure a metric is not known to be fine.
         """
+        if self.name == NOT_MEASURED:
+            return True
         if self.within or not self.metric:
             return False
         return self.metric in (STORAGE.name, MEMORY.name) or not self.has_threshold

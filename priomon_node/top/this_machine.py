@@ -59,6 +59,10 @@ class ThisMachine:
             for metric, value in values.items()
             if value is not None and _exceeds_threshold(metric, value)
         ]
+        severity = "bad" if notices else "fine"
+        if unmeasured := self._unmeasured_notices():
+            severity = "bad" if notices else "warn"
+            notices += unmeasured
         node: Json = {
             "name": self._name,
             "address": "",
@@ -67,7 +71,7 @@ class ThisMachine:
             "state_seconds": None,
             "age_seconds": None,
             "self": True,
-            "severity": "bad" if notices else "fine",
+            "severity": severity,
             "values": [None if value is None else [value] * 3 for value in values.values()],
         }
         return {
@@ -105,6 +109,21 @@ class ThisMachine:
             "since_seconds": 0.0,
             "metric": metric,
         }
+
+    def _unmeasured_notices(self) -> list[Json]:
+        """Return a notice with the reason for each built-in metric that cannot be measured."""
+        missing = self._machine.missing
+        return [
+            {
+                "node": self._name,
+                "severity": "warn",
+                "text": f"{metric.name} is not measured: {missing[metric.name]}",
+                "since_seconds": 0.0,
+                "metric": metric.name,
+            }
+            for metric in BUILT_IN
+            if metric.name in missing
+        ]
 
     def details(self, name: str, points: int) -> Details:
         """Return the last `points` samples and the file systems."""

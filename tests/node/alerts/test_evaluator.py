@@ -23,7 +23,7 @@ from priomon_core.detection import FailureDetection
 from priomon_core.errors import SettingError
 from priomon_core.identity import Address, Identity, origin_key
 from priomon_core.messages import Claim, State
-from priomon_core.metrics import ABSENT, BUILT_IN, GPU, STORAGE, SWAP, Metric
+from priomon_core.metrics import ABSENT, BUILT_IN, GPU, MEMORY, STORAGE, SWAP, Metric
 from priomon_core.repair import Scuttlebutt
 from priomon_node.alerts.conditions import Conditions
 from priomon_node.alerts.evaluator import AlertEvaluator
@@ -291,11 +291,13 @@ def test_missing_optional_metric_fires_only_if_it_is_custom(still_agent: New) ->
 def test_alarm_threshold_and_missing_metric_both_fire(observer: Observer) -> None:
     observer.publish("web-1", queue=104.0, cpu=None)
     observer.wait(2)
-    assert observer.notice_texts() == ["queue on web-1 is 104 jobs. The threshold is 100 jobs."]
+    assert observer.state("not_measured web-1") == "pending"
+    assert observer.notice_texts() == [
+        "queue on web-1 is 104 jobs. The threshold is 100 jobs.",
+        "web-1 can no longer measure cpu. See its log for the reason.",
+    ]
     observer.wait(4)
-    assert (
-        observer.notice_texts()[1] == "web-1 can no longer measure cpu. See its log for the reason."
-    )
+    assert observer.state("not_measured web-1") == "firing"
 
 
 @given(st.text("a_界𒐫", min_size=1, max_size=190), st.text("a界𒐫", min_size=1, max_size=63))
@@ -493,3 +495,36 @@ def test_not_measured_covers_metrics_without_a_rule(still_agent: Any) -> None:
         observer.wait(6)
         alert = observer.alerts.alerts.get("not_measured a")
         assert (alert and alert.state) == state
+
+
+@pytest.mark.parametrize(
+    ("memory_percent", "swap", "is_holding", "is_alert"),
+    [
+        (25, SWAP, False, False),
+        (79, SWAP, False, False),
+        (79, SWAP, True, True),
+        (80, SWAP, False, True),
+        (25, replace(SWAP, alarm=50.0), False, True),  # the user chose this threshold
+    ],
+)
+def test_full_swap_is_an_alarm_only_while_memory_is_short(
+    memory_percent: float, swap: Metric, is_holding: bool, is_alert: bool
+) -> None:
+    readings = {
+        "memory": Reading(MEMORY, MEMORY.level(memory_percent), 0),
+        "swap": Reading(swap, swap.level(97), 0),
+    }
+    machine = Machine("db-1", 1, Address("10.0.0.2", 7946), readings=readings)
+    rules = {"alarm": [Rule("alarm", metric="swap")]}
+    conditions = Conditions(rules, {}, {"alarm db-1"} if is_holding else set(), {"db-1"}, 0)
+    assert bool(conditions.findings(machine)) == is_alert
+
+
+def test_machine_that_cannot_measure_is_not_fine_while_the_alert_is_pending(
+    observer: Observer,
+) -> None:
+    observer.publish("a", cpu=None)
+    observer.wait(0.1)
+    assert observer.state("not_measured a") == "pending"
+    overview = build_overview(observer.agent, observer.alerts.notices())
+    assert {node["name"]: node["severity"] for node in overview["nodes"]}["a"] == "warn"
