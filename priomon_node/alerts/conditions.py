@@ -199,6 +199,8 @@ class Conditions:
             if threshold is None or self._is_harmless_swap(rule, incident, machine, metric):
                 return None
             statement = wording.describe_threshold(metric, value, threshold)
+            if reason := dict(machine.check_failures).get(metric.name):
+                statement = statement.with_detail(f"Reason: {reason}.")
         finding = Finding.from_statement(rule, machine.name, self.now, statement)
         return finding._replace(is_check=metric.unit == CHECK_UNIT)
 

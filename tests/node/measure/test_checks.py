@@ -1,0 +1,229 @@
+"""Tests for health checks, from their settings to the reason that users see."""
+
+import asyncio
+import json
+import logging
+import os
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from priomon_node.cli.checks import check_findings, describe_check
+from priomon_node.measure.checks import CHECK_INTERVAL_SECONDS, HealthCheck
+from priomon_node.measure.custom import MetricSource
+from priomon_node.probes import ping
+from priomon_node.probes.result import Cause, ProbeError
+from priomon_node.settings.metrics import read_metrics
+from priomon_node.settings.values import RawValue, SettingsError
+from tests.support.agent_process import UNCOMMON, Running
+from tests.support.sites import closed_port, hosts, serve, write_certificate  # noqa: F401
+from tests.until import PATIENCE, until
+
+# ruff: noqa: F811
+
+
+def to_raw(value):
+    if isinstance(value, dict):
+        return RawValue({key: to_raw(item) for key, item in value.items()}, "agent.yaml")
+    if isinstance(value, list):
+        return RawValue([to_raw(item) for item in value], "agent.yaml")
+    return RawValue(str(value), "agent.yaml")
+
+
+def define(**keys):
+    return read_metrics(to_raw({"app": {"timeout": 60} | keys}))[-1]
+
+
+def run_check(line, **keys):
+    check = HealthCheck(define(check=line, **keys))
+    asyncio.run(check.read())
+    return check
+
+
+@pytest.fixture
+def messages(caplog, monkeypatch):
+    # An agent that ran in this process has a log of its own.
+    monkeypatch.setattr(logging.getLogger("priomon_node"), "propagate", True)
+    caplog.set_level(logging.INFO, "priomon_node")
+    return lambda: caplog.messages
+
+
+@pytest.mark.parametrize("line", ["a | b", "a || b", "a && b", "a 'it''s' |\nb", r'a "\"" | b'])
+def test_unquoted_operator_as_a_word_selects_the_shell(line):
+    assert define(check=line).target == ("/bin/sh", "-c", line)
+
+
+@pytest.mark.parametrize(
+    ("line", "arguments"),
+    [
+        ("grep a|b", ("grep", "a|b")),
+        ("grep '|'", ("grep", "|")),
+        ('grep "a | b"', ("grep", "a | b")),
+        (r"grep \|", ("grep", "|")),
+        ("curl http://a.test/?b&&c", ("curl", "http://a.test/?b&&c")),
+        ("find -exec a ;", ("find", "-exec", "a", ";")),
+        (["echo", "|"], ("echo", "|")),
+    ],
+)
+def test_other_commands_run_without_a_shell(line, arguments):
+    assert define(check=line).target == arguments
+
+
+@pytest.mark.parametrize(
+    ("keys", "problem"),
+    [
+        ({"check": "true", "verify_tls": "false"}, "verify_tls: can be used only with a URL"),
+        ({"check": "db:5432", "contains": "a"}, "contains: can be used only with a URL"),
+        ({"check": "db:99999"}, "expected a port from 1 to 65535"),
+        ({"check": "http://a.test", "status": "2xx"}, "expected status codes"),
+        ({"check": "a | 'b"}, "cannot be split"),
+        (
+            {"http": "http://a.test", "field": "a", "unit": "a", "bound": 1, "contains": "a"},
+            "only with check",
+        ),
+    ],
+)
+def test_invalid_check_is_rejected(keys, problem):
+    with pytest.raises(SettingsError, match=problem):
+        define(**keys)
+
+
+@pytest.mark.parametrize(
+    ("line", "failure"),
+    [
+        ("true", ""),
+        ("false", "false exited with code 1"),
+        ("echo running | grep -q running", ""),
+        ("echo stopped | grep -q running", "the command exited with code 1"),
+        ("head -c 300000 /dev/zero", ""),
+        ("sh -c 'head -c 300000 /dev/zero >&2'", ""),
+        ("sh -c 'kill -9 $$'", "the command was killed by signal 9"),
+        ("PASSWORD=secret psql", "the command cannot be started: No such file or directory"),
+        (
+            "nas.test",
+            "nas.test cannot be started: No such file or directory "
+            "(if it is a host, write ping:nas.test or nas.test:PORT)",
+        ),
+    ],
+)
+def test_exit_code_decides(line, failure):
+    assert run_check(line).failure == failure
+
+
+def test_child_that_outlives_the_command_does_not_fail_it(tmp_path):
+    check = run_check(f"sh -c 'sleep 100 & echo $! > {tmp_path}/child'")
+    os.kill(int((tmp_path / "child").read_text()), signal.SIGKILL)
+    assert check.failure == ""
+
+
+def test_slow_command_fails():
+    assert run_check("sleep 100", timeout=0.05).failure == "sleep did not finish within 0.05 s"
+
+
+def test_error_output_is_shown_locally_but_not_published(messages):
+    check = run_check("sh -c 'echo is inactive >&2; exit 3'")
+    assert check.failure == "the command exited with code 3"
+    assert describe_check(check.describe()) == f"fails: {check.failure}: is inactive"
+    assert messages() == [f"check app fails: {check.failure}: is inactive"]
+
+
+def test_check_runs_once_per_interval_and_logs_changes(serve, messages):
+    statuses = [500, 500, 502, 200]
+    site = serve(lambda request: request.reply(statuses.pop(0)))
+    check = HealthCheck(define(check=site.url))
+
+    async def scenario():
+        loop = asyncio.get_running_loop()
+        values = []
+        for step in range(8):
+            loop.time = lambda step=step: step * CHECK_INTERVAL_SECONDS / 2
+            values.append(await check.read())
+        return values
+
+    assert asyncio.run(scenario()) == [1, 1, 1, 1, 1, 1, 0, 0]
+    assert messages() == [
+        f"check app fails: {site.address} answered HTTP 500 Internal Server Error",
+        f"check app fails: {site.address} answered HTTP 502 Bad Gateway",
+        "check app succeeds again",
+    ]
+
+
+def test_host_and_port_is_probed(serve, closed_port):
+    assert describe_check(run_check(serve().address).describe()).startswith("passes in ")
+    assert run_check(f"127.0.0.1:{closed_port}").result.cause == Cause.REFUSED
+
+
+def test_ping_that_is_not_permitted_is_not_a_failure(monkeypatch):
+    def refuse(_):
+        raise ProbeError(Cause.UNAVAILABLE, ping.NOT_PERMITTED)
+
+    monkeypatch.setattr(ping, "_open_socket", refuse)
+    check = HealthCheck(define(check="127.0.0.1"))
+    assert asyncio.run(check.read()) == ping.NOT_PERMITTED
+    assert (check.failure, check.describe()["state"]) == ("", "unknown")
+
+
+def test_redirect_to_another_host_is_logged(serve, hosts, messages):
+    hosts["status.test"] = ["127.0.0.1"]
+    location = f"http://status.test:{serve().server_port}/"
+    site = serve(lambda request: request.reply(302, Location=location))
+    assert run_check(site.url).failure == ""
+    assert "after a redirect to status.test" in messages()[0]
+    assert run_check(site.url, follow_redirects="false").result.cause == Cause.REDIRECT
+    assert run_check(site.url, status=[200], contains="Basket").result.cause == Cause.CONTENT
+
+
+def test_doctor_warns_of_a_certificate_that_expires_soon(serve, tmp_path):
+    write_certificate(tmp_path / "nas.pem", days_left=5)
+    check = run_check(serve(certificate=tmp_path / "nas.pem").url, verify_tls="false")
+    ((is_fine, text, _),) = check_findings({"checks": [check.describe()]})
+    assert is_fine is None
+    assert text.startswith("The certificate of 127.0.0.1 expires in ")
+
+
+def test_http_metric_logs_in_and_accepts_a_self_signed_certificate(serve, tmp_path):
+    def respond(request):
+        request.reply(200 if request.headers["Authorization"] else 401, b'{"jobs": 7}')
+
+    write_certificate(tmp_path / "nas.pem")
+    url = f"https://me:secret@{serve(respond, tmp_path / 'nas.pem').address}/"
+    definition = define(http=url, field="jobs", unit="jobs", bound=1, verify_tls="false")
+    assert asyncio.run(MetricSource(definition).read()) == 7
+
+
+def test_agent_without_urls_does_not_load_the_http_client():
+    script = (
+        "import sys, priomon_node.run, priomon_node.web.api; sys.exit('aiohttp' in sys.modules)"
+    )
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=PATIENCE)
+
+
+@pytest.mark.verify
+def test_reason_reaches_status_doctor_and_the_alert_on_another_machine(serve, tmp_path):
+    site = serve(lambda request: request.reply(502))
+    reason = f"{site.address} answered HTTP 502 Bad Gateway"
+    rules = {"alerts": {"alarm": {"for": "1s"}}}
+    metrics = {"metrics": {"blog": {"check": f"http://me:secret@{site.address}/secret"}}}
+    (tmp_path / "a.yaml").write_text(json.dumps(rules | metrics))
+    (tmp_path / "b.yaml").write_text(json.dumps(rules))
+    agents = [Running(tmp_path, "a", "--config", str(tmp_path / "a.yaml"))]
+    try:
+        seeds = ("--seeds", agents[0].address)
+        agents.append(Running(tmp_path, "b", "--config", str(tmp_path / "b.yaml"), *seeds))
+        a, b = agents
+        alert = f"check blog on a is failing. Reason: {reason}."
+        until(lambda: alert in json.dumps(b.get("/v1/alerts")))
+        for subcommand in ("status", "doctor"):
+            command = [sys.executable, "-m", "priomon_node", subcommand]
+            command += ["--url", f"http://127.0.0.1:{a.http}"]
+            output = subprocess.run(
+                command, capture_output=True, text=True, timeout=PATIENCE, env=UNCOMMON, check=False
+            ).stdout
+            assert reason in output
+            assert "secret" not in output
+        assert "secret" not in a.log
+    finally:
+        for agent in agents:
+            agent.end()
