@@ -23,14 +23,21 @@ from priomon_node.redaction import redact
 from priomon_node.settings.metrics import CustomMetric
 
 CHECK_INTERVAL_SECONDS = 30.0
+# Between the first runs of successive checks. Each simultaneous TLS connection needs about 0.3 MB,
+# which the process does not return to the system.
+STAGGER_SECONDS = 0.5
 
 log = logging.getLogger(__name__)
 
 
 class HealthCheck:
-    """One health check, which probes a target or runs a command."""
+    """One health check, which probes a target or runs a command.
 
-    def __init__(self, definition: CustomMetric) -> None:
+    `position` is the number of checks that start before this one.
+    """
+
+    def __init__(self, definition: CustomMetric, position: int = 0) -> None:
+        self._first_delay = position * STAGGER_SECONDS
         self._definition = definition
         self._prober = None
         if (target := definition.probe_target) is not None:
@@ -43,6 +50,8 @@ class HealthCheck:
 
     async def read(self) -> Value:
         """Run the check if it is due. Return 0 or 1, or why this machine cannot run it."""
+        if self.result is None:
+            await asyncio.sleep(self._first_delay)
         now = asyncio.get_running_loop().time()
         if self.result is None or now >= self._due:
             self._due = now + CHECK_INTERVAL_SECONDS

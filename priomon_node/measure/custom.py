@@ -23,11 +23,11 @@ from priomon_node.settings.metrics import CustomMetric
 
 
 class MetricSource:
-    """Reads one custom metric or health check."""
+    """Reads one custom metric or health check. For `position`, see `HealthCheck`."""
 
-    def __init__(self, definition: CustomMetric) -> None:
+    def __init__(self, definition: CustomMetric, position: int = 0) -> None:
         self.definition = definition
-        self.check = HealthCheck(definition) if definition.kind == "check" else None
+        self.check = HealthCheck(definition, position) if definition.kind == "check" else None
         self._worker = Worker()
         self._prober = None
         if self.check is None and (target := definition.probe_target) is not None:

@@ -319,11 +319,12 @@ class Sampler:
         self.machine.storage.expect(self._enabled)
         if any(name.startswith(STORAGE_PREFIX) for name in self._enabled):
             self._enabled.add(STORAGE.name)  # one collector provides all of these
-        sources = {}
+        sources: dict[str, MetricSource] = {}
         for custom in settings.custom:
             source = self._sources.get(custom.metric.name)
-            if source is None or source.definition is not custom:
-                source = MetricSource(custom)
+            if source is None or source.definition != custom:
+                position = sum(earlier.check is not None for earlier in sources.values())
+                source = MetricSource(custom, position)
             sources[custom.metric.name] = source
         self._sources = sources
         self._custom_readings = {

@@ -150,6 +150,18 @@ def test_check_runs_once_per_interval_and_logs_changes(serve, messages):
     ]
 
 
+def test_first_runs_are_staggered(monkeypatch):
+    delays = []
+
+    async def record(seconds):
+        delays.append(seconds)
+
+    monkeypatch.setattr(asyncio, "sleep", record)
+    check = MetricSource(define(check="true"), position=4)
+    assert [asyncio.run(check.read()) for _ in range(2)] == [0, 0]
+    assert delays == [2.0]
+
+
 def test_host_and_port_is_probed(serve, closed_port):
     assert describe_check(run_check(serve().address).describe()).startswith("passes in ")
     assert run_check(f"127.0.0.1:{closed_port}").result.cause == Cause.REFUSED
