@@ -1,32 +1,37 @@
 """Congestion control: how many bytes per second a node may send and receive.
 
-The signal is queueing delay, as in LEDBAT (RFC 6817). Loss alone says nothing: a radio link loses
-datagrams at any rate, and sending less would only make the values older. A full queue, however,
-delays every datagram that it does not drop. The node measures the round trip to random peers (see
-echoes.py). One late answer may be the peer's fault, but if several peers answer late in a row, the
-queue is in front of the node's own line.
+The signal is queueing delay, as in LEDBAT (RFC 6817). Packet loss alone is no signal: a radio link
+loses datagrams at any rate, and sending less would only make the values older. A full queue,
+however, delays every datagram that it does not drop. The node measures the round trip to random
+peers (see echoes.py). One late answer may be the peer's fault, but if several peers in a row answer
+late, the queue is at the node's own line.
 
-    State      Event                                              Next state
-    OPEN       a datagram is lost or an answer is late            CHECKING
-    CHECKING   an echo returns in time, or nothing arrives at all OPEN
-    CHECKING   three echoes in a row return late                  LIMITED, unless the delays look like jitter
-    LIMITED    three echoes in a row return late                  LIMITED, at a lower rate
-    LIMITED    an echo returns in time, and the rate was in use   LIMITED, at a higher rate
-    LIMITED    lower rates do not shorten the delay               OPEN: the peers are just far away
-    LIMITED    no queue and nothing held back for minutes         OPEN
+    State     Event                                           Next state
+    OPEN      a datagram is lost or an answer is late         CHECKING
+    CHECKING  an echo returns in time, or nothing arrives     OPEN
+    CHECKING  three late echoes that do not look like jitter  LIMITED
+    LIMITED   three late echoes in a row                      LIMITED, at a lower rate
+    LIMITED   an echo returns in time, and the rate is used   LIMITED, at a higher rate
+    LIMITED   lower rates do not shorten the delay            OPEN: the peers are just far away
+    LIMITED   no queue and nothing held back for minutes      OPEN
 
 An OPEN node has no limit and counts nothing, so on fast lines the protocol runs as if this module
 did not exist.
 
+Probing for the limit by delay alone would keep a queue in front of critical updates. So the node
+also estimates the line's capacity with the packet-pair method: two datagrams that arrive back to
+back are separated by the time that the line needs for the second one. The limit does not rise above
+that capacity. Shapers that allow bursts make the estimate too high, and then only delay counts.
+
 A node keeps no queue of datagrams. Updates wait in the replica, where a newer one replaces an older
-one, and a datagram is built only when there is room for it. Everything that is sent counts against
-the rate, in this order of precedence:
+one, and a datagram is built only when it can be sent. All traffic counts against the rate, in this
+order of precedence:
 
-1. Probes, acknowledgements, reads, leases and incidents are never held back.
+1. Probes, acknowledgements, reads, leases, incidents and joins are never held back.
 2. The links of the tree share most of the rate, and spend it by priority (see throttle.py).
-3. Comparisons and other bulk messages get what is left: see `has_room` and `room_for`.
+3. Comparisons and other bulk messages get what is left; see `has_room` and `admit_bulk`.
 
-One rate serves for both directions, because a round trip does not tell which of them has the queue.
+One rate applies to both directions, because a round trip does not show which one has the queue.
 The node publishes the rate (see line_reports.py), and its neighbours keep to their share of it.
 """
 
@@ -44,59 +49,63 @@ from priomon_core.line_reports import HEARSAY, MAX_RATE, LineReport, LineReports
 from priomon_core.messages import decode_age, encode_age
 from priomon_core.replica import Replica
 
-DATAGRAM_OVERHEAD = UDP_IPV4_HEADERS + SEAL_OVERHEAD  # bytes that are counted beside each message
-TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is no sign of congestion
+DATAGRAM_OVERHEAD = UDP_IPV4_HEADERS + SEAL_OVERHEAD  # bytes counted in addition to each message
+TYPICAL_DATAGRAM = 200  # bytes; waiting behind one of these is not a sign of congestion
 
+# Detecting a queue
 TARGET_DELAY_NS = SECOND // 4  # more queueing delay than this means congestion
-# The round trip without queues, until a shorter one was measured.
-FIRST_DISTANCE_NS = SECOND * 2 // 5
-# The longest round trip that distance can explain; a geostationary satellite takes 0.6 s.
-MAX_DISTANCE_NS = SECOND
-LATE_ECHOES = 3  # in a row, that prove a queue in front of the node's own line
-MAX_JITTER_NS = SECOND * 5 // 4  # the longest round trip that varying latency explains
-STEADY_ECHOES = 4  # late ones with about the same round trip, which prove a short queue
-BLOCKED_ECHOES = 4  # in a row without an answer, after which a node holds back even without proof
-PEER_SAMPLE = 5  # answers from which a node judges whether slow lines are common
-MIN_PEER_SAMPLE = 3
-# After the first limit, until a node has found its rate and heard of other slow lines.
-SETTLE_NS = 15 * SECOND
-MAX_UNCONFIRMED = 32  # echoes without an answer in time that are remembered
-# Without any message, after which a node is cut off rather than blocked.
-MAX_SILENCE_NS = 15 * SECOND
-# If no echo returns for so long, the node is cut off or alone, and a limit would not help.
-MAX_CHECK_NS = 30 * SECOND
-# Between two checks; the pause grows fourfold while they find nothing.
-MIN_REST_NS, MAX_REST_NS = 4 * SECOND, 64 * SECOND
-SERIOUS_REST_NS = 2 * SECOND  # the same while a node is suspected
-# Calm time that ends a limit; it grows whenever the limit comes back.
-MIN_HOLD_NS, MAX_HOLD_NS = 120 * SECOND, 1920 * SECOND
+INITIAL_BASE_DELAY_NS = SECOND * 2 // 5  # the round trip without queues, until one is shorter
+MAX_BASE_DELAY_NS = SECOND  # that distance can explain; a geostationary satellite takes 0.6 s
+MAX_JITTER_NS = SECOND * 5 // 4  # the longest round trip that varying latency can explain
+LATE_ECHOES = 3  # in a row prove a queue at the node's own line
+STEADY_ECHOES = 4  # late echoes with about the same round trip prove a short queue
+BLOCKED_ECHOES = 4  # unanswered in a row make a node hold back even without proof
+MAX_UNCONFIRMED = 32  # late or unanswered echoes that a node remembers
+MAX_SILENCE_NS = 15 * SECOND  # without any message, after which a node is cut off, not blocked
+MAX_CHECK_NS = 30 * SECOND  # without an answer, after which a limit would not help
+MIN_CHECK_PAUSE_NS = SECOND  # the pause grows fourfold whenever a check finds nothing
+MAX_CHECK_PAUSE_NS = 64 * SECOND
+SUSPICION_CHECK_PAUSE_NS = 2 * SECOND  # the pause while a node is suspected
 
-# After the first limit, in which the queues of other nodes still cause delays, so that it falls
-# only a little.
-DRAIN_NS = 30 * SECOND
+# Adjusting the rate
 MIN_RATE = 150  # bytes per second
 START_FACTOR = 0.7  # the first limit, as a share of the rate that was arriving
-MIN_DECREASE_FACTOR, MAX_DECREASE_FACTOR = 0.5, 0.85  # the longer the queue, the smaller the factor
-# Per echo; the step grows with every echo in a row that returns in time.
-MIN_INCREASE, MAX_INCREASE = 0.04, 0.25
+MIN_DECREASE_FACTOR = 0.5  # for a long queue
+MAX_DECREASE_FACTOR = 0.85  # for a short queue
+MIN_INCREASE = 0.04  # per echo; the step grows with each timely echo in a row
+MAX_INCREASE = 0.25
 CAPACITY_SHARE = 0.95  # of the measured capacity, above which the limit does not rise
-LINK_SHARE = 0.8  # of the rate, for the links of the tree together
-BULK_SHARE = 0.3  # of a slow peer's rate, for the bulk messages of any one node
+DRAIN_NS = 30 * SECOND  # after the first limit, in which other nodes' queues still cause delays
+MIN_HOLD_NS = 120 * SECOND  # of not needing a limit ends it; this grows whenever it comes back
+MAX_HOLD_NS = 1920 * SECOND
 
-MAX_BACKLOG_NS = SECOND  # a node that is further ahead of its rate sends only what cannot wait
-MAX_DEBT_NS = 3 * SECOND  # it is never counted as further ahead than this
+# Sharing the rate
+LINK_SHARE = 0.8  # for the ordinary updates of all tree links together
+BULK_SHARE = 0.3  # of a slow line, for the bulk messages of any one node
+MAX_BACKLOG_NS = SECOND  # with a longer backlog, bulk messages get no more than BULK_SHARE
+MAX_DEBT_NS = 3 * SECOND  # the longest backlog that is counted
 WINDOW_NS = 5 * SECOND  # over which throughput is measured
-MEMORY_NS = 35 * SECOND  # for which a backlog counts in the status
+
+# Comparing this node with its peers
+MAX_PEER_SAMPLE = 5  # recent answers from which a node judges whether slow lines are common
+MIN_PEER_SAMPLE = 3
+SETTLE_NS = 15 * SECOND  # after the first limit, until a node knows its rate and those of others
+
+# Failure detection
 ROUND_TRIP_TTL_NS = 60 * SECOND
 MAX_ANSWER_TIME_NS = 4 * SECOND
+SLOW_JOIN_NS = SECOND  # a join that takes longer suggests an overloaded seed
+HEARSAY_SUSPICION_FACTOR = 2.0
 MAX_SUSPICION_FACTOR = 6.0
 MAX_BLOCKED_SUSPICION_FACTOR = 15.0
-SLOW_JOIN_NS = SECOND
+
+# The status that users see
+STATUS_MEMORY_NS = 35 * SECOND  # for which a backlog stays in the status
 CRITICAL_DEADLINE_NS = 5 * SECOND  # a line on which a critical update waits longer is overloaded
 
 
 class State(Enum):
-    """The states of a node's congestion control; the top of this file has the transitions."""
+    """The states of congestion control. The module docstring lists the transitions."""
 
     OPEN = "open"
     CHECKING = "checking"
@@ -104,7 +113,7 @@ class State(Enum):
 
 
 class Meter:
-    """Counts the bytes that cross a line in one direction. All times are in ns."""
+    """A counter of the bytes that cross a line in one direction. All times are in ns."""
 
     def __init__(self, now: int) -> None:
         self._started_at = now
@@ -113,17 +122,16 @@ class Meter:
         self._recent: deque[tuple[int, int]] = deque()
 
     def count(self, size: int, rate: float, now: int) -> None:
-        """Count a datagram against a rate in bytes per second (0: no limit)."""
+        """Count a datagram against a rate in bytes per second, where 0 means no limit."""
         self._recent.append((now, size))
         while now - self._recent[0][0] > WINDOW_NS:
             self._recent.popleft()
         if rate:
-            self.busy_until = min(
-                max(self.busy_until, now) + int(size * SECOND / rate), now + MAX_DEBT_NS
-            )
+            done_at = max(self.busy_until, now) + int(size * SECOND / rate)
+            self.busy_until = min(done_at, now + MAX_DEBT_NS)
 
     def backlog(self, now: int) -> int:
-        """Return how far the traffic is ahead of the rate."""
+        """Return how long the line still needs for the counted datagrams."""
         return max(0, self.busy_until - now)
 
     def throughput(self, now: int) -> float:
@@ -132,36 +140,39 @@ class Meter:
         return sum(size for at, size in self._recent if now - at <= window) * SECOND / window
 
 
-def _senders(links: int) -> float:
-    """Return into how many shares a rate is divided.
+def _share_count(links: int) -> float:
+    """Return the number of shares into which a node with `links` neighbours divides its rate.
 
-    The link to the parent carries only the news from below, so it counts half.
+    The link to the parent carries only the updates of the subtree, so it counts half.
     """
     return max(links - 0.5, 1)
 
 
-def _unknown(peer: Any) -> int | None:
+def _no_key(peer: Any) -> int | None:
     return None
 
 
 class Congestion(Activity):
-    """The rate of the node that owns `replica`, and what follows from it and from the rates of
-    other nodes. All times are in ns.
+    """A node's rate limit, and what follows from it and from the limits of other nodes.
 
-    `rate` is in bytes per second, and 0 unless the `state` is LIMITED. `reports` are those of all
-    slow lines. `neighbours` are the keys of the nodes that share the rate; the strategy sets them.
-    `key_at` returns the key of the node at a peer; the node sets it. Unless the object `is_active`,
-    there is neither a limit nor a check nor a report, and callers can skip it.
+    All times are in ns.
+
+    Attributes:
+        rate: The limit in bytes per second, or 0 unless `state` is LIMITED.
+        reports: The reports of all slow lines.
+        neighbours: The keys of the nodes that share the rate. The strategy sets them.
+        key_at: Returns the key of the node at a peer. The node sets it.
+        is_active: False while there is no limit, check or report, so callers can skip the object.
     """
 
     def __init__(self, replica: Replica) -> None:
+        super().__init__()
         self.state = State.OPEN
         self.rate = 0
         self.is_enabled = False
-        self.is_active = False
         self.reports = LineReports()
         self.neighbours: list[int] = []
-        self.key_at: Callable[[Any], int | None] = _unknown
+        self.key_at: Callable[[Any], int | None] = _no_key
         self.limited_at = 0
         self._replica = replica
         self._sent = self._received = _IDLE
@@ -172,19 +183,19 @@ class Congestion(Activity):
 
         # Checks
         self._checked_at = -NEVER
-        self._rest = MIN_REST_NS // 4
+        self._check_pause = MIN_CHECK_PAUSE_NS
 
         # Delay
-        self._shortest_round_trip = FIRST_DISTANCE_NS
+        self._shortest_round_trip = INITIAL_BASE_DELAY_NS
         self._distance = 0  # a round trip that turned out to be no queue
         self._round_trips: list[int] = []  # the last three
         self._measured_at = 0
         self._late: list[int] = []  # the round trips of the late echoes since the last decision
-        # When the echoes since then were sent; none of them has returned in time.
+        # The send times of the echoes since the last decision that have not returned in time.
         self._unconfirmed: list[int] = []
-        self._decided_at = 0  # an echo that was sent earlier says nothing new
+        self._decided_at = 0  # echoes sent before this time are ignored
         self._stalled_at = 0
-        self._heard_at = 0
+        self._received_at = 0
         self._join_began_at = NEVER
         self._slow_join_at = -NEVER
         self._clear_at = -NEVER  # when an echo last returned in time
@@ -194,10 +205,10 @@ class Congestion(Activity):
         self._decreases: list[int] = []
         self._echoes_in_time = 0
         self._capacity = 0  # the highest rate at which two datagrams have arrived back to back
-        # Up to this rate the line is known to cope, so the limit rises quickly.
+        # The line is known to carry this rate, so below it the limit rises quickly.
         self._fast_below = 0.0
         self._needed_at = 0  # when the limit last had an effect, or a queue was seen
-        self._hold = MIN_HOLD_NS
+        self._hold_time = MIN_HOLD_NS
 
         # Status
         self._held_back_at = -NEVER
@@ -210,17 +221,23 @@ class Congestion(Activity):
     def note_trouble(self, now: int, is_serious: bool = False) -> None:
         """Start a check because a datagram was lost or late, unless one has just found nothing.
 
-        A suspicion `is_serious`.
+        Set `is_serious` for a suspicion, which shortens the pause between checks.
         """
         if self.state is not State.OPEN or not self.is_enabled:
             return
         if self._replica.pace(self._replica.key):
             return  # a node with a data budget sends little anyway, and cannot afford echoes
-        if now - self._checked_at >= (SERIOUS_REST_NS if is_serious else self._rest):
-            self.state, self.is_active = State.CHECKING, True
-            self._sent, self._received = Meter(now), Meter(now)
+        pause = SUSPICION_CHECK_PAUSE_NS if is_serious else self._check_pause
+        if now - self._checked_at >= pause:
+            self.state = State.CHECKING
+            self.is_active = True
             self._checked_at = now
-            self._forget_evidence(now)
+            self._reset_meters(now)
+            self._forget_echoes(now)
+
+    def _reset_meters(self, now: int) -> None:
+        self._sent = Meter(now)
+        self._received = Meter(now)
 
     def note_joining(self, now: int) -> None:
         """Record that a message arrived while this node knew no other node.
@@ -234,35 +251,30 @@ class Congestion(Activity):
 
     @property
     def unanswered(self) -> int:
-        """The number of echoes in a row that have not returned in time, or not yet."""
+        """The number of consecutive echoes that were late, lost or are still in flight."""
         return len(self._unconfirmed)
 
     def needs_counting(self) -> bool:
-        """Return whether the node has to count its messages.
+        """Return whether the node must count its messages.
 
-        Most checks end with their first echo, and need no throughput.
+        Most checks end with their first echo, and do not need the throughput.
         """
-        return bool(self.rate or self.reports.limited) or (
-            self.state is State.CHECKING and len(self._unconfirmed) > 1
-        )
+        if self.rate or self.reports.limited:
+            return True
+        return self.state is State.CHECKING and len(self._unconfirmed) > 1
 
     def is_clear(self, now: int) -> bool:
-        """Return whether the node has no limit, and an echo has just shown that its line has no
-        queue.
-        """
+        """Return whether the node has no limit, and a recent echo met no queue."""
         return not self.rate and now - self._clear_at < WINDOW_NS
 
     def note_echo(self, now: int) -> None:
-        """Note that a measuring echo was sent."""
+        """Record that a measuring echo was sent."""
         self._unconfirmed = [*self._unconfirmed[-MAX_UNCONFIRMED:], now]
         if self.state is State.CHECKING and len(self._unconfirmed) == 2:  # see `needs_counting`
-            self._sent, self._received = Meter(now), Meter(now)
+            self._reset_meters(now)
 
     def note_round_trip(self, sent_at: int, now: int) -> int:
-        """Take the measurement of an echo that has returned.
-
-        Returns how many more echoes should confirm it at once.
-        """
+        """Record an answered echo, and return how many more to send now to confirm a delay."""
         round_trip = now - sent_at
         if sent_at < self._stalled_at:
             return 0
@@ -276,24 +288,22 @@ class Congestion(Activity):
             return 0
         if not is_late:
             self._clear_at = now
-            self._forget_evidence(sent_at)
+            self._forget_echoes(sent_at)
             if self.state is State.CHECKING:
                 self._open(now)
             else:
                 self._increase(now)
             return 0
         self._late.append(round_trip)
-        self._weigh_evidence(now)
+        self._react_to_late_echoes(now)
         if not self._late:
             return 0
         return max(LATE_ECHOES - len(self._unconfirmed), 0)
 
     def note_stall(self, now: int) -> None:
-        """Disregard the echoes that are under way, because this node itself did not run for a
-        while.
-        """
+        """Ignore the echoes in flight, because this node itself did not run for a while."""
         self._stalled_at = now
-        self._forget_evidence(now)
+        self._forget_echoes(now)
 
     def count_sent(self, size: int, now: int) -> None:
         """Count a message of `size` bytes that the node sends."""
@@ -301,19 +311,18 @@ class Congestion(Activity):
             self._sent.count(size + DATAGRAM_OVERHEAD, self.rate, now)
 
     def count_received(self, size: int, now: int) -> None:
-        """Count a message of `size` bytes that has arrived."""
-        if self.state is not State.OPEN:
-            if now > self._heard_at:
-                self._capacity = max(
-                    self._capacity, (size + DATAGRAM_OVERHEAD) * SECOND // (now - self._heard_at)
-                )
-            self._heard_at = now
-            self._received.count(size + DATAGRAM_OVERHEAD, self.rate, now)
+        """Count a received message of `size` bytes, and update the estimate of the capacity."""
+        if self.state is State.OPEN:
+            return
+        size += DATAGRAM_OVERHEAD
+        gap = now - self._received_at
+        if gap > 0:
+            self._capacity = max(self._capacity, size * SECOND // gap)
+        self._received_at = now
+        self._received.count(size, self.rate, now)
 
     def note_backlog(self, key: int, waited: int, now: int, critical_waited: int = 0) -> None:
-        """Note how long the oldest update to or from the node `key` has been waiting for a rate; 0
-        if none is waiting.
-        """
+        """Record how long the oldest update to or from the node `key` has waited; 0 if none has."""
         self._backlogs[key] = waited, now
         if self.state is State.LIMITED and waited:
             self._held_back_at = self._needed_at = now
@@ -321,46 +330,46 @@ class Congestion(Activity):
                 self._overloaded_at = now
 
     def expire(self, now: int) -> None:
-        """Drop what is out of date, and end a limit that is no longer needed.
-
-        Called once a round while `is_active`.
-        """
-        self._weigh_evidence(now)
-        if (
-            self.state is State.CHECKING
-            and now - self._checked_at > MAX_CHECK_NS
-            and not self.is_blocked(now)
-        ):
+        """Drop stale data, and end an unneeded limit. Called once per round while `is_active`."""
+        self._react_to_late_echoes(now)
+        has_timed_out = self.state is State.CHECKING and now - self._checked_at > MAX_CHECK_NS
+        if has_timed_out and not self.is_blocked(now):
             self._open(now)
-        if self.state is State.LIMITED and now - self._needed_at > self._hold:
-            self._hold = min(4 * self._hold, MAX_HOLD_NS)
+        if self.state is State.LIMITED and now - self._needed_at > self._hold_time:
+            self._hold_time = min(4 * self._hold_time, MAX_HOLD_NS)
             self._open(now)
         self.reports.expire(now)
         self._bulk_to = {key: meter for key, meter in self._bulk_to.items() if meter.backlog(now)}
-        self._backlogs = {
-            key: entry for key, entry in self._backlogs.items() if now - entry[1] < MEMORY_NS
-        }
+        for key, (_, noted_at) in list(self._backlogs.items()):
+            if now - noted_at >= STATUS_MEMORY_NS:
+                del self._backlogs[key]
         self.is_active = self.state is not State.OPEN or bool(self.reports)
 
     def add_report(self, report: LineReport, now: int) -> bool:
-        """Take a report about the line of a known node. Returns whether it is news."""
+        """Store a report about the line of a known node, and return whether it is new."""
         if self._replica.known(report.key) is None:
             return False
         self.is_active = True
         return self.reports.add(report, now)
 
     def note_slow_suspect(self, key: int, now: int) -> None:
-        """Report a node that is still heard but does not refute a suspicion.
+        """Guess that a suspect is slow, because it still sends but has not refuted the suspicion.
 
-        Its queues may be so long that it cannot say so in time.
+        Its queues may be so long that it cannot report its own limit in time.
         """
-        if self.is_enabled and not self.rate and self.are_slow_lines_rare():
-            self.add_report(
-                LineReport(
-                    key, HEARSAY, 2 * MIN_RATE, 1, encode_age(MAX_ANSWER_TIME_NS), 0, False, False
-                ),
-                now,
-            )
+        if not self.is_enabled or self.rate or not self.are_slow_lines_rare():
+            return
+        guess = LineReport(
+            key=key,
+            number=HEARSAY,
+            rate=2 * MIN_RATE,
+            links=1,
+            round_trip=encode_age(MAX_ANSWER_TIME_NS),
+            behind=0,
+            is_bottleneck=False,
+            is_overloaded=False,
+        )
+        self.add_report(guess, now)
 
     # Transitions
 
@@ -373,16 +382,16 @@ class Congestion(Activity):
             target += min(2 * TYPICAL_DATAGRAM * SECOND // self.rate, 2 * TARGET_DELAY_NS)
         return self._queueing_delay(round_trip) > target
 
-    def _overdue(self, now: int) -> int:
+    def _count_overdue(self, now: int) -> int:
         """Return how many echoes in a row are late or lost."""
         return sum(self._is_late(now - sent_at) for sent_at in self._unconfirmed)
 
-    def _weigh_evidence(self, now: int) -> None:
+    def _react_to_late_echoes(self, now: int) -> None:
         """Lower the rate if enough echoes were late.
 
         A full queue also drops echoes, so lost ones count, but never by themselves.
         """
-        if not self._late or self._overdue(now) < LATE_ECHOES:
+        if not self._late or self._count_overdue(now) < LATE_ECHOES:
             return
         if self.state is State.CHECKING and self._exceeds_jitter():
             self._limit(now)
@@ -390,34 +399,33 @@ class Congestion(Activity):
             self._decrease(now)
 
     def _exceeds_jitter(self) -> bool:
-        """Return whether the late echoes look like a full queue: their delay is very long, or it is
-        steady.
-
-        Jitter is neither.
-        """
+        """Return whether the delays are very long or steady, unlike those of jitter."""
         if max(self._late) > MAX_JITTER_NS:
             return True
         recent = self._late[-STEADY_ECHOES:]
         return len(recent) == STEADY_ECHOES and 4 * min(recent) > 3 * max(recent)
 
-    def _forget_evidence(self, until: int) -> None:
+    def _forget_echoes(self, until: int) -> None:
         self._late.clear()
         self._unconfirmed = [sent_at for sent_at in self._unconfirmed if sent_at > until]
 
     def _open(self, now: int) -> None:
-        self.state, self.rate = State.OPEN, 0
+        self.state = State.OPEN
+        self.rate = 0
         self.is_active = bool(self.reports)
         self._sent = self._received = _IDLE
         self._checked_at = now
-        self._rest = min(4 * self._rest, MAX_REST_NS)
+        self._check_pause = min(4 * self._check_pause, MAX_CHECK_PAUSE_NS)
 
     def _limit(self, now: int) -> None:
         """Set the first limit.
 
-        What was sent may be many times what the line carries, but what has arrived did fit.
+        It follows the received traffic, which did fit the line. The sent traffic may be many times
+        too much.
         """
-        self.state, self.limited_at = State.LIMITED, now
-        self._rest = MIN_REST_NS // 4
+        self.state = State.LIMITED
+        self.limited_at = now
+        self._check_pause = MIN_CHECK_PAUSE_NS
         self._decreases.clear()
         self._peers_limited.clear()  # the peers may be about to set limits too
         arrived = self._received.throughput(now)
@@ -426,6 +434,7 @@ class Congestion(Activity):
         self._echoes_in_time = 0
 
     def _decrease(self, now: int) -> None:
+        """Lower the rate after late echoes, or end the limit if distance explains the delay."""
         round_trip = min(self._late)
         if self._is_distance(round_trip):
             self._distance = round_trip
@@ -433,13 +442,12 @@ class Congestion(Activity):
             return
         if self.rate == MIN_RATE:
             self._overloaded_at = now
-        factor = max(
-            MAX_DECREASE_FACTOR - self._queueing_delay(round_trip) / (8 * SECOND),
-            MIN_DECREASE_FACTOR,
-        )
+        factor = MAX_DECREASE_FACTOR - self._queueing_delay(round_trip) / (8 * SECOND)
+        factor = max(factor, MIN_DECREASE_FACTOR)
         if self._decreases and round_trip < self._decreases[-1] * 3 // 4:
             factor = 1.0  # the queue is already draining
         rate = factor * self.rate
+        # The delay may be the peers', so go down only a little.
         if now - self.limited_at < DRAIN_NS:
             rate = max(rate, min(self._fast_below * 3 / 4, self.rate))
         elif not self._decreases:
@@ -448,53 +456,48 @@ class Congestion(Activity):
         self._echoes_in_time = 0
 
     def _is_distance(self, round_trip: int) -> bool:
-        """Return whether the round trip has stayed the same through several decreases, which a
-        queue would not do.
-        """
+        """Return whether several decreases have not changed the round trip."""
         round_trips = [*self._decreases[-3:], round_trip]
         is_steady = max(round_trips) - min(round_trips) < TARGET_DELAY_NS // 2
-        return len(round_trips) > 3 and is_steady and round_trip <= MAX_DISTANCE_NS
+        return len(round_trips) > 3 and is_steady and round_trip <= MAX_BASE_DELAY_NS
 
     def _set_lower_rate(self, rate: float, now: int) -> None:
         self.rate = max(int(rate), MIN_RATE)
         self._decreases = [*self._decreases[-2:], min(self._late)]
-        self._forget_evidence(now)
+        self._forget_echoes(now)
         self._decided_at = self._needed_at = now
 
     def _increase(self, now: int) -> None:
         """Raise the rate if it is in use.
 
-        A rate that is not in use has not been tested, so it must not grow (RFC 7661).
+        An unused rate is untested, and must not grow (RFC 7661).
         """
         self._decreases.clear()
         throughput = max(self._sent.throughput(now), self._received.throughput(now))
-        if 2 * throughput > self.rate or (
-            now - self._held_back_at < WINDOW_NS and 4 * throughput > self.rate
-        ):
-            self._echoes_in_time += 1
-            step = (
-                MAX_INCREASE
-                if self.rate < self._fast_below
-                else min(MIN_INCREASE * self._echoes_in_time, MAX_INCREASE)
-            )
-            ceiling = max(self.rate, int(CAPACITY_SHARE * self._capacity))
-            self.rate = min(int(self.rate * (1 + step)), ceiling, MAX_RATE)
+        was_held_back = now - self._held_back_at < WINDOW_NS
+        if throughput <= self.rate / (4 if was_held_back else 2):
+            return
+        self._echoes_in_time += 1
+        step = MAX_INCREASE
+        if self.rate >= self._fast_below:
+            step = min(MIN_INCREASE * self._echoes_in_time, MAX_INCREASE)
+        ceiling = max(self.rate, int(CAPACITY_SHARE * self._capacity))
+        self.rate = min(int(self.rate * (1 + step)), ceiling, MAX_RATE)
 
-    # What may be sent
+    # Sending
 
     def backlog(self, now: int) -> int:
-        """Return how far the node is ahead of its rate with what it has sent."""
+        """Return how long the line still needs, at the node's rate, for what has been sent."""
         return max(self._sent.busy_until, self._reserved_until, now) - now
 
     def reserve_line(self, size: int, now: int) -> None:
-        """Add a message to the `backlog` right away.
+        """Add a message to the `backlog` immediately.
 
-        `count_sent` sees it only after the current input has been handled.
+        `count_sent` sees the message only after the node has handled the current input.
         """
         if self.rate:
-            self._reserved_until = (
-                now + self.backlog(now) + (size + DATAGRAM_OVERHEAD) * SECOND // self.rate
-            )
+            duration = (size + DATAGRAM_OVERHEAD) * SECOND // self.rate
+            self._reserved_until = now + self.backlog(now) + duration
 
     def has_room(self, peer: Any, now: int) -> bool:
         """Return whether to start an exchange that can wait, such as a comparison.
@@ -506,31 +509,29 @@ class Congestion(Activity):
         return self._bulk_backlog(peer, now) < MAX_BACKLOG_NS // 4 and not self.is_blocked(now)
 
     def is_blocked(self, now: int) -> bool:
-        """Return whether the node still hears others while its echoes do not return, as happens
-        behind a long, full queue.
+        """Return whether the node receives messages while its echoes go unanswered.
 
-        The first answer may take many seconds then. Until it proves or disproves congestion, the
-        node does not add to the queue needlessly.
+        That happens behind a long, full queue, where the first answer may take many seconds. Until
+        that answer proves or disproves congestion, the node sends only what is necessary.
         """
         if self.state is State.OPEN or not self._unconfirmed:
             return False
-        if self._heard_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
+        if self._received_at < max(self._unconfirmed[0] + SECOND, now - MAX_SILENCE_NS):
             return False  # the node is cut off altogether
-        # So random loss is the likelier cause.
-        was_clear = self.state is State.CHECKING and now - self._clear_at < 3 * MAX_REST_NS
-        return self._overdue(now) >= (2 * BLOCKED_ECHOES if was_clear else BLOCKED_ECHOES)
+        # If the line was clear recently, random loss is the likelier cause.
+        was_clear = self.state is State.CHECKING and now - self._clear_at < 3 * MAX_CHECK_PAUSE_NS
+        return self._count_overdue(now) >= (2 * BLOCKED_ECHOES if was_clear else BLOCKED_ECHOES)
 
-    def room_for(self, peer: Any, now: int) -> int:
-        """Return how many bytes a bulk message to a peer should have at most: half a second of the
-        slower line, or `NO_LIMIT`.
-        """
+    def max_bulk_bytes(self, peer: Any) -> int:
+        """Return the size limit for a bulk message: half a second of the slower line, if any."""
         rate = self.line_rate(self.key_at(peer))
         return rate // 2 if rate else NO_LIMIT
 
     def admit_bulk(self, peer: Any, size: int, now: int) -> bool:
-        """Return whether a bulk message of `size` bytes may be sent.
+        """Return whether a bulk message of `size` bytes may be sent, and if so, count it.
 
-        If so, it counts against the peer's rate.
+        Bulk messages get `BULK_SHARE` even on a full line. Otherwise peers would repeat their
+        unanswered requests forever, and keep the line full.
         """
         key = self.key_at(peer)
         if key is None:
@@ -539,11 +540,10 @@ class Congestion(Activity):
             return False
         if self._sent.backlog(now) > MAX_BACKLOG_NS and self._bulk_sent.backlog(now):
             return False
-        self._bulk_sent.count(size + DATAGRAM_OVERHEAD, self.rate * BULK_SHARE, now)
-        if rate := self.rate_of(key):
-            self._bulk_to.setdefault(key, Meter(now)).count(
-                size + DATAGRAM_OVERHEAD, rate * BULK_SHARE, now
-            )
+        size += DATAGRAM_OVERHEAD
+        self._bulk_sent.count(size, self.rate * BULK_SHARE, now)
+        if peer_rate := self.rate_of(key):
+            self._bulk_to.setdefault(key, Meter(now)).count(size, peer_rate * BULK_SHARE, now)
         return True
 
     def _bulk_backlog(self, peer: Any, now: int) -> int:
@@ -557,32 +557,27 @@ class Congestion(Activity):
         return 0 if report is None else report.rate
 
     def is_slow(self, peer: Any) -> bool:
-        """Return whether the way to a peer crosses a line with a limit."""
+        """Return whether this node or the peer has a limit."""
         return bool(self.rate or self.rate_of(self.key_at(peer)))
 
     def link_rate(self, key: int) -> int:
-        """Return the bytes per second for the link to a neighbour: the smaller share of the two
-        lines, or 0 if neither has a limit.
-        """
+        """Return a link's share of the slower line in bytes per second, or 0 without a limit."""
         shares = []
         if self.rate:
-            shares.append(self.rate / _senders(len(self.neighbours)))
+            shares.append(self.rate / _share_count(len(self.neighbours)))
         if (report := self.reports.limited.get(key)) is not None:
-            shares.append(report.rate / _senders(report.links))
+            shares.append(report.rate / _share_count(report.links))
         return max(int(LINK_SHARE * min(shares)), 1) if shares else 0
 
     def line_rate(self, key: int | None) -> int:
-        """Return the limit of the slower of this node's line and another node's, or 0 if neither
-        has one.
-        """
+        """Return the lower of this node's limit and another node's, or 0 if neither has one."""
         peer_rate = self.rate_of(key)
         if self.rate and peer_rate:
             return min(self.rate, peer_rate)
         return self.rate or peer_rate
 
     def critical_rate_to(self, key: int) -> int:
-        """Return the bytes per second of critical updates that a neighbour can receive from this
-        node, or 0 if it has no limit.
+        """Return the rate at which a neighbour can receive critical updates, or 0 for any.
 
         This is more than an equal share, because a node's neighbours rarely all have critical
         updates at once.
@@ -592,53 +587,44 @@ class Congestion(Activity):
             return 0
         return max(int(LINK_SHARE * report.rate / max(report.links / 2, 1)), 1)
 
-    # What follows for the tree and for failure detection
+    # Advice for the tree and for failure detection
 
     def are_slow_lines_rare(self) -> bool:
-        """Return whether most nodes have no limit, so that they can take over the work of the
-        others.
+        """Return whether most nodes have no limit, and can take over the work of the others.
 
-        Where many have one, their reports spread slowly. The peers that have answered echoes lately
-        show it sooner.
+        If many nodes have a limit, their reports spread slowly. The peers that have recently
+        answered echoes reveal it sooner.
         """
-        return 3 * len(self.reports.limited) <= self._replica.roster_size and 2 * sum(
-            self._peers_limited
-        ) <= len(self._peers_limited)
+        if 3 * len(self.reports.limited) > self._replica.roster_size:
+            return False
+        return 2 * sum(self._peers_limited) <= len(self._peers_limited)
 
     def is_slower_than_peers(self, now: int) -> bool:
-        """Return whether this node has had a limit for a while, and the peers that it has sampled
-        since then have none.
-        """
+        """Return whether this node has had a limit for a while, and its sampled peers have none."""
         if not self.rate or now - self.limited_at < SETTLE_NS:
             return False
-        return len(self._peers_limited) >= MIN_PEER_SAMPLE and 4 * sum(self._peers_limited) < len(
-            self._peers_limited
-        )
+        sampled = len(self._peers_limited)
+        return sampled >= MIN_PEER_SAMPLE and 4 * sum(self._peers_limited) < sampled
 
     def note_peer(self, key: int) -> None:
-        """Note whether a random peer that has just answered has a limit."""
-        self._peers_limited = [*self._peers_limited[1 - PEER_SAMPLE :], self.rate_of(key) > 0]
+        """Record whether a random peer that has just answered has a limit."""
+        self._peers_limited = [*self._peers_limited[1 - MAX_PEER_SAMPLE :], self.rate_of(key) > 0]
 
     def round_trip(self, now: int) -> int:
-        """Return the usual round trip to other nodes, or 0 if it was not measured lately."""
+        """Return the typical round trip to other nodes, or 0 if none was measured recently."""
         if not self._round_trips or now - self._measured_at > ROUND_TRIP_TTL_NS:
             return 0
         return median_low(self._round_trips)
 
     def answer_time(self, key: int, now: int) -> int:
-        """Return how long a healthy node may take to answer this one, or 0 if nothing is known
-        about that.
-        """
-        expected = self.round_trip(now)
-        if self.is_blocked(now):
-            expected = MAX_ANSWER_TIME_NS
+        """Return how long the healthy node `key` may take to answer, or 0 if that is unknown."""
+        expected = MAX_ANSWER_TIME_NS if self.is_blocked(now) else self.round_trip(now)
+        transmission = 3 * TYPICAL_DATAGRAM * SECOND  # divided by a rate, this gives a time
         if self.rate:
-            expected += 3 * TYPICAL_DATAGRAM * SECOND // self.rate
-        if (report := self.reports.limited.get(key)) is not None:
-            expected = max(
-                expected,
-                decode_age(report.round_trip) + 3 * TYPICAL_DATAGRAM * SECOND // report.rate,
-            )
+            expected += transmission // self.rate
+        report = self.reports.limited.get(key)
+        if report is not None:
+            expected = max(expected, decode_age(report.round_trip) + transmission // report.rate)
         return min(expected, MAX_ANSWER_TIME_NS)
 
     def suspicion_factor(self, key: int, period: int, now: int) -> float:
@@ -650,36 +636,31 @@ class Congestion(Activity):
         factor = min(2 * self.answer_time(key, now) / period, MAX_SUSPICION_FACTOR)
         if self.reports.has_hearsay():
             # Slow lines are just being discovered, and the report on this one may not be here yet.
-            return max(factor, 2.0)
+            return max(factor, HEARSAY_SUSPICION_FACTOR)
         return factor
 
-    # What people are shown
+    # The status that users see
 
     def backlog_of(self, key: int) -> int:
-        """Return what `note_backlog` last noted for a node."""
+        """Return the waiting time that `note_backlog` last recorded for a node."""
         return self._backlogs.get(key, (0, 0))[0]
 
     def status(self, now: int) -> LineStatus:
         """Return the condition of this node's line."""
         if self.state is not State.LIMITED:
             return LineStatus()
-        is_overloaded = now - self._overloaded_at < MEMORY_NS
-        is_bottleneck = is_overloaded or now - self._held_back_at < MEMORY_NS
+        is_overloaded = now - self._overloaded_at < STATUS_MEMORY_NS
+        is_bottleneck = is_overloaded or now - self._held_back_at < STATUS_MEMORY_NS
         behind = max((waited for waited, _ in self._backlogs.values()), default=0)
         return LineStatus(self.rate, is_bottleneck, is_overloaded, behind)
 
     def slow_lines(self, now: int) -> dict[int, LineStatus]:
-        """Return the condition of every line that has a limit, by the key of its node.
-
-        This node's own is included.
-        """
-        reports = [report for report in self.reports.limited.values() if report.number != HEARSAY]
-        lines = {
-            report.key: report.status
-            for report in reports
-            if self._replica.known(report.key) is not None
-        }
-        lines.pop(self._replica.key, None)
+        """Return the status of every limited line, including this node's, by the node's key."""
+        lines = {}
+        for key, report in self.reports.limited.items():
+            is_confirmed = report.number != HEARSAY and key != self._replica.key
+            if is_confirmed and self._replica.known(key) is not None:
+                lines[key] = report.status
         if self.rate:
             lines[self._replica.key] = self.status(now)
         return lines

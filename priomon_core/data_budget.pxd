@@ -1,15 +1,15 @@
-# Types for data_budget.py, once it is compiled.
+# Cython type declarations for data_budget.py.
 
 cdef class TokenBucket:
-    cdef long long _most, _paid
-    cpdef bint has_token(self, long long pace, long long now) except -1
-    cpdef bint take(self, long long pace, long long now) except -1
+    cdef long long _capacity, _full_at
+    cpdef bint has_token(self, long long interval, long long now) except -1
+    cpdef bint take(self, long long interval, long long now) except -1
 
 cdef class RateLimit:
-    cdef long long _step, _last, _spare, _most
-    cpdef reset(self, long long most)
+    cdef long long _step, _sent_at, _limit, _used
+    cpdef reset(self, long long limit)
     cpdef bint try_acquire(self, long long now) except -1
 
 cdef class Backoff:
-    cdef long long _first, _wait, _next
-    cpdef bint try_now(self, long long longest, long long now) except -1
+    cdef long long _first, _pause, _next_at
+    cpdef bint try_now(self, long long max_pause, long long now) except -1

@@ -1,16 +1,17 @@
-"""How often a node with a data budget speaks with its neighbours.
+"""Send intervals for nodes with a monthly data budget, and small rate limiters.
 
-A node says in its description how many bytes a month it may spend. From that and the number of
-nodes everybody works out its *pace*: the time between two datagrams over one of its links, each
-way. Two neighbours keep to the slower pace of the two. So nobody has to ask, and a pace follows the
-cluster as it grows.
+A node announces in its description how many bytes per month it may use. From that and the size of
+the cluster, every node computes that node's *send interval*: the time between two datagrams on one
+of its links, in each direction. Two neighbours use the longer of their intervals. So no negotiation
+is needed, and the interval follows the cluster as it grows.
 
-The costs are those at the interface, in both directions. Over a link go two datagrams per pace, and
-news of each node cross it once. Where there are nodes without a budget, all others are leaves of
-the tree, and have one link. Else they have up to `METERED_LINKS`. `ROUTINE_SHARE` is the share of
-the budget for this. The rest is for alarms, which go at once, for repairs, newcomers and the dead.
+Costs are counted at the network interface, in both directions. In each interval, a link carries two
+datagrams and one update of every node. If any node is unmetered, the metered ones are leaves of the
+tree and have one link. Otherwise they have up to `METERED_LINKS`. This routine traffic gets
+`ROUTINE_SHARE` of the budget. The rest is for alarms, which are sent immediately, and for repairs,
+joins and deaths.
 
-`RateLimit` and `Backoff` also serve nodes without a budget.
+Nodes without a budget also use `RateLimit` and `Backoff`.
 """
 
 from __future__ import annotations
@@ -19,49 +20,49 @@ from math import ceil
 
 from priomon_core.config import SEAL_OVERHEAD, SECOND, UDP_IPV4_HEADERS
 
-ETHERNET_HEADER_BYTES = 14  # bytes of a frame's header
+ETHERNET_HEADER_BYTES = 14
 PACKET_OVERHEAD_BYTES = UDP_IPV4_HEADERS + ETHERNET_HEADER_BYTES + SEAL_OVERHEAD
 MONTH = 31 * 24 * 3600 * SECOND
-MAX_INTERVAL_NS = 100 * MONTH  # so that multiples of a pace are numbers of 64 bits
+MAX_INTERVAL_NS = 100 * MONTH  # so that multiples of an interval fit in 64 bits
 METERED_LINKS = 3
-EMPTY_PUSH_BYTES = 30  # bytes of a push without entries
-UPDATE_BYTES = 12  # bytes of the news of a node
+EMPTY_PUSH_BYTES = 30
+UPDATE_BYTES = 12  # a typical update of one node
 ROUTINE_SHARE = 0.6
-# That may leave at once, over a link and by a node itself.
-LINK_ALARM_BURST, OWN_ALARM_BURST = 100, 25
-CONTACT_BURST = 50  # that spread at once who has died
-REFILL_INTERVALS = 16  # paces until another one may
+LINK_ALARM_BURST = 100  # urgent pushes over one link
+OWN_ALARM_BURST = 25  # urgent pushes of a node's own alarms
+CONTACT_BURST = 50  # extra contacts that spread the news of a death
+REFILL_INTERVALS = 16  # send intervals in which a token bucket gains one token
 
 
 def send_interval(budget: int, nodes: int, metered: int) -> int:
-    """The pace (ns) of a node with a budget of so many bytes a month, in a cluster of `nodes`, of
-    which `metered` have a budget.
+    """Return the send interval in ns for a `budget` in bytes per month.
 
-    It is at most `MAX_INTERVAL_NS`, whatever a node says of itself.
+    The cluster has `nodes` nodes, of which `metered` have a budget. The result is at most
+    `MAX_INTERVAL_NS`, however small a budget a node announces.
     """
     return min(round(MONTH * _cost(nodes, metered) / budget), MAX_INTERVAL_NS)
 
 
 def budget_for(pace: int, nodes: int, metered: int) -> int:
-    """The smallest budget (bytes a month) that allows a pace (ns)."""
+    """Return the smallest budget, in bytes per month, that allows a send interval of `pace` ns."""
     return ceil(MONTH * _cost(nodes, metered) / pace)
 
 
 def _cost(nodes: int, metered: int) -> float:
-    """Bytes of the budget that a node needs per pace."""
-    return (
-        (max(min(nodes - 1, METERED_LINKS), 1) if metered == nodes else 1)
-        * (2 * (PACKET_OVERHEAD_BYTES + EMPTY_PUSH_BYTES) + nodes * UPDATE_BYTES)
-        / ROUTINE_SHARE
-    )
+    """Return how many bytes of its budget a node needs per send interval."""
+    links = 1
+    if metered == nodes:
+        links = max(min(nodes - 1, METERED_LINKS), 1)
+    bytes_per_link = 2 * (PACKET_OVERHEAD_BYTES + EMPTY_PUSH_BYTES) + nodes * UPDATE_BYTES
+    return links * bytes_per_link / ROUTINE_SHARE
 
 
 def throttle_factor(spent: float, share: float, budget: int) -> int:
-    """A node that has `spent` more bytes than its `share` of this month sends news with every n-th
-    pulse only. Returns n.
+    """Return n such that a node should send updates with only every n-th pulse.
 
-    With the others it sends a keepalive, which costs less than half. A node may be a day ahead,
-    because a start costs as much as hours.
+    The node has `spent` so many bytes this month, and `share` is what it was entitled to so far.
+    The other pulses carry a keepalive, which costs less than half as much. A node may be one day
+    ahead, because a start costs as much as several hours.
     """
     day = budget / 31
     if spent > share + 2 * day or spent > budget - day / 2:
@@ -70,68 +71,67 @@ def throttle_factor(spent: float, share: float, budget: int) -> int:
 
 
 class TokenBucket:
-    """Lets `most` urgent datagrams leave at once, and then one every `REFILL_INTERVALS` paces.
+    """A token bucket for urgent datagrams that holds `capacity` tokens.
 
-    A pace counts as a month at most.
+    It gains one token every `REFILL_INTERVALS` send intervals, counting at most a month for each.
     """
 
-    def __init__(self, most: int) -> None:
-        self._most = most
-        self._paid = 0  # when all that have left will be paid for (ns)
+    def __init__(self, capacity: int) -> None:
+        self._capacity = capacity
+        self._full_at = 0  # ns
 
-    def has_token(self, pace: int, now: int) -> bool:
-        """Whether one may leave now."""
-        return self._paid <= now + (self._most - 1) * REFILL_INTERVALS * min(pace, MONTH)
+    def has_token(self, interval: int, now: int) -> bool:
+        """Return whether a token is available."""
+        return self._full_at <= now + (self._capacity - 1) * REFILL_INTERVALS * min(interval, MONTH)
 
-    def take(self, pace: int, now: int) -> bool:
-        """Let one leave, if it may."""
-        left = self.has_token(pace, now)
-        if left:
-            self._paid = max(self._paid, now) + REFILL_INTERVALS * min(pace, MONTH)
-        return left
+    def take(self, interval: int, now: int) -> bool:
+        """Take a token, and return whether there was one."""
+        if not self.has_token(interval, now):
+            return False
+        self._full_at = max(self._full_at, now) + REFILL_INTERVALS * min(interval, MONTH)
+        return True
 
 
 class RateLimit:
-    """Lets a node send out of turn up to `most` times in a round.
+    """A limit on the extra sends in one round.
 
-    Each pause is `step` ns longer than the one before, so that the batches grow.
+    Each pause must be `step` ns longer than the previous one, so that the batches grow.
     """
 
-    def __init__(self, most: int, step: int) -> None:
+    def __init__(self, limit: int, step: int) -> None:
         self._step = step
-        self._last = 0  # when it did so last
-        self.reset(most)
+        self._sent_at = 0
+        self.reset(limit)
 
-    def reset(self, most: int) -> None:
-        """Begin a round."""
-        self._spare = self._most = most
+    def reset(self, limit: int) -> None:
+        """Start a round with `limit` sends."""
+        self._limit = limit
+        self._used = 0
 
     def try_acquire(self, now: int) -> bool:
-        """Whether the node may send now. A yes counts against the limit."""
-        if self._spare <= 0 or now - self._last < (self._most - self._spare) * self._step:
+        """Return whether the node may send now, and if so, count the send."""
+        if self._used >= self._limit or now - self._sent_at < self._used * self._step:
             return False
-        self._spare -= 1
-        self._last = now
+        self._used += 1
+        self._sent_at = now
         return True
 
 
 class Backoff:
-    """Exponential backoff: the first pause is `first` ns, and none exceeds `longest`.
-
-    It starts over after an idle time.
-    """
+    """Exponential backoff that starts with a pause of `first` ns, and resets after an idle time."""
 
     def __init__(self, first: int) -> None:
         self._first = first
-        self._wait = first
-        self._next = 0
+        self._pause = first
+        self._next_at = 0
 
-    def try_now(self, longest: int, now: int) -> bool:
-        """Whether to try now."""
-        if now < self._next:
+    def try_now(self, max_pause: int, now: int) -> bool:
+        """Return whether to try now, and if so, start the next pause."""
+        if now < self._next_at:
             return False
-        self._wait = (
-            self._first if now - self._next > 2 * self._first else min(self._wait * 3 // 2, longest)
-        )
-        self._next = now + self._wait
+        if now - self._next_at > 2 * self._first:
+            self._pause = self._first
+        else:
+            self._pause = min(self._pause * 3 // 2, max_pause)
+        self._next_at = now + self._pause
         return True

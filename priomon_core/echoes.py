@@ -1,11 +1,10 @@
-"""Connects a node's messages with its congestion control: measures round trips, spreads line
-reports, and enforces the rate.
+"""Round-trip measurement, the spreading of line reports, and the enforcement of the rate limit.
 
-An `Echo` is answered at once with another one that has the same number. Pings cannot serve for
-this, because an ack does not say which of several pings it answers. Echoes go to random peers,
-which mostly have empty queues, so the delay is that of the node's own line. A node sends them only
-while it checks its line, has a limit, or has reports to pass on, and only to nodes that speak
-format 3 of the wire.
+The receiver of an `Echo` answers immediately with another one that has the same number. Pings
+cannot serve this purpose, because an ack does not say which of several pings it answers. Echoes go
+to random peers, most of which have empty queues, so the delay is that of the node's own line. A
+node sends echoes only while it checks its line, has a limit, or has reports to forward, and only to
+nodes that support wire format 3.
 """
 
 from __future__ import annotations
@@ -39,26 +38,23 @@ from priomon_core.replica import Replica
 from priomon_core.strategy import Outbox, Peer, Receiver
 from priomon_core.table import varint_size
 
-ECHO_FORMAT = 3  # of the wire, from which on there are echoes
+ECHO_FORMAT = 3  # the first wire format with echoes
 MAX_REPORTS = 8  # in one echo
-MAX_PENDING = 32  # echoes whose answer is awaited
-CANDIDATES = 4  # random peers among which the target of an echo is chosen
-# Echoes that pass on hearsay or the end of a limit at once, because verdicts depend on them.
-HEARSAY_FANOUT = 3
-# Of a node's rate, for its own echoes; answering those of others takes about as much.
-ECHO_SHARE = 0.03
-ROUND_TRIPS_BETWEEN_ECHOES = 8  # at least, because the peers' lines may be slow, too
+MAX_PENDING = 32  # unanswered echoes that a node remembers
+TARGET_CANDIDATES = 4  # random peers from which the target of an echo is chosen
+HEARSAY_FANOUT = 3  # echoes that immediately spread a report that affects suspicion timeouts
+ECHO_SHARE = 0.03  # of a node's rate, for its own echoes; answering others takes about as much
+ROUND_TRIPS_BETWEEN_ECHOES = 8  # at least, because the peers' lines may be slow too
 MAX_ECHO_INTERVAL_NS = 5 * SECOND
-NOTIFY_EVERY_NS = 30 * SECOND  # a node with a limit sends each neighbour its report this often,
-NOTIFY_CHANGE = 1.25  # and whenever the neighbour's share has changed by this factor
+NOTIFY_EVERY_NS = 30 * SECOND  # how often a limited node sends its report to each neighbour
+NOTIFY_CHANGE = 1.25  # it also does so when the neighbour's share changes by this factor
 
 
 class Echo(Message):
-    """Asks for an immediate answer with the same `number` (0 to 255), or `is_answer`. Both carry
-    `reports`, in the order of their keys.
+    """A request for an immediate answer with the same `number` (0 to 255), or that answer.
 
-    `backlog` is how long the sender's oldest update for the recipient has been waiting, as an
-    `encode_age`, or 0 if none is waiting.
+    Both carry `reports`, sorted by key. `backlog` is how long the sender's oldest update for the
+    recipient has been waiting, encoded with `encode_age`, or 0 if none is waiting.
     """
 
     def __init__(
@@ -85,9 +81,7 @@ class Echo(Message):
 
 
 def is_bulk(message: Message) -> bool:
-    """Return whether a message may be dropped on a full line, because a later comparison makes up
-    for it.
-    """
+    """Return whether a message may be dropped on a full line, to be repeated by anti-entropy."""
     if message.probe:
         return False
     if isinstance(message, Delta):
@@ -96,9 +90,9 @@ def is_bulk(message: Message) -> bool:
 
 
 class LineMonitor(Receiver):
-    """Sends and answers the echoes of the node that owns `replica`.
+    """The part of a node that sends and answers echoes. All times are in ns.
 
-    `others(n)` returns up to n random live peers. Times are in ns.
+    `others(n)` returns up to n random live peers.
     """
 
     def __init__(
@@ -119,31 +113,44 @@ class LineMonitor(Receiver):
         self._pending: dict[int, tuple[Peer, int]] = {}
         self._measured_at = self._denied_at = -NEVER
         self._report: LineReport | None = None  # the last one about this node's own line
-        # The share that each neighbour was told, and when.
+        # The share that was last sent to each neighbour, and when.
         self._notified: dict[int, tuple[float, int]] = {}
 
     def round(self, now: int) -> None:
         """Send the echoes that are due.
 
-        Called once a round while the congestion control `is_active`.
+        Called once per round while congestion control is active.
         """
         congestion = self._congestion
         congestion.expire(now)
         self._publish_report(now)
         if now - self._measured_at >= self._echo_interval(now):
             self._measure(now)
-            # The first one has failed, and more decide sooner.
+            # Once the first echo has failed, send several to reach a decision sooner.
             if congestion.state is State.CHECKING and congestion.unanswered > 1:
                 for _ in range(BLOCKED_ECHOES - congestion.unanswered):
                     self._measure(now)
         self._notify_neighbours(now)
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Take the reports of an echo, and answer it or measure its round trip."""
+        """Store the reports of an echo, and answer it or measure its round trip."""
         assert isinstance(message, Echo)
         congestion = self._congestion
+        if congestion.is_enabled:
+            self._receive_reports(message.reports, now)
+        if message.backlog and not congestion.rate_of(message.sender):
+            # The sender has no limit, so its updates are waiting for this node's line.
+            congestion.note_backlog(message.sender, decode_age(message.backlog), now)
+        if message.is_answer:
+            self._receive_answer(message, source, now)
+        else:
+            self._send(source, message.sender, message.number, is_answer=True)
+
+    def _receive_reports(self, reports: Sequence[LineReport], now: int) -> None:
+        """Store reports, and immediately forward those that change how long suspicions last."""
+        congestion = self._congestion
         is_urgent = False
-        for report in message.reports if congestion.is_enabled else ():
+        for report in reports:
             if report.key == self._replica.key:
                 is_urgent |= report.number == HEARSAY and self._deny_hearsay(now)
             elif congestion.add_report(report, now):
@@ -151,37 +158,31 @@ class LineMonitor(Receiver):
         if is_urgent and not congestion.rate and congestion.round_trip(now) < TARGET_DELAY_NS:
             for _ in range(HEARSAY_FANOUT):
                 self._measure(now)
-        # The sender has no limit, so its updates wait for this line.
-        if message.backlog and not congestion.rate_of(message.sender):
-            congestion.note_backlog(message.sender, decode_age(message.backlog), now)
-        if not message.is_answer:
-            self._send(source, message.sender, message.number, True)
-            return
-        target, sent_at = self._pending.get(message.number, (None, 0))
+
+    def _receive_answer(self, answer: Echo, source: Peer, now: int) -> None:
+        """Pass the round trip of an answered echo to congestion control."""
+        congestion = self._congestion
+        target, sent_at = self._pending.get(answer.number, (None, 0))
         if target != source:
             return
-        del self._pending[message.number]
-        is_peer_to_blame = (
-            congestion.rate_of(message.sender) > 0
-            and not congestion.rate
-            and congestion.are_slow_lines_rare()
-        )
-        congestion.note_peer(message.sender)
-        if is_peer_to_blame:
-            return  # the delay is that of the peer's line
-        former_rate = congestion.rate or NO_LIMIT
+        del self._pending[answer.number]
+        is_peer_slow = congestion.rate_of(answer.sender) > 0
+        is_peers_delay = is_peer_slow and not congestion.rate and congestion.are_slow_lines_rare()
+        congestion.note_peer(answer.sender)
+        if is_peers_delay:
+            return
+        old_rate = congestion.rate or NO_LIMIT
         for _ in range(congestion.note_round_trip(sent_at, now)):
             self._measure(now)
-        if 0 < congestion.rate < former_rate:
+        if 0 < congestion.rate < old_rate:
             self._publish_report(now)
             self._notify_neighbours(now)
 
     def enforce_rate(self, start: int, now: int, answers_probe: bool = False) -> None:
-        """Count the messages in the outbox from index `start` on, and remove the bulk messages for
-        which there is no room.
+        """Count the messages in the outbox from index `start` on, and drop excess bulk messages.
 
-        If the node `answers_probe`, the first message is the sign of life that the prober waits
-        for.
+        If the node `answers_probe`, the first message is always kept, because the prober is waiting
+        for it.
         """
         congestion = self._congestion
         kept: Outbox = []
@@ -193,44 +194,38 @@ class LineMonitor(Receiver):
         self._outbox[start:] = kept
 
     def _echo_interval(self, now: int) -> int:
+        """Return the pause between two measuring echoes."""
         congestion = self._congestion
         if congestion.state is State.CHECKING:
             return 0
+        interval = ROUND_TRIPS_BETWEEN_ECHOES * congestion.round_trip(now)
         if congestion.state is State.LIMITED:
             echo_size = DATAGRAM_OVERHEAD + HEADER_BYTES
-            interval = int(echo_size * SECOND / (ECHO_SHARE * congestion.rate))
-            return min(
-                max(interval, ROUND_TRIPS_BETWEEN_ECHOES * congestion.round_trip(now)),
-                MAX_ECHO_INTERVAL_NS,
-            )
-        if congestion.reports.has_news:
-            return min(
-                ROUND_TRIPS_BETWEEN_ECHOES * congestion.round_trip(now), MAX_ECHO_INTERVAL_NS
-            )
-        return 2 * NEVER - 1
+            interval = max(interval, int(echo_size * SECOND / (ECHO_SHARE * congestion.rate)))
+        elif not congestion.reports.has_unforwarded:
+            return 2 * NEVER - 1  # longer than the time since `-NEVER`
+        return min(interval, MAX_ECHO_INTERVAL_NS)
 
     def _measure(self, now: int) -> None:
         """Send an echo to a random peer, if possible to one without a limit."""
-        candidates = [
-            (peer, key)
-            for peer in self._others(CANDIDATES)
-            if (key := self._key_if_echoing(peer)) is not None
-        ]
+        candidates = []
+        for peer in self._others(TARGET_CANDIDATES):
+            key = self._key_if_echoing(peer)
+            if key is not None:
+                candidates.append((peer, key))
         if not candidates:
             return
-        peer, key = min(
-            candidates, key=lambda candidate: self._congestion.rate_of(candidate[1]) > 0
-        )
+        peer, key = min(candidates, key=lambda pair: self._congestion.rate_of(pair[1]) > 0)
         number = self._next_number()
         self._pending[number] = peer, now
         if len(self._pending) > MAX_PENDING:
             del self._pending[next(iter(self._pending))]
         self._measured_at = now
         self._congestion.note_echo(now)
-        self._send(peer, key, number, False)
+        self._send(peer, key, number, is_answer=False)
 
     def _key_if_echoing(self, peer: Peer) -> int | None:
-        """Return the key of a peer that answers echoes and can afford to, else None."""
+        """Return a peer's key, or None if it does not support echoes or has a data budget."""
         key = self._directory.key_at(peer)
         if key is None or self._replica.format_with(key) < ECHO_FORMAT or self._replica.pace(key):
             return None
@@ -242,10 +237,9 @@ class LineMonitor(Receiver):
         return self._number
 
     def _deny_hearsay(self, now: int) -> bool:
-        """Correct the guess that this node's line is slow if it is not, or others would wait too
-        long for it.
+        """Contradict a wrong guess that this node is slow, and return whether that was done.
 
-        Returns whether it did.
+        Otherwise its peers would take too long to detect its failure.
         """
         if not self._congestion.is_clear(now) or now - self._denied_at < WINDOW_NS:
             self._congestion.note_trouble(now, True)
@@ -255,17 +249,17 @@ class LineMonitor(Receiver):
         return True
 
     def _publish_report(self, now: int, always: bool = False) -> None:
-        """Bring the report about this node's line up to date.
+        """Update the report about this node's line.
 
-        A node that has no limit and had none says nothing, unless `always`.
+        A node that has no limit and had none publishes nothing, unless `always` is set.
         """
-        congestion, former = self._congestion, self._report
-        if not always and not congestion.rate and (former is None or not former.rate):
+        congestion, previous = self._congestion, self._report
+        if not always and not congestion.rate and (previous is None or not previous.rate):
             return
         status = congestion.status(now)
         self._report = LineReport(
             key=self._replica.key,
-            number=1 if former is None else former.number + 1,
+            number=1 if previous is None else previous.number + 1,
             rate=status.rate,
             links=min(len(congestion.neighbours), 255),
             round_trip=encode_age(congestion.round_trip(now)),
@@ -276,44 +270,34 @@ class LineMonitor(Receiver):
         congestion.add_report(self._report, now)
 
     def _notify_neighbours(self, now: int) -> None:
-        """Send the own report to the neighbours whose share of the rate has changed."""
+        """Send this node's report to the neighbours whose share of the rate has changed."""
         congestion = self._congestion
         share = congestion.rate / max(len(congestion.neighbours), 1)
-        self._notified = {
-            key: told for key, told in self._notified.items() if key in congestion.neighbours
-        }
+        for key in self._notified.keys() - congestion.neighbours:
+            del self._notified[key]
         for key in congestion.neighbours:
-            told, told_at = self._notified.get(key, (0.0, 0))
-            has_changed = max(share, told) > NOTIFY_CHANGE * min(share, told)
-            if not has_changed and not (share and now - told_at >= NOTIFY_EVERY_NS):
+            old_share, notified_at = self._notified.get(key, (0.0, 0))
+            has_changed = max(share, old_share) > NOTIFY_CHANGE * min(share, old_share)
+            is_stale = share > 0 and now - notified_at >= NOTIFY_EVERY_NS
+            if not (has_changed or is_stale):
                 continue
             peer = self._directory.peer_of(key)
             if peer is not None and self._key_if_echoing(peer) is not None:
                 self._notified[key] = share, now
-                # Only a neighbour without a limit has something to answer: how long its updates
-                # wait for this line.
+                # Only a neighbour without a limit needs to answer, with the backlog for this line.
                 self._send(peer, key, self._next_number(), is_answer=congestion.rate_of(key) > 0)
 
     def _send(self, peer: Peer, key: int, number: int, is_answer: bool) -> None:
-        """Send an echo with the reports that are news.
-
-        A node with a limit always includes its own.
-        """
+        """Send an echo with reports to forward. A limited node always includes its own."""
         congestion = self._congestion
-        count = 1 if congestion.rate or congestion.rate_of(key) else MAX_REPORTS - 1
-        reports = {report.key: report for report in congestion.reports.take_news(count)}
-        # The asker may have missed the spreading.
+        count = 1 if congestion.line_rate(key) else MAX_REPORTS - 1
+        reports = {report.key: report for report in congestion.reports.take_unforwarded(count)}
         if is_answer and not congestion.rate and congestion.are_slow_lines_rare():
+            # The peer may have missed some reports while they were spreading.
             for report in congestion.reports.take_in_turn(count - len(reports), reports):
                 reports[report.key] = report
         if self._report is not None and (self._report.rate or key in self._notified):
             reports[self._report.key] = self._report
         backlog = encode_age(congestion.backlog_of(key))
-        self._outbox.append(
-            (
-                peer,
-                Echo(
-                    self._replica.key, number, is_answer, backlog, tuple(sorted(reports.values()))
-                ),
-            )
-        )
+        echo = Echo(self._replica.key, number, is_answer, backlog, tuple(sorted(reports.values())))
+        self._outbox.append((peer, echo))

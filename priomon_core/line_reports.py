@@ -1,9 +1,9 @@
-"""What a node knows about the slow lines in its cluster.
+"""Reports about the slow lines in a cluster.
 
 A *line* is a machine's connection to the network. A node that has to limit its rate (see
-congestion.py) publishes a `LineReport`. The reports spread by gossip, on the echoes of echoes.py.
-Other nodes use them to send less to that node and to wait longer for its answers. A cluster without
-slow lines has no reports, and spends nothing on them.
+congestion.py) publishes a `LineReport`, which spreads by gossip on the messages of echoes.py. Other
+nodes then send less to that node, and wait longer for its answers. A cluster without slow lines has
+no reports and spends nothing on them.
 """
 
 from __future__ import annotations
@@ -19,24 +19,24 @@ from priomon_core.identity import KEY_BYTES
 from priomon_core.messages import decode_age
 from priomon_core.table import varint_size
 
-REFRESH_NS = 120 * SECOND  # a node with a limit publishes a report at least this often
+REFRESH_NS = 120 * SECOND  # the report of a limited node is spread again at least this often
 REPORT_TTL_NS = 3 * REFRESH_NS
-# The number of a report that another node has guessed; any report of the node itself replaces it.
-HEARSAY = 0
+HEARSAY = 0  # the number of a report that another node has guessed; any real report replaces it
 HEARSAY_TTL_NS = 40 * SECOND
-# Echoes on which each node passes a report on; this reaches all but about 1% of the nodes.
-FORWARDS = 5
+FORWARD_COUNT = 5  # echoes on which each node forwards a report; this reaches 99% of the nodes
 MAX_RATE = (1 << 35) - 1  # bytes per second
+MIN_REPORT_BYTES = KEY_BYTES + 6
 MIN_REPORT_BYTES = KEY_BYTES + 6  # bytes
 
 
 class LineStatus(NamedTuple):
-    """The condition of one machine's line, as it is shown to people.
+    """The condition of one machine's line, as shown to users.
 
-    `rate` is the limit that the node has set itself in each direction, in bytes per second with
-    headers, or 0 if there is none. The line `is_bottleneck` while it holds updates back, and
-    `is_overloaded` while not even the critical ones fit. `behind` is how long the oldest update has
-    been waiting for the line (ns).
+    Attributes:
+        rate: The node's limit in each direction, in bytes per second with headers, or 0 for none.
+        is_bottleneck: Whether the line is holding updates back.
+        is_overloaded: Whether even the critical updates do not fit.
+        behind: How long the oldest update has been waiting for the line, in ns.
     """
 
     rate: int = 0
@@ -46,11 +46,11 @@ class LineStatus(NamedTuple):
 
 
 class LineReport(NamedTuple):
-    """What the node `key` says about its line. A report with a higher `number` replaces a lower
-    one, and a `rate` of 0 ends the limit.
+    """The report of the node `key` about its line.
 
-    `links` is the number of neighbours that share the rate. `round_trip` and `behind` are codes,
-    see `messages.encode_age`.
+    A report with a higher `number` replaces a lower one, and a `rate` of 0 ends the limit. `links`
+    is the number of neighbours that share the rate. `round_trip` and `behind` are encoded with
+    `messages.encode_age`.
     """
 
     key: int
@@ -64,19 +64,17 @@ class LineReport(NamedTuple):
 
     @property
     def size(self) -> int:
-        """Bytes on the wire."""
+        """The encoded size in bytes."""
         return KEY_BYTES + varint_size(self.number) + varint_size(self.rate) + 4
 
     @property
     def status(self) -> LineStatus:
-        """The report as it is shown to people."""
+        """The report as shown to users."""
         behind = decode_age(self.behind) if self.behind else 0
         return LineStatus(self.rate, self.is_bottleneck, self.is_overloaded, behind)
 
     def differs_visibly(self, other: LineReport) -> bool:
-        """Return whether the difference to another report of the same node matters to the whole
-        cluster.
-        """
+        """Return whether the change from an earlier report matters to the whole cluster."""
         if (self.is_bottleneck, self.is_overloaded) != (other.is_bottleneck, other.is_overloaded):
             return True
         return max(self.rate, other.rate) > 2 * min(self.rate, other.rate)
@@ -92,19 +90,15 @@ def put_report(out: bytearray, report: LineReport) -> None:
 
 
 def read_report(reader: Reader, previous_key: int) -> LineReport:
-    """Read a report whose key is above the previous one. Raises `WireError`."""
-    key, number, rate = (
-        reader.key_after(previous_key),
-        reader.varint("number of a report"),
-        reader.varint("rate"),
-    )
+    """Read a report whose key is greater than `previous_key`. Raises `WireError`."""
+    key = reader.key_after(previous_key)
+    number = reader.varint("number of a report")
+    rate = reader.varint("rate")
     if rate > MAX_RATE:
         raise WireError(f"expected a rate up to {MAX_RATE} B/s, found {rate}")
-    links, round_trip, behind = (
-        reader.byte("links"),
-        reader.byte("round trip"),
-        reader.byte("backlog"),
-    )
+    links = reader.byte("links")
+    round_trip = reader.byte("round trip")
+    behind = reader.byte("backlog")
     is_bottleneck, is_overloaded = reader.bits(2, "flags of a report")
     return LineReport(key, number, rate, links, round_trip, behind, is_bottleneck, is_overloaded)
 
@@ -112,14 +106,14 @@ def read_report(reader: Reader, previous_key: int) -> LineReport:
 class _Entry(NamedTuple):
     newest: LineReport
     received_at: int
-    forwarded: LineReport  # the last one that was worth passing on
+    forwarded: LineReport  # the last report that was worth forwarding
     forwarded_at: int
 
 
 class LineReports:
-    """The newest report of each node.
+    """The newest report of each node. All times are in ns.
 
-    `limited` has those of the nodes that have a limit now, by key. All times are in ns.
+    `limited` holds the reports of the nodes that currently have a limit, by key.
     """
 
     def __init__(self) -> None:
@@ -131,8 +125,8 @@ class LineReports:
         return bool(self._entries)
 
     @property
-    def has_news(self) -> bool:
-        """Whether any report still has to be passed on."""
+    def has_unforwarded(self) -> bool:
+        """Whether any report still has to be forwarded."""
         return bool(self._forwards_left)
 
     def has_hearsay(self) -> bool:
@@ -140,9 +134,9 @@ class LineReports:
         return any(report.number == HEARSAY for report in self.limited.values())
 
     def add(self, report: LineReport, now: int) -> bool:
-        """Store a report, and return whether it is newer than the known one.
+        """Store a report, and return whether it is newer than the stored one.
 
-        Small changes of the rate are not passed on.
+        Small changes of the rate are not forwarded.
         """
         known = self._entries.get(report.key)
         if known is not None and known.newest.number >= report.number:
@@ -153,7 +147,7 @@ class LineReports:
             or now - known.forwarded_at > REFRESH_NS * 3 // 4
         ):
             self._entries[report.key] = _Entry(report, now, report, now)
-            self._forwards_left[report.key] = FORWARDS
+            self._forwards_left[report.key] = FORWARD_COUNT
         else:
             self._entries[report.key] = known._replace(newest=report, received_at=now)
         if report.rate:
@@ -162,11 +156,10 @@ class LineReports:
             self.limited.pop(report.key, None)
         return True
 
-    def take_news(self, count: int) -> list[LineReport]:
-        """Return up to `count` reports for one echo, first those that were passed on least often."""
-        keys = sorted(self._forwards_left, key=self._forwards_left.__getitem__, reverse=True)[
-            :count
-        ]
+    def take_unforwarded(self, count: int) -> list[LineReport]:
+        """Return up to `count` reports for one echo, starting with the least forwarded."""
+        keys = sorted(self._forwards_left, key=self._forwards_left.__getitem__, reverse=True)
+        del keys[count:]
         for key in keys:
             self._forwards_left[key] -= 1
             if not self._forwards_left[key]:
@@ -174,10 +167,7 @@ class LineReports:
         return [self._entries[key].newest for key in keys]
 
     def take_in_turn(self, count: int, exclude: Container[int]) -> list[LineReport]:
-        """Return up to `count` reports of nodes that have a limit and whose key is not excluded.
-
-        The next call continues with the others.
-        """
+        """Return up to `count` reports of limited nodes, round-robin, except those in `exclude`."""
         others = (report for key, report in self.limited.items() if key not in exclude)
         reports = list(islice(others, count))
         for report in reports:
@@ -185,9 +175,7 @@ class LineReports:
         return reports
 
     def expire(self, now: int) -> None:
-        """Forget the reports that were not refreshed, such as those of nodes that have died or
-        restarted.
-        """
+        """Drop the reports that were not refreshed, such as those of dead or restarted nodes."""
         for key, entry in list(self._entries.items()):
             age = now - entry.received_at
             if age > (HEARSAY_TTL_NS if entry.newest.number == HEARSAY else REPORT_TTL_NS):

@@ -1,19 +1,20 @@
-"""The links of a broadcast tree: what goes over them, as numbered pushes, and the timing of the
-root's pulses.
+"""The building blocks of a broadcast tree: numbered pushes, link state and the root's pulses.
 
-*Pushes.* Each says "this is everything after push m, up to push n". So its receiver notices a gap
-by itself, and tells which numbers are missing. The sender then tells the origins of these pushes
-again, as they are now (see update_log.py). A `Link` keeps track of both directions.
+Each push says "these are all updates after push m, up to push n". The receiver therefore detects a
+gap by itself, and reports the missing numbers. The sender then resends the current state of the
+origins in those pushes (see update_log.py). `Flow` builds the pushes, and a `Link` tracks them in
+both directions.
 
-*Pulses.* The root is the known node with the smallest key. Every node begins as a root, and follows
-a smaller one as soon as it hears of it. A root that has news sends a pulse in every round, and one
-that has none now and then. So a node knows when the next pulse is due, and that something is wrong
-if it is late.
+The root is the known node with the smallest key. Every node starts as a root, and follows a better
+one as soon as it learns of it. A root sends a pulse in every round while there are updates, and
+every few rounds otherwise. `Heartbeat` uses this to predict the next pulse and to notice a late
+one.
 """
 
 from __future__ import annotations
 
 from collections.abc import Container
+from enum import Enum
 
 from priomon_core import update_log
 from priomon_core.config import NEVER, SECOND, AutomaticBurst, GossipSettings
@@ -35,190 +36,192 @@ from priomon_core.table import REQUEST_FLAG, varint_size, zero_row
 from priomon_core.throttle import Throttle
 from priomon_core.update_log import Entries, PeerGroup, new_entries
 
-MAX_PULSE_BYTES = KEY_BYTES + 5 + 2  # bytes, with a number below 2^35
-PUSH_NUMBERS_BYTES = 4 * 5  # bytes of a push's numbers, with room for the largest
-MAX_COUNT_BYTES = 2  # bytes of the number of entries
-BYTES_PER_ORIGIN = 12  # bytes per origin that the pushes of a round may take unless `burst` is set
-MAX_OUT_OF_ORDER = 64  # pushes kept track of after a gap
-# Pushes after the last complete one that can be named as missing: a varint of 5 bytes.
-MAX_MISSING = 35
-_MOST_MISSING = MAX_MISSING  # a C integer, once compiled
-_NOTHING = new_entries(0)
+MAX_PULSE_BYTES = KEY_BYTES + 5 + 2  # with a pulse number below 2^35
+PUSH_NUMBERS_BYTES = 4 * 5  # the four sequence numbers of a push, at their largest
+MAX_COUNT_BYTES = 2  # the number of entries in a push
+BYTES_PER_ORIGIN = 12  # that the pushes of one round may use, unless `burst` is set
+MAX_OUT_OF_ORDER = 64  # pushes after a gap that a link remembers
+MAX_MISSING = 35  # pushes that one report can list as missing, in a varint of 5 bytes
+
+IDLE_PULSE_PERIODS = 4  # between two pulses while there are no updates
+PARENT_TIMEOUT_PERIODS = 2  # by which a pulse may be late before a node looks for a new parent
+ROOT_TIMEOUT_PERIODS = 6  # by which a pulse may be late before a node gives up on the root
+SLACK_DIVISOR = 32  # updates should reach the parent at least this fraction of a period early
+MAX_SLACK_DIVISOR = 8  # late updates move the children's turn by at most this fraction of a period
+NEW_ROOT_PERIODS = 60  # in which a new metered root sends pulses more often
+NO_FREE_LINK_HOPS = 127  # the hop count that a node reports when it accepts no more links
+NO_ROOT = 0xFFFFFFFF  # the largest key, so that even older releases prefer any other root
+
+# links.pxd declares these copies as C integers. Other modules could not import such names.
+_MAX_MISSING = MAX_MISSING
+_IDLE_PULSE_PERIODS = IDLE_PULSE_PERIODS
+_ROOT_TIMEOUT_PERIODS = ROOT_TIMEOUT_PERIODS
+_NO_FREE_LINK_HOPS = NO_FREE_LINK_HOPS
+_NO_ENTRIES = new_entries(0)
 
 
 class Flow:
-    """Cuts the news of one node into numbered pushes, for its `parent` and its `children`.
+    """A builder that turns a node's pending updates into numbered pushes.
 
-    `number` is that of the last push.
+    Attributes:
+        parent: The update log for the parent, once there has been one.
+        children: The update log that the children share, while there are any.
+        number: The number of the last push.
     """
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         self.replica = replica
-        self._burst, self._ageing = settings.burst, settings.ageing
-        self._burst_grows = isinstance(settings.burst, AutomaticBurst)
         self.parent: PeerGroup | None = None
         self.children: PeerGroup | None = None
         self.number = 1
-        self._budget = (
-            settings.datagram_limit
-            - PUSH_HEADER_BYTES
-            - PUSH_NUMBERS_BYTES
-            - MAX_PULSE_BYTES
-            - MAX_COUNT_BYTES
-        )
+        self._burst = settings.burst
+        self._burst_grows = isinstance(settings.burst, AutomaticBurst)
+        self._ageing = settings.ageing
+        overhead = PUSH_HEADER_BYTES + PUSH_NUMBERS_BYTES + MAX_PULSE_BYTES + MAX_COUNT_BYTES
+        self._max_payload = settings.datagram_limit - overhead
 
     def pending(
-        self, audience: PeerGroup, worst: Priority, now: int, keyed: bool, ageing: int = 0
+        self, group: PeerGroup, lowest: Priority, now: int, keyed: bool, ageing: int = 0
     ) -> list[Entries]:
-        """What an audience was not told yet, of class `worst` or more urgent, as far as it fits in
-        a burst of datagrams.
+        """Return a group's unsent updates of priority `lowest` or higher, up to one burst.
 
-        `ageing` takes the place of the setting, if it is given.
+        A nonzero `ageing` overrides the setting of that name.
         """
-        if not audience.unsent.count:
+        if not group.unsent.count:
             return []
         ageing = ageing or self._ageing
-        return self.split_into_pushes(
-            audience.pending(self.replica.withheld, worst, now, ageing, keyed), now, ageing
-        )
+        updates = group.pending(self.replica.withheld, lowest, now, ageing, keyed)
+        return self.split_into_pushes(updates, now, ageing)
 
-    def split_into_pushes(self, listed: Entries, now: int, ageing: int) -> list[Entries]:
-        """Cut a list of pending updates into parts, and give each the number of its push."""
-        parts = self._parts(listed, now, ageing)
+    def split_into_pushes(self, updates: Entries, now: int, ageing: int) -> list[Entries]:
+        """Split updates into parts that fit a datagram, and give each part a push number."""
+        parts = self._split(updates, now, ageing)
         for part in parts:
             self.number += 1
             part.number = self.number
         return parts
 
     def retransmission(
-        self, audience: PeerGroup, acked: int, after: int, upto: int, keyed: bool, made: int = 0
+        self, group: PeerGroup, acked: int, after: int, upto: int, keyed: bool, used: int = 0
     ) -> list[Entries]:
-        """What `PeerGroup.retransmission` lists, in at least one part. Each has the number of the
-        last push that it makes up for.
+        """Return at least one part that replaces the lost pushes in (after, upto].
 
-        Parts end where pushes did, so that the loss of one is noticed too. What exceeds a burst,
-        with the parts that were `made` before, stays missing and is asked for again. A single push
-        may take more room than it did; only the last of its parts then closes the gap.
+        Each part has the number of the last push that it replaces, and ends where a push ended, so
+        that the peer notices if it is lost too. Whatever exceeds a burst, of which `used` datagrams
+        are already taken, stays missing until the peer reports it again.
         """
-        parts = self._parts(
-            audience.retransmission(self.replica.withheld, acked, after, upto, keyed), 0, 0
-        ) or [new_entries(0)]
-        middle = audience.middle_push(after, upto) if len(parts) > 1 else 0
+        updates = group.retransmission(self.replica.withheld, acked, after, upto, keyed)
+        parts = self._split(updates, 0, 0) or [new_entries(0)]
+        middle = group.middle_push(after, upto) if len(parts) > 1 else 0
         if middle:
-            parts = self.retransmission(audience, acked, after, middle, keyed, made)
-            if made + len(parts) < self._burst:
-                parts += self.retransmission(
-                    audience, acked, middle, upto, keyed, made + len(parts)
-                )
+            parts = self.retransmission(group, acked, after, middle, keyed, used)
+            used += len(parts)
+            if used < self._burst:
+                parts += self.retransmission(group, acked, middle, upto, keyed, used)
             return parts
+        # A single push may have outgrown its datagram. Only its last part then closes the gap.
         for part in parts:
             part.number = after
         part.number = upto
         return parts
 
-    def _parts(self, listed: Entries, now: int, ageing: int) -> list[Entries]:
-        """A list in parts that fit a datagram each.
+    def _split(self, updates: Entries, now: int, ageing: int) -> list[Entries]:
+        """Split updates into parts that fit a datagram, and leave out what exceeds a burst.
 
-        What exceeds a burst is left out, the least urgent first if there is `ageing`.
+        With `ageing`, the least urgent updates are the ones that are left out.
         """
         parts: list[Entries] = []
-        if not listed.count:
+        if not updates.count:
             return parts
-        budget, known = self._budget, self.replica.roster_size
-        if not listed.keyed:
-            update_log.assign_ranks(listed, self.replica.present(), known)
-            budget -= update_log.max_rank_overhead(known)
-        room = self._burst * budget
-        if self._burst_grows:  # a slow line is protected by its throttle
-            room = max(room, known * BYTES_PER_ORIGIN)
-        if listed.size > room:
-            update_log.trim_to_budget(
-                listed,
-                update_log.classify_entries(listed, self.replica.values, now, ageing)
-                if ageing
-                else zero_row(listed.count),
-                room,
-            )
+        payload = self._max_payload
+        known = self.replica.roster_size
+        if not updates.keyed:
+            update_log.assign_ranks(updates, self.replica.present(), known)
+            payload -= update_log.max_rank_overhead(known)
+        burst_bytes = self._burst * payload
+        if self._burst_grows:  # this is safe because slow lines have a throttle
+            burst_bytes = max(burst_bytes, known * BYTES_PER_ORIGIN)
+        if updates.size > burst_bytes:
+            if ageing:
+                classes = update_log.classify_entries(updates, self.replica.values, now, ageing)
+            else:
+                classes = zero_row(updates.count)
+            update_log.trim_to_budget(updates, classes, burst_bytes)
         begin = 0
-        while begin < listed.count:
-            part = update_log.take_part(listed, begin, budget)
+        while begin < updates.count:
+            part = update_log.take_part(updates, begin, payload)
             parts.append(part)
             begin += part.count
         return parts
 
     def build_pushes(self, parts: list[Entries], link: int, since: int) -> list[Push]:
-        """The pushes that tell one link of `parts`, without what came over it; there may be none.
+        """Return the pushes that carry `parts` over a link, following push number `since`.
 
-        The first one follows push `since`.
+        Updates that arrived over the same link are left out, so the result may be empty.
         """
         pushes: list[Push] = []
-        last = None
+        previous = None
         for part in parts:
             rest = part.without(link)
-            if rest.count:
-                if last is not None:
-                    pushes.append(self._push(last, last.number, since))
-                    since = last.number
-                last = rest
-        if last is not None:
-            # It also stands for later parts that the link is spared.
-            pushes.append(self._push(last, part.number, since))
+            if not rest.count:
+                continue
+            if previous is not None:
+                pushes.append(self._new_push(previous, previous.number, since))
+                since = previous.number
+            previous = rest
+        if previous is not None:
+            # The last push also covers the numbers of any later parts that were left out entirely.
+            pushes.append(self._new_push(previous, part.number, since))
         return pushes
 
     def empty_push(self, number: int, since: int) -> Push:
-        """A push that tells nothing."""
-        return self._push(_NOTHING, number, since)
+        """Return a push without updates."""
+        return self._new_push(_NO_ENTRIES, number, since)
 
-    def _push(self, told: Entries, number: int, since: int) -> Push:
-        push = new_push(self.replica.key, self.replica.roster_checksum, told)
-        push.number, push.since = number, since
-        push.size += (
-            PUSH_HEADER_BYTES
-            + varint_size(number)
-            + varint_size(number - since)
-            + varint_size(push.entries.count)
-        )
+    def _new_push(self, updates: Entries, number: int, since: int) -> Push:
+        push = new_push(self.replica.key, self.replica.roster_checksum, updates)
+        push.number = number
+        push.since = since
+        push.size += PUSH_HEADER_BYTES + varint_size(push.entries.count)
+        push.size += varint_size(number) + varint_size(number - since)
         return push
 
-    def mark_sent(self, parts: list[Entries], audience: PeerGroup | None) -> None:
-        """Note that an audience was told of `parts`. Without an audience there are none."""
-        if parts and audience is not None:
-            audience.mark_sent(parts)
+    def mark_sent(self, parts: list[Entries], group: PeerGroup | None) -> None:
+        """Record that `parts` were sent to a group."""
+        if parts and group is not None:
+            group.mark_sent(parts)
 
     def mark_all_sent(self) -> None:
-        """Note that everything known was told."""
-        for audience in self.replica.audiences:
-            audience.mark_all_known()
+        """Record that every group has every known update."""
+        for group in self.replica.audiences:
+            group.mark_all_known()
 
     def start_child_log(self) -> PeerGroup:
-        """There are children, or may soon be.
+        """Return the children's update log, and create it if necessary.
 
-        They compare what was before, so they have to be told only what is new from here on.
+        A new log is empty, because new children fetch earlier updates with a comparison.
         """
         if self.children is None:
             self.children = self.replica.audience()
         return self.children
 
     def stop_child_log(self) -> None:
-        """There are no children.
-
-        Most nodes of a tree have none, and need not log what their parent tells them.
-        """
+        """Discard the children's update log. Most nodes are leaves, and save the work."""
         if self.children is not None:
             self.replica.audiences.remove(self.children)
             self.children = None
 
     def promote_child(self, link: int) -> None:
-        """The peer of a link becomes the parent."""
+        """Start the parent's update log from that of the child at `link`."""
         self.parent = self.parent or self.replica.audience()
-        if self.children is None:  # both sides are comparing what was before
+        if self.children is None:  # the link is new, and a comparison covers earlier updates
             self.parent.mark_all_known()
         else:
             self.parent.split_from(self.children, link)
 
-    def requeue_critical(self, delta: Delta, audience: PeerGroup | None, now: int) -> None:
+    def requeue_critical(self, delta: Delta, group: PeerGroup | None, now: int) -> None:
         """Queue the critical updates of an outgoing delta for a push to its recipient."""
-        if audience is None:
+        if group is None:
             return
         values = self.replica.values
         time = values.time(now)
@@ -228,299 +231,330 @@ class Flow:
             base = delta.since[offset] & ~REQUEST_FLAG
             is_update = 0 < base < version < REQUEST_FLAG
             if is_update and values.weigh(slot, base, version, time, NEVER)[0] == Priority.CRITICAL:
-                audience.vacate(slot, 0)  # a queued update would assume that the delta has arrived
-                audience.log_published(slot, base)
+                group.vacate(slot, 0)  # a queued update would assume that the delta has arrived
+                group.log_published(slot, base)
 
-    def set_source(self, delta: Delta, link: int, teller: PeerGroup | None) -> None:
-        """Note over which link the news of a delta came, and from which audience of one."""
-        for audience in self.replica.audiences:
-            audience.set_source(delta.row, delta.start, link, audience is teller)
+    def set_source(self, delta: Delta, link: int, sender: PeerGroup | None) -> None:
+        """Record which link a delta's updates arrived on, so that they are not sent back.
+
+        `sender` is the group that consists of only the delta's sender, if there is one.
+        """
+        for group in self.replica.audiences:
+            group.set_source(delta.row, delta.start, link, group is sender)
+
+
+class SyncState(Enum):
+    """The progress of the comparison that covers the updates that a link's pushes do not.
+
+    A node keeps starting comparisons over a link until the state is IN_SYNC.
+
+    State           Event                                            Next state
+    any             the link begins, or an answer had to be split    NEEDS_DIGEST
+    any             the peer's hash equals this node's               IN_SYNC
+    NEEDS_DIGEST    a digest is sent or received                     AWAITING_DELTA
+    AWAITING_DELTA  a delta without introductions arrives            IN_SYNC
+    AWAITING_DELTA  a digest on a metered link needs no request      IN_SYNC
+    AWAITING_DELTA  this node requests updates outside a comparison  NEEDS_DIGEST
+    IN_SYNC         updates may be missing again                     AWAITING_DELTA
+    """
+
+    NEEDS_DIGEST = "needs digest"
+    AWAITING_DELTA = "awaiting delta"
+    IN_SYNC = "in sync"
+
+
+_IN_SYNC = SyncState.IN_SYNC  # looking up an enum member is slow
 
 
 class Link:
-    """One link of a tree, and how far pushes have gone over it each way. All times are in ns."""
+    """The state of one tree link in both directions. All times are in ns."""
 
-    def __init__(self, index: int, peer: Peer, key: int, sent: int, now: int, got: int = 0) -> None:
-        self.index = index  # names the link as a source of news
+    def __init__(
+        self, index: int, peer: Peer, key: int, sent: int, now: int, expected: int = 0
+    ) -> None:
+        self.index = index  # identifies the link as the source of an update
         self.peer = peer
         self.key = key
-        self.checksum = -1  # of the peer's roster, once a push has come
-        self.begun_at = now
+        self.roster_checksum = -1  # the peer's, once a push has arrived
+        self.created_at = now
         self.round_trip = 0  # 0 before the first answer
         self.lossy_until = 0
-        self.compared = False  # whether both sides have compared what they knew before the link
+        self.sync = SyncState.NEEDS_DIGEST
 
-        # Received
-        self.got = got  # 1 more than the push up to which all have come; 0 before the first
-        self.latest = 0  # the highest number that has come
+        # Receiving
+        self.expected = expected  # the first push number not received; 0 until the link is open
+        self.highest = 0  # the highest push number received
         self.received_at = now
         self.has_gap = False
-        # The numbers of the pushes that came after the gap, by their `since`.
-        self.ahead: dict[int, int] = {}
+        self.out_of_order: dict[int, int] = {}  # the pushes after a gap, as `since`: `number`
         self.gap_at = 0  # when the gap opened
-        self.asked_at = 0  # when the peer was last told of it
-        # Whether the peer asked for an acknowledgement during a gap, and gets another when that
-        # closes.
-        self.owes_ack = False
+        self.gap_reported_at = 0
+        self.owes_ack = False  # the peer asked during a gap, and gets another ack when it closes
 
-        # Sent
+        # Sending
         self.sent = sent  # the number of the last push
         self.sent_at = now
-        self.wants_ack = False  # whether that push asks for an acknowledgement
+        self.wants_ack = False  # whether that push asked for an acknowledgement
         self.acked = sent  # the peer has all pushes up to this one
 
-        self.throttle: Throttle | None = None  # while one side has a slow line
-        # The peer alone, if the link has a throttle or a pace.
-        self.audience: PeerGroup | None = None
+        self.throttle: Throttle | None = None  # while either end has a slow line
+        self.group: PeerGroup | None = None  # the link's own log, if it is throttled or metered
 
-        # Only where one side has a data budget; see data_budget.py
-        self.pace = 0
-        self.flushed_at = 0  # when all that was new was last pushed
+        # Metered links only; see data_budget.py
+        self.interval = 0  # between two regular pushes; 0 if the link is not metered
+        self.flushed_at = 0  # the time of the last regular push
         self.probed_at = 0
-        self.digested = False  # whether a comparison got as far as a digest
-        self.alarms = TokenBucket(LINK_ALARM_BURST)  # for pushes that do not wait for the pace
-        self.alarm = 0  # the number of the last such push
-        self.backoff = Backoff(SECOND)  # for whatever gets no answer
+        self.alarms = TokenBucket(LINK_ALARM_BURST)  # limits the pushes between regular ones
+        self.must_ack = 0  # pushes up to this number are resent until they are acknowledged
+        self.backoff = Backoff(SECOND)  # for anything that gets no answer
 
-    def is_new(self) -> bool:
-        """Whether the peer has answered, but not all was compared that both knew before."""
-        return self.got > 0 and not self.compared
+    def is_open(self) -> bool:
+        """Return whether the peer's first push has arrived."""
+        return self.expected > 0
+
+    # The comparison; see `SyncState`
+
+    def needs_sync(self) -> bool:
+        """Return whether the link is open and its comparison is not complete."""
+        return self.expected > 0 and self.sync is not _IN_SYNC
+
+    def restart_sync(self) -> None:
+        """Require a whole new comparison, which late answers to the old one cannot complete."""
+        self.sync = SyncState.NEEDS_DIGEST
+
+    def finish_sync(self) -> None:
+        """Mark the comparison as complete."""
+        self.sync = SyncState.IN_SYNC
+
+    def invalidate_sync(self) -> None:
+        """Record that updates may be missing on either side."""
+        if self.sync is SyncState.IN_SYNC:
+            self.sync = SyncState.AWAITING_DELTA
+
+    def note_digest(self) -> None:
+        """Record that a digest was sent or received."""
+        if self.sync is SyncState.NEEDS_DIGEST:
+            self.sync = SyncState.AWAITING_DELTA
+
+    def note_delta(self, has_introductions: bool) -> None:
+        """Record that a delta arrived. After introductions, more may follow or have been lost."""
+        if self.sync is not SyncState.NEEDS_DIGEST:
+            self.sync = SyncState.AWAITING_DELTA if has_introductions else SyncState.IN_SYNC
+
+    def note_request(self) -> None:
+        """Record that this node requested the updates that a push had skipped."""
+        if self.sync is SyncState.IN_SYNC:
+            self.sync = SyncState.AWAITING_DELTA
+        else:
+            self.restart_sync()  # the answer must not complete a comparison that is under way
+
+    # Push numbers
 
     def note_push(self, push: Push, now: int) -> bool:
-        """Note what the header of a push says about the peer.
-
-        Returns whether it is the latest push so far.
-        """
-        if push.got and not self.round_trip:  # the first answer comes at once
-            self.round_trip = max(1, now - self.begun_at)
-        self.checksum, self.received_at = push.checksum, now
-        is_latest, self.latest = push.number > self.latest, max(push.number, self.latest)
-        return is_latest
+        """Record the header of a received push, and return whether it is the latest so far."""
+        if push.got and not self.round_trip:  # the peer answers the first push immediately
+            self.round_trip = max(1, now - self.created_at)
+        self.roster_checksum = push.checksum
+        self.received_at = now
+        if push.number <= self.highest:
+            return False
+        self.highest = push.number
+        return True
 
     def missing(self) -> int:
-        """Which pushes after `got` have not come though later ones have: a bit for each, the lowest
-        for the first.
-        """
-        if not self.got or not self.ahead:
+        """Return a bit mask of the pushes in gaps, where bit 0 stands for `expected`."""
+        if not self.expected or not self.out_of_order:
             return 0
-        got, came, latest, one = self.got - 1, 0, 0, 1
-        for since, number in self.ahead.items():
-            came |= (one << min(number - got, _MOST_MISSING)) - (
-                one << min(since - got, _MOST_MISSING)
-            )
-            latest = max(latest, since)
-        return ~came & ((one << min(latest - got, _MOST_MISSING)) - 1)
+        complete = self.expected - 1
+        received = 0
+        last_gap_end = 0
+        one = 1  # a 64-bit integer when compiled
+        for since, number in self.out_of_order.items():
+            first_bit = min(since - complete, _MAX_MISSING)
+            end_bit = min(number - complete, _MAX_MISSING)
+            received |= (one << end_bit) - (one << first_bit)
+            last_gap_end = max(last_gap_end, since)
+        end_bit = min(last_gap_end - complete, _MAX_MISSING)
+        return ~received & ((one << end_bit) - 1)
 
     def begin(self, number: int) -> None:
-        """Count from push `number` on."""
-        self.got = number + 1
-        self.ahead.clear()
+        """Open the link, and expect the pushes after `number`."""
+        self.expected = number + 1
+        self.out_of_order.clear()
         self.has_gap = False
-        self.compared = self.digested = False  # what came meanwhile was not told here
+        self.restart_sync()  # earlier updates were not pushed over this link
 
     def mark_received(self, since: int, number: int, now: int) -> bool:
-        """Note that the numbers after `since` up to `number` have come now.
-
-        Returns whether all before them have, too.
-        """
-        if not self.got:
+        """Record the arrival of pushes (since, number]. Return whether all earlier ones arrived."""
+        if not self.expected:
             return False
-        if since >= self.got:
-            self.gap_at, self.has_gap = self.gap_at if self.has_gap else now, True
-            if len(self.ahead) < MAX_OUT_OF_ORDER:
-                self.ahead[since] = max(number, self.ahead.get(since, 0))
+        if since >= self.expected:
+            if not self.has_gap:
+                self.gap_at = now
+                self.has_gap = True
+            if len(self.out_of_order) < MAX_OUT_OF_ORDER:
+                self.out_of_order[since] = max(number, self.out_of_order.get(since, 0))
             return False
-        self.got = max(self.got, number + 1)
-        while self.has_gap and (first := min(self.ahead)) < self.got:
-            self.got = max(self.got, self.ahead.pop(first) + 1)
-            self.has_gap = bool(self.ahead)
+        self.expected = max(self.expected, number + 1)
+        while self.has_gap:
+            first = min(self.out_of_order)
+            if first >= self.expected:
+                break
+            self.expected = max(self.expected, self.out_of_order.pop(first) + 1)
+            self.has_gap = bool(self.out_of_order)
         return True
 
 
-IDLE_PULSE_PERIODS = 4  # periods between two pulses of a root without news
-PARENT_TIMEOUT_PERIODS = 2  # periods that a pulse may be late until a node looks for another parent
-ROOT_TIMEOUT_PERIODS = 6  # periods that it may be late until a node gives its root up
-SLACK_DIVISOR = 32  # into so many parts a period is cut; news should arrive at least one part early
-# Into so many parts a period is cut; children tell their news at most one part earlier because some
-# came late.
-MAX_SLACK_DIVISOR = 8
-NEW_ROOT_PERIODS = 60  # periods in which the pulses of a new root with a data budget come quickly
-NO_FREE_LINK_HOPS = 127  # hop count that a node without a free link tells others
-# The largest key, so that even nodes of earlier releases prefer any other root.
-NO_ROOT = 0xFFFFFFFF
-# C integers, once compiled.
-_REST, _EXPIRY, _FULL = IDLE_PULSE_PERIODS, ROOT_TIMEOUT_PERIODS, NO_FREE_LINK_HOPS
-
-
 class Heartbeat:
-    """What one node knows of the root: its newest `pulse`, and when that arrived (ns).
+    """A node's view of the root and its pulses. All times are in ns.
 
-    The next one is due after a `period`, which is longer for a node with a data budget; see
-    data_budget.py.
+    Attributes:
+        pulse: The newest pulse, with this node's hop count.
+        pulse_at: When that pulse arrived or was sent.
+        period: The time between two pulses, which is longer on a metered link.
+        grace: How much later than usual a pulse may arrive because lines are slow.
+        declines: Whether the node refuses to be the root.
     """
 
     def __init__(self, replica: Replica, period: int) -> None:
         self.pulse = Pulse(replica.key, 0, 0)
         self.pulse_at = 0
+        self.period = period
+        self.grace = 0
         self.declines = False
-        self.grace = 0  # how much longer than usual a pulse may take, because lines are slow
         self._replica = replica
-        self.period = self._round = period
-        self._number = 0  # of the last pulse of its own
-        self._had_news = False
-        self._led_at = 0  # when the node became the root
-        self._expired: dict[int, int] = {}  # the last pulse of each root that fell silent
-        self._lead = 0  # how long (ns) before a pulse the parent wants to be told
-        # How much earlier than expected children should tell this node, because delays vary.
-        self._slack = 0
+        self._gossip_period = period
+        self._number = 0  # of the last pulse that this node sent as the root
+        self._had_updates = False  # at that pulse
+        self._root_since = 0
+        self._expired: dict[int, int] = {}  # the last pulse number of each root that timed out
+        self._lead = 0  # how long before a pulse this node pushes to its parent
+        self._slack = 0  # how much earlier still its children push, because delays vary
 
     def decline(self, declines: bool) -> None:
         """Refuse to be the root, or stop refusing.
 
-        A node that declines follows any other root, and offers a pulse that nobody follows.
+        A node that declines follows any other root, and offers a pulse that no node follows.
         """
-        if declines != self.declines and self.pulse.root in (self._replica.key, NO_ROOT):
-            self.pulse = (
-                Pulse(NO_ROOT, 0, 0) if declines else Pulse(self._replica.key, self._number, 0)
-            )
+        if declines == self.declines:
+            return
         self.declines = declines
+        if self.pulse.root in (self._replica.key, NO_ROOT):
+            self._reset_pulse()
+
+    def _reset_pulse(self) -> None:
+        """Stop following another root."""
+        if self.declines:
+            self.pulse = Pulse(NO_ROOT, 0, 0)
+        else:
+            self.pulse = Pulse(self._replica.key, self._number, 0)
 
     def is_root(self) -> bool:
-        """Whether the node itself is the root."""
+        """Return whether this node is the root."""
         return self.pulse.root == self._replica.key
 
     def check_root(self, departed: Container[int], now: int) -> bool:
-        """Become the root if the present one has departed or was silent for too long.
-
-        Returns whether the node is the root.
-        """
-        former, own = self.pulse, self._replica.key
-        if former.root != own and (
-            former.root in departed or self.lateness(now) > _EXPIRY * self.period
-        ):
+        """Take over if the root has departed or timed out. Return whether this node is the root."""
+        if self.is_root():
+            return True
+        old = self.pulse
+        if old.root in departed or self.lateness(now) > _ROOT_TIMEOUT_PERIODS * self.period:
             known = self._replica.known
             self._expired = {
                 root: number for root, number in self._expired.items() if known(root) is not None
             }
-            self._expired[former.root] = former.number
-            self.pulse, self._lead = (
-                Pulse(NO_ROOT, 0, 0) if self.declines else Pulse(own, self._number, 0),
-                0,
-            )
-            self._led_at = now
-        return self.pulse.root == own
+            self._expired[old.root] = old.number
+            self._reset_pulse()
+            self._lead = 0
+            self._root_since = now
+        return self.is_root()
 
-    def beat(self, has_news: bool, now: int) -> bool:
-        """Send a pulse if it is time for one. Returns whether there is a new one.
-
-        A root with a data budget begins with quick ones, because a tree grows together with its
-        pulses.
-        """
-        self._led_at = self._led_at or now
-        age = now - self._led_at
-        if self._is_slow() and now - self.pulse_at < min(
-            self.period - self._round // 2,
-            age // (4 if age < NEW_ROOT_PERIODS * self._round else 2),
-        ):
-            return False
-        if not (
-            has_news
-            or self.pulse.busy
-            or self._is_slow()
-            or now - self.pulse_at > (_REST - 1) * self.period
-        ):
-            return False
+    def beat(self, has_updates: bool, now: int) -> bool:
+        """Create the root's next pulse if it is due, and return whether it was."""
+        self._root_since = self._root_since or now
+        pause = now - self.pulse_at
+        if self._is_metered():
+            # A tree grows only with its pulses, so a new root starts with short pauses.
+            age = now - self._root_since
+            divisor = 4 if age < NEW_ROOT_PERIODS * self._gossip_period else 2
+            if pause < min(self.period - self._gossip_period // 2, age // divisor):
+                return False
+        elif not (has_updates or self.pulse.busy):  # noqa: SIM102
+            if pause <= (_IDLE_PULSE_PERIODS - 1) * self.period:
+                return False
         self._number += 1
-        self.pulse = Pulse(
-            self._replica.key,
-            self._number,
-            0,
-            has_news and self._had_news,
-            self._lead_of_children(),
-        )
-        self._had_news, self.pulse_at = has_news, now
+        is_busy = has_updates and self._had_updates
+        self.pulse = Pulse(self._replica.key, self._number, 0, is_busy, self._next_child_lead())
+        self.pulse_at = now
+        self._had_updates = has_updates
         return True
 
     def follow(self, pulse: Pulse, round_trip: int, now: int) -> None:
-        """Take a pulse that has come from the parent, to whom a datagram and back takes
-        `round_trip` ns.
-        """
-        self._lead = decode_age(pulse.lead) + max(round_trip * 2, self._round // SLACK_DIVISOR)
-        self.pulse = Pulse(
-            pulse.root,
-            pulse.number,
-            min(pulse.hops + 1, _FULL - 1),
-            pulse.busy,
-            self._lead_of_children(),
-        )
+        """Adopt a pulse from the parent, whose round-trip time is `round_trip`."""
+        margin = max(round_trip * 2, self._gossip_period // SLACK_DIVISOR)
+        self._lead = decode_age(pulse.lead) + margin
+        hops = min(pulse.hops + 1, _NO_FREE_LINK_HOPS - 1)
+        self.pulse = Pulse(pulse.root, pulse.number, hops, pulse.busy, self._next_child_lead())
         self.pulse_at = now
 
-    def _lead_of_children(self) -> int:
-        """How long before a pulse this node wants to be told, as a code.
-
-        That some news were late matters less with every pulse.
-        """
+    def _next_child_lead(self) -> int:
+        """Decay the slack, and return how long before a pulse the children must push, encoded."""
         self._slack -= self._slack // 32
         return encode_age(self._lead + self._slack)
 
-    def note_child_news(self, now: int) -> None:
-        """Note that a child has pushed news.
-
-        If this node has just had its own turn, children must push earlier.
-        """
-        late, most = now + self.period - self.next_turn(now), self._round // MAX_SLACK_DIVISOR
-        if late < most:
-            self._slack = min(self._slack + late, most)
+    def note_child_update(self, now: int) -> None:
+        """Make the children push earlier if an update has just missed this node's turn."""
+        late = now + self.period - self.next_turn(now)
+        max_slack = self._gossip_period // MAX_SLACK_DIVISOR
+        if late < max_slack:
+            self._slack = min(self._slack + late, max_slack)
 
     def lateness(self, now: int) -> int:
-        """For how long the next pulse has been due (ns), below 0 if it is not due yet."""
-        return (
-            now
-            - self.pulse_at
-            - self.grace
-            - (1 if self.pulse.busy or self._is_slow() else _REST) * self.period
-        )
+        """Return how long the next pulse has been due, which is negative if it is not due yet."""
+        periods = 1 if self.pulse.busy or self._is_metered() else _IDLE_PULSE_PERIODS
+        return now - self.pulse_at - self.grace - periods * self.period
 
     def is_overdue(self, now: int) -> bool:
-        """Whether the pulse is so late that the node should look for another parent."""
+        """Return whether the pulse is so late that the node should look for another parent."""
         return self.lateness(now) > PARENT_TIMEOUT_PERIODS * self.period
 
     def is_better(
-        self, theirs: Pulse, has_parent: bool, departed: Container[int], now: int
+        self, offered: Pulse, has_parent: bool, departed: Container[int], now: int
     ) -> bool:
-        """Whether to follow a pulse that did not come from the parent."""
+        """Return whether to follow a pulse that did not come from the parent."""
         own = self.pulse
-        if self.declines and theirs.root == self._replica.key:
-            return False  # the pulse is one of this node's own, from before it stepped down
-        if (
-            theirs.root == NO_ROOT
-            or theirs.root in departed
-            or theirs.number <= self._expired.get(theirs.root, -1)
-        ):
+        if self.declines and offered.root == self._replica.key:
+            return False  # this node sent the pulse before it stepped down
+        if offered.root == NO_ROOT or offered.root in departed:
             return False
-        if theirs.root != own.root:
-            return self.precedes(theirs.root, own.root)
-        if theirs.number == own.number:  # those further down have the same pulse, with more hops
-            if has_parent:
-                return theirs.hops + 1 < own.hops
-            # Else two would follow each other for long.
-            return theirs.hops < own.hops or (theirs.hops == own.hops and not self._is_slow())
-        if theirs.number < own.number:
+        if offered.number <= self._expired.get(offered.root, -1):
             return False
-        return theirs.hops + 1 < own.hops or not has_parent or self.is_overdue(now)
+        if offered.root != own.root:
+            return self.precedes(offered.root, own.root)
+        if offered.number < own.number:
+            return False
+        is_shorter = offered.hops + 1 < own.hops
+        if offered.number > own.number:
+            return is_shorter or not has_parent or self.is_overdue(now)
+        if has_parent:
+            return is_shorter
+        # Descendants have the same pulse with more hops. Two orphans with equal hops may follow
+        # each other until the next pulse, which would take too long on metered links.
+        return offered.hops < own.hops or (offered.hops == own.hops and not self._is_metered())
 
-    def _is_slow(self) -> bool:
-        return self.period > self._round
+    def _is_metered(self) -> bool:
+        return self.period > self._gossip_period
 
     def precedes(self, root: int, other: int) -> bool:
-        """Whether a root is to be preferred to another one."""
+        """Return whether `root` is a better root than `other`."""
         if other == NO_ROOT:
             return root != NO_ROOT
         return self._replica.rank(root) < self._replica.rank(other)
 
     def next_turn(self, after: int) -> int:
-        """The next moment to tell the parent what is new: a little before the root's pulse, the
-        sooner the further away the root is.
+        """Return the first time after `after` at which to push to the parent.
+
+        That is shortly before a pulse is due, and earlier for nodes that are further from the root.
         """
         first = self.pulse_at - min(self._lead, self.period * 3 // 4)
         return first + ((after - first) // self.period + 1) * self.period

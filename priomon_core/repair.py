@@ -1,49 +1,42 @@
-"""Anti-entropy: two nodes compare what they know, and each tells the other what it lacks.
+"""Anti-entropy: two nodes compare what they know, and each sends what the other lacks.
 
-**`scuttlebutt`** compares by digest and deltas both ways, after van Renesse et al., Efficient
-Reconciliation and Flow Control for Anti-Entropy Protocols (LADIS 2008). A round is up to three
-messages. A sends a digest of what it knows. B answers with a delta: news where it knows more,
-requests where it knows less. A takes the news and sends what was requested. Any message can be lost
-without harm: a delta is made from what the other side says it has, so the next exchange, with any
-node, repairs the loss.
+`Scuttlebutt` exchanges digests and deltas, after van Renesse et al., "Efficient Reconciliation and
+Flow Control for Anti-Entropy Protocols" (LADIS 2008). A round has up to three messages. A sends a
+digest of its versions. B answers with a delta, which has updates where B knows more and requests
+where it knows less. A applies the updates and serves the requests. Any message may be lost: a delta
+is built from what the other side says it has, so the next exchange with any node repairs the loss.
 
-*Digests.* An entry of an explicit digest is a key and a version: 5 or 6 bytes. Once a node's set of
-known origins has been stable for a few rounds it sends a positional digest: a checksum of the set,
-then the versions alone in the order of the keys, mostly one byte each. A receiver that knows
-another set answers with an explicit digest of its own, and the exchange goes on with the roles
-swapped. A digest that exceeds the datagram limit is cut into intervals of the key space, each a
-message by itself; past the burst limit the rest waits for the next rounds, which go on where this
-one ended.
+An entry of an *explicit* digest is a key and a version, 5 or 6 bytes. Once a node's roster (its set
+of known origins) has been stable for a few rounds, it sends a *positional* digest instead: a
+checksum of the roster, then only the versions in key order, usually one byte each. A receiver with
+a different roster answers with its own explicit digest, and the exchange continues with the roles
+swapped.
 
-*Deltas.* A delta that exceeds the limit is cut likewise. Where even the burst limit is too small,
-the least urgent entries wait: see `Values.shed`.
+A digest or delta that exceeds the datagram limit is split into intervals of the key space, each a
+message of its own. A digest that also exceeds the burst limit continues in the next round. In a
+delta that does, the least urgent entries wait; see `Values.shed`.
 
-**`Repair`** costs next to nothing while little differs: hashes first, then the versions of the
-parts that differ, after the trees of hashes of Demers et al., Epidemic Algorithms for Replicated
-Database Maintenance (PODC 1987), two levels deep. A sends the hash of its row, 4 bytes. If B's is
-another, B answers with the hashes of 2^b intervals of the key space, *buckets*, of some eight
-origins each. A answers with the versions that it knows in the buckets that differ. B takes these
-for a digest, in which everything else is equal, and from there on it is scuttlebutt. Each message
-may be lost.
+`Repair` costs almost nothing while little differs. It uses a two-level hash tree, after Demers et
+al., "Epidemic Algorithms for Replicated Database Maintenance" (PODC 1987). A sends a 4-byte hash of
+all its versions. If B's hash differs, B answers with the hashes of 2^b *buckets*, intervals of the
+key space with about eight origins each. A answers with its versions in the buckets that differ. B
+treats these as a digest in which everything else is equal, and continues as above. A plain digest
+replaces the buckets if there are few origins, or if most buckets differ.
 
-What has just changed is still on its way, and a comparison would find differences that need no
-repair. So nodes compare in a *lull*: when nothing has changed for two rounds, on both sides. If
-updates keep coming and there is no lull, each node now and then starts a *firm* comparison, which
-takes place in any case. While new origins come it does so more often, but not so often that the
-digests, which then carry keys, take more than a datagram per round. With few origins the hashes of
-buckets would take more room than a digest, so a digest is sent at once. If most buckets differ and
-the answer exceeds a datagram, scuttlebutt's digest in parts replaces it.
+Recent updates are still in flight, and would show up as differences that need no repair. So nodes
+normally compare in a *lull*, when neither side has seen a change for two rounds. If there is no
+lull, each node periodically starts a forced (`firm`) comparison. It does so more often while new
+origins are arriving, but at most so often that the explicit digests take one datagram per round.
 
-**`Transfer`** fetches from a peer that knows many more origins, portion by portion, each as soon as
-half of the last one has come. So a newcomer learns a large cluster within a few round trips. The
-answers pace the transfer, as acknowledgements pace TCP: over a thin line they come more slowly, and
-no queue is flooded. What was lost is asked for again.
+`Transfer` fetches origins in batches from a peer that knows many more. It requests a batch as soon
+as half of the previous one has arrived, so a new node learns a large cluster in a few round trips.
+The answers clock the transfer, as acknowledgements do in TCP, so it cannot flood a slow line. Lost
+origins are requested again.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from itertools import islice
 
 from priomon_core import table
 from priomon_core.config import NEVER, NO_LIMIT, SECOND, GossipSettings
@@ -76,39 +69,36 @@ from priomon_core.table import (
     zero_row,
 )
 
-INTERVAL_BYTES = 2 * KEY_BYTES  # bytes for the interval of keys that a digest covers
-COUNT_BYTES = 2  # bytes of a number of entries that fit a datagram
-# Bytes that a cut may leave empty at the end of a datagram, where others follow.
-MAX_SLACK_BYTES = 100
-MAX_SKIPPED_ROUNDS = 3  # in a row, while the line has no room; a round is also a probe
-# On a slow line, only every fourth delta lets updates that have waited compete with critical ones.
-AGED_EVERY = 4
+INTERVAL_BYTES = 2 * KEY_BYTES  # the interval of keys that a partial digest covers
+COUNT_BYTES = 2  # the number of entries in a datagram
+MAX_SLACK_BYTES = 100  # that splitting may leave unused at the end of a datagram
+MAX_SKIPPED_ROUNDS = 3  # in a row while the line is full; not more, because rounds are also probes
+AGED_EVERY = 4  # on a slow line, aged updates compete with critical ones only in every fourth delta
 
 
 class Scuttlebutt(Strategy):
-    """See the top of this file."""
+    """The `scuttlebutt` strategy: exchange digests and deltas with random peers in each round."""
 
     adapts_rate = True
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
-        self._limit, self._settling = settings.datagram_limit, settings.settling
-        self._cursor = 0  # where the next digest that does not fit begins
-        self._turn = 0  # the entry from which the next delta that does not fit is filled
+        # Whether a neighbour is known to have the same roster, which allows positional digests
+        # even before the roster is stable.
+        self.is_shared = False
+        self._limit = settings.datagram_limit
+        self._settling = settings.settling
+        self._cursor = 0  # the slot at which the next oversized digest starts
+        self._shed_start = 0  # the entry from which the next oversized delta is filled
+        self._shed_count = 0
         self._stable_roster = replica.roster
         self._stable_rounds = 0  # for which the roster has not changed
-        self._shrank = False  # whether its last change made it smaller
-        self.is_shared = False
-        """Whether a neighbour is known to have the same roster.
-
-        Its order may then name origins though it is not stable yet.
-        """
-        self._partners: Sequence[Peer] = ()  # of the present round
+        self._has_shrunk = False  # whether the roster's last change made it smaller
+        self._partners: Sequence[Peer] = ()  # of the current round
         self._skipped_rounds = 0
-        self._shed_count = 0
 
     def seeks(self, now: int) -> bool:
-        """See `Strategy.seeks`. A node whose line is full skips a few rounds."""
+        """Return whether to start an exchange. A node whose line is full skips a few rounds."""
         is_full = self.congestion.is_active and not self.congestion.has_room(None, now)
         if is_full and self._skipped_rounds < MAX_SKIPPED_ROUNDS:
             self._skipped_rounds += 1
@@ -123,145 +113,134 @@ class Scuttlebutt(Strategy):
         self.send_digest(peers)
 
     def watch_roster(self) -> None:
-        """Count the rounds for which the roster has been stable, and note whether origins came or
-        went when it changed.
-        """
-        known, checksum = self.replica.roster_size, self.replica.roster_checksum
+        """Count the rounds for which the roster has been stable. Call this once per round."""
+        known = self.replica.roster_size
+        checksum = self.replica.roster_checksum
         if known == self._stable_roster[0] and checksum == self._stable_roster[1]:
             self._stable_rounds += 1
         else:
-            self._shrank = known < self._stable_roster[0]
-            self._stable_roster, self._stable_rounds = (known, checksum), 0
+            self._has_shrunk = known < self._stable_roster[0]
+            self._stable_roster = (known, checksum)
+            self._stable_rounds = 0
 
     def is_stable(self) -> bool:
-        """Whether the roster has been stable for long enough that its order may name origins."""
+        """Return whether the roster has been stable for long enough to use positional messages."""
         return self._stable_rounds >= self._settling
 
     def send_digest(self, peers: Sequence[Peer]) -> None:
-        """Tell each peer which versions are known."""
-        digest = self._digest(0, self.replica.versions.length, self.is_shared or self.is_stable())
-        digests = (digest,) if digest.size <= self._limit else self._parts(digest)
-        for digest in digests:
+        """Send the versions of all known origins to each peer."""
+        positional = self.is_shared or self.is_stable()
+        digest = self._build_digest(0, self.replica.versions.length, positional)
+        for part in self._split_digest(digest):
             for peer in peers:
-                self.outbox.append((peer, digest))
+                self.outbox.append((peer, part))
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Answer a digest, or take a delta and serve its requests; a delta for another generation
-        of this node is dropped.
+        """Answer a digest, or apply a delta and serve its requests.
 
-        Nodes of all strategies understand digests and deltas, so any message of another strategy is
-        answered with a digest.
+        All strategies understand digests and deltas, so any other message is answered with a
+        digest.
         """
         if self.replica.roster_size == 1:
             self.congestion.note_joining(now)
         if isinstance(message, Digest):
-            self._answer(message, source, now)
+            self._answer_digest(message, source, now)
         elif isinstance(message, Delta):
-            self._take(message, source, now)
+            self._receive_delta(message, source, now)
         else:
             self.send_digest((source,))
 
     def greet(self, peer: Peer, now: int) -> None:
-        """See `Strategy.greet`: send a digest."""
+        """Send a digest to a new peer."""
         self.send_digest((peer,))
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """See `Strategy.request`: send a delta that says nothing but which versions are held."""
+        """Send a delta that only requests newer versions of the origins in `slots`."""
         replica = self.replica
         row = zero_row(replica.versions.length)
-        requests = size = 0
+        requests = 0
+        size = 0
         for slot in slots:
             row[slot] = replica.versions[slot] | REQUEST_FLAG
             requests += 1
             size += varint_size(replica.versions[slot])
-        self.send(
-            new_delta(replica.key, key, 0, len(row), row, row, 0, 0, requests, size), peer, now
-        )
+        draft = new_delta(replica.key, key, 0, len(row), row, row, 0, 0, requests, size)
+        self.send(draft, peer, now)
 
-    def _digest(self, start: int, count: int, positional: bool) -> Digest:
-        """What the node knows of an interval, in one message, even if it exceeds a datagram."""
+    def _build_digest(self, start: int, count: int, positional: bool) -> Digest:
+        """Return the digest of `count` slots from `start` on, even if it exceeds a datagram."""
         replica = self.replica
-        whole = count == replica.versions.length
+        is_whole = count == replica.versions.length
         row = uninitialized_row(count)
-        known, size = copy_versions(
-            replica.present() if whole else replica.present_in(start, count), row
-        )
-        size += (
-            DIGEST_HEADER_BYTES
-            + varint_size(known)
-            + (KEY_BYTES if positional else KEY_BYTES * known)
-            + (0 if whole else INTERVAL_BYTES)
-        )
-        roster = (
-            None if not positional else replica.roster if whole else replica.roster_of(start, count)
-        )
-        return Digest(replica.key, start, count, row, roster, size)
+        versions = replica.present() if is_whole else replica.present_in(start, count)
+        known, size = copy_versions(versions, row)
+        size += DIGEST_HEADER_BYTES + varint_size(known)
+        if not is_whole:
+            size += INTERVAL_BYTES
+        if not positional:
+            return Digest(replica.key, start, count, row, None, size + KEY_BYTES * known)
+        roster = replica.roster if is_whole else replica.roster_of(start, count)
+        return Digest(replica.key, start, count, row, roster, size + KEY_BYTES)
 
-    def _parts(self, digest: Digest) -> list[Digest]:
-        """A digest that exceeds a datagram as several that do not: as many as the burst limit
-        allows, from the cursor on.
+    def _split_digest(self, digest: Digest) -> list[Digest]:
+        """Split a digest into parts that fit a datagram, up to the burst limit.
+
+        The parts of a whole digest start where those of the previous one ended, and wrap around.
         """
+        if digest.size <= self._limit:
+            return [digest]
         positional = digest.roster is not None
-        budget = (
-            self._limit
-            - DIGEST_HEADER_BYTES
-            - COUNT_BYTES
-            - INTERVAL_BYTES
-            - (KEY_BYTES if positional else 0)
-        )
-        start, stop = digest.start, digest.start + digest.count
-        whole = digest.count == self.replica.versions.length
-        begin = at = self._cursor if whole and self._cursor < stop else start
+        budget = self._limit - DIGEST_HEADER_BYTES - COUNT_BYTES - INTERVAL_BYTES
+        if positional:
+            budget -= KEY_BYTES  # the roster's checksum
+        start = digest.start
+        stop = digest.start + digest.count
+        is_whole = digest.count == self.replica.versions.length
+        first = self._cursor if is_whole and self._cursor < stop else start
         versions = self.replica.present()
-        parts: list[Digest] = []
         burst = 1 if self.congestion.is_active and self.congestion.rate else self.settings.burst
+
+        parts: list[Digest] = []
+        slot = first
         while len(parts) < burst:
-            end = begin if at < begin else stop
-            end = digest_end(versions, at, end, 0 if positional else KEY_BYTES, budget)
-            parts.append(self._digest(at, end - at, positional))
-            at = end if end < stop else start
-            if at == begin:
+            limit = first if slot < first else stop
+            end = digest_end(versions, slot, limit, 0 if positional else KEY_BYTES, budget)
+            parts.append(self._build_digest(slot, end - slot, positional))
+            slot = end if end < stop else start
+            if slot == first:
                 break
-        if whole:
-            self._cursor = at
+        if is_whole:
+            self._cursor = slot
         return parts
 
-    def _answer(self, digest: Digest, source: Peer, now: int) -> None:
+    def _answer_digest(self, digest: Digest, source: Peer, now: int) -> None:
+        """Answer with a delta, or with an explicit digest if the peer has a different roster."""
         replica = self.replica
-        start, count, theirs = digest.start, digest.count, digest.versions
-        whole = count == replica.versions.length
-        if digest.roster is not None and digest.roster != (
-            replica.roster if whole else replica.roster_of(start, count)
-        ):
-            theirs = None
+        start = digest.start
+        count = digest.count
+        theirs = digest.versions
+        if digest.roster is not None:
+            is_whole = count == replica.versions.length
+            if digest.roster != (replica.roster if is_whole else replica.roster_of(start, count)):
+                theirs = None
         if theirs is None:
-            mine = self._digest(start, count, positional=False)
-            self.outbox += [
-                (source, part)
-                for part in ((mine,) if mine.size <= self._limit else self._parts(mine))
-            ]
+            for part in self._split_digest(self._build_digest(start, count, positional=False)):
+                self.outbox.append((source, part))
             return
         row = uninitialized_row(count)
-        news, introductions, requests, size = answer_digest(
+        newer, introductions, requests, size = answer_digest(
             replica.interval(start, count), theirs, row
         )
-        if news or requests:
-            news -= introductions
+        if newer or requests:
+            updates = newer - introductions
+            key = digest.sender
             draft = new_delta(
-                replica.key,
-                digest.sender,
-                start,
-                count,
-                row,
-                theirs,
-                introductions,
-                news,
-                requests,
-                size,
+                replica.key, key, start, count, row, theirs, introductions, updates, requests, size
             )
             self.send(draft, source, now)
 
-    def _take(self, delta: Delta, source: Peer, now: int) -> None:
+    def _receive_delta(self, delta: Delta, source: Peer, now: int) -> None:
+        """Apply a delta and serve its requests, unless it is for another generation."""
         replica = self.replica
         if delta.recipient != replica.key:
             return
@@ -269,15 +248,16 @@ class Scuttlebutt(Strategy):
             replica.learn(delta, now)
         if not delta.requests:
             return
-        # This answers the digest of an earlier round.
-        # While the roster changes, it may also answer a digest that was itself an answer.
+        # A delta from any peer but a current partner is a late answer from an earlier round. While
+        # the roster changes, however, it may answer a digest that was itself an answer.
         if self._partners and source not in self._partners and self.is_stable():
             self.congestion.note_trouble(now)
-        start, count = delta.start, delta.count
+        start = delta.start
+        count = delta.count
         row = uninitialized_row(count)
-        news, introductions, size = serve_requests(replica.interval(start, count), delta.row, row)
-        if news:
-            news -= introductions
+        newer, introductions, size = serve_requests(replica.interval(start, count), delta.row, row)
+        if newer:
+            updates = newer - introductions
             draft = new_delta(
                 replica.key,
                 delta.sender,
@@ -286,7 +266,7 @@ class Scuttlebutt(Strategy):
                 row,
                 delta.row,
                 introductions,
-                news,
+                updates,
                 0,
                 size,
             )
@@ -295,240 +275,231 @@ class Scuttlebutt(Strategy):
     def send(self, draft: Delta, peer: Peer, now: int) -> None:
         """Send a delta, in parts if it exceeds a datagram.
 
-        Its size is so far that of its versions.
+        The size of `draft` counts only its versions so far.
         """
         if not self.replica.drop_withheld(draft):
             return
-        if self.congestion.is_active and (room := self.congestion.room_for(peer, now)) < NO_LIMIT:
-            self._send_within(draft, peer, room, now)
-            return
+        if self.congestion.is_active:
+            max_bytes = self.congestion.max_bulk_bytes(peer)
+            if max_bytes < NO_LIMIT:
+                self._send_within(draft, peer, max_bytes, now)
+                return
         uniform = self.replica.values.uniform
-        if uniform is not None:
-            introductions, news, requests = draft.introductions, draft.news, draft.requests
-            changes, excess = uniform
-            draft.size += (
-                (introductions + news) * (KEY_BYTES + changes)
-                + introductions * excess
-                + requests * KEY_BYTES
-            )
-            draft.size += _delta_header(introductions, news, requests)
+        if uniform is not None:  # all updates have the same size, so the total is a product
+            update_bytes, introduction_bytes = uniform
+            draft.size += (draft.introductions + draft.news) * (KEY_BYTES + update_bytes)
+            draft.size += draft.introductions * introduction_bytes + draft.requests * KEY_BYTES
+            draft.size += _delta_header(draft.introductions, draft.news, draft.requests)
             if draft.size <= self._limit:
                 self.outbox.append((peer, draft))
                 return
-        parts = self._cut(draft)
+        parts = self._split_delta(draft)
         if parts[-1].start + parts[-1].count < draft.start + draft.count:
-            self._shed(draft, now)
-            parts = self._cut(draft)
+            self._shed(draft, self._burst_budget(), self.settings.ageing, now)
+            parts = self._split_delta(draft)
         self.outbox += [(peer, part) for part in parts]
 
-    def _send_within(self, draft: Delta, peer: Peer, room: int, now: int) -> None:
-        """Send the most urgent entries of a delta over a slow line, in about `room` bytes."""
+    def _send_within(self, draft: Delta, peer: Peer, max_bytes: int, now: int) -> None:
+        """Send the most urgent entries of a delta over a slow line, in about `max_bytes`."""
         values = self.replica.values
-        largest_entry = (
-            16 + 4 * values.metrics + (max(values.introduction) if draft.introductions else 0)
-        )
-        budget = min(max(room, 2 * largest_entry), self._burst_budget())
-        _, wanted, _, _, _ = values.cut(draft.row, draft.since, 0, draft.start, NO_LIMIT)
-        if wanted > budget:
+        largest_entry = 16 + 4 * values.metrics
+        if draft.introductions:
+            largest_entry += max(values.introduction)
+        budget = min(max(max_bytes, 2 * largest_entry), self._burst_budget())
+        _, needed, _, _, _ = values.cut(draft.row, draft.since, 0, draft.start, NO_LIMIT)
+        if needed > budget:
             self._shed_count += 1
             ageing = self.settings.ageing if self._shed_count % AGED_EVERY == 0 else NEVER
-            values.shed(
-                draft.row, draft.since, draft.start, self._turn % draft.count, budget, now, ageing
-            )
-            self._turn += draft.count // 3 + 1
-            # About one such delta goes per second.
-            self.congestion.note_backlog(draft.recipient, wanted * SECOND // budget, now)
-        self.outbox += [(peer, part) for part in self._cut(draft)]
+            self._shed(draft, budget, ageing, now)
+            # The estimate assumes about one such delta per second.
+            self.congestion.note_backlog(draft.recipient, needed * SECOND // budget, now)
+        self.outbox += [(peer, part) for part in self._split_delta(draft)]
 
     def _burst_budget(self) -> int:
-        """Return the bytes of entries that surely fit in a burst of datagrams."""
-        return (
-            self.settings.burst * (self._limit - DELTA_HEADER_BYTES - 3 * COUNT_BYTES)
-            - (self.settings.burst - 1) * MAX_SLACK_BYTES
-        )
+        """Return how many bytes of entries are certain to fit in a burst of datagrams."""
+        burst = self.settings.burst
+        payload = self._limit - DELTA_HEADER_BYTES - 3 * COUNT_BYTES
+        return burst * payload - (burst - 1) * MAX_SLACK_BYTES
 
-    def _cut(self, draft: Delta) -> list[Delta]:
-        """A delta as parts that fit a datagram each, at most as many as the burst limit allows."""
+    def _split_delta(self, draft: Delta) -> list[Delta]:
+        """Split a delta into parts that fit a datagram, up to the burst limit."""
         values = self.replica.values
         budget = self._limit - DELTA_HEADER_BYTES - 3 * COUNT_BYTES
         parts: list[Delta] = []
         begin = 0
         while begin < draft.count and len(parts) < self.settings.burst:
-            end, size, introductions, news, requests = values.cut(
-                draft.row, draft.since, begin, draft.start, budget
+            row = draft.row
+            since = draft.since
+            end, size, introductions, updates, requests = values.cut(
+                row, since, begin, draft.start, budget
             )
-            row, since = draft.row, draft.since
-            if end - begin < draft.count:
-                row, since = row.part(begin, end - begin), since.part(begin, end - begin)
-            size += _delta_header(introductions, news, requests)
-            start, count = draft.start + begin, end - begin
-            parts.append(
-                new_delta(
-                    draft.sender,
-                    draft.recipient,
-                    start,
-                    count,
-                    row,
-                    since,
-                    introductions,
-                    news,
-                    requests,
-                    size,
-                )
+            count = end - begin
+            if count < draft.count:
+                row = row.part(begin, count)
+                since = since.part(begin, count)
+            size += _delta_header(introductions, updates, requests)
+            part = new_delta(
+                draft.sender,
+                draft.recipient,
+                draft.start + begin,
+                count,
+                row,
+                since,
+                introductions,
+                updates,
+                requests,
+                size,
             )
+            parts.append(part)
             begin = end
         return parts
 
-    def _shed(self, draft: Delta, now: int) -> None:
-        """Empty the least urgent entries of a delta's row until the rest fits the burst limit."""
-        budget = self._burst_budget()
-        turn = self._turn % draft.count
-        self.replica.values.shed(
-            draft.row, draft.since, draft.start, turn, budget, now, self.settings.ageing
-        )
-        self._turn += draft.count // 3 + 1
+    def _shed(self, draft: Delta, budget: int, ageing: int, now: int) -> None:
+        """Remove the least urgent entries from a delta until the rest fits in `budget` bytes."""
+        first = self._shed_start % draft.count
+        self.replica.values.shed(draft.row, draft.since, draft.start, first, budget, now, ageing)
+        self._shed_start += draft.count // 3 + 1  # so that equally urgent origins take turns
 
 
-def _delta_header(introductions: int, news: int, requests: int) -> int:
-    """Bytes before the entries of a delta; the counts are below 2^21, and written out because every
-    message needs them.
+def _delta_header(introductions: int, updates: int, requests: int) -> int:
+    """Return the bytes before a delta's entries, given three counts below 2^21.
+
+    The varint sizes are written out because this runs for every message.
     """
-    counts = (
-        (introductions > 127)
-        + (news > 127)
-        + (requests > 127)
-        + (introductions > 16383)
-        + (news > 16383)
-        + (requests > 16383)
-    )
-    return DELTA_HEADER_BYTES + 3 + counts
+    size = DELTA_HEADER_BYTES + 3
+    size += (introductions > 127) + (updates > 127) + (requests > 127)
+    size += (introductions > 16383) + (updates > 16383) + (requests > 16383)
+    return size
 
 
 ORIGINS_PER_BUCKET = 8
-# Bytes of an origin in a digest with keys, while versions are below 128.
-DIGEST_ENTRY_BYTES = KEY_BYTES + 1
-LULL_ROUNDS = 2  # rounds without a change, about what an update needs to get around
+DIGEST_ENTRY_BYTES = KEY_BYTES + 1  # in an explicit digest, while versions are below 128
+LULL_ROUNDS = 2  # without a change; about the time that an update needs to reach all nodes
 
 
 class Repair(Scuttlebutt):
-    """See the top of this file. `due` says in which rounds to `compare`."""
+    """Anti-entropy with hashes, for strategies that spread updates by pushing them.
+
+    Call `due` once per round, and `compare` when it returns True. `firm` then says whether the
+    comparison is forced, which it is at least once in `every` rounds.
+    """
 
     def __init__(self, replica: Replica, settings: GossipSettings) -> None:
         super().__init__(replica, settings)
-        self.firm = True  # whether the last comparison that was due has to take place in any case
+        self.firm = True
+        self.every = settings.repair
         self._transfer = Transfer(replica, settings.burst, settings.period)
-        self._fetches = False  # whether it has anything to do
-        self.every = settings.repair  # rounds between two such comparisons
-        self._quiet = 0  # rounds in a row in which nothing changed
-        self._rounds = 0  # since all was compared
-        self._seen = 0  # what `changes` was in the last round
+        self._is_fetching = False
+        self._quiet_rounds = 0  # in a row without a change
+        self._rounds_since_forced = 0
+        self._changes_last_round = 0
 
     def due(self, alone: bool) -> bool:
-        """Whether to compare in this round: in a lull, while new origins come, every `repair`
-        rounds, or always if `alone`.
-        """
+        """Return whether to compare in this round. A node that is `alone` always does."""
         self.watch_roster()
-        seen, self._seen = self._seen, self.changes()
-        self._quiet = self._quiet + 1 if self._seen == seen and self._stable_rounds else 0
-        self._rounds += 1
-        growing = not (self.is_stable() or self._shrank)
-        # Of a digest with keys.
-        datagrams = 1 + self.replica.roster_size * DIGEST_ENTRY_BYTES // self._limit
-        self.firm = alone or self._rounds >= (datagrams if growing else self.every)
+        changes = self.changes()
+        if changes == self._changes_last_round and self._stable_rounds:
+            self._quiet_rounds += 1
+        else:
+            self._quiet_rounds = 0
+        self._changes_last_round = changes
+
+        interval = self.every
+        if not (self.is_stable() or self._has_shrunk):
+            # The cluster is growing. Wait one round for each datagram of an explicit digest.
+            interval = 1 + self.replica.roster_size * DIGEST_ENTRY_BYTES // self._limit
+        self._rounds_since_forced += 1
+        self.firm = alone or self._rounds_since_forced >= interval
         if self.firm:
-            self._rounds = 0
-        return self.firm or self._quiet >= LULL_ROUNDS
+            self._rounds_since_forced = 0
+        return self.firm or self._quiet_rounds >= LULL_ROUNDS
 
     def changes(self) -> int:
-        """How many updates the node has taken or published: equal if nothing has changed but who is
-        known.
-        """
+        """Return how many updates the node has applied or published, not counting introductions."""
         published: int = self.replica.versions.cells[self.replica.own]
         return self.replica.useful + published
 
     def compare(
         self, peer: Peer, firm: bool, pulse: Pulse | None = None, asks: bool = False
     ) -> None:
-        """Send the hash of what is known."""
-        self.outbox.append(
-            (peer, Summary(self.replica.key, self.replica.checksum(), pulse, asks, firm))
-        )
+        """Start a comparison by sending the hash of all known versions."""
+        summary = Summary(self.replica.key, self.replica.checksum(), pulse, asks, firm)
+        self.outbox.append((peer, summary))
 
     def exchange(self, peer: Peer) -> None:
-        """Compare with a peer that knows other origins: hashes would only tell that."""
-        count = self.replica.versions.length
-        digest = self._digest(0, count, self.replica.roster_size < self._transfer.portion)
-        self.outbox += [
-            (peer, part)
-            for part in ((digest,) if digest.size <= self._limit else self._parts(digest))
-        ]
+        """Send a digest to a peer with a different roster, whose hashes would differ anyway."""
+        positional = self.replica.roster_size < self._transfer.portion
+        digest = self._build_digest(0, self.replica.versions.length, positional)
+        for part in self._split_digest(digest):
+            self.outbox.append((peer, part))
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
         """Take the next step of a comparison."""
         if isinstance(message, Summary):
-            self._compare(message, source)
+            self._answer_summary(message, source)
         elif isinstance(message, Buckets):
-            self._select(message, source)
+            self._send_selection(message, source)
         elif isinstance(message, Selection):
-            self._match(message, source, now)
+            self._answer_selection(message, source, now)
         else:
             Scuttlebutt.receive(self, message, source, now)
             if isinstance(message, Delta) and message.introductions:
                 self.fetch(message.introductions if source == self._transfer.peer else 0, now)
 
     def send(self, draft: Delta, peer: Peer, now: int) -> None:
-        """See `Scuttlebutt.send`. Requests for many unknown origins leave in portions."""
+        """Send a delta. If it requests many unknown origins, fetch those in batches instead."""
         if draft.requests > self._transfer.portion:
             self._transfer.postpone(draft, peer, now)
-            self._fetches = True
+            self._is_fetching = True
             self.fetch(0, now)
         Scuttlebutt.send(self, draft, peer, now)
 
     def fetch(self, came: int, now: int) -> None:
-        """Ask for the next portion of what a peer knows and this node lacks, if it is time for
-        that.
-        """
-        if not self._fetches:
+        """Record that `came` introductions arrived, and request the next batch if it is due."""
+        if not self._is_fetching:
             return
         slots = self._transfer.next(came, now)
-        self._fetches = bool(self._transfer.lacking)
+        self._is_fetching = bool(self._transfer.lacking)
         if slots:
             self.request(slots, self._transfer.peer, self._transfer.key, now)
 
-    def _compare(self, summary: Summary, source: Peer) -> None:
+    def _answer_summary(self, summary: Summary, source: Peer) -> None:
+        """Continue a comparison if the hashes differ, or confirm a forced one if they are equal."""
         if summary.checksum is None:
             return
-        own = self.replica.checksum()
-        if own != summary.checksum and (
-            summary.firm or (self.changes() == self._seen and self._quiet >= LULL_ROUNDS)
-        ):
+        if self.replica.checksum() == summary.checksum:
+            if summary.firm:
+                self.compare(source, firm=False)
+        elif summary.firm or self._is_lull():
             self._send_buckets(source)
-        elif summary.firm:
-            self.compare(source, firm=False)
+
+    def _is_lull(self) -> bool:
+        return self.changes() == self._changes_last_round and self._quiet_rounds >= LULL_ROUNDS
 
     def _send_buckets(self, peer: Peer) -> None:
+        """Send the hashes of the buckets, or a digest if that is smaller."""
         known = self.replica.roster_size
         bits = max((known // ORIGINS_PER_BUCKET).bit_length(), 1)
-        while (size := buckets_size(bits)) > self._limit:
+        while buckets_size(bits) > self._limit:
             bits -= 1
-        if size > known:
+        if buckets_size(bits) > known:
             self.send_digest((peer,))
         else:
-            self.outbox.append((peer, Buckets(self.replica.key, bits, self._sums(bits))))
+            self.outbox.append((peer, Buckets(self.replica.key, bits, self._bucket_hashes(bits))))
 
-    def _sums(self, bits: int) -> Row:
+    def _bucket_hashes(self, bits: int) -> Row:
         sums = zero_row(1 << bits)
         table.hash_buckets(self.replica.present(), self.replica.values.keys, KEY_BITS - bits, sums)
         return sums
 
-    def _select(self, theirs: Buckets, peer: Peer) -> None:
-        """Send the versions known in the buckets that differ."""
+    def _send_selection(self, theirs: Buckets, peer: Peer) -> None:
+        """Send this node's versions in the buckets whose hashes differ from the peer's."""
         replica, bits = self.replica, theirs.bits
         if replica.roster_size < 2 << bits:  # the peer knows more than twice as many: fetch them
-            self.outbox.append((peer, self._digest(0, replica.versions.length, True)))
+            self.outbox.append((peer, self._build_digest(0, replica.versions.length, True)))
             return
         marks = zero_row(1 << bits)
-        differing = table.mark_differences(self._sums(bits), theirs.sums, marks)
+        differing = table.mark_differences(self._bucket_hashes(bits), theirs.sums, marks)
         row = uninitialized_row(replica.versions.length)
         known, size = table.copy_marked(
             replica.present(), replica.values.keys, KEY_BITS - bits, marks, row
@@ -543,12 +514,12 @@ class Repair(Scuttlebutt):
                 (peer, Selection(replica.key, bits, marks, row, known, roster, size))
             )
 
-    def _match(self, selection: Selection, peer: Peer, now: int) -> None:
-        """Answer a selection like a digest in which everything outside its buckets is equal."""
+    def _answer_selection(self, selection: Selection, peer: Peer, now: int) -> None:
+        """Answer a selection as if it were a digest that is equal outside its buckets."""
         replica, row = self.replica, selection.row
         count = replica.versions.length
         if row is None or (selection.roster is not None and selection.roster != replica.roster):
-            self._answer(
+            self._answer_digest(
                 Digest(selection.sender, 0, count, None, selection.roster, selection.size),
                 peer,
                 now,
@@ -563,20 +534,21 @@ class Repair(Scuttlebutt):
             KEY_BITS - selection.bits,
             selection.marks,
         )
-        self._answer(Digest(selection.sender, 0, count, theirs, None, selection.size), peer, now)
+        self._answer_digest(
+            Digest(selection.sender, 0, count, theirs, None, selection.size), peer, now
+        )
 
 
-ORIGINS_PER_DATAGRAM = 16  # origins for each datagram of a burst
-# Into so many parts a period is cut; what has not come after one of them was lost.
-RETRIES_PER_PERIOD = 4
-# Periods in which nothing has come, after which the rest is given up: the peer is gone, or has
-# forgotten it.
-TRANSFER_TIMEOUT_PERIODS = 5
+ORIGINS_PER_DATAGRAM = 16  # a batch has this many for each datagram of a burst
+RETRIES_PER_PERIOD = 4  # an unanswered request counts as lost after this fraction of a period
+TRANSFER_TIMEOUT_PERIODS = 5  # without progress; the peer is then gone, or has forgotten the rest
 
 
 class Transfer:
-    """The origins that `peer`, the node `key`, knows and this node lacks: by their keys, each with
-    the time when it was asked for last.
+    """A batched download of the origins that one peer knows and this node lacks.
+
+    The peer is the node `key` at `peer`. `lacking` maps the key of each missing origin to the time
+    of its last request, and `portion` is the size of a batch.
     """
 
     def __init__(self, replica: Replica, burst: int, period: int) -> None:
@@ -585,56 +557,53 @@ class Transfer:
         self._replica = replica
         self.portion = ORIGINS_PER_DATAGRAM * burst
         self._period = period
-        self._patience = period // RETRIES_PER_PERIOD
+        self._retry_timeout = period // RETRIES_PER_PERIOD
         self.lacking: dict[int, int] = {}
-        self._due = 0  # introductions until the next portion is asked for
+        self._awaited = 0  # introductions until the next batch is requested
         self._asked_at = 0
-        self._came_at = 0
+        self._progress_at = 0
 
     def postpone(self, draft: Delta, peer: Peer, now: int) -> None:
-        """Take the requests for unknown origins out of a delta, and fetch these origins from its
-        recipient.
-        """
+        """Remove the requests for unknown origins from a delta, to send them in batches."""
         taken = zero_row(draft.count)
         count = table.extract_requests(draft.row, taken)
         draft.requests -= count
         draft.size -= count  # each names version 0, which takes a byte
         if peer != self.peer:
-            self.peer, self.key, self._due = peer, draft.recipient, 0
+            self.peer = peer
+            self.key = draft.recipient
+            self._awaited = 0
             self.lacking.clear()
-        self._came_at = now
-        keys, long_ago = self._replica.values.keys, now - self._patience
-        for i in taken.part(0, count):
-            self.lacking.setdefault(keys[draft.start + i], long_ago)
+        self._progress_at = now
+        keys = self._replica.values.keys
+        long_ago = now - self._retry_timeout  # so that they are due immediately
+        for offset in taken.part(0, count):
+            self.lacking.setdefault(keys[draft.start + offset], long_ago)
 
     def next(self, came: int, now: int) -> list[int]:
-        """The slots to ask for now that so many introductions more have come; none while enough are
-        under way.
-        """
-        self._due -= came
-        self._came_at = now if came else self._came_at
+        """Record that `came` introductions arrived, and return the slots to request now."""
+        self._awaited -= came
+        if came:
+            self._progress_at = now
         if not self.lacking:
             return []
-        if now - self._came_at > TRANSFER_TIMEOUT_PERIODS * self._period:
+        if now - self._progress_at > TRANSFER_TIMEOUT_PERIODS * self._period:
             self.lacking.clear()
-        if not self.lacking or (self._due > 0 and now - self._asked_at < self._patience):
             return []
-        return self._portion(now)
+        if self._awaited > 0 and now - self._asked_at < self._retry_timeout:
+            return []
+        return self._request_batch(now)
 
-    def _portion(self, now: int) -> list[int]:
-        find, versions = self._replica.values.find, self._replica.versions
-        slots = {
-            key: slot
-            for key in self.lacking
-            if (slot := find(key)) is not None and not versions[slot]
-        }
-        self.lacking = {key: self.lacking[key] for key in slots}
-        asked = list(
-            islice(
-                (key for key, at in self.lacking.items() if now - at >= self._patience),
-                self.portion,
-            )
-        )
-        self.lacking |= dict.fromkeys(asked, now)
-        self._due, self._asked_at = len(asked) // 2, now
-        return sorted(slots[key] for key in asked)
+    def _request_batch(self, now: int) -> list[int]:
+        """Forget the origins that have arrived, and return the slots of the next batch."""
+        batch: list[int] = []
+        for key, asked_at in list(self.lacking.items()):
+            slot = self._replica.values.find(key)
+            if slot is None or self._replica.versions[slot]:
+                del self.lacking[key]
+            elif len(batch) < self.portion and now - asked_at >= self._retry_timeout:
+                self.lacking[key] = now
+                batch.append(slot)
+        self._awaited = len(batch) // 2
+        self._asked_at = now
+        return sorted(batch)

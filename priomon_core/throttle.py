@@ -18,12 +18,13 @@ datagram is reserved for ordinary updates, so critical traffic cannot starve the
 from __future__ import annotations
 
 from collections.abc import Container
+from typing import NamedTuple
 
 from priomon_core import update_log
 from priomon_core.config import NEVER, SECOND, GossipSettings
 from priomon_core.congestion import DATAGRAM_OVERHEAD, Congestion
 from priomon_core.identity import KEY_BYTES
-from priomon_core.messages import Pulse
+from priomon_core.messages import Pulse, Push
 from priomon_core.metrics import Priority
 from priomon_core.replica import Replica
 from priomon_core.table import varint_size
@@ -45,7 +46,7 @@ class Throttle:
         critical_since: When the oldest unsent critical update was noticed, or `NEVER`.
         pulse: The last pulse that was sent over the link.
         lost: The range of pushes that the peer has reported missing.
-        owes_answer: Whether the peer is waiting for an acknowledgement.
+        owes_ack: Whether the peer is waiting for an acknowledgement.
     """
 
     def __init__(
@@ -60,7 +61,7 @@ class Throttle:
         self.critical_since = NEVER
         self.pulse: Pulse | None = None
         self.lost: tuple[int, int] | None = None
-        self.owes_answer = False
+        self.owes_ack = False
         self._replica = replica
         self._congestion = congestion
         self._period = settings.period
@@ -68,32 +69,32 @@ class Throttle:
         self._link = link
         self._key = key
         self._rate = 1  # bytes per second
-        self._batch = MIN_BATCH  # bytes that the bucket saves up for a push of ordinary updates
+        self._batch = MIN_BATCH  # the size of the bucket, and of a push of ordinary updates
         self._tokens = 0.0  # bytes; negative after critical updates have overdrawn the bucket
         self._filled_at = now
-        self._peer_busy_until = now  # when the peer has room for more critical updates
-        self._tried_at: dict[str, int] = {}
-        self._waiting_since: dict[int, int] = {}  # by the key of the origin
+        self._peer_busy_until = now  # when the peer can take more critical updates
+        self._tried_at: dict[str, int] = {}  # by action; see `try_again`
+        self._scanned_length = 0  # of the update log, at the last search for critical updates
+
+        # By the key of the origin
+        self._waiting_since: dict[int, int] = {}
         self._critical_since: dict[int, int] = {}
-        self._told: set[int] = set()  # the keys of the origins that have gone over this link
-        # The length of the audience's log at the last search for critical updates.
-        self._scanned = 0
+        self._sent_origins: set[int] = set()
 
     def set_rate(self, rate: int) -> None:
         """Set the link's share of the slower line, in bytes per second."""
         self._rate = rate
         self._batch = max(rate * self._period // SECOND, MIN_BATCH)
 
-    def poll(self, audience: PeerGroup, now: int) -> None:
-        """Refill the bucket, and look for critical updates if the audience's log has changed."""
-        self._tokens = min(
-            self._tokens + self._rate * (now - self._filled_at) / SECOND, self._batch
-        )
+    def poll(self, group: PeerGroup, now: int) -> None:
+        """Refill the bucket, and look for critical updates if the link's log has changed."""
+        earned = self._rate * (now - self._filled_at) / SECOND
+        self._tokens = min(self._tokens + earned, self._batch)
         self._filled_at = now
-        if self.critical_since != NEVER or audience.unsent.count == self._scanned:
+        if self.critical_since != NEVER or group.unsent.count == self._scanned_length:
             return
-        critical = audience.pending(self._replica.withheld, Priority.CRITICAL, now, NEVER, False)
-        self._scanned = audience.unsent.count
+        critical = group.pending(self._replica.withheld, Priority.CRITICAL, now, NEVER, False)
+        self._scanned_length = group.unsent.count
         if any(base > 0 and source != self._link for _, _, _, base, _, source in critical):
             self.critical_since = now
 
@@ -114,18 +115,29 @@ class Throttle:
         self._tokens = max(self._tokens - size - DATAGRAM_OVERHEAD, -self._batch)
         self._congestion.reserve_line(size, now)
 
-    def may_retry(self, what: str, now: int) -> bool:
-        """Return whether the answer to the last attempt at something is overdue.
-
-        A yes counts as the next attempt.
-        """
+    def try_again(self, action: str, now: int) -> bool:
+        """Return whether the last attempt at `action` timed out, and if so, record a new one."""
         timeout = max(2 * self._congestion.answer_time(self._key, now), MIN_RETRY_NS)
-        if now - self._tried_at.get(what, -timeout) < timeout:
+        if now - self._tried_at.get(action, -timeout) < timeout:
             return False
-        self._tried_at[what] = now
+        self._tried_at[action] = now
         return True
 
-    def select(self, audience: PeerGroup, keyed: bool, is_due: bool, now: int) -> Entries | None:
+    def note_push(self, push: Push, acked: int) -> int:
+        """Remember what a received push asks for, and return the link's new `acked` number.
+
+        Answers wait until the line is idle. There is no retransmission timer, because the next push
+        reveals the loss of the previous one.
+        """
+        self.owes_ack |= push.asks
+        if not push.got or push.got - 1 < acked:
+            return acked
+        acked = push.got - 1
+        missing = int(push.missing)
+        self.lost = (acked, acked + missing.bit_length()) if missing else None
+        return acked
+
+    def select(self, group: PeerGroup, keyed: bool, is_due: bool, now: int) -> Entries | None:
         """Return the updates for the next push, or None if they should wait.
 
         They never wait if a push `is_due` for another reason.
@@ -134,89 +146,107 @@ class Throttle:
         if not (is_due or sends_critical or self._tokens >= self._batch):
             return None
         noticed_at = min(self.critical_since, now)
-        self.critical_since, self._scanned = NEVER, 0
-        if not audience.unsent.count:
+        self.critical_since = NEVER
+        self._scanned_length = 0
+        if not group.unsent.count:
             return None
+
+        updates = group.pending(self._replica.withheld, Priority.LOW, now, NEVER, keyed)
+        critical, ordinary = self._classify(updates, noticed_at, now)
+        budget = int(self._tokens) - PUSH_OVERHEAD
+        critical_bytes, critical = _take_in_order(critical, max(budget, MAX_CRITICAL_PAYLOAD))
+        ordinary_budget = self._congestion.line_rate(self._key) * RESERVED_NS // SECOND
+        if critical_bytes:  # keep the push short, because each hop must receive all of it first
+            self._pace_critical(PUSH_OVERHEAD + critical_bytes, now)
+        else:
+            ordinary_budget = max(budget, ordinary_budget)
+        _, ordinary = _take_in_order(ordinary, ordinary_budget)
+
+        # `critical` and `ordinary` now hold the updates that have to wait.
+        self._critical_since = {each.key: self._critical_since[each.key] for each in critical}
+        self.critical_since = min(self._critical_since.values(), default=NEVER)
+        waiting = critical + ordinary
+        self._waiting_since = {each.key: self._waiting_since.get(each.key, now) for each in waiting}
+        self._report_backlog(now)
+        return self._copy_selected(updates, {each.position for each in waiting})
+
+    def _classify(
+        self, updates: Entries, noticed_at: int, now: int
+    ) -> tuple[list[_Candidate], list[_Candidate]]:
+        """Split the pending updates into critical and ordinary ones."""
         values = self._replica.values
-        listed = audience.pending(self._replica.withheld, Priority.LOW, now, NEVER, keyed)
-        classes = update_log.classify_entries(listed, values, now, NEVER)
-        waiting_since: dict[int, int] = {}
-        critical: list[tuple[float, int, int, int]] = []  # order, index, key of the origin, bytes
-        ordinary: list[tuple[float, int, int, int]] = []
-        for index, (slot, _, _, base, size, source) in enumerate(listed):
+        classes = update_log.classify_entries(updates, values, now, NEVER)
+        critical = []
+        ordinary = []
+        for position, (slot, _, _, base, size, source) in enumerate(updates):
             if source == self._link:
                 continue  # the peer sent this itself, and `Flow.build_pushes` leaves it out
             key = values.keys[slot]
-            since = waiting_since[key] = self._waiting_since.get(key, now)
-            if classes[index] == Priority.CRITICAL and base > 0:
-                critical.append(
-                    (self._critical_since.setdefault(key, noticed_at), index, key, size)
-                )
-            else:  # an introduction is large and its origin may have nothing urgent to say
-                ordinary.append(
-                    (max(classes[index], Priority.HIGH) + since / self._ageing, index, key, size)
-                )
+            # Introductions have no base. They are large, and may contain nothing urgent.
+            if classes[position] == Priority.CRITICAL and base > 0:
+                since = self._critical_since.setdefault(key, noticed_at)
+                critical.append(_Candidate(since, position, key, size))
+            else:
+                since = self._waiting_since.get(key, now)
+                order = max(classes[position], Priority.HIGH) + since / self._ageing
+                ordinary.append(_Candidate(order, position, key, size))
+        return critical, ordinary
 
-        room = int(self._tokens) - PUSH_OVERHEAD
-        left_out, used = _fill(critical, max(room, MAX_CRITICAL_PAYLOAD))
-        self._critical_since = {key: self._critical_since[key] for key in left_out.values()}
-        self.critical_since = min(self._critical_since.values(), default=NEVER)
-        if used and (peer_rate := self._congestion.critical_rate_to(self._key)):
-            self._peer_busy_until = (
-                max(self._peer_busy_until, now - PEER_BURST_NS)
-                + (PUSH_OVERHEAD + used) * SECOND // peer_rate
-            )
-        reserved = self._congestion.line_rate(self._key) * RESERVED_NS // SECOND
-        left_out |= _fill(ordinary, reserved if used else max(room, reserved))[0]
-        self._waiting_since = {key: waiting_since[key] for key in left_out.values()}
-        self._report_backlog(now)
-        return self._without(listed, left_out)
+    def _pace_critical(self, size: int, now: int) -> None:
+        """Delay the next critical push until the peer's line has had time for `size` bytes."""
+        rate = self._congestion.critical_rate_to(self._key)
+        if rate:
+            start = max(self._peer_busy_until, now - PEER_BURST_NS)
+            self._peer_busy_until = start + size * SECOND // rate
 
-    def _without(self, listed: Entries, left_out: Container[int]) -> Entries:
-        """Return the entries whose index is not left out.
+    def _copy_selected(self, updates: Entries, waiting: Container[int]) -> Entries:
+        """Return the updates whose position is not in `waiting`.
 
-        The first entry about an origin carries everything since its first version. The peer may
-        have missed updates while the line was overloaded, and asking for each of them would cost
-        far more.
+        The link's first update of an origin carries everything since version 1. The peer may have
+        missed updates while the line was overloaded, and requesting each would cost far more.
         """
         values = self._replica.values
-        chosen = new_entries(listed.count)
-        chosen.keyed = listed.keyed
-        for index, (slot, rank, version, base, size, source) in enumerate(listed):
-            if index in left_out:
+        selected = new_entries(updates.count)
+        selected.keyed = updates.keyed
+        for position, (slot, rank, version, base, size, source) in enumerate(updates):
+            if position in waiting:
                 continue
-            if base > 1 and source != self._link and values.keys[slot] not in self._told:
+            if base > 1 and source != self._link and values.keys[slot] not in self._sent_origins:
+                self._sent_origins.add(values.keys[slot])
                 base = 1
-                size = (
-                    values.size_of_changes(slot, base, version)
-                    + varint_size(version)
-                    + varint_size(version - base)
-                )
-                size += KEY_BYTES if listed.keyed else 1
-                self._told.add(values.keys[slot])
-            chosen.put(slot, rank, version, base, size, source)
-            chosen.size += size
-        if len(self._told) > 2 * self._replica.roster_size:  # most of these origins are gone
-            self._told.clear()
-        return chosen
+                size = values.size_of_changes(slot, base, version)
+                size += varint_size(version) + varint_size(version - base)
+                size += KEY_BYTES if updates.keyed else 1
+            selected.put(slot, rank, version, base, size, source)
+            selected.size += size
+        if len(self._sent_origins) > 2 * self._replica.roster_size:  # most of them have departed
+            self._sent_origins.clear()
+        return selected
 
     def _report_backlog(self, now: int) -> None:
+        """Tell congestion control how long the oldest waiting updates have waited."""
         waited = 0
-        if self._waiting_since:  # what is left out now waits for at least one more push
+        if self._waiting_since:  # these wait for at least one more push
             waited = now - min(self._waiting_since.values()) + self._batch * SECOND // self._rate
         critical_waited = now - min(self._critical_since.values(), default=now)
         self._congestion.note_backlog(self._key, waited, now, critical_waited)
 
 
-def _fill(updates: list[tuple[float, int, int, int]], room: int) -> tuple[dict[int, int], int]:
-    """Fill `room` bytes with updates in their order; the first one always fits.
+class _Candidate(NamedTuple):
+    """A pending update. Those with the lowest `order` are sent first."""
 
-    Returns the keys of the rest by index, and the bytes.
-    """
+    order: float
+    position: int  # in the list of pending updates
+    key: int  # of the origin
+    size: int
+
+
+def _take_in_order(updates: list[_Candidate], budget: int) -> tuple[int, list[_Candidate]]:
+    """Fill `budget` bytes with at least one update. Return the bytes used and the other updates."""
     updates.sort()
     used = 0
-    for position, (_, _, _, size) in enumerate(updates):
-        if used and used + size > room:
-            return {index: key for _, index, key, _ in updates[position:]}, used
-        used += size
-    return {}, used
+    for taken, update in enumerate(updates):
+        if used and used + update.size > budget:
+            return used, updates[taken:]
+        used += update.size
+    return used, []

@@ -1,46 +1,48 @@
-"""The strategy `tree`: in each round, news goes up a broadcast tree to its root, and down again to
-every node.
+"""The `tree` strategy: in each round, updates go up a broadcast tree and down to every node.
 
-Plumtree (Leitao, Pereira and Rodrigues, Epidemic Broadcast Trees, SRDS 2007) finds a tree in a
-gossip overlay by pruning the links over which a message arrives a second time. Here one tree serves
-all origins, and the messages that shape it are the root's *pulses*.
+Plumtree (Leitao, Pereira and Rodrigues, "Epidemic Broadcast Trees", SRDS 2007) finds a tree in a
+gossip overlay by pruning the links on which a message arrives twice. Here one tree serves all
+origins, and it is shaped by the root's heartbeats, which are called *pulses*.
 
-This file decides what is sent to whom, and when. links.py numbers pushes and times pulses;
-update_log.py logs what neighbours still lack.
+This module decides what is sent to which peer, and when. links.py numbers pushes and times pulses,
+and update_log.py tracks the updates that neighbours still lack.
 
-*Rhythm.* A pulse goes down with all that is new, and each node forwards it at once. If that takes
-several datagrams, the last one carries the pulse, and nodes wait for it. Shortly before the next
-pulse, each node pushes what is new below it to its parent. Nodes far from the root go first, so
-that everything arrives in time. A link thus carries as few datagrams a round as can hold the news.
-Critical updates leave at once; so do alarms, up to `MAX_ALARM_SENDS` times a round.
+Rounds
+    A pulse travels down with all new updates, and each node forwards it immediately. If that takes
+    several datagrams, the last one carries the pulse, and nodes wait for it. Shortly before the
+    next pulse, each node pushes the updates of its subtree to its parent. Nodes far from the root
+    go first, so that everything arrives in time and each link carries as few datagrams as
+    possible. Critical updates are sent immediately, and so are alarms (`MAX_ALARM_SENDS`).
 
-*Links.* A node's `links` lead to its parent and its children. Now and then it offers its pulse to
-another peer (a `Summary`), and more often if the pulse is late. It grafts a link to a peer that has
-a newer pulse, or a shorter way to the root; a peer without room for another link refuses. The first
-pulse over the new link makes the peer the parent. Only then is the former link pruned, so a lost
-datagram cuts nobody off. A pulse from any neighbour but the parent is a duplicate, and that link is
-pruned. No node further down can have a newer pulse, so a graft never closes a cycle.
+Shape
+    A node periodically offers its pulse to a random peer in a `Summary`, and does so more often if
+    the pulse is late. It grafts a link to a peer that has a newer pulse or a shorter path to the
+    root, and a peer without a free link refuses. The first pulse over the new link makes that peer
+    the parent. Only then is the old link pruned, so a lost datagram disconnects no node. A pulse
+    from any other neighbour is a duplicate, and that link is pruned. A descendant never has a
+    newer pulse than its ancestor, so a graft cannot close a cycle.
 
-*Loss.* Pushes are numbered. Each acknowledges those of the other side and names the gaps, which are
-then retransmitted. A link that has lost something counts as *lossy* for a while: its nodes send
-four times a round, and ask for an acknowledgement if no other datagram will bring one soon.
-Anti-entropy (repair.py) finds what is still missing: every `repair` rounds, and every round while
-there is no tree.
+Packet loss
+    Pushes are numbered. Each one acknowledges the peer's pushes and lists the missing ones, which
+    are then retransmitted. After a loss, a link counts as *lossy* for a while: its nodes flush four
+    times per round, and ask for an acknowledgement if none is due soon. Anti-entropy (repair.py)
+    finds anything else. It runs every `repair` rounds, and in every round while there is no tree.
 
-*Start.* New neighbours compare what they knew before their link, until nothing is left. They wait
-with that while new origins pour in, because a comparison would fetch what pushes are bringing
-anyway. A node forwards new origins at once, but at most twice in a round trip.
+New links
+    New neighbours compare what they knew before the link existed; see `links.SyncState`. They
+    postpone this while many new origins are arriving, because the comparison would fetch what
+    pushes are about to deliver. A node forwards new origins at most twice per round trip.
 
-*Audiences.* An audience is a set of neighbours that get the same pushes. The children are one, and
-the parent is another. So is each neighbour over a link with a *pace*, which a data budget imposes
-(see data_budget.py). That neighbour gets one push per pace, with all that is new since the last.
-Critical updates go at once, and are retransmitted until they are acknowledged.
+Data budgets
+    All children normally share one update log (a `PeerGroup`), and the parent has another. A
+    *metered* link has its own log and a send interval; see data_budget.py. It carries one push per
+    interval. Critical updates are sent immediately and retransmitted until they are acknowledged.
 
-*Slow lines.* While the node at either end of a link has a limit (see congestion.py), that neighbour
-is an audience of its own too, and a `Throttle` decides what it gets, and when. Such a link may skip
-pulses, so it marks them as not busy, which lets the nodes below wait longer for the next one. A
-node that cannot keep up steps down while most others have no limit: it prunes its children and
-declines to be the root.
+Slow lines
+    A link is *throttled* while either end has a rate limit; see congestion.py. It has its own log
+    too, and a `Throttle` decides what it carries and when. It may skip pulses, so it marks them as
+    not busy, which makes the nodes below wait longer for the next one. If most nodes have no limit,
+    a slow node steps down: it prunes its children and declines to be the root.
 """
 
 from __future__ import annotations
@@ -67,35 +69,35 @@ from priomon_core.table import varint_size
 from priomon_core.throttle import Throttle
 from priomon_core.update_log import INTRODUCED, Entries, PeerGroup, has_alarm
 
-KEEPALIVE_PERIODS = 2  # periods between two pushes to a parent while there is news; else REST
-LOSSY_PERIODS = 30  # periods for which a link counts as lossy after a loss
-# Times in a round that a node may send out of turn, to introduce newcomers or to find a tree.
-MAX_EARLY_SENDS = 32
-MAX_ALARM_SENDS = 8  # times in a round that it may do so to forward an alarm
-# Periods after a change of parent in which a node looks for a better one in every round.
-EXPLORE_PERIODS = 10
-MAX_TRICKLE_ORIGINS = 8  # new origins in one message; more than that "pour in"
-COMPARISON_ROUND_TRIPS = 3  # round trips that a comparison takes
-# Copies of a prune over a link with a pace: a peer that misses it hears nothing until it next
-# sends, minutes later.
-PRUNE_COPIES = 3
-MIN_LINKS = 3  # that a node has room for, in the smallest cluster
-# A node without a parent searches again after a sixteenth of a period, and doubles that pause each
-# time.
-FIRST_SEARCH_DIVISOR = 16
-THROTTLE_TICKS = 8  # times in a period that a node looks whether a throttled link has room again
-# Periods after which a throttled link carries a pulse or a keepalive, even without room.
-MAX_PULSE_PAUSE = 3
-SLOW_LINKS = 4  # that a node has room for if more would each get less than
-MIN_LINK_RATE = 400  # bytes per second
-SLOW_REPAIR = 4  # near a slow line, comparisons are so many times rarer
-_LOW, _CRITICAL = Priority.LOW, Priority.CRITICAL  # C integers, once compiled
+KEEPALIVE_PERIODS = 2  # between pushes to the parent while the cluster is busy
+LINK_TIMEOUT_PERIODS = IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS  # of silence, then it is dropped
+LOSSY_PERIODS = 30  # for which a link counts as lossy after a loss
+MAX_EARLY_SENDS = 32  # extra sends per round to introduce new nodes or to find a tree
+MAX_ALARM_SENDS = 8  # extra sends per round to forward alarms
+EXPLORE_PERIODS = 10  # after a change of parent, in which every round looks for a better one
+MAX_TRICKLE_ORIGINS = 8  # more new origins in one message mean that the cluster is starting
+COMPARISON_ROUND_TRIPS = 3  # the duration of a comparison
+PRUNE_COPIES = 3  # on a metered link, where a peer would notice a lost prune only minutes later
+MIN_LINKS = 3  # that a node accepts even in the smallest cluster
+FIRST_SEARCH_DIVISOR = 16  # an orphan retries after this fraction of a period, then backs off
+
+# Slow lines
+THROTTLE_TICKS = 8  # how often per period throttled links are polled
+MAX_PULSE_PAUSE_PERIODS = 3  # after which a pulse or keepalive is sent even on a busy line
+MIN_LINK_RATE = 400  # bytes per second that a link should have
+MAX_SLOW_LINKS = 4  # if more links would get less than MIN_LINK_RATE each
+SLOW_REPAIR_FACTOR = 4  # near a slow line, anti-entropy runs this many times less often
+
+# tree.pxd declares these as C integers.
+_LOW = Priority.LOW
+_CRITICAL = Priority.CRITICAL
 
 
 class Tree(Strategy):
-    """One node of the tree; see the top of this file.
+    """One node of the broadcast tree. All times are in ns.
 
-    `links` are those to all its neighbours. All times are in ns.
+    Attributes:
+        links: The links to the parent and the children, by peer.
     """
 
     adapts_rate = True
@@ -105,54 +107,60 @@ class Tree(Strategy):
         self._repair = Repair(replica, settings)
         self._flow = Flow(replica, settings)
         self._heartbeat = Heartbeat(replica, settings.period)
-        self._paces = LinkIntervals(replica, settings.period)
+        self._intervals = LinkIntervals(replica, settings.period)
         self.outbox = self._repair.outbox
         self.congestion = self._repair.congestion
-        self.deadline = self._flush_at = 0
-        self._has_throttles = False
-        self._is_careful = False  # whether a line nearby is slow, or may be
-        self._is_blocked = False  # `Congestion.is_blocked` at the start of the round
-        self._is_slow_minority = False  # whether this node has a limit while most others have none
+        self.deadline = 0
+        self._period = settings.period
+        self._ack_timeout = settings.period // 4
+
+        # The shape of the tree
         self.links: dict[Peer, Link] = {}
         self._parent: Link | None = None
-        self._next_link = 1  # its index
-        self._period = settings.period
-        # After which a push without an acknowledgement counts as lost.
-        self._timeout = settings.period // 4
-        self._early_sends = RateLimit(MAX_EARLY_SENDS, settings.period // 1024)
-        self._alarms = RateLimit(MAX_ALARM_SENDS, settings.period // 50)
-        self._owes_alarm = False  # whether an alarm of another node has yet to be forwarded
-        # `Repair.changes` when this node, as the root, sent its last pulse.
-        self._changes_at_pulse = 0
-        self._useful = 0  # `Replica.useful` at the last sample
-        self._flushed_at = 0
-        self._trouble_at = 0  # when the next loss is worth reporting to the congestion control
-        self._adopted_at = 0  # when the parent last changed
-        self._grew_at = 0  # when new origins last poured in
-        self._introduced_at = 0  # when new origins were last forwarded
-        self._search_at = 0  # when to search for a better tree, if that is before the next round
+        self._next_link_index = 1
+        self._parent_changed_at = 0
+        self._search_at = 0  # the next search for a parent, if it is due before the next round
         self._search_pause = settings.period // FIRST_SEARCH_DIVISOR
 
-    # Inputs
+        # Sending
+        self._flush_at = 0
+        self._flushed_at = 0
+        self._early_sends = RateLimit(MAX_EARLY_SENDS, settings.period // 1024)
+        self._alarm_sends = RateLimit(MAX_ALARM_SENDS, settings.period // 50)
+        self._has_unsent_alarm = False  # of another node
+        self._changes_at_pulse = 0  # `Repair.changes` at this node's last pulse as the root
+        self._useful_at_sample = 0  # `Replica.useful` at the last sample
+        self._grew_at = 0  # when many new origins last arrived at once
+        self._introduced_at = 0  # when new origins were last forwarded
+
+        # Slow lines
+        self._has_throttles = False
+        self._is_near_slow_line = False
+        self._is_blocked = False  # `Congestion.is_blocked` at the start of the round
+        self._is_slow_minority = False  # this node has a rate limit, and most others have none
+        self._report_loss_at = 0  # until then, losses are not reported to congestion control
+
+    # The Strategy interface
 
     def seeks(self, now: int) -> bool:
-        """See `Strategy.seeks`."""
-        lonely = self._needs_parent(now)
-        self._repair.due(lonely)
-        return (
-            (lonely or self._repair.firm)
-            and self._repair.seeks(now)
-            and self._paces.may_search(now)
-        )
+        """Return whether the node needs a partner to find a parent or to compare with."""
+        needs_parent = self._needs_parent(now)
+        self._repair.due(needs_parent)
+        if not (needs_parent or self._repair.firm):
+            return False
+        return self._repair.seeks(now) and self._intervals.may_search(now)
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Send a new pulse if this is the root, offer the pulse to peers, and maintain the links."""
-        if self._is_careful or self.congestion.is_active:
+        """Send a pulse if this is the root, offer the pulse to peers, and maintain the links."""
+        if self._is_near_slow_line or self.congestion.is_active:
             self._adapt_to_slow_lines(now)
-        self._early_sends.reset(2 if self._paces.own or self._is_careful else MAX_EARLY_SENDS)
-        self._alarms.reset(MAX_ALARM_SENDS)
-        if self._paces.refresh(self.links):
-            self._repair.every = self.settings.repair * max(1, self._paces.own // self._period)
+        if self._intervals.own or self._is_near_slow_line:
+            self._early_sends.reset(2)
+        else:
+            self._early_sends.reset(MAX_EARLY_SENDS)
+        self._alarm_sends.reset(MAX_ALARM_SENDS)
+        if self._intervals.refresh(self.links):
+            self._repair.every = self.settings.repair * max(1, self._intervals.own // self._period)
         self._set_pulse_period()
         self._pulse_if_root(now)
         self._search(peers, now)
@@ -160,33 +168,27 @@ class Tree(Strategy):
             self._maintain(link, now)
         self._prune_surplus()
         if self._needs_parent(now):
-            self._push_to_children(self._news_for_children(_LOW, now), False, now)
+            self._push_to_children(self._pending_for_children(_LOW, now), False, now)
         if self.replica.metered:
-            self._push_paced_alarms(now)
+            self._push_metered_alarms(now)
         self._schedule(now)
 
     def step(self, due: int) -> int:
-        """See `Strategy.step`.
-
-        A round begins just when it is the node's turn to push to its parent, so that its sample is
-        fresh.
-        """
-        return (
-            due
-            if self._parent is None or self._parent.audience is not None
-            else self._heartbeat.next_turn(due - self._period // 2)
-        )
+        """Align the round with the push to the parent, so that the push carries a fresh sample."""
+        if self._parent is None or self._parent.group is not None:
+            return due
+        return self._heartbeat.next_turn(due - self._period // 2)
 
     def greet(self, peer: Peer, now: int) -> None:
-        """See `Strategy.greet`."""
+        """Send a digest to a new peer."""
         self._repair.greet(peer, now)
 
     def request(self, slots: Iterable[int], peer: Peer, key: int, now: int) -> None:
-        """See `Strategy.request`."""
+        """Ask a peer for newer versions of the origins in `slots`."""
         self._repair.request(slots, peer, key, now)
 
     def flush(self, now: int) -> None:
-        """Push what is new to the parent, and retransmit what was not acknowledged in time."""
+        """Push new updates to the parent, and retransmit pushes that were not acknowledged."""
         if self._has_throttles:
             self._serve_throttled_links(now)
             if now < self._flush_at:
@@ -194,77 +196,37 @@ class Tree(Strategy):
                 return
         self._flushed_at = now
         self._push_to_parent(_LOW, now)
-        if self._parent is None:  # the root flushes after a loss, when news from below comes late
-            self._push_to_children(self._news_for_children(_LOW, now), False, now)
+        if self._parent is None:  # after a loss, updates from below reach the root late
+            self._push_to_children(self._pending_for_children(_LOW, now), False, now)
         if now >= self._search_at and self._may_search(now):
             self._offer_to(self.choose())
         self._repair.fetch(0, now)
-        if (
-            self._parent is not None
-            and self._parent.is_new()
-            and self._parent.audience is None
-            and not self._is_learning(now)
-        ):
+        if self._must_sync_with_parent() and not self._is_learning(now):
+            assert self._parent is not None
             self._repair.compare(self._parent.peer, firm=True)
         for link in self.links.values():
-            if link.wants_ack and link.acked < link.sent and now - link.sent_at >= self._timeout:
+            is_overdue = now - link.sent_at >= self._ack_timeout
+            if link.wants_ack and link.acked < link.sent and is_overdue:
                 self._retransmit(link, link.acked, link.sent, now)
         self._schedule(now)
 
-    def _schedule(self, now: int) -> None:
-        """Set `deadline` to the node's next turn, or earlier for a search, a comparison or a lossy
-        link.
-        """
-        period, parent = self._period, self._parent
-        self.deadline = NEVER
-        if parent is not None:
-            turn = self._heartbeat.next_turn(
-                self._flushed_at + self._heartbeat.period // (2 if parent.pace else 8)
-            )
-            self.deadline = turn if turn - now > period // 16 else now
-        if now >= self._search_at:
-            self._search_at = now + self._search_pause if self._search_pause < period else NEVER
-            self._search_pause *= 2
-        self.deadline = min(self.deadline, self._search_at)
-        flushes_early = parent is not None and parent.is_new() and parent.audience is None
-        is_idle = (
-            parent is not None
-            and len(self.links) == 1
-            and not parent.has_gap
-            and parent.acked >= parent.sent
-        )
-        if not is_idle:  # such a leaf has nothing to do before its turn
-            for link in self.links.values():
-                flushes_early = flushes_early or now < link.lossy_until
-        if flushes_early and not self._is_blocked:
-            self.deadline = min(self.deadline, now + self._timeout)
-        self._flush_at = self.deadline
-        if self._has_throttles:
-            self.deadline = min(self.deadline, self._next_throttle_tick(now))
-
     def gathers(self) -> bool:
-        """See `Strategy.gathers`. It counts the news since the last call."""
-        useful, self._useful = self._useful, self.replica.useful
-        return self._useful > useful and not self._heartbeat.pulse.busy and not self._is_careful
+        """Return whether updates have arrived since the last call in an otherwise quiet cluster."""
+        has_updates = self.replica.useful > self._useful_at_sample
+        self._useful_at_sample = self.replica.useful
+        return has_updates and not self._heartbeat.pulse.busy and not self._is_near_slow_line
 
     def published(self, now: int) -> None:
-        """Let a critical update of the node itself leave at once."""
-        values = self.replica.values
-        has_critical = values.has_critical and _CRITICAL in [
-            metric.priority for metric in values.identity(self.replica.own).metrics
-        ]
-        if has_critical or self._paces.is_alarm(now):
+        """Send the node's own update immediately if it may be critical."""
+        if self._has_critical_metric() or self._intervals.is_alarm(now):
             self._push_critical(now)
 
     def assume_told(self) -> None:
-        """See `Strategy.assume_told`."""
+        """Assume that all neighbours already have every known update."""
         self._flow.mark_all_sent()
 
     def receive(self, message: Message, source: Peer, now: int) -> None:
-        """Handle a push or a step of a comparison from `source`.
-
-        Then forward what cannot wait: alarms and new origins.
-        """
+        """Handle a push or a comparison message, then forward alarms and new origins."""
         link = self.links.get(source)
         known = self.replica.roster_size
         if known == 1:
@@ -273,102 +235,174 @@ class Tree(Strategy):
             self._receive_push(message, source, link, now)
         else:
             self._receive_comparison(message, source, link, now)
-        is_new = self.replica.roster_size > known
-        self._grew_at = (
-            now if self.replica.roster_size > known + MAX_TRICKLE_ORIGINS else self._grew_at
-        )
+        new_origins = self.replica.roster_size - known
+        if new_origins > MAX_TRICKLE_ORIGINS:
+            self._grew_at = now
         if (
             self.replica.values.has_critical
-            or (self._owes_alarm and self._alarms.try_acquire(now))
-            or (is_new and self._may_introduce(now))
+            or (self._has_unsent_alarm and self._alarm_sends.try_acquire(now))
+            or (new_origins > 0 and self._try_introduce(now))
         ):
-            self._owes_alarm = False
+            self._has_unsent_alarm = False
             self._push_critical(now)
         elif self.replica.metered and isinstance(message, Push):
-            self._push_paced_alarms(now)
+            self._push_metered_alarms(now)
+
+    # Timing
+
+    def _schedule(self, now: int) -> None:
+        """Set `deadline` to the next push to the parent, or earlier if other work is waiting."""
+        period = self._period
+        parent = self._parent
+        self.deadline = NEVER
+        if parent is not None:
+            min_pause = self._heartbeat.period // (2 if parent.interval else 8)
+            turn = self._heartbeat.next_turn(self._flushed_at + min_pause)
+            self.deadline = turn if turn - now > period // 16 else now
+        if now >= self._search_at:
+            self._search_at = now + self._search_pause if self._search_pause < period else NEVER
+            self._search_pause *= 2
+        self.deadline = min(self.deadline, self._search_at)
+        if (self._must_sync_with_parent() or self._has_lossy_link(now)) and not self._is_blocked:
+            self.deadline = min(self.deadline, now + self._ack_timeout)
+        self._flush_at = self.deadline
+        if self._has_throttles:
+            self.deadline = min(self.deadline, self._next_throttle_tick(now))
+
+    def _must_sync_with_parent(self) -> bool:
+        """Return whether an ordinary link to the parent still needs a comparison."""
+        parent = self._parent
+        return parent is not None and parent.needs_sync() and parent.group is None
+
+    def _has_lossy_link(self, now: int) -> bool:
+        """Return whether a lossy link may need attention before the node's next turn."""
+        parent = self._parent
+        is_leaf = len(self.links) == 1
+        if parent is not None and is_leaf and not parent.has_gap and parent.acked >= parent.sent:
+            return False  # nothing is missing in either direction
+        for link in self.links.values():  # noqa: SIM110 (a generator is slow when compiled)
+            if now < link.lossy_until:
+                return True
+        return False
 
     def _round_trip(self) -> int:
-        """How long the parent takes to answer, 0 without one."""
-        return 0 if self._parent is None else min(self._parent.round_trip, self._timeout)
+        """Return the round-trip time to the parent, or 0 if there is no parent."""
+        if self._parent is None:
+            return 0
+        return min(self._parent.round_trip, self._ack_timeout)
 
     def _is_learning(self, now: int) -> bool:
-        """Whether new origins come faster than a comparison would bring them."""
+        """Return whether new origins are arriving faster than a comparison would fetch them."""
         return now - self._grew_at < COMPARISON_ROUND_TRIPS * self._round_trip()
 
-    def _may_introduce(self, now: int) -> bool:
-        """Whether new origins may be forwarded now. A yes counts against the limit."""
-        may = 2 * (
-            now - self._introduced_at
-        ) >= self._round_trip() and self._early_sends.try_acquire(now)
-        self._introduced_at = now if may else self._introduced_at
-        return may
+    def _try_introduce(self, now: int) -> bool:
+        """Return whether new origins may be forwarded now, and if so, count that as a send."""
+        if 2 * (now - self._introduced_at) < self._round_trip():
+            return False
+        if not self._early_sends.try_acquire(now):
+            return False
+        self._introduced_at = now
+        return True
+
+    def _has_critical_metric(self) -> bool:
+        """Return whether this node measures a metric of critical priority."""
+        values = self.replica.values
+        if not values.has_critical:
+            return False
+        metrics = values.identity(self.replica.own).metrics
+        return _CRITICAL in [metric.priority for metric in metrics]
+
+    # Comparisons
 
     def _receive_comparison(
         self, message: Message, source: Peer, link: Link | None, now: int
     ) -> None:
-        """Handle a message that is no push, and note whether the comparison over its link is
-        complete.
-
-        A link with a pace has no other repair for minutes. So only a delta that can be the last of
-        a comparison completes it there: none before the digest, and none that is only about
-        departed nodes, which the watch asks for at any time.
-        """
+        """Handle any message other than a push."""
         nearest = link or self._parent
         self._repair.is_shared = nearest is not None and self._shares_roster(nearest)
         self._repair.receive(message, source, now)
         self._repair.is_shared = False
         if link is not None:
-            link.digested |= _has_digest([(source, message), *self.outbox])
+            self._advance_sync(message, link)
         if isinstance(message, Summary):
-            if (
-                link is not None
-                and message.checksum is not None
-                and message.checksum == self.replica.checksum()
-            ):
-                link.compared = link.digested = True
-            self._weigh_offer(message, source, now)
+            self._receive_offer(message, source, now)
         elif isinstance(message, Delta) and message.recipient == self.replica.key:
-            self._flow.set_source(message, link.index if link else 0, self._sole_audience(link))
-            if (
-                link is not None
-                and link.digested
-                and (not link.pace or self.replica.names_present(message))
-            ):
-                # Else there may be more, or some were lost.
-                link.compared = not message.introductions
-        elif link is not None and link.pace and isinstance(message, Digest | Selection):
-            # Else what it asked for may be lost, and the next push is far off.
-            link.compared = not _requests(self.outbox)
-        if link is not None and link.pace:
-            self._secure_answer(link, now)
-        elif (
-            link is not None
-            and link.throttle is None
-            and sum(isinstance(m, Digest | Delta) for _, m in self.outbox) > 1
-        ):
-            link.compared = link.digested = False
+            self._flow.set_source(message, link.index if link else 0, self._private_group(link))
+        if link is None or link.throttle is not None:
+            return
+        if link.interval:
+            self._secure_metered_answer(link, now)
+        elif _count_messages(self.outbox, (Digest, Delta)) > 1:
+            link.restart_sync()  # the peer cannot tell whether it received every part
 
-    def _secure_answer(self, link: Link, now: int) -> None:
-        """Make sure that the loss of a comparison message in the outbox cannot delay an alarm.
+    def _advance_sync(self, message: Message, link: Link) -> None:
+        """Update a link's `SyncState` after a comparison message was received and answered."""
+        is_digest = isinstance(message, Digest | Selection)
+        if is_digest or _count_messages(self.outbox, (Digest, Selection)):
+            link.note_digest()
+        if isinstance(message, Summary):
+            if message.checksum is not None and message.checksum == self.replica.checksum():
+                link.finish_sync()
+        elif isinstance(message, Delta):
+            if message.recipient != self.replica.key:
+                return
+            # Failure detection asks about departed nodes at any time. The answer must not end a
+            # comparison on a metered link, which gets no other repair for minutes.
+            if not link.interval or self.replica.names_present(message):
+                link.note_delta(bool(message.introductions))
+        elif is_digest and link.interval:
+            if _count_requests(self.outbox):
+                link.invalidate_sync()  # the requested updates may get lost
+            else:
+                link.finish_sync()
+
+    def _secure_metered_answer(self, link: Link, now: int) -> None:
+        """Make sure that losing a comparison message in the outbox cannot delay an alarm.
 
         Deltas are not acknowledged, but pushes are. So the critical updates in a delta are also
         queued as a push, which is retransmitted until the peer acknowledges it.
         """
-        deltas = [message for _, message in self.outbox if isinstance(message, Delta)]
-        for delta in deltas:
-            self._flow.requeue_critical(delta, link.audience, now)
-        if sum(delta.requests > 0 for delta in deltas) > 1:
-            # The answer to one part would hide the loss of another, so compare again.
-            link.compared = link.digested = False
-        elif sum(isinstance(message, Digest) for _, message in self.outbox) > 1:
-            link.compared = False
+        for _, message in self.outbox:
+            if isinstance(message, Delta):
+                self._flow.requeue_critical(message, link.group, now)
+        if _count_requests(self.outbox) > 1:
+            link.restart_sync()  # the answer to one part would hide the loss of another
+        elif _count_messages(self.outbox, (Digest,)) > 1:
+            link.invalidate_sync()
+
+    def _shares_roster(self, link: Link) -> bool:
+        """Return whether a neighbour knows the same origins, as far as this node can tell."""
+        if link.roster_checksum < 0:
+            return self._repair.is_stable()
+        return link.roster_checksum == self.replica.roster_checksum
 
     # Slow lines
 
     def _adapt_to_slow_lines(self, now: int) -> None:
-        """Once a round: give each link its share of the rate, and step down if faster nodes can do
-        this node's work.
-        """
+        """Give each link its share of the rate, and relax the timing. Called once per round."""
+        congestion = self.congestion
+        self._step_down_if_slow(now)
+        congestion.neighbours = [link.key for link in self.links.values()]
+        self._has_throttles = False
+        for link in self.links.values():
+            self._set_throttle(link, now)
+        self._is_blocked = congestion.is_blocked(now)
+        self._is_near_slow_line = (
+            self._has_throttles
+            or self._is_blocked
+            or congestion.rate > 0
+            or not congestion.are_slow_lines_rare()
+        )
+        repair_factor = 1
+        self._heartbeat.grace = 0
+        if self._is_near_slow_line:
+            repair_factor = SLOW_REPAIR_FACTOR
+            self._heartbeat.grace = 2 * congestion.answer_time(self._heartbeat.pulse.root, now)
+        if not self._intervals.own:
+            self._repair.every = self.settings.repair * repair_factor
+
+    def _step_down_if_slow(self, now: int) -> None:
+        """Become a leaf if this node's line is slow and faster nodes can do its work."""
         congestion = self.congestion
         # Stepping up again would reshape the tree, so a node waits until its limit ends.
         is_minority = self._heartbeat.declines and congestion.rate > 0
@@ -377,431 +411,391 @@ class Tree(Strategy):
         self._is_slow_minority = is_minority and not self.guests
         if not self._is_slow_minority:
             self._heartbeat.decline(False)
-        elif self._falls_behind(now):
+        elif self._is_too_slow_to_forward(now):
             self._heartbeat.decline(True)
         if self._heartbeat.declines:
             for link in list(self.links.values()):
-                # A link without an answer is a graft of this node's own.
-                if link is not self._parent and link.got:
+                # A link that is not open yet is this node's own graft to a future parent.
+                if link is not self._parent and link.is_open():
                     self._prune(link)
-        congestion.neighbours = [link.key for link in self.links.values()]
-        self._has_throttles = False
-        for link in self.links.values():
-            self._set_throttle(link, now)
-        self._is_blocked = congestion.is_blocked(now)
-        self._is_careful = (
-            self._has_throttles
-            or self._is_blocked
-            or congestion.rate > 0
-            or not congestion.are_slow_lines_rare()
-        )
-        if not self._paces.own:
-            self._repair.every = self.settings.repair * (SLOW_REPAIR if self._is_careful else 1)
-        self._heartbeat.grace = (
-            2 * congestion.answer_time(self._heartbeat.pulse.root, now) if self._is_careful else 0
-        )
 
-    def _falls_behind(self, now: int) -> bool:
-        """Return whether this node's line is too slow to forward updates for others."""
+    def _is_too_slow_to_forward(self, now: int) -> bool:
+        """Return whether this node's line would delay the updates of other nodes."""
         if self.congestion.rate < MIN_LINKS * MIN_LINK_RATE:
             return True
         return self.congestion.status(now).behind > 2 * self._period
 
     def _set_throttle(self, link: Link, now: int) -> None:
-        """Start, adjust or end the throttle of a link. A link with a pace needs none."""
-        rate = 0 if link.pace else self.congestion.link_rate(link.key)
+        """Start, adjust or end the throttle of a link. A metered link needs none."""
+        rate = 0 if link.interval else self.congestion.link_rate(link.key)
         if not rate:
-            # The peer joins a shared audience, and a comparison brings what it lacks.
-            if link.throttle is not None and not link.pace:
-                self._paces.remove_link(link)
-                link.compared = False
+            if link.throttle is not None and not link.interval:
+                # The peer goes back to a shared log, and a comparison fetches what it lacks.
+                self._intervals.remove_link(link)
+                link.invalidate_sync()
             link.throttle = None
             return
         if link.throttle is None:
             shared = self._flow.parent if link is self._parent else self._flow.children
-            link.audience = self.replica.audience()
-            if shared is not None and link.got:
-                link.audience.split_from(shared, link.index)
+            link.group = self.replica.audience()
+            if shared is not None and link.is_open():
+                link.group.split_from(shared, link.index)
             link.throttle = Throttle(
                 self.replica, self.congestion, self.settings, link.index, link.key, now
             )
-            link.lossy_until, link.wants_ack = 0, False
+            link.lossy_until = 0
+            link.wants_ack = False
         link.throttle.set_rate(rate)
         self._has_throttles = True
 
-    def _maintain_throttled(self, link: Link, throttle: Throttle, now: int) -> None:
-        """`_maintain` for a throttled link. Nothing is repeated before an answer can have come."""
-        silence = now - link.received_at - 2 * self.congestion.answer_time(link.key, now)
-        if (
-            link.key in self.departed
-            or silence > (IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS) * self._period
-        ):
-            self._drop(link)
-        elif not link.got:
-            if now - link.sent_at >= self._period and throttle.may_retry("begin", now):
-                self._send_begin(link, now)
-        elif silence > (IDLE_PULSE_PERIODS + 1) * self._period:
-            self.silent.append(link.key)
-        elif self.congestion.has_room(link.peer, now):
-            if self._repair.is_stable() and not self._shares_roster(link):
-                if throttle.may_retry("comparison", now):
-                    self._repair.exchange(link.peer)
-            elif link.is_new() and throttle.may_retry("comparison", now):
-                self._repair.compare(link.peer, firm=True)
-
     def _next_throttle_tick(self, now: int) -> int:
-        """Return when to serve the throttled links again: when the line becomes idle, or after a
-        fraction of a period.
-        """
+        """Return when the line becomes idle, or the next regular poll if that is sooner."""
         tick = self._period // THROTTLE_TICKS
         return now + min(self.congestion.backlog(now) or tick, tick)
 
     def _serve_throttled_links(self, now: int) -> None:
-        """Give each throttled link a chance to push, starting with the one whose critical updates
-        have waited longest.
-        """
+        """Let each throttled link push, starting with the one with the oldest critical update."""
         queue = []
         for link in self.links.values():
-            if link.throttle is not None and link.audience is not None and link.got:
-                link.throttle.poll(link.audience, now)
+            if link.throttle is not None and link.group is not None and link.is_open():
+                link.throttle.poll(link.group, now)
                 queue.append((link.throttle.critical_since, link.sent_at, link.index, link))
         queue.sort()
         for _, _, _, link in queue:
             self._push_throttled(link, now)
 
     def _push_throttled(self, link: Link, now: int) -> None:
-        """Push over a throttled link if it has room and there is a reason to.
-
-        Lost pushes come before new ones.
-        """
-        throttle, audience, flow = link.throttle, link.audience, self._flow
-        assert throttle is not None and audience is not None
-        is_child = link is not self._parent
-        has_pulse = is_child and throttle.pulse is not self._heartbeat.pulse
-        is_overdue = (
-            has_pulse or not is_child
-        ) and now - link.sent_at >= MAX_PULSE_PAUSE * self._period
-        if not throttle.is_line_idle(now) and not is_overdue:
+        """Push over a throttled link if the line is idle. Retransmissions go first."""
+        throttle = link.throttle
+        group = link.group
+        assert throttle is not None and group is not None
+        is_parent = link is self._parent
+        has_pulse = not is_parent and throttle.pulse is not self._heartbeat.pulse
+        is_quiet = now - link.sent_at >= MAX_PULSE_PAUSE_PERIODS * self._period
+        is_overdue = is_quiet and (has_pulse or is_parent)
+        if not is_overdue and not throttle.is_line_idle(now):
             return
+
         start = len(self.outbox)
-        audience.acknowledge(link.acked)
-        if throttle.lost is not None and throttle.may_retry("retransmission", now):
+        group.acknowledge(link.acked)
+        if throttle.lost is not None and throttle.try_again("retransmission", now):
             after, upto = throttle.lost
             throttle.lost = None
             self._retransmit(link, after, upto, now)
         else:
-            is_due = (has_pulse and throttle.has_spare()) or is_overdue
+            is_due = is_overdue or (has_pulse and throttle.has_spare())
             if not is_due and throttle.has_tokens():
-                is_due = throttle.owes_answer or (link.has_gap and throttle.may_retry("gap", now))
-            listed = throttle.select(audience, not self._shares_roster(link), is_due, now)
-            if listed is None and not is_due:
+                is_due = throttle.owes_ack or (link.has_gap and throttle.try_again("gap", now))
+            updates = throttle.select(group, not self._shares_roster(link), is_due, now)
+            if updates is None and not is_due:
                 return
-            parts = [] if listed is None else flow.split_into_pushes(listed, now, 0)
-            self._push(link, flow.build_pushes(parts, link.index, link.sent), is_due, now)
-            flow.mark_sent(parts, audience)
-        throttle.pulse, throttle.owes_answer = self._heartbeat.pulse, False
+            parts = [] if updates is None else self._flow.split_into_pushes(updates, now, 0)
+            self._push(link, self._flow.build_pushes(parts, link.index, link.sent), is_due, now)
+            self._flow.mark_sent(parts, group)
+        throttle.pulse = self._heartbeat.pulse
+        throttle.owes_ack = False
         for _, message in self.outbox[start:]:
             throttle.spend(message.size, now)
-
-    def _acknowledge_throttled(self, push: Push, link: Link, throttle: Throttle) -> None:
-        """`_acknowledge` for a throttled link: note what to do when there is room.
-
-        The next push reveals the loss of the last one.
-        """
-        throttle.owes_answer |= push.asks
-        if push.got and push.got - 1 >= link.acked:
-            link.acked = push.got - 1
-            missing = int(push.missing)
-            throttle.lost = (link.acked, link.acked + missing.bit_length()) if missing else None
 
     # The shape of the tree
 
     def _pulse_if_root(self, now: int) -> None:
-        """Become the root if the former one is gone. As the root, send a pulse if one is due."""
+        """Become the root if the old one is gone. As the root, send a pulse if one is due."""
         was_root = self._heartbeat.is_root()
         if not self._heartbeat.check_root(self.departed, now):
             return
-        self._parent, self._adopted_at = None, self._adopted_at if was_root else now
-        parts, changes = self._news_for_children(_LOW, now), self._repair.changes()
-        if self._heartbeat.beat(changes != self._changes_at_pulse, now):
-            self._changes_at_pulse = changes
-            self._push_to_children(parts, True, now)
-            # There may be another tree, whose root would otherwise not hear of this one for long.
-            if self._paces.own:
-                self._offer_to(self.choose(), compares=False)
+        self._parent = None
+        if not was_root:
+            self._parent_changed_at = now
+        parts = self._pending_for_children(_LOW, now)
+        changes = self._repair.changes()
+        if not self._heartbeat.beat(changes != self._changes_at_pulse, now):
+            return
+        self._changes_at_pulse = changes
+        self._push_to_children(parts, True, now)
+        if self._intervals.own:  # otherwise a second tree would take long to find this one
+            self._offer_to(self.choose(), compares=False)
 
     def _search(self, partners: Sequence[Peer], now: int) -> None:
-        """Look for a better parent among the partners of this round, and among more peers if that
-        is urgent.
-        """
+        """Look for a better parent among the round's partners, and among more peers if urgent."""
         self._offer_to(partners)
-        if (
-            not partners
-            and now - self._adopted_at < EXPLORE_PERIODS * self._period
-            and self._may_search(now)
-        ):
-            # No partner of the round, so no probe: each probe may suspect a healthy node.
-            self._offer_to(self.choose())
-        # The next pulse may take long, so try several at once.
-        if partners and self._paces.own and self._needs_parent(now):
+        if not partners:
+            is_exploring = now - self._parent_changed_at < EXPLORE_PERIODS * self._period
+            if is_exploring and self._may_search(now):
+                # This offer is not a probe, because every probe risks a false suspicion.
+                self._offer_to(self.choose())
+        elif self._intervals.own and self._needs_parent(now):
+            # The next search is far off, so try several peers at once.
             self._offer_to([*self.choose(), *self.choose()], compares=False)
 
     def _may_search(self, now: int) -> bool:
-        """Return whether the node's line and its data budget allow it to contact one more peer."""
-        return self.congestion.has_room(None, now) and self._paces.may_search(now)
+        """Return whether the node's line and data budget allow it to contact one more peer."""
+        return self.congestion.has_room(None, now) and self._intervals.may_search(now)
 
     def _prune_surplus(self) -> None:
-        """Prune one child if there are too many, as after two trees have merged here."""
-        if self._free_links() < 0 and self._repair.is_stable() and not self.guests:
-            children = [
-                link
-                for link in self.links.values()
-                if link is not self._parent and (self._paces.own or not link.pace)
-            ]
-            if 0 not in [link.got for link in children]:  # else one of them may soon be the parent
-                self._prune(children[-1])
+        """Prune one child if there are too many, as happens when two trees merge at this node."""
+        if self._free_links() >= 0 or not self._repair.is_stable() or self.guests:
+            return
+        children = []
+        for link in self.links.values():
+            if link is not self._parent and self._counts_toward_degree(link):
+                if not link.is_open():
+                    return  # this peer may be about to become the parent
+                children.append(link)
+        self._prune(children[-1])
 
     def _offer_to(self, peers: Sequence[Peer], compares: bool = True) -> None:
-        """Offer the pulse to peers and ask for theirs.
-
-        If `compares`, begin a comparison that is due.
-        """
+        """Offer the pulse to peers and ask for theirs. With `compares`, start a due comparison."""
         firm = compares and self._repair.firm
         for peer in peers:
             checksum = self.replica.checksum() if firm else None
             pulse = self._offered_pulse(self._heartbeat.pulse.root)
-            self.outbox.append(
-                (peer, Summary(self.replica.key, checksum, pulse, asks=True, firm=firm))
-            )
+            summary = Summary(self.replica.key, checksum, pulse, asks=True, firm=firm)
+            self.outbox.append((peer, summary))
 
     def _needs_parent(self, now: int) -> bool:
-        """Whether the node is in no tree, or its pulse is overdue."""
-        is_lost = self._parent is None and (self._paces.is_leaf or not self._heartbeat.is_root())
-        return not self.links or is_lost or self._heartbeat.is_overdue(now)
+        """Return whether the node is not in a tree, or its pulse is overdue."""
+        if not self.links:
+            return True
+        if self._parent is None and (self._intervals.is_leaf or not self._heartbeat.is_root()):
+            return True
+        return self._heartbeat.is_overdue(now)
+
+    def _counts_toward_degree(self, link: Link) -> bool:
+        """Return False for the metered leaves of an unmetered node, which cost almost nothing."""
+        return self._intervals.own > 0 or not link.interval
 
     def _free_links(self) -> int:
-        """For how many more links there is room, below 0 if there are too many.
-
-        Small clusters allow few, to keep the load even.
-        """
-        if self._paces.is_leaf:
+        """Return how many more links the node accepts, which is negative if it has too many."""
+        if self._intervals.is_leaf:
             return 1 - len(self.links)
         if self._is_slow_minority:
             return 0
-        links = 0
+        used = 0
         for link in self.links.values():
-            links += self._paces.own > 0 or not link.pace
-        room = min(self.settings.degree, max(MIN_LINKS, self.replica.roster_size.bit_length() - 2))
-        if 0 < self.congestion.rate < room * MIN_LINK_RATE:
-            room = min(room, SLOW_LINKS)
-        return room - links
+            used += self._counts_toward_degree(link)
+        # The degree grows with the logarithm of the cluster size, to keep the load even.
+        degree = max(MIN_LINKS, self.replica.roster_size.bit_length() - 2)
+        degree = min(degree, self.settings.degree)
+        if self.congestion.is_active and 0 < self.congestion.rate < degree * MIN_LINK_RATE:
+            degree = min(degree, MAX_SLOW_LINKS)
+        return degree - used
 
-    def _offered_pulse(self, root: int) -> Pulse:
-        """The pulse to offer to a peer that is no neighbour and follows `root`. A node without a
-        free link says `NO_FREE_LINK_HOPS` hops.
+    def _offered_pulse(self, peer_root: int) -> Pulse:
+        """Return the pulse to offer to a non-neighbour that follows `peer_root`.
 
-        A relay always has room for another tree, which may have no other way to the rest of the
-        cluster.
+        A node without a free link reports `NO_FREE_LINK_HOPS`. A relay always accepts another
+        tree, which may have no other route to the rest of the cluster.
         """
         own = self._heartbeat.pulse
-        is_needed = self.guests and root != own.root
-        return (
-            Pulse(own.root, own.number, NO_FREE_LINK_HOPS, own.busy)
-            if self._free_links() <= 0 and not is_needed
-            else own
-        )
+        if self._free_links() > 0 or (self.guests and peer_root != own.root):
+            return own
+        return Pulse(own.root, own.number, NO_FREE_LINK_HOPS, own.busy)
 
     def _maintain(self, link: Link, now: int) -> None:
-        """Once a round: compare with a neighbour if need be, probe it if it has fallen silent, and
-        drop it if it is gone.
-        """
-        if link.pace:
-            self._maintain_paced(link, now)
+        """Compare with a neighbour if needed, probe it if silent, or drop it if it is gone."""
+        if link.interval:
+            self._maintain_metered(link, now)
             return
         if link.throttle is not None:
             self._maintain_throttled(link, link.throttle, now)
             return
-        silence, period, busy = now - link.received_at, self._period, self._heartbeat.pulse.busy
-        usual = (1 if link is self._parent else KEEPALIVE_PERIODS) if busy else IDLE_PULSE_PERIODS
-        # One side lacks origins.
-        if link.got and self._repair.is_stable() and not self._shares_roster(link):
-            self._repair.exchange(link.peer)
-        elif (
-            link.is_new() or (link is self._parent and not self._shares_roster(link))
-        ) and not self._is_learning(now):
-            self._repair.compare(link.peer, firm=True)
-        if (
-            link.key in self.departed
-            or silence
-            > (IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS) * period + self._heartbeat.grace
-        ):
+
+        is_parent = link is self._parent
+        if link.is_open() and self._repair.is_stable() and not self._shares_roster(link):
+            self._repair.exchange(link.peer)  # one side lacks origins
+        elif link.needs_sync() or (is_parent and not self._shares_roster(link)):  # noqa: SIM102
+            if not self._is_learning(now):
+                self._repair.compare(link.peer, firm=True)
+
+        silence = now - link.received_at
+        timeout = LINK_TIMEOUT_PERIODS * self._period + self._heartbeat.grace
+        usual_periods = IDLE_PULSE_PERIODS
+        if self._heartbeat.pulse.busy:
+            usual_periods = 1 if is_parent else KEEPALIVE_PERIODS
+        if link.key in self.departed or silence > timeout:
             self._drop(link)
-        elif not link.got:  # the first push, or the answer to it, was lost
+        elif not link.is_open():  # the first push or its answer was lost
             self._send_begin(link, now)
-        elif 2 * silence > (2 * usual + 1) * period:
+        elif 2 * silence > (2 * usual_periods + 1) * self._period:  # half a period late
             self.silent.append(link.key)
 
-    def _maintain_paced(self, link: Link, now: int) -> None:
-        """`_maintain` for a link with a pace. What gets no answer is tried again with a backoff."""
+    def _maintain_metered(self, link: Link, now: int) -> None:
+        """Maintain a metered link. Anything unanswered is retried with exponential backoff."""
         silence = now - link.received_at
-        unheard = link.acked < link.alarm and now - link.sent_at >= self._period
-        late = 2 * min(silence, now - link.probed_at) > 3 * link.pace
-        if self._paces.is_leaf and self._parent not in (None, link):
+        if self._intervals.is_leaf and self._parent not in (None, link):
             self._prune(link)
-        elif (
-            link.key in self.departed
-            or silence > (IDLE_PULSE_PERIODS + ROOT_TIMEOUT_PERIODS) * link.pace
-        ):
+            return
+        if link.key in self.departed or silence > LINK_TIMEOUT_PERIODS * link.interval:
             self._drop(link)
-        elif (not link.got or not link.compared or unheard or late) and link.backoff.try_now(
-            link.pace, now
-        ):
-            if link.is_new():
-                self._repair.compare(link.peer, firm=True)
-            if not link.got:
+            return
+
+        is_unacked = link.acked < link.must_ack and now - link.sent_at >= self._period
+        is_silent = 2 * min(silence, now - link.probed_at) > 3 * link.interval
+        has_work = not link.is_open() or link.needs_sync() or is_unacked or is_silent
+        if not has_work or not link.backoff.try_now(link.interval, now):
+            return
+        if link.needs_sync():
+            self._repair.compare(link.peer, firm=True)
+        if not link.is_open():
+            self._send_begin(link, now)
+        elif is_unacked:
+            self._retransmit(link, link.acked, link.sent, now)
+        if is_unacked or is_silent:
+            self.silent.append(link.key)
+            link.probed_at = now
+
+    def _maintain_throttled(self, link: Link, throttle: Throttle, now: int) -> None:
+        """Maintain a throttled link. Nothing is retried before its answer could have arrived."""
+        silence = now - link.received_at - 2 * self.congestion.answer_time(link.key, now)
+        if link.key in self.departed or silence > LINK_TIMEOUT_PERIODS * self._period:
+            self._drop(link)
+        elif not link.is_open():
+            if now - link.sent_at >= self._period and throttle.try_again("begin", now):
                 self._send_begin(link, now)
-            elif unheard:
-                self._retransmit(link, link.acked, link.sent, now)
-            if unheard or late:
-                self.silent.append(link.key)
-                link.probed_at = now
+        elif silence > (IDLE_PULSE_PERIODS + 1) * self._period:
+            self.silent.append(link.key)
+        elif self.congestion.has_room(link.peer, now):
+            if self._repair.is_stable() and not self._shares_roster(link):
+                if throttle.try_again("comparison", now):
+                    self._repair.exchange(link.peer)
+            elif link.needs_sync() and throttle.try_again("comparison", now):
+                self._repair.compare(link.peer, firm=True)
 
     def _set_pulse_period(self) -> None:
-        """Expect pulses at the pace of the parent's link."""
-        self._heartbeat.period = max(
-            self._period, self._paces.own if self._parent is None else self._parent.pace
-        )
+        """Expect one pulse per period, or per send interval if the parent's link is metered."""
+        interval = self._intervals.own if self._parent is None else self._parent.interval
+        self._heartbeat.period = max(self._period, interval)
 
-    def _weigh_offer(self, message: Summary, peer: Peer, now: int) -> None:
-        """Handle a pulse that a peer offers: follow it, graft a link to do so, or offer the peer a
-        better one.
-        """
-        theirs, own = message.pulse, self._heartbeat.pulse
-        if theirs is None:
+    def _receive_offer(self, message: Summary, peer: Peer, now: int) -> None:
+        """Follow an offered pulse, graft a link in order to follow it, or offer a better one."""
+        offered = message.pulse
+        if offered is None:
             return
+        own = self._heartbeat.pulse
         link = self.links.get(peer)
-        is_better = self._is_better(theirs, message.sender, now)
-        if is_better and link is not None and link.pace:
-            # Else it would wait for the next pulse over the link, which may take long.
-            self._receive_pulse(theirs, link, now)
+        is_better = self._is_better(offered, message.sender, now)
+        if is_better and link is not None and link.interval:
+            self._receive_pulse(offered, link, now)  # the link's next pulse may be minutes away
         elif is_better and link is None:
-            if theirs.hops < NO_FREE_LINK_HOPS:
+            if offered.hops < NO_FREE_LINK_HOPS:
                 # If the peer accepts, its first pulse makes it the parent.
                 self._send_begin(self._add_link(peer, message.sender, now), now)
-            elif (
-                self._needs_parent(now)
-                and self._early_sends.try_acquire(now)
-                and self._may_search(now)
-            ):
+            elif self._try_search_early(now) and self._may_search(now):
                 self._offer_to(self.choose())
-        elif message.asks and (
-            self._heartbeat.precedes(own.root, theirs.root)
-            or (own.root == theirs.root and own.number > theirs.number)
-        ):
-            self.outbox.append(
-                (peer, Summary(self.replica.key, None, self._offered_pulse(theirs.root)))
-            )
+        elif message.asks:
+            is_newer = own.root == offered.root and own.number > offered.number
+            if self._heartbeat.precedes(own.root, offered.root) or is_newer:
+                answer = Summary(self.replica.key, None, self._offered_pulse(offered.root))
+                self.outbox.append((peer, answer))
 
-    def _is_better(self, theirs: Pulse, sender: int, now: int) -> bool:
-        """Whether to follow the pulse of a peer."""
-        return not self.replica.is_spared(sender) and self._heartbeat.is_better(
-            theirs, self._parent is not None, self.departed, now
-        )
+    def _try_search_early(self, now: int) -> bool:
+        """Return whether to look for a parent before the next round, and count that as a send."""
+        return self._needs_parent(now) and self._early_sends.try_acquire(now)
+
+    def _is_better(self, offered: Pulse, sender: int, now: int) -> bool:
+        """Return whether to follow the pulse of the node `sender`."""
+        if self.replica.is_spared(sender):
+            return False
+        return self._heartbeat.is_better(offered, self._parent is not None, self.departed, now)
 
     def _receive_pulse(self, pulse: Pulse, link: Link, now: int) -> None:
-        """Handle a pulse that came over a link of the tree."""
+        """Handle a pulse that arrived over a link."""
         own = self._heartbeat.pulse
-        if link is self._parent:
-            if (
-                pulse.number > own.number
-                if pulse.root == own.root
-                else self._is_better(pulse, link.key, now)
-            ):
+        is_same_root = pulse.root == own.root
+        if link is self._parent and is_same_root:
+            if pulse.number > own.number:
                 self._heartbeat.follow(pulse, link.round_trip, now)
         elif self._is_better(pulse, link.key, now):
-            self._adopt(link, pulse.root != own.root, now)
+            if link is not self._parent:
+                self._set_parent(link, not is_same_root, now)
             self._heartbeat.follow(pulse, link.round_trip, now)
-        elif pulse.root == own.root:
-            self._prune(link)
+        elif is_same_root:
+            self._prune(link)  # the pulse is a duplicate
 
-    def _adopt(self, link: Link, keep: bool, now: int) -> None:
-        """Make a link's peer the parent.
+    def _set_parent(self, link: Link, is_new_root: bool, now: int) -> None:
+        """Make a neighbour the parent.
 
-        Unless the root is new and the former parent has to hear of it, that link is pruned.
+        The old parent is pruned, unless the root is new. In that case it becomes a child, so that
+        its part of the tree learns of the new root.
         """
-        former, self._parent, self._adopted_at = self._parent, link, now
+        old_parent = self._parent
+        self._parent = link
+        self._parent_changed_at = now
         self._set_pulse_period()
         self._flow.promote_child(link.index)
-        if former is not None and keep:
-            former.compared = False  # as a child it may have to be told more
-        elif former is not None:
-            self._prune(former)
+        if old_parent is None:
+            return
+        if is_new_root:
+            old_parent.invalidate_sync()  # as a child, it may need more updates
+        else:
+            self._prune(old_parent)
 
-    def _add_link(self, peer: Peer, key: int, now: int, got: int = 0) -> Link:
+    def _add_link(self, peer: Peer, key: int, now: int, expected: int = 0) -> Link:
+        """Create a link to a peer, replacing any existing one."""
         if peer in self.links:
-            self._paces.remove_link(self.links[peer])
-        link = self.links[peer] = Link(self._next_link, peer, key, self._flow.number, now, got)
-        self._next_link += 1
-        self._paces.add_link(link)
+            self._intervals.remove_link(self.links[peer])
+        link = Link(self._next_link_index, peer, key, self._flow.number, now, expected)
+        self.links[peer] = link
+        self._next_link_index += 1
+        self._intervals.add_link(link)
         if self.congestion.is_active:
             self._set_throttle(link, now)
         return link
 
     def _send_begin(self, link: Link, now: int) -> None:
-        """Begin a link: both sides compare what they know, and number what they tell each other
-        from here on.
-        """
-        link.sent, link.sent_at = self._flow.number, now
+        """Send the first push of a link, which tells the peer where the numbering starts."""
+        link.sent = self._flow.number
+        link.sent_at = now
         push = self._flow.empty_push(link.sent, link.sent)
         push.begin = True
         self._send(push, link)
 
     def _prune(self, link: Link) -> None:
+        """Drop a link, and ask the peer to drop it too."""
         self._drop(link)
-        for _ in range(PRUNE_COPIES if link.pace else 1):
-            self._send_prune(link.peer, link.got)
+        for _ in range(PRUNE_COPIES if link.interval else 1):
+            self._send_prune(link.peer, link.expected)
 
-    def _send_prune(self, peer: Peer, got: int = 0) -> None:
-        """Ask a peer to drop its link, with a push without entries or number."""
+    def _send_prune(self, peer: Peer, expected: int = 0) -> None:
+        """Ask a peer to drop its link to this node."""
         push = self._flow.empty_push(0, 0)
-        push.prune, push.got = True, got
-        push.size += varint_size(got)
+        push.prune = True
+        push.got = expected
+        push.size += varint_size(expected)
         self.outbox.append((peer, push))
 
     def _drop(self, link: Link) -> None:
+        """Remove a link. If it led to the parent, start searching for a new one."""
         self.links.pop(link.peer, None)
-        self._paces.remove_link(link)
+        self._intervals.remove_link(link)
         if link is self._parent:
-            self._parent, self._search_pause, self._search_at = (
-                None,
-                self._period // FIRST_SEARCH_DIVISOR,
-                0,
-            )
+            self._parent = None
+            self._search_pause = self._period // FIRST_SEARCH_DIVISOR
+            self._search_at = 0
 
     # Receiving pushes
 
     def _receive_push(self, push: Push, peer: Peer, link: Link | None, now: int) -> None:
-        """Take the news of a push, whoever sent it. If it came over a link, also follow its pulse,
-        acknowledge it and forward it.
-
-        The replica stores each entry that is newer than what it holds, and logs it as news for the
-        other neighbours. It returns the entries that need a version which it lacks; these are
-        requested from the sender.
-        """
+        """Apply a push from any peer. If it came over a link, also acknowledge and forward it."""
         if link is not None and link.key != push.sender:  # the peer has restarted
             self._drop(link)
             link = None
-        readable = (
+
+        # Positional entries name origins by their rank, so they need the same roster.
+        is_readable = (
             not push.entries.count
             or not push.positional
             or push.checksum == self.replica.roster_checksum
         )
-        gaps, useful, pulse = None, self.replica.useful, self._heartbeat.pulse
-        if readable and push.entries.count:
-            gaps = self.replica.take(
-                push, 0 if link is None else link.index, now, self._sole_audience(link)
-            )
-        self._owes_alarm |= has_alarm(push.entries, self.replica.values)
+        useful_before = self.replica.useful
+        pulse_before = self._heartbeat.pulse
+        gaps = None  # the slots of entries that build on a version that this node lacks
+        if is_readable and push.entries.count:
+            index = 0 if link is None else link.index
+            gaps = self.replica.take(push, index, now, self._private_group(link))
+        self._has_unsent_alarm |= has_alarm(push.entries, self.replica.values)
+
         if push.prune:
             if link is not None:
                 self._receive_prune(link, now)
@@ -811,298 +805,298 @@ class Tree(Strategy):
             if link is None:
                 return
         is_latest = link.note_push(push, now)
-        if link.pace and self._repair.is_stable() and not self._shares_roster(link):
-            link.compared = False
+        if link.interval and self._repair.is_stable() and not self._shares_roster(link):
+            link.invalidate_sync()
         if push.pulse is not None and not push.grafts():
             self._receive_pulse(push.pulse, link, now)
-            if peer not in self.links:  # it was a duplicate
+            if peer not in self.links:  # the pulse was a duplicate
                 return
         if push.begin:
             self._receive_begin(push, link)
-        elif readable:  # what cannot be read counts as lost
+        elif is_readable:  # an unreadable push counts as lost
             link.mark_received(push.since, push.number, now)
         if gaps is not None:
             self._repair.request(gaps, peer, push.sender, now)
-            link.digested &= link.compared  # the answer must not end a comparison that is under way
-            link.compared = False  # until the answer arrives
-        if link.throttle is not None:
-            self._acknowledge_throttled(push, link, link.throttle)
-        else:
-            self._acknowledge(push, link, now)
-        has_news = self.replica.useful > useful
-        # Else more follows at once, or is missing.
+            link.note_request()
+        self._acknowledge(push, link, now)
+
+        if self._heartbeat.pulse is not pulse_before:
+            self._push_to_children(self._pending_for_children(_LOW, now), True, now)
+        elif self.replica.useful > useful_before:
+            self._forward(push, link, is_latest, now)
+
+    def _forward(self, push: Push, link: Link, is_latest: bool, now: int) -> None:
+        """Pass on the updates of a push that brought no new pulse."""
+        if link is not self._parent:  # updates from below wait for this node's turn
+            if link.group is None and self._repair.is_stable():
+                self._heartbeat.note_child_update(now)
+            return
+        # The last push of a batch carries the pulse. A retransmission may close the last gap.
         is_complete = push.pulse is not None if is_latest else not link.has_gap
-        if self._heartbeat.pulse is not pulse:
-            self._push_to_children(self._news_for_children(_LOW, now), True, now)
-        elif link is not self._parent:  # news from below waits for this node's turn
-            if has_news and link.audience is None and self._repair.is_stable():
-                self._heartbeat.note_child_news(now)
-        elif has_news and is_complete:
-            self._push_to_children(self._news_for_children(_LOW, now), False, now)
+        if is_complete:
+            self._push_to_children(self._pending_for_children(_LOW, now), False, now)
 
     def _receive_prune(self, link: Link, now: int) -> None:
+        """Drop a link at the peer's request, and look for a new parent if necessary."""
         self._drop(link)
-        if self._needs_parent(now) and self._early_sends.try_acquire(now):
+        if self._try_search_early(now):
             self._offer_to(self.choose())
 
     def _receive_begin(self, push: Push, link: Link) -> None:
-        """Handle the first push over a link.
-
-        From its answer on, both sides push all that is new, so what came before can be compared.
-        """
+        """Handle a link's first push. Later updates are pushed, and earlier ones are compared."""
         link.begin(push.number)
-        if link is not self._parent and link.audience is None:
+        if link is not self._parent and link.group is None:
             self._flow.start_child_log()
         if not push.grafts():
             self._repair.compare(link.peer, firm=True)
 
-    def _accept_graft(self, push: Push, peer: Peer, known: Link | None, now: int) -> Link | None:
-        """Accept a peer that grafts a link, if there is room.
-
-        Any other peer is asked to drop its link, and None is returned.
-        """
-        if not push.grafts() or (known is None and self._free_links() <= 0 and not self.guests):
+    def _accept_graft(self, push: Push, peer: Peer, old: Link | None, now: int) -> Link | None:
+        """Accept a graft if a link is free. Otherwise send a prune and return None."""
+        if not push.grafts() or (old is None and self._free_links() <= 0 and not self.guests):
             self._send_prune(peer)
             return None
         link = self._add_link(peer, push.sender, now, push.number + 1)
-        self._parent = link if known is not None and known is self._parent else self._parent
+        if old is not None and old is self._parent:
+            self._parent = link
         self._send_begin(link, now)
         return link
 
     def _acknowledge(self, push: Push, link: Link, now: int) -> None:
-        """Answer a push if it asks for that or reveals a gap, and retransmit what its sender lacks."""
-        is_polled = (
-            not self._paces.own
-            and link.pace > 0
+        """Answer a push if it asks for that or reveals a gap, and resend what the peer lacks."""
+        if link.throttle is not None:
+            link.acked = link.throttle.note_push(push, link.acked)
+            return
+
+        # A metered leaf pushes only when it can afford the answer, so its push acts as a poll.
+        is_poll = (
+            not self._intervals.own
+            and link.interval > 0
             and link is not self._parent
-            and now - link.flushed_at >= link.pace * 3 // 4
+            and now - link.flushed_at >= link.interval * 3 // 4
         )
-        asks = push.asks or (link.owes_ack and not link.has_gap)
-        link.owes_ack = asks and link.has_gap
-        answers = asks and not is_polled
-        # On other links, what is missing may just be late.
-        if answers or (link.has_gap and now < link.lossy_until):
-            self._push(link, [], answers, now)
+        wants_ack = push.asks or (link.owes_ack and not link.has_gap)
+        link.owes_ack = wants_ack and link.has_gap
+        sends_ack = wants_ack and not is_poll
+        # On a link that is not lossy, a missing push may just be late.
+        if sends_ack or (link.has_gap and now < link.lossy_until):
+            self._push(link, [], sends_ack, now)
         if push.got:
-            got = push.got - 1
-            link.acked = max(link.acked, got)
+            acked = push.got - 1
+            link.acked = max(link.acked, acked)
             if push.missing:
-                self._retransmit_missing(link, got, push.missing, now)
-            elif got < link.sent and now - link.sent_at > self._timeout:
-                self._retransmit(link, got, link.sent, now)
-        if is_polled:  # a leaf with a data budget sends when it can afford the answer
-            self._push_paced(link, True, now)
+                self._retransmit_missing(link, acked, push.missing, now)
+            elif acked < link.sent and now - link.sent_at > self._ack_timeout:
+                self._retransmit(link, acked, link.sent, now)
+        if is_poll:
+            self._push_metered(link, True, now)
 
     # Sending pushes
 
-    def _shares_roster(self, link: Link) -> bool:
-        """Whether a link's peer knows the same origins, as far as this node can tell."""
-        return (
-            self._repair.is_stable()
-            if link.checksum < 0
-            else link.checksum == self.replica.roster_checksum
-        )
+    def _private_group(self, link: Link | None) -> PeerGroup | None:
+        """Return the peer group that consists of only this neighbour, if there is one."""
+        if link is None:
+            return None
+        if link.group is not None:
+            return link.group
+        return self._flow.parent if link is self._parent else None
 
-    def _sole_audience(self, link: Link | None) -> PeerGroup | None:
-        """The audience that consists of a link's peer alone, None if it is one of several, or no
-        neighbour.
-        """
-        return (
-            None
-            if link is None
-            else link.audience or (self._flow.parent if link is self._parent else None)
-        )
-
-    def _news_for_children(self, worst: Priority, now: int) -> list[Entries]:
-        """What the children were not told yet, of class `worst` or more urgent."""
-        acked, count, keyed = NO_LIMIT, 0, False
+    def _pending_for_children(self, lowest: Priority, now: int) -> list[Entries]:
+        """Return the unsent updates of priority `lowest` or higher in the children's shared log."""
+        acked = NO_LIMIT
+        has_children = False
+        keyed = False
         for link in self.links.values():
-            if link is not self._parent and link.audience is None and link.got:
-                count += 1
-                acked = min(acked, link.acked if link.acked < link.sent else NO_LIMIT)
+            if link is not self._parent and link.group is None and link.is_open():
+                has_children = True
+                if link.acked < link.sent:
+                    acked = min(acked, link.acked)
                 keyed = keyed or not self._shares_roster(link)
-        if not count:
+        if not has_children:
             self._flow.stop_child_log()
             return []
         children = self._flow.start_child_log()
         children.acknowledge(acked)
-        return self._flow.pending(children, worst, now, keyed)
+        return self._flow.pending(children, lowest, now, keyed)
 
-    def _push_to_children(self, parts: list[Entries], always: bool, now: int) -> None:
-        """Push `parts` to all children; see `_push`."""
+    def _push_to_children(self, parts: list[Entries], has_pulse: bool, now: int) -> None:
+        """Push `parts` to the children that share a log, and serve the links that have their own.
+
+        If there is a new pulse, it is sent even without updates.
+        """
         flow = self._flow
         for link in self.links.values():
-            if link.pace and link is not self._parent:
-                self._push_paced(
-                    link,
-                    always and self._paces.is_due(link, now),
-                    now,
-                    always and self._paces.own > 0,
-                )
-            elif link.throttle is None and link is not self._parent and link.got:
-                # Else nobody has answered yet, and both will compare.
-                self._push(link, flow.build_pushes(parts, link.index, link.sent), always, now)
+            if link is self._parent:
+                continue
+            if link.interval:
+                is_due = has_pulse and self._intervals.is_due(link, now)
+                self._push_metered(link, is_due, now, has_pulse and self._intervals.own > 0)
+            elif link.throttle is None and link.is_open():
+                self._push(link, flow.build_pushes(parts, link.index, link.sent), has_pulse, now)
         flow.mark_sent(parts, flow.children)
         if self._has_throttles:
             self._serve_throttled_links(now)
 
-    def _push_to_parent(self, worst: Priority, now: int) -> None:
-        """Push what is new, of class `worst` or more urgent, to the parent.
-
-        Without news, send a keepalive now and then.
-        """
-        flow, link = self._flow, self._parent
+    def _push_to_parent(self, lowest: Priority, now: int) -> None:
+        """Push the updates of priority `lowest` or higher to the parent, or a due keepalive."""
+        flow = self._flow
+        link = self._parent
         if link is None or link.throttle is not None:  # see `_serve_throttled_links`
             return
-        if link.pace or flow.parent is None:
-            self._push_paced(link, worst == _LOW, now)
+        if link.interval or flow.parent is None:
+            self._push_metered(link, lowest == _LOW, now)
             return
         flow.parent.acknowledge(link.acked)
-        parts = flow.pending(flow.parent, worst, now, not self._shares_roster(link))
-        usual = KEEPALIVE_PERIODS if self._heartbeat.pulse.busy else IDLE_PULSE_PERIODS
-        silent = 2 * (now - link.sent_at) > (2 * usual - 1) * self._period
-        self._push(link, flow.build_pushes(parts, link.index, link.sent), silent, now)
+        parts = flow.pending(flow.parent, lowest, now, not self._shares_roster(link))
+        usual_periods = KEEPALIVE_PERIODS if self._heartbeat.pulse.busy else IDLE_PULSE_PERIODS
+        needs_keepalive = 2 * (now - link.sent_at) > (2 * usual_periods - 1) * self._period
+        self._push(link, flow.build_pushes(parts, link.index, link.sent), needs_keepalive, now)
         flow.mark_sent(parts, flow.parent)
 
-    def _push_paced(self, link: Link, due: bool, now: int, always: bool = False) -> None:
-        """Push over a link with a pace: all that is new if that is `due`, else only what is
-        critical, which must be acknowledged.
+    def _push_metered(self, link: Link, is_due: bool, now: int, always: bool = False) -> None:
+        """Push over a metered link: all updates if the regular push `is_due`, else critical ones.
 
-        Without news, the pulse goes alone if a push is `due`, or `always`.
+        If the push `is_due` or `always` is set, it is sent even without updates.
         """
-        flow, audience, may_alarm = self._flow, link.audience, link.alarms.has_token(link.pace, now)
-        if audience is None or not (due or always or may_alarm):
+        flow = self._flow
+        group = link.group
+        may_alarm = link.alarms.has_token(link.interval, now)
+        if group is None or not (is_due or always or may_alarm):
             return
-        audience.acknowledge(link.acked)
+        group.acknowledge(link.acked)
         keyed = not self._shares_roster(link)
-        critical = parts = flow.pending(audience, _CRITICAL, now, keyed, NEVER) if may_alarm else []
-        # For all nodes with the same pulse.
-        if due and (self._heartbeat.pulse.number + (link is self._parent)) % self.thrift == 0:
-            parts = flow.pending(audience, _LOW, now, keyed, NEVER)
+        critical = flow.pending(group, _CRITICAL, now, keyed, NEVER) if may_alarm else []
+        parts = critical
+        # An overspending node skips pulses. All nodes skip the same ones, by the pulse's number.
+        if is_due and (self._heartbeat.pulse.number + (link is self._parent)) % self.thrift == 0:
+            parts = flow.pending(group, _LOW, now, keyed, NEVER)
         pushes = flow.build_pushes(parts, link.index, link.sent)
-        self._push(link, pushes, due or always, now)
-        flow.mark_sent(parts, audience)
-        link.flushed_at = now if due else link.flushed_at
-        if critical and pushes:
-            link.alarms.take(link.pace, now)
-        # Newcomers can wait for the next push.
-        if pushes and (self._paces.is_leaf or (critical and not _only_introduces(pushes[-1]))):
-            push = pushes[-1]
-            link.alarm, push.asks = push.number, True
+        self._push(link, pushes, is_due or always, now)
+        flow.mark_sent(parts, group)
+        if is_due:
+            link.flushed_at = now
+        if not pushes:
+            return
+        if critical:
+            link.alarms.take(link.interval, now)
+        last = pushes[-1]
+        # Lost introductions can wait for the next push, so they need no acknowledgement.
+        if self._intervals.is_leaf or (critical and not _only_introduces(last)):
+            link.must_ack = last.number
+            last.asks = True
 
-    def _push_paced_alarms(self, now: int) -> None:
-        """Push what cannot wait over the links with a pace."""
+    def _push_metered_alarms(self, now: int) -> None:
+        """Push critical updates over the metered links."""
         for link in list(self.links.values()):
-            if link.pace:
-                self._push_paced(link, False, now)
+            if link.interval:
+                self._push_metered(link, False, now)
 
     def _push_critical(self, now: int) -> None:
         """Push critical updates and new origins to all neighbours."""
         self._push_to_parent(_CRITICAL, now)
-        self._push_to_children(self._news_for_children(_CRITICAL, now), False, now)
+        self._push_to_children(self._pending_for_children(_CRITICAL, now), False, now)
 
     def _push(self, link: Link, pushes: list[Push], always: bool, now: int) -> None:
-        """Send pushes over a link, and name the gaps in the peer's.
+        """Send pushes over a link, and report which of the peer's pushes are missing.
 
-        With `always`, an empty push goes if there is no other.
+        With `always`, an empty push is sent if there is no other.
         """
         is_lossy = now < link.lossy_until
-        # So what is missing may still come.
-        is_late = now - link.gap_at <= 2 * (link.round_trip or self._timeout)
-        is_lost = link.has_gap and (is_lossy or not is_late)
-        patience = min(self._timeout, self._timeout // 4 + (link.round_trip or self._timeout))
-        missing = link.missing() if is_lost and now - link.asked_at >= patience else 0
+        round_trip = link.round_trip or self._ack_timeout
+        missing = 0
+        # A recent gap on a link that is not lossy may be reordering.
+        if link.has_gap and (is_lossy or now - link.gap_at > 2 * round_trip):
+            retry_pause = min(self._ack_timeout, self._ack_timeout // 4 + round_trip)
+            if now - link.gap_reported_at >= retry_pause:
+                missing = link.missing()
         if not pushes and (missing or always):
             pushes = [self._flow.empty_push(link.sent, link.sent)]
         if missing:
-            link.asked_at, pushes[0].missing = now, missing
-        rare = is_lossy and now - link.sent_at > 2 * self._timeout
+            link.gap_reported_at = now
+            pushes[0].missing = missing
+
+        # If pushes are rare, the next one would reveal the loss of this one too late.
+        needs_ack = is_lossy and now - link.sent_at > 2 * self._ack_timeout
         for push in pushes:
-            link.sent, link.sent_at = push.number, now
-            push.asks = link.wants_ack = rare and push is pushes[-1] and link.acked < link.sent
-            self._send(push, link, push is pushes[-1])
+            is_last = push is pushes[-1]
+            link.sent = push.number
+            link.sent_at = now
+            link.wants_ack = needs_ack and is_last and link.acked < link.sent
+            push.asks = link.wants_ack
+            self._send(push, link, is_last)
 
     def _send(self, push: Push, link: Link, with_pulse: bool = True) -> None:
-        """Put a push in the outbox, with the acknowledgement for its link.
-
-        Only children get the pulse.
-        """
-        push.got = link.got
-        push.size += varint_size(push.got) + (varint_size(push.missing) if push.missing else 0)
-        if (
-            with_pulse
-            and push.number
-            and push.pulse is None
-            and link is not self._parent
-            and link.got
-        ):
+        """Add the acknowledgement to a push, and the pulse if it goes to a child, and send it."""
+        push.got = link.expected
+        push.size += varint_size(push.got)
+        if push.missing:
+            push.size += varint_size(push.missing)
+        is_child = link is not self._parent and link.is_open()
+        if with_pulse and is_child and push.number and push.pulse is None:
             pulse = self._heartbeat.pulse
-            push.pulse = (
-                pulse
-                if link.throttle is None
-                else Pulse(pulse.root, pulse.number, pulse.hops, False, pulse.lead)
-            )
-            push.size += push.pulse.size
+            if link.throttle is not None:  # the link may skip pulses, so it promises no next one
+                pulse = Pulse(pulse.root, pulse.number, pulse.hops, False, pulse.lead)
+            push.pulse = pulse
+            push.size += pulse.size
         self.outbox.append((link.peer, push))
 
-    def _retransmit_missing(self, link: Link, got: int, missing: int, now: int) -> None:
-        """Retransmit the pushes after `got` that `missing` has a bit for.
+    def _retransmit_missing(self, link: Link, acked: int, missing: int, now: int) -> None:
+        """Retransmit the pushes after `acked` whose bits are set in `missing`.
 
-        Each run goes by itself, so that its loss is noticed.
+        Each consecutive run is sent separately, so that the peer notices if one is lost again.
         """
-        begin = -1
-        for i in range(MAX_MISSING + 1):
-            if missing >> i & 1:
-                begin = i if begin < 0 else begin
-            elif begin >= 0:
-                self._retransmit(link, got + begin, got + i, now)
-                begin = -1
+        run_start = -1
+        for bit in range(MAX_MISSING + 1):
+            if missing >> bit & 1:
+                if run_start < 0:
+                    run_start = bit
+            elif run_start >= 0:
+                self._retransmit(link, acked + run_start, acked + bit, now)
+                run_start = -1
 
     def _retransmit(self, link: Link, after: int, upto: int, now: int) -> None:
-        """Retransmit the origins of the pushes after `after` up to `upto`, as far as they fit in a
-        burst of datagrams.
-        """
+        """Resend the current state of the origins in pushes (after, upto], up to one burst."""
         if self._is_blocked and link.throttle is None:
             return
-        link.sent_at, link.lossy_until = (
-            now,
-            0 if link.audience is not None else now + LOSSY_PERIODS * self._period,
-        )
-        if now >= self._trouble_at:  # on a lossy network this happens many times a round
-            self._trouble_at = now + self._period
+        link.sent_at = now
+        link.lossy_until = now + LOSSY_PERIODS * self._period if link.group is None else 0
+        if now >= self._report_loss_at:  # a lossy network gets here many times per round
+            self._report_loss_at = now + self._period
             self.congestion.note_trouble(now)
-        audience = self._sole_audience(link) or self._flow.start_child_log()
-        parts = self._flow.retransmission(
-            audience, link.acked, after, upto, not self._shares_roster(link)
-        )
-        pushes = self._flow.build_pushes(parts, link.index, after) or [
-            self._flow.empty_push(parts[-1].number, after)
-        ]
+        group = self._private_group(link) or self._flow.start_child_log()
+        keyed = not self._shares_roster(link)
+        parts = self._flow.retransmission(group, link.acked, after, upto, keyed)
+        pushes = self._flow.build_pushes(parts, link.index, after)
+        if not pushes:  # the peer still needs a push that closes its gap
+            pushes = [self._flow.empty_push(parts[-1].number, after)]
         for push in pushes:
-            push.asks = link.acked < link.alarm
+            push.asks = link.acked < link.must_ack
             self._send(push, link)
 
 
-def _has_digest(messages: Outbox) -> bool:
-    """Whether any of these messages lists what its sender holds."""
-    return any(isinstance(message, Digest | Selection) for _, message in messages)
+def _count_messages(outbox: Outbox, kinds: tuple[type[Message], ...]) -> int:
+    """Return how many messages in the outbox are of one of these classes."""
+    count = 0
+    for _, message in outbox:
+        count += isinstance(message, kinds)
+    return count
 
 
-def _requests(outbox: Outbox) -> bool:
-    """Whether any of these messages asks for news."""
-    return any(isinstance(message, Delta) and message.requests for _, message in outbox)
+def _count_requests(outbox: Outbox) -> int:
+    """Return how many deltas in the outbox request updates."""
+    return sum(isinstance(message, Delta) and message.requests > 0 for _, message in outbox)
 
 
 def _only_introduces(push: Push) -> bool:
-    """Whether a push tells nothing but who others are."""
+    """Return whether every entry of a push introduces a new origin."""
     return all(base == INTRODUCED for _, _, _, base, _, _ in push.entries)
 
 
 class LinkIntervals:
-    """Gives the links of a node their paces; see data_budget.py. `own` is the pace of the node
-    itself (ns), 0 if it has no budget.
+    """The send intervals that data budgets impose on a node's links; see data_budget.py.
 
-    A node with a budget `is_leaf` while others have none.
+    Attributes:
+        own: The node's own send interval in ns, or 0 if it has no budget.
+        is_leaf: Whether the node must be a leaf, because it has a budget and some others do not.
     """
 
     def __init__(self, replica: Replica, period: int) -> None:
@@ -1110,63 +1104,64 @@ class LinkIntervals:
         self.is_leaf = False
         self._replica = replica
         self._period = period
-        self._checksum = -1  # of the roster for which the paces were worked out
-        self._seeking = Backoff(period)
+        self._roster_checksum = -1  # of the roster for which the intervals were computed
+        self._search_backoff = Backoff(period)
         self._alarms = TokenBucket(OWN_ALARM_BURST)
 
     def refresh(self, links: dict[Peer, Link]) -> bool:
-        """Work the paces out again if nodes have come or gone.
-
-        Returns whether they may have changed.
-        """
-        if self._checksum == self._replica.roster_checksum:
+        """Recompute the intervals if nodes have joined or left, and return whether any have."""
+        if self._roster_checksum == self._replica.roster_checksum:
             return False
-        self._checksum = self._replica.roster_checksum
-        self.own = self._of(self._replica.key)
+        self._roster_checksum = self._replica.roster_checksum
+        self.own = self._interval_of(self._replica.key)
         self.is_leaf = self.own > 0 and self._replica.metered < self._replica.roster_size
         for link in links.values():
             self.add_link(link)
         return True
 
     def add_link(self, link: Link) -> None:
-        """Give a link the slower pace of both neighbours."""
-        link.pace = max(self.own, self._of(link.key)) if self._replica.metered else 0
-        if link.pace and link.throttle is not None:
-            link.throttle, link.compared = None, False
-        elif link.pace and link.audience is None:
-            link.audience, link.compared = self._replica.audience(), False
-        elif link.audience is not None and not link.pace and link.throttle is None:
+        """Give a link the longer interval of its two nodes, and its own log if it is metered."""
+        link.interval = max(self.own, self._interval_of(link.key)) if self._replica.metered else 0
+        if link.interval and link.throttle is not None:
+            link.throttle = None  # the link keeps the log that it had as a throttled link
+            link.invalidate_sync()
+        elif link.interval and link.group is None:
+            link.group = self._replica.audience()
+            link.invalidate_sync()
+        elif not link.interval and link.throttle is None and link.group is not None:
             self.remove_link(link)
-            link.compared = False
+            link.invalidate_sync()
 
     def remove_link(self, link: Link) -> None:
-        """Stop logging news for a link."""
-        if link.audience is not None:
-            self._replica.audiences.remove(link.audience)
-            link.audience = None
+        """Discard a link's own update log, if it has one."""
+        if link.group is not None:
+            self._replica.audiences.remove(link.group)
+            link.group = None
 
-    def _of(self, key: int) -> int:
-        pace = self._replica.pace(key)
-        return pace if pace > 2 * self._period else 0
+    def _interval_of(self, key: int) -> int:
+        """Return a node's send interval, or 0 if its budget is too large to matter."""
+        interval = self._replica.pace(key)
+        return interval if interval > 2 * self._period else 0
 
     def may_search(self, now: int) -> bool:
-        """Whether the node can afford to contact another peer."""
-        return not self.own or self._seeking.try_now(self.own, now)
+        """Return whether the node can afford to contact another peer, and count the attempt."""
+        return not self.own or self._search_backoff.try_now(self.own, now)
 
     def is_due(self, link: Link, now: int) -> bool:
-        """Whether to tell a child all that is new with this pulse.
+        """Return whether this pulse should carry all updates to a metered child.
 
-        Leaves of a node without a budget ask for it.
+        An unmetered parent never decides this, because its leaves poll it. The margin of a quarter
+        interval allows for pulses that arrive early.
         """
-        # Pulses come a little sooner or later.
-        return self.own > 0 and now - link.flushed_at >= link.pace * 3 // 4
+        return self.own > 0 and now - link.flushed_at >= link.interval * 3 // 4
 
     def is_alarm(self, now: int) -> bool:
-        """Whether what the node has just published must leave at once.
+        """Return whether the node's latest update crossed an alarm threshold and may be sent now.
 
-        A value that crosses its alarm again and again soon waits.
+        On a metered node, a value that keeps crossing its threshold soon has to wait.
         """
-        values, own = self._replica.values, self._replica.own
+        values = self._replica.values
+        own = self._replica.own
         version = self._replica.versions.cells[own]
         if values.crossed.cells[own * values.depth + version * values.step] != version:
             return False
