@@ -1,1 +1,1 @@
-"""TODO: say what invariants is about."""
+"""Invariant checkers for the protocol, and the fuzzers that search for violations."""

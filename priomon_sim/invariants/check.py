@@ -1,6 +1,4 @@
-"""All checkers before one history, which a simulation tells while it runs and a live run when it is
-over.
-"""
+"""Runs all invariant checkers on the history of a simulation or a live run."""
 
 from __future__ import annotations
 
@@ -56,15 +54,15 @@ CHECKERS = (
     MemoryBounded,
 )
 ADAPTIVE_STRATEGIES = ("tree", "scuttlebutt")  # the ones with congestion control
-PERIODS_AFTER_CONVERGENCE = 20  # periods for which a cluster is watched once it has converged
-MAX_LOSS = 0.99  # where more is lost nobody can promise anything, and waiting longer would not help
+PERIODS_AFTER_CONVERGENCE = 20  # for which checking continues
+MAX_LOSS = 0.99  # with more loss, no time limit would be long enough
 
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """What a checker objects to, `at` seconds of the run.
+    """A broken invariant, found `at` seconds into the run.
 
-    If what is examined crashed, `checker` is the name of its exception.
+    If the checked code crashed, `checker` is the name of the exception.
     """
 
     checker: str
@@ -77,8 +75,12 @@ class Violation:
 
 @dataclass(frozen=True, slots=True)
 class CheckResult:
-    """What became of a run: the first finding, None if all is well; when the cluster converged, in
-    seconds after its last fault.
+    """The result of checking a run.
+
+    Attributes:
+        finding: The first violation, or None.
+        converged_after: The seconds from the last fault to convergence, or None.
+        messages: The number of messages that were sent.
     """
 
     finding: Violation | None
@@ -88,31 +90,25 @@ class CheckResult:
     def __str__(self) -> str:
         if self.finding is not None:
             return str(self.finding)
-        took = self.converged_after
-        converged = (
-            "it did not converge before its end"
-            if took is None
-            else f"all nodes agreed after {took:.1f} s of calm"
-        )
-        return f"ok: {self.messages:,} messages; {converged}"
+        outcome = "the run ended before it converged"
+        if self.converged_after is not None:
+            outcome = f"all nodes agreed {self.converged_after:.1f} s after the last fault"
+        return f"ok: {self.messages:,} messages; {outcome}"
 
     def to_dict(self) -> dict[str, Any]:
-        """All of it as plain values, and as `verdict` in words."""
+        """Return the fields as plain values, and the text as `verdict`."""
         return {**asdict(self), "verdict": str(self)}
 
 
 class InvariantMonitor:
-    """Shows the history of `cluster` to checkers of these `kinds` until one objects.
-
-    `finding` is what that one said, None so far.
-    """
+    """A set of checkers that see the same history. `violation` is the first one found, or None."""
 
     def __init__(self, cluster: ClusterInfo, kinds: Sequence[type[Checker]] = CHECKERS) -> None:
         self.violation: Violation | None = None
         self.messages = 0
         self._converges = Converges(cluster)
         self._checkers: list[Checker] = [*(kind(cluster) for kind in kinds), self._converges]
-        self._listening = [
+        self._message_checkers = [
             checker
             for checker in self._checkers
             if type(checker).check_message is not Checker.check_message
@@ -120,36 +116,41 @@ class InvariantMonitor:
 
     @property
     def converged_at(self) -> int | None:
-        """When (ns) all agreed in the present calm, None before."""
+        """When (ns) the cluster converged after its last fault, or None."""
         return self._converges.converged_at
 
     def check_message(self, sending: SentMessage) -> None:
-        """Show a message."""
+        """Pass a sent message to the checkers."""
         self.messages += 1
-        for checker in self._listening:
-            self._hear(checker, checker.check_message(sending), sending.at)
+        for checker in self._message_checkers:
+            self._record(checker, checker.check_message(sending), sending.at)
 
-    def check_snapshot(self, moment: Snapshot) -> None:
-        """Show a moment."""
+    def check_snapshot(self, snapshot: Snapshot) -> None:
+        """Pass a snapshot to the checkers."""
         for checker in self._checkers:
-            self._hear(checker, checker.check_snapshot(moment), moment.now)
+            self._record(checker, checker.check_snapshot(snapshot), snapshot.now)
 
     def result(self) -> CheckResult:
-        """What is known so far."""
+        """Return the result so far."""
         return CheckResult(self.violation, self._converges.convergence_seconds, self.messages)
 
-    def _hear(self, checker: Checker, objections: Iterable[str], now: int) -> None:
-        if self.violation is None and (what := next(iter(objections), None)) is not None:
-            self.violation = Violation(type(checker).__name__, now / 1e9, what)
+    def _record(self, checker: Checker, violations: Iterable[str], now: int) -> None:
+        if self.violation is not None:
+            return
+        description = next(iter(violations), None)
+        if description is not None:
+            self.violation = Violation(type(checker).__name__, now / 1e9, description)
 
 
 def cluster_info(
-    plan: ClusterPlan, lives: Generations, detection: DetectionSettings
+    plan: ClusterPlan, generations: Generations, detection: DetectionSettings
 ) -> ClusterInfo:
-    """What stays as it is in a run of `plan`."""
+    """Return the constant properties of a run of `plan`."""
     loss = baseline_loss(plan)
     is_only_slow = not loss and detection.detector == "swim" and _has_only_slow_lines(plan)
-    return ClusterInfo(lives, plan.peers, plan.gossip, detection, loss, plan.overhead, is_only_slow)
+    return ClusterInfo(
+        generations, plan.peers, plan.gossip, detection, loss, plan.overhead, is_only_slow
+    )
 
 
 def _has_only_slow_lines(plan: ClusterPlan) -> bool:
@@ -169,100 +170,92 @@ def _has_only_slow_lines(plan: ClusterPlan) -> bool:
 
 
 def baseline_loss(plan: ClusterPlan) -> float:
-    """The share of datagrams that is lost without faults, over the longest path; single links may
-    be worse.
+    """Return the packet loss without faults over the longest path, at most `MAX_LOSS`.
 
-    Below 1 in any case.
+    Links with their own settings may be worse.
     """
-    nodes = range(len(plan.peers))
     hops = 1
     if plan.hops is not None:
-        hops = max(
-            length for a in nodes for b in nodes if (length := plan.hops(a, b)) != UNREACHABLE
-        )
-    some = {0, 1, *(min(group) for group in plan.link.loss.groups if group)}
-    worst = max(plan.link.loss.mean_loss(a, b) for a in some for b in some if a != b)
+        nodes = range(len(plan.peers))
+        lengths = (plan.hops(source, target) for source in nodes for target in nodes)
+        hops = max(length for length in lengths if length != UNREACHABLE)
+    # The loss depends only on the nodes' groups, so one node of each group is enough.
+    sample = {0, 1, *(min(group) for group in plan.link.loss.groups if group)}
+    worst = max(plan.link.loss.mean_loss(a, b) for a in sample for b in sample if a != b)
     return min(1.0 - (1.0 - worst) ** hops, MAX_LOSS)
 
 
 def check_scenario(scenario: Scenario) -> CheckResult:
-    """Run a scenario until a checker objects, or until it has converged after its last fault and
-    stayed so for a while, or to its end.
+    """Run a scenario and check all invariants.
 
-    Raises `PriomonError` for a scenario that cannot be built.
+    The run stops at the first violation, or shortly after it has converged after its last fault.
+    Raises `PriomonError` if the scenario cannot be built.
     """
-    world = build_simulation(scenario)
-    examiner = InvariantMonitor(
-        cluster_info(world.plan, world.driver.generations, world.driver.detection)
-    )
+    simulation = build_simulation(scenario)
+    driver = simulation.driver
+    monitor = InvariantMonitor(cluster_info(simulation.plan, driver.generations, driver.detection))
     try:
-        _run(world, examiner)
-    except Exception as error:  # a crash of what is examined is a finding like any other
-        last = traceback.extract_tb(error.__traceback__)[-1]
-        what = f"{error} ({Path(last.filename).name}:{last.lineno}, {last.name})"
-        examiner.violation = examiner.violation or Violation(
-            type(error).__name__, world.driver.now / 1e9, what
-        )
-    return examiner.result()
+        _run(simulation, monitor)
+    except Exception as error:  # a crash of the protocol counts as a violation
+        frame = traceback.extract_tb(error.__traceback__)[-1]
+        description = f"{error} ({Path(frame.filename).name}:{frame.lineno}, {frame.name})"
+        if monitor.violation is None:
+            monitor.violation = Violation(type(error).__name__, driver.now / 1e9, description)
+    return monitor.result()
 
 
-def _run(world: Simulation, examiner: InvariantMonitor) -> None:
-    scenario, driver = world.scenario, world.driver
+def _run(simulation: Simulation, monitor: InvariantMonitor) -> None:
+    scenario = simulation.scenario
+    plan = simulation.plan
+    driver = simulation.driver
     codec = Codec(scenario.name)
 
-    def show(index: int, message: Any, now: int) -> None:
-        encoded = (
-            None
-            if message.stream or isinstance(message, Detour)
-            else len(codec.encode(message, driver.nodes[index].replica, now))
-        )
-        examiner.check_message(SentMessage(now, index, message.size, encoded))
+    def on_send(index: int, message: Any, now: int) -> None:
+        encoded = None
+        if not message.stream and not isinstance(message, Detour):
+            encoded = len(codec.encode(message, driver.nodes[index].replica, now))
+        monitor.check_message(SentMessage(now, index, message.size, encoded))
 
-    driver.on_send = show
-    weather = FaultState(world.plan.timeline.actions, driver.generations, world.plan.nat_groups)
-    while driver.now < scenario.duration and examiner.violation is None:
+    driver.on_send = on_send
+    faults = FaultState(plan.timeline.actions, driver.generations, plan.nat_groups)
+    watch_time = PERIODS_AFTER_CONVERGENCE * plan.gossip.period
+    while driver.now < scenario.duration and monitor.violation is None:
         driver.clock.run_to(min(driver.now + scenario.measure.every, scenario.duration))
-        weather.advance_to(driver.now)
-        examiner.check_snapshot(_moment(driver, weather))
-        converged_at = examiner.converged_at
-        if (
-            weather.finished
-            and converged_at is not None
-            and driver.now - converged_at >= PERIODS_AFTER_CONVERGENCE * world.plan.gossip.period
-        ):
+        faults.advance_to(driver.now)
+        monitor.check_snapshot(_take_snapshot(driver, faults))
+        converged_at = monitor.converged_at
+        if faults.finished and converged_at is not None and driver.now >= converged_at + watch_time:
             return
 
 
-def _moment(driver: Driver, weather: FaultState) -> Snapshot:
-    """What there is to see of a simulated cluster now."""
-    origins = len(driver.generations.origins)
-    held = np.full((origins, origins), UNKNOWN, np.int8)
-    kept: list[TableSizes | None] = [None] * origins
+def _take_snapshot(driver: Driver, faults: FaultState) -> Snapshot:
+    """Return the current state of a simulated cluster."""
+    slots = len(driver.generations.origins)
+    states = np.full((slots, slots), UNKNOWN, np.int8)
+    table_sizes: list[TableSizes | None] = [None] * slots
     for index in np.flatnonzero(driver.running).tolist():
-        slot, watch = driver.slots[index], driver.nodes[index].detection
-        membership = None if watch is None else watch.membership
-        beliefs = (
-            ()
-            if membership is None
-            else (
-                (driver.publications.find(key), one.state)
-                for key, one in membership.peer_states.items()
-            )
+        slot = driver.slots[index]
+        known = driver.versions[slot] > 0
+        detection = driver.nodes[index].detection
+        if detection is None:
+            states[slot], _ = member_states(known, ())
+            continue
+        membership = detection.membership
+        find = driver.publications.find
+        stored = [(find(key), peer.state) for key, peer in membership.peer_states.items()]
+        states[slot], unknown = member_states(known, stored)
+        table_sizes[slot] = TableSizes(
+            unknown, membership.claims.count, len(membership.departed), len(membership.refused)
         )
-        held[slot], strays = member_states(driver.versions[slot] > 0, beliefs)
-        if membership is not None:
-            kept[slot] = TableSizes(
-                strays, membership.claims.count, len(membership.departed), len(membership.refused)
-            )
     return Snapshot(
         now=driver.now,
-        running=weather.running.copy(),
-        started=weather.started,
+        running=faults.running.copy(),
+        started=faults.started,
         newest=np.array(driver.publications.newest, np.int64),
         versions=driver.versions.copy(),
-        states=held,
-        healthy_since=weather.healthy_since,
-        fault_free_since=weather.fault_free_since,
+        states=states,
+        healthy_since=faults.healthy_since,
+        fault_free_since=faults.fault_free_since,
         bytes_sent=driver.traffic.bytes_sent,
-        table_sizes=kept,
+        table_sizes=table_sizes,
     )

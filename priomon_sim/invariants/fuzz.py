@@ -1,10 +1,12 @@
-"""Random scenarios, one per seed: drawn, examined, and shrunk where a checker objects.
+"""The fuzzer: generate one random scenario per seed, check it, and shrink it if it fails.
 
-A scenario has any topology, network, settings and faults that the protocol claims to stand, a phase
-of chaos, and then calm. Settings are drawn from ranges that go together: a probe must have time to
-be answered, lines must carry what the strategy sends in calm times, and detectors that ask nobody
-else get a network that loses little. What fails is made smaller as long as the same checker
-objects: fewer faults and nodes, less time, plainer settings.
+A scenario has a random topology, network, settings and faults within what the protocol is meant to
+survive, followed by a fault-free phase. The settings are drawn from compatible ranges: a probe has
+time to be answered, and detectors without indirect probes get a network with little loss. A tenth
+of the seeds instead combine the default settings with slow lines.
+
+Shrinking removes faults, nodes, time and settings for as long as the same checker reports a
+violation.
 """
 
 from __future__ import annotations
@@ -26,10 +28,9 @@ from priomon_sim.scenario.document import Scenario
 from priomon_sim.scenario.units import DURATION
 
 ScenarioData = dict[str, Any]
-WARMUP_SECONDS = 5.0  # seconds before the first fault
-# Seconds for which the cable of one machine or of a switch is out, in some scenarios.
-UNPLUGGED_SECONDS = 90.0
-MARGIN_SECONDS = 10.0  # seconds of calm beyond the time in which a cluster must converge
+WARMUP_SECONDS = 5.0  # before the first fault
+UNPLUGGED_SECONDS = 90.0  # the length of the partition in scenarios that have no other fault
+MARGIN_SECONDS = 10.0  # that a run continues after the deadline for convergence
 SLOW_LINE_SHARE = 0.1  # of the seeds
 SLOW_LINE_SECONDS = 60.0
 FAULT_KINDS = (
@@ -45,15 +46,13 @@ FAULT_KINDS = (
     "restart",
     "flap",
 )
-MAX_SHRINK_RUNS = 100  # to shrink a scenario
-MAX_SHRINK_MESSAGES = 1_000_000  # in all these runs: some minutes
+MAX_SHRINK_RUNS = 100
+MAX_SHRINK_MESSAGES = 1_000_000  # in all those runs together, which takes a few minutes
 
 
 @dataclass(frozen=True, slots=True)
 class SeedResult:
-    """What became of a seed: its scenario examined, and if it fails the `smallest` one that fails
-    alike, with what is found there.
-    """
+    """The result of one seed. If it failed, `smallest` is the shrunk scenario and its violation."""
 
     seed: int
     result: CheckResult
@@ -61,85 +60,86 @@ class SeedResult:
 
 
 def check_seed(seed: int) -> SeedResult:
-    """Examine the scenario of a seed, and shrink it if it fails."""
+    """Check the scenario of a seed, and shrink it if it fails."""
     data = random_scenario(seed)
-    examination = check_scenario(parse_scenario(data))
-    finding = examination.finding
-    return SeedResult(seed, examination, None if finding is None else shrink(data, finding))
+    result = check_scenario(parse_scenario(data))
+    if result.finding is None:
+        return SeedResult(seed, result, None)
+    return SeedResult(seed, result, shrink(data, result.finding))
 
 
 def fuzz(
     seeds: Sequence[int], jobs: int, job: Callable[[int], SeedResult] = check_seed
 ) -> Iterator[SeedResult]:
-    """Examine seeds, `jobs` at a time; outcomes come as they are there.
+    """Check seeds in `jobs` processes, and yield the results as they finish.
 
-    Raises `WorkerDiedError`.
+    Raises `WorkerDiedError` if a process dies.
     """
     return compute_all(job, seeds, jobs)
 
 
-def shrink(data: ScenarioData, finding: Violation) -> tuple[ScenarioData, Violation]:
-    """The smallest scenario that was found in so many runs or messages, and what is found in it."""
-    runs = messages = 0
-    candidates = _smaller(data, finding)
-    while (
-        (candidate := next(candidates, None)) is not None
-        and runs < MAX_SHRINK_RUNS
-        and messages < MAX_SHRINK_MESSAGES
-    ):
+def shrink(data: ScenarioData, violation: Violation) -> tuple[ScenarioData, Violation]:
+    """Return the smallest scenario found that fails the same checker, and its violation."""
+    runs = 0
+    messages = 0
+    candidates = _smaller_scenarios(data, violation)
+    while runs < MAX_SHRINK_RUNS and messages < MAX_SHRINK_MESSAGES:
+        candidate = next(candidates, None)
+        if candidate is None:
+            break
         scenario = runnable_scenario(candidate)
         if scenario is None:
             continue
         runs += 1
-        examination = check_scenario(scenario)
-        messages += examination.messages
-        found = examination.finding
-        if found is not None and found.checker == finding.checker:
-            data, finding = candidate, found
-            candidates = _smaller(data, finding)
-    return data, finding
+        result = check_scenario(scenario)
+        messages += result.messages
+        if result.finding is not None and result.finding.checker == violation.checker:
+            data = candidate
+            violation = result.finding
+            candidates = _smaller_scenarios(data, violation)
+    return data, violation
 
 
-def _smaller(data: ScenarioData, finding: Violation) -> Iterator[ScenarioData]:
-    """Scenarios that are a step smaller, the boldest steps first."""
-    faults, nodes = data["faults"], data["nodes"]
+def _smaller_scenarios(data: ScenarioData, violation: Violation) -> Iterator[ScenarioData]:
+    """Yield scenarios that are one step smaller, starting with the largest steps."""
+    faults = data["faults"]
+    nodes = data["nodes"]
+    # Remove all faults, then half of them, then each one.
     for size in dict.fromkeys(max(1, len(faults) // parts) for parts in (1, 2, MAX_SHRINK_RUNS)):
         for begin in range(0, len(faults), size):
             yield {**data, "faults": faults[:begin] + faults[begin + size :]}
     for fewer in dict.fromkeys((nodes // 2, nodes - 1)):
         if 2 <= fewer < nodes:
             yield {**data, "nodes": fewer}
-    end = round((finding.at + 1) * 1e9)
+    end = round((violation.at + 1) * 1e9)
     if end < DURATION.parse(data["duration"]):
         yield {**data, "duration": DURATION.format(end)}
-    for i, fault in enumerate(faults):
+    for index, fault in enumerate(faults):
         for key in ("at", "lasts", "back_after"):
-            if key in fault and (half := DURATION.parse(fault[key]) // 2_000_000):
-                yield {
-                    **data,
-                    "faults": [*faults[:i], {**fault, key: f"{half} ms"}, *faults[i + 1 :]],
-                }
+            half_ms = DURATION.parse(fault[key]) // 2_000_000 if key in fault else 0
+            if half_ms:
+                shorter = {**fault, key: f"{half_ms} ms"}
+                yield {**data, "faults": [*faults[:index], shorter, *faults[index + 1 :]]}
     if data["topology"] != {"kind": "complete"}:
         yield {**data, "topology": {"kind": "complete"}}
-    for name in ("network", "gossip", "detection"):  # settings may each fall back to their defaults
-        keys = [key for key in data[name] if key != "detector"]  # which says what is examined
-        for gone in ([keys] if len(keys) > 1 else []) + [[key] for key in keys]:
-            yield {
-                **data,
-                name: {key: value for key, value in data[name].items() if key not in gone},
-            }
+    # Reset settings to their defaults, but keep the detector, which decides what is checked.
+    for section in ("network", "gossip", "detection"):
+        keys = [key for key in data[section] if key != "detector"]
+        removals = [[key] for key in keys]
+        if len(keys) > 1:
+            removals.insert(0, keys)
+        for removed in removals:
+            kept = {key: value for key, value in data[section].items() if key not in removed}
+            yield {**data, section: kept}
 
 
 def parse_scenario(data: Mapping[str, Any]) -> Scenario:
-    """A scenario from plain values, in which only the built-in traces and no other files are named.
-
-    Raises `ValidationError`.
-    """
+    """Build a scenario from plain values. Raises `ValidationError`."""
     return Scenario.model_validate(dict(data), context={"folder": Path()})
 
 
 def runnable_scenario(data: Mapping[str, Any]) -> Scenario | None:
-    """The scenario of plain values, None if it cannot be run."""
+    """Build a scenario from plain values, or return None if it cannot be run."""
     try:
         scenario = parse_scenario(data)
         plan_cluster(scenario)
@@ -149,73 +149,74 @@ def runnable_scenario(data: Mapping[str, Any]) -> Scenario | None:
 
 
 def random_scenario(seed: int) -> ScenarioData:
-    """The scenario of a seed, as plain values that can be written as YAML."""
+    """Return the scenario of a seed, as plain values that can be written as YAML."""
     if Random(f"{seed} kind").random() < SLOW_LINE_SHARE:
         return _slow_line_scenario(seed)
     random = Random(f"{seed} fuzz")
     nodes = random.choice([*range(3, 13), *range(8, 25), 32])
     period = random.choice([0.2, 0.5, 1.0, 1.0, 2.0])
     detector = random.choices(["swim", "phi", "count", "none"], [80, 8, 7, 5])[0]
-    topology = _topology(random, nodes)
+    topology = _random_topology(random, nodes)
     overlay = topology.get("role") != "underlay" and topology["kind"] != "complete"
-    # Or thereabouts; delay and loss are those of one.
+    # Latency and loss apply per hop, and an underlay has paths of roughly eight hops.
     hops = 8 if topology.get("role") == "underlay" else 1
-    slowest = random.choice([0.002, 0.02, 0.1]) * period / hops
-    most_loss = (0.2 if detector in ("swim", "none") else 0.01) / hops
-    chaos = random.choice([20.0, 40.0, 80.0])
-    faults = [_fault(random, chaos) for _ in range(random.randint(0, 7))]
+    max_latency = random.choice([0.002, 0.02, 0.1]) * period / hops
+    max_loss = (0.2 if detector in ("swim", "none") else 0.01) / hops
+    fault_seconds = random.choice([20.0, 40.0, 80.0])
+    faults = [_random_fault(random, fault_seconds) for _ in range(random.randint(0, 7))]
     faults.sort(key=lambda fault: fault["at"])
     data: ScenarioData = {
         "name": f"seed-{seed}",
         "seed": seed,
         "nodes": nodes,
-        "duration": _s(WARMUP_SECONDS + chaos + 1),
+        "duration": _duration(WARMUP_SECONDS + fault_seconds + 1),
         "filter": random.choice(["bounded", "bounded", "none", "schedule"]),
         "start": random.choice(["cold", "cold", "known"]),
-        "sample_every": _s(max(1.0, period)),
+        "sample_every": _duration(max(1.0, period)),
         "workload": {"kind": "synthetic"},
         "topology": topology,
-        "gossip": _gossip(
+        "gossip": _random_gossip(
             random, period, 1 if overlay else min(random.choice([1, 1, 2, 3]), nodes - 1)
         ),
-        "network": _network(random, slowest, most_loss),
-        "detection": _detection(random, detector, period, slowest * hops),
-        "measure": {"every": _s(min(1.0, period))},
-        "faults": [{**fault, "at": _s(fault["at"])} for fault in faults],
+        "network": _random_network(random, max_latency, max_loss),
+        "detection": _random_detection(random, detector, period, max_latency * hops),
+        "measure": {"every": _duration(min(1.0, period))},
+        "faults": [{**fault, "at": _duration(fault["at"])} for fault in faults],
     }
-    # It sends up to 3 Mbit/s, and never backs off.
+    # The prototype sends up to 3 Mbit/s and has no congestion control.
     if data["gossip"]["strategy"] == "demon" and "bandwidth" in data["network"]:
         data["network"]["bandwidth"] = "100 Mbit/s"
-    if overlay or random.random() < 0.5:  # else a graph may stay in pieces
+    if overlay or random.random() < 0.5:  # otherwise the overlay may stay disconnected
         data["faults"].append(
-            {"kind": "restart", "at": _s(WARMUP_SECONDS + chaos), "nodes": "down"}
+            {"kind": "restart", "at": _duration(WARMUP_SECONDS + fault_seconds), "nodes": "down"}
         )
-    if (
-        detector == "swim"
-        and data["topology"] == {"kind": "complete"}
-        and data["gossip"]["strategy"] != "demon"
-    ):
-        data["network"] |= _routers(Random(f"{seed} routers"))
-    if (chance := Random(f"{seed} older")).random() < 0.3:
-        data["older"] = chance.choice(["1", "30 %", "50 %"])
-    if (
-        detector == "swim"
-        and data["topology"] == {"kind": "complete"}
-        and (chance := Random(f"{seed} cable")).random() < 0.15
-    ):
-        # Nothing else goes wrong, so that nobody has a reason to hold others dead once it is back.
-        chaos = UNPLUGGED_SECONDS
+    # Each of the following features has its own generator, so that it does not change other seeds.
+    is_swim_mesh = detector == "swim" and data["topology"] == {"kind": "complete"}
+    if is_swim_mesh and data["gossip"]["strategy"] != "demon":
+        data["network"] |= _random_routers(Random(f"{seed} routers"))
+    older_random = Random(f"{seed} older")
+    if older_random.random() < 0.3:
+        data["older"] = older_random.choice(["1", "30%", "50%"])
+    cable_random = Random(f"{seed} cable")
+    if is_swim_mesh and cable_random.random() < 0.15:
+        # With no other fault, no node has a reason to declare another dead after the partition.
+        fault_seconds = UNPLUGGED_SECONDS
         data["network"] = {"latency": data["network"]["latency"]}
         data["faults"] = [
             {
                 "kind": "partition",
-                "at": _s(WARMUP_SECONDS),
-                "lasts": _s(UNPLUGGED_SECONDS),
-                "nodes": chance.choice(["1", "30 %"]),
+                "at": _duration(WARMUP_SECONDS),
+                "lasts": _duration(UNPLUGGED_SECONDS),
+                "nodes": cable_random.choice(["1", "30%"]),
             }
         ]
-    data = _without_impossible(data)
-    return {**data, "duration": _s(WARMUP_SECONDS + chaos + recovery_seconds(parse_scenario(data)))}
+    data = _make_runnable(data)
+    return {
+        **data,
+        "duration": _duration(
+            WARMUP_SECONDS + fault_seconds + recovery_seconds(parse_scenario(data))
+        ),
+    }
 
 
 def _slow_line_scenario(seed: int) -> ScenarioData:
@@ -231,21 +232,26 @@ def _slow_line_scenario(seed: int) -> ScenarioData:
     }
     network = {"latency": random.choice(["2 ms", "20 ms", "100 ms"])}
     faults = []
-    slow_nodes = random.choice(["always", "always", "all", "30 %", "1"])
+    slow_nodes = random.choice(["always", "always", "all", "30%", "1"])
     if slow_nodes == "always":
         network |= line
     else:
-        at = _s(random.choice([0.0, WARMUP_SECONDS, 20.0]))
-        fault = {"kind": "degrade", "at": at, "lasts": _s(SLOW_LINE_SECONDS), "nodes": slow_nodes}
+        at = _duration(random.choice([0.0, WARMUP_SECONDS, 20.0]))
+        fault = {
+            "kind": "degrade",
+            "at": at,
+            "lasts": _duration(SLOW_LINE_SECONDS),
+            "nodes": slow_nodes,
+        }
         faults.append({**fault, "conditions": line})
     if random.random() < 0.5:
-        at = _s(WARMUP_SECONDS + random.random() * SLOW_LINE_SECONDS)
+        at = _duration(WARMUP_SECONDS + random.random() * SLOW_LINE_SECONDS)
         faults.append({"kind": "crash", "at": at, "nodes": "1"})
     data: ScenarioData = {
         "name": f"seed-{seed}",
         "seed": seed,
         "nodes": random.choice([3, 4, 5, 6, 8, 12, 16, 24, 32]),
-        "duration": _s(2 * SLOW_LINE_SECONDS),
+        "duration": _duration(2 * SLOW_LINE_SECONDS),
         "filter": random.choice(["bounded", "none"]),
         "start": random.choice(["cold", "known"]),
         "workload": {"kind": "synthetic"},
@@ -256,11 +262,14 @@ def _slow_line_scenario(seed: int) -> ScenarioData:
         "measure": {"every": "1 s"},
         "faults": faults,
     }
-    return {**data, "duration": _s(2 * SLOW_LINE_SECONDS + recovery_seconds(parse_scenario(data)))}
+    return {
+        **data,
+        "duration": _duration(2 * SLOW_LINE_SECONDS + recovery_seconds(parse_scenario(data))),
+    }
 
 
 def recovery_seconds(scenario: Scenario) -> float:
-    """Seconds without faults after which its cluster must have converged."""
+    """Return how long a scenario must continue after its last fault to check convergence."""
     loss = baseline_loss(plan_cluster(scenario))
     limit = convergence_time(
         scenario.nodes, scenario.gossip.settings(), scenario.detection.settings(), loss
@@ -268,9 +277,10 @@ def recovery_seconds(scenario: Scenario) -> float:
     return limit / 1e9 + MARGIN_SECONDS
 
 
-def _without_impossible(data: ScenarioData) -> ScenarioData:
-    """The same without faults that cannot happen, such as a crash of three when two run, and
-    without a graph that falls into pieces.
+def _make_runnable(data: ScenarioData) -> ScenarioData:
+    """Remove what cannot be run: a disconnected graph, and impossible faults.
+
+    An example is a crash of three nodes while only two are running.
     """
     if runnable_scenario({**data, "faults": []}) is None:
         data = {**data, "topology": {"kind": "complete"}}
@@ -283,7 +293,7 @@ def _without_impossible(data: ScenarioData) -> ScenarioData:
     return data
 
 
-def _topology(random: Random, nodes: int) -> ScenarioData:
+def _random_topology(random: Random, nodes: int) -> ScenarioData:
     kind = random.choice(
         ["complete"] * 6
         + ["underlay"] * 2
@@ -300,16 +310,16 @@ def _topology(random: Random, nodes: int) -> ScenarioData:
     return {"kind": kind}
 
 
-def _gossip(random: Random, period: float, fanout: int) -> ScenarioData:
+def _random_gossip(random: Random, period: float, fanout: int) -> ScenarioData:
     return {
         "strategy": random.choices(["scuttlebutt", "rumor", "tree", "demon"], [55, 20, 20, 5])[0],
-        "period": _s(period),
+        "period": _duration(period),
         "fanout": fanout,
         "sealed": random.random() < 0.3,
         "datagram_limit": random.choice(["300 B", "400 B", "600 B", "1200 B", "1200 B", "none"]),
         "burst": random.choice([1, 2, 8]),
         "settling": random.choice([0, 1, 2, 4]),
-        "ageing": _s(random.choice([0.5, 5.0, 60.0])),
+        "ageing": _duration(random.choice([0.5, 5.0, 60.0])),
         "flushes": random.choice([1, 2, 2, 5]),
         "repair": random.choice([1, 10, 10, 30]),
         "hot": random.choice([1, 2, 4]),
@@ -317,80 +327,82 @@ def _gossip(random: Random, period: float, fanout: int) -> ScenarioData:
     }
 
 
-def _detection(random: Random, detector: str, period: float, slowest: float) -> ScenarioData:
+def _random_detection(
+    random: Random, detector: str, period: float, max_latency: float
+) -> ScenarioData:
     return {
         "detector": detector,
-        "probe_timeout": _s(max(period * random.choice([0.25, 0.5]), 4 * slowest)),
+        "probe_timeout": _duration(max(period * random.choice([0.25, 0.5]), 4 * max_latency)),
         "indirect_probes": random.choice([0, 1, 3, 3]),
         "suspicion": random.choice([2, 3, 5]),
         "longest_suspicion": random.choice([1, 3, 6]),
         "retransmissions": random.choice([2, 4, 4, 6]),
-        "reconnect": _s(random.choice([1.0, 2.0, 4.0])),
+        "reconnect": _duration(random.choice([1.0, 2.0, 4.0])),
         "tombstone": random.choice(["20 s", "60 s", "24 h", "24 h"]),
-        "heartbeat": _s(5 * period),
+        "heartbeat": _duration(5 * period),
     }
 
 
-def _network(random: Random, slowest: float, most_loss: float) -> ScenarioData:
+def _random_network(random: Random, max_latency: float, max_loss: float) -> ScenarioData:
     latency: Any = random.choice(
         [
-            _s(slowest),
-            {"kind": "uniform", "low": "0 s", "high": _s(slowest)},
-            {"kind": "lognormal", "median": _s(slowest / 4), "sigma": 0.5},
+            _duration(max_latency),
+            {"kind": "uniform", "low": "0 s", "high": _duration(max_latency)},
+            {"kind": "lognormal", "median": _duration(max_latency / 4), "sigma": 0.5},
         ]
     )
-    loss: Any = _share(random.choice([0, 0, 0.25, 0.5, 1]) * most_loss)
+    loss: Any = _percent(random.choice([0, 0, 0.25, 0.5, 1]) * max_loss)
     if random.random() < 0.15:
         loss = {
             "kind": "bursts",
             "apart": "10 s",
             "lasts": "500 ms",
-            "heavy": _share(4 * most_loss),
+            "heavy": _percent(4 * max_loss),
         }
     network = {
         "latency": latency,
         "loss": loss,
-        "duplicate": _share(random.choice([0, 0, 0.05, 0.3])),
+        "duplicate": _percent(random.choice([0, 0, 0.05, 0.3])),
     }
     if random.random() < 0.3:
-        network["reorder"] = {"share": "10 %", "extra": _s(max(0.001, 2 * slowest))}
+        network["reorder"] = {"share": "10%", "extra": _duration(max(0.001, 2 * max_latency))}
     if random.random() < 0.1:
         network |= {"bandwidth": "512 kbit/s", "queue": "16 kB"}
     return network
 
 
-def _routers(random: Random) -> ScenarioData:
-    """Nodes that can only call out, in some clusters; at least a third can be reached."""
-    return (
-        {}
-        if random.random() < 0.6
-        else {"routers": random.choice([["50 %"], ["30 %", "30 %"], ["1", "20 %", "20 %"]])}
-    )
+def _random_routers(random: Random) -> ScenarioData:
+    """Put nodes behind NAT in some clusters. At least a third of the nodes stay public."""
+    if random.random() < 0.6:
+        return {}
+    return {"routers": random.choice([["50%"], ["30%", "30%"], ["1", "20%", "20%"]])}
 
 
-def _fault(random: Random, chaos: float) -> ScenarioData:
-    """A fault that is over by the end of the chaos; `at` in seconds."""
+def _random_fault(random: Random, fault_seconds: float) -> ScenarioData:
+    """Return a fault that ends within the fault phase. Its `at` is a number of seconds."""
     kind = random.choice(FAULT_KINDS)
-    at = WARMUP_SECONDS + random.random() * chaos * 0.9
-    left = WARMUP_SECONDS + chaos - at
-    lasts = _s(random.choice([0.02, 0.2, 0.5, 1.0]) * left)
+    at = WARMUP_SECONDS + random.random() * fault_seconds * 0.9
+    remaining = WARMUP_SECONDS + fault_seconds - at
+    lasts = _duration(random.choice([0.02, 0.2, 0.5, 1.0]) * remaining)
     fault: ScenarioData = {
         "kind": kind,
         "at": at,
-        "nodes": random.choice(["1", "2", "20 %", "50 %"]),
+        "nodes": random.choice(["1", "2", "20%", "50%"]),
     }
     match kind:
         case "crash" | "leave":
             return fault | (
-                {"back_after": _s(random.random() * left)} if random.random() < 0.7 else {}
+                {"back_after": _duration(random.random() * remaining)}
+                if random.random() < 0.7
+                else {}
             )
         case "flap":
             return fault | {"kind": "starve", "lasts": lasts, "blocked": "12 s", "running": "6 s"}
         case "starve":
             return fault | {
                 "lasts": lasts,
-                "blocked": _s(random.choice([0.3, 2.0, 8.0])),
-                "running": _s(random.choice([0.3, 2.0])),
+                "blocked": _duration(random.choice([0.3, 2.0, 8.0])),
+                "running": _duration(random.choice([0.3, 2.0])),
             }
         case "pause":
             return fault | {"lasts": lasts}
@@ -405,24 +417,26 @@ def _fault(random: Random, chaos: float) -> ScenarioData:
         case "degrade":
             conditions = {
                 "latency": random.choice(["5 ms", "800 ms"]),
-                "loss": random.choice(["30 %", "60 %", "100 %"]),
+                "loss": random.choice(["30%", "60%", "100%"]),
             }
             return fault | {"lasts": lasts, "conditions": conditions}
         case "churn":
             churn = {
                 "nodes": "all",
                 "per_minute": random.choice([6, 30, 120]),
-                "leave": random.choice(["0 %", "50 %"]),
+                "leave": random.choice(["0%", "50%"]),
             }
-            return fault | churn | {"lasts": lasts, "down": _s(random.choice([1.0, 5.0, 15.0]))}
+            return (
+                fault | churn | {"lasts": lasts, "down": _duration(random.choice([1.0, 5.0, 15.0]))}
+            )
         case "skew":
             return fault | {"rate": random.choice([0.8, 0.99, 1.01, 1.2])}
     return fault | {"nodes": "down"}
 
 
-def _s(seconds: float) -> str:
+def _duration(seconds: float) -> str:
     return f"{max(1, round(seconds * 1000))} ms"
 
 
-def _share(share: float) -> str:
-    return f"{share * 100:g} %"
+def _percent(share: float) -> str:
+    return f"{share * 100:g}%"

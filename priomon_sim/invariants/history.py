@@ -1,9 +1,9 @@
-"""What checkers look at: the history of a cluster as moments and messages, which a simulation and a
-live run can both tell.
+"""The input of invariant checkers: the history of a cluster, as snapshots and sent messages.
 
-Rows and columns are *lives* (see engine/generations.py), generations of nodes, in the order of
-their keys. A checker is shown all moments and all messages in their order, and yields what is
-wrong, in words. What goes wrong by the timeline of faults, and excuses nodes, is the weather.
+Simulations and live runs both produce such a history. Its rows and columns are *slots*, one for
+each generation of each node, sorted by key (see engine/generations.py). A checker sees all
+snapshots and messages in order, and yields a description of each violation. `FaultState` tracks the
+injected faults, which excuse some behaviour.
 """
 
 from __future__ import annotations
@@ -31,15 +31,16 @@ from priomon_sim.faults.actions import (
     TimedAction,
 )
 
-UNKNOWN = -1  # in `Snapshot.states`, beside the values of `State`
+UNKNOWN = -1  # in `Snapshot.states`, in addition to the values of `State`
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterInfo:
-    """What stays as it is in a run. `peers[i]` are the nodes that node i gossips with, `loss` the
-    usual share of datagrams lost.
+    """The properties of a cluster that do not change during a run.
 
-    A datagram weighs `overhead` bytes beside its message.
+    `peers[i]` are the gossip peers of node i, `loss` is the packet loss without faults, and
+    `overhead` is the bytes that a datagram adds to its message. `is_only_slow` means that slow
+    lines and crashes are the only problems, and that the strategy has congestion control.
     """
 
     generations: Generations
@@ -52,16 +53,16 @@ class ClusterInfo:
 
     @property
     def nodes(self) -> int:
-        """How many nodes there are."""
+        """The number of nodes."""
         return len(self.generations.slots)
 
     @property
     def has_detector(self) -> bool:
-        """Whether nodes find out who is alive."""
+        """Whether the nodes run a failure detector."""
         return self.detection.detector != "none"
 
     def name(self, slot: int) -> str:
-        """How a life is called in a message."""
+        """Return the name of a slot for use in a message."""
         identity = self.generations.origins[slot]
         name = self.generations.names[self.generations.node[slot]]
         return name if identity.generation == 1 else f"{name} (generation {identity.generation})"
@@ -69,8 +70,9 @@ class ClusterInfo:
 
 @dataclass(frozen=True, slots=True)
 class TableSizes:
-    """How many entries a node keeps for detection; `strays` are beliefs about lives of which it
-    knows nothing.
+    """The number of entries that a node stores for failure detection.
+
+    `unknown_members` counts membership states of nodes of which it has no data.
     """
 
     unknown_members: int
@@ -81,17 +83,18 @@ class TableSizes:
 
 @dataclass(frozen=True, slots=True)
 class Snapshot:
-    """A cluster at `now` (ns).
+    """The state of a cluster at time `now`. All times are in ns.
 
-    Per life: `present` bool (it runs, perhaps without moving), `begun` bool (it has run by now),
-    `newest` (its publications so far) and `kept` (None where nothing is told).
-
-    Per pair (observer, origin): `versions`, and `held`, int8: for what the observer holds the
-    origin, `UNKNOWN` if it does not know it. Lines of lives that are not present mean nothing.
-
-    `undisturbed` int64 [nodes, nodes]: since when (ns) both nodes run and datagrams pass as usual
-    between them. `calm_since` (ns): since when nothing is wrong but that nodes may be down; None:
-    something is wrong now. `bytes_sent` is what each node counts.
+    Attributes:
+        running: By slot, whether the node is running or paused.
+        started: By slot, whether it has ever run.
+        newest: By slot, its latest published version.
+        versions: By observer and origin, the stored version. Only running observers count.
+        states: By observer and origin, the membership state, or `UNKNOWN`.
+        healthy_since: By pair of nodes, since when both have run and communicated normally.
+        fault_free_since: Since when the only problem has been stopped nodes, or None.
+        bytes_sent: By node, its traffic counter.
+        table_sizes: By slot, the sizes of its tables, or None if they are not known.
     """
 
     now: int
@@ -108,10 +111,10 @@ class Snapshot:
 
 @dataclass(frozen=True, slots=True)
 class SentMessage:
-    """A message that node `source` sends at `at` (ns). `size` is what it claims to weigh, `encoded`
-    what its bytes do.
+    """A message that node `source` sent at time `at` (ns).
 
-    Streams have no encoding: None.
+    `size` is the size that the message reports. `encoded` is the length of its encoding, or None
+    for a message over TCP.
     """
 
     at: int
@@ -121,111 +124,112 @@ class SentMessage:
 
 
 def member_states(
-    known: NDArray[np.bool_], beliefs: Iterable[tuple[int | None, int]]
+    known: NDArray[np.bool_], states: Iterable[tuple[int | None, int]]
 ) -> tuple[NDArray[np.int8], int]:
-    """An observer's line of `Snapshot.states`, and how many of its beliefs are about strangers.
+    """Return an observer's row of `Snapshot.states`, and its number of unknown members.
 
-    `known` bool [lives] are those that it knows something of; `beliefs` its (life or None, state),
-    beside which it holds all alive.
+    `known` says for each slot whether the observer has data of it. `states` are its stored
+    (slot or None, state) pairs. Every other known node is alive.
     """
-    line, strays = np.where(known, State.ALIVE, UNKNOWN).astype(np.int8), 0
-    for slot, state in beliefs:
+    row = np.where(known, State.ALIVE, UNKNOWN).astype(np.int8)
+    unknown_members = 0
+    for slot, state in states:
         if slot is None or not known[slot]:
-            strays += 1
+            unknown_members += 1
         else:
-            line[slot] = state
-    return line, strays
+            row[slot] = state
+    return row, unknown_members
 
 
 class Checker:
-    """Base of all checkers: sees everything and objects to nothing."""
+    """The base class of invariant checkers. It reports no violations."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         self.cluster = cluster
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        """What is wrong at this moment."""
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        """Yield the violations in a snapshot."""
         return iter(())
 
-    def check_message(self, sending: SentMessage) -> Iterator[str]:
-        """What is wrong with this message."""
+    def check_message(self, message: SentMessage) -> Iterator[str]:
+        """Yield the violations in a sent message."""
         return iter(())
 
 
 class FaultState:
-    """Lets the actions of a timeline pass. `present`, `begun`, `undisturbed` and `calm_since` are
-    as in `Snapshot`.
+    """The effect of a fault timeline up to some time. The attributes are as in `Snapshot`.
 
-    `homes` says behind which router each node is, as in `Links`. Nodes behind two of them need the
-    others as relays.
+    `nat_groups` gives each node's NAT group, or 0 for a public node. Nodes in different groups
+    reach each other only through public nodes.
     """
 
     def __init__(
-        self, actions: Sequence[TimedAction], lives: Generations, homes: Sequence[int] | None = None
+        self,
+        actions: Sequence[TimedAction],
+        generations: Generations,
+        nat_groups: Sequence[int] | None = None,
     ) -> None:
-        count = len(lives.slots)
-        home = np.array(homes or [0] * count)
-        self._in_the_open = home == 0
-        self._apart = (home[:, None] != home) & (home[:, None] > 0) & (home > 0)
-        self.running: NDArray[np.bool_] = np.zeros(len(lives.origins), np.bool_)
-        self.started: NDArray[np.bool_] = np.zeros(len(lives.origins), np.bool_)
+        count = len(generations.slots)
+        group = np.array(nat_groups or [0] * count)
+        self._is_public = group == 0
+        self._needs_relay = (group[:, None] != group) & (group[:, None] > 0) & (group > 0)
+        self.running: NDArray[np.bool_] = np.zeros(len(generations.origins), np.bool_)
+        self.started: NDArray[np.bool_] = np.zeros(len(generations.origins), np.bool_)
         self.healthy_since: NDArray[np.int64] = np.zeros((count, count), np.int64)
         self.fault_free_since: int | None = 0
         self._actions = actions
-        self._done = 0
-        self._slots = lives.slots
+        self._applied = 0
+        self._slots = generations.slots
         self._generation = [1] * count
         self._running: NDArray[np.bool_] = np.ones(count, np.bool_)
-        self._frozen: set[int] = set()
+        self._paused: set[int] = set()
         self._cuts: dict[int, CutLinks] = {}
-        self._changes: dict[int, DegradeLinks] = {}
-        self._note()
+        self._degradations: dict[int, DegradeLinks] = {}
+        self._update_slots()
 
     @property
     def finished(self) -> bool:
-        """Whether nothing more will happen."""
-        return self._done == len(self._actions)
+        """Whether all actions have been applied."""
+        return self._applied == len(self._actions)
 
     def advance_to(self, now: int) -> None:
-        """Let happen what happens up to and including `now` (ns)."""
-        while self._done < len(self._actions) and self._actions[self._done][0] <= now:
-            when, action = self._actions[self._done]
-            self._done += 1
-            before = self._disturbed()
-            self._happen(action, when)
-            self.healthy_since[before | self._disturbed()] = when
-            lasting = self._frozen or self._cuts or self._changes
-            self.fault_free_since = None if lasting else when
-            self._note()
-        self.healthy_since[self._disturbed()] = now
+        """Apply the actions up to and including `now` (ns)."""
+        while self._applied < len(self._actions) and self._actions[self._applied][0] <= now:
+            when, action = self._actions[self._applied]
+            self._applied += 1
+            before = self._affected_pairs()
+            self._apply(action, when)
+            self.healthy_since[before | self._affected_pairs()] = when
+            has_active_fault = self._paused or self._cuts or self._degradations
+            self.fault_free_since = None if has_active_fault else when
+            self._update_slots()
+        self.healthy_since[self._affected_pairs()] = now
 
     def mark_missing(self, nodes: Sequence[int], now: int) -> None:
-        """These nodes should run and do not, though no action says so: as far as they go, it was
-        not calm until `now` (ns).
-        """
+        """Treat nodes that should be running, but are not, as faulty until `now` (ns)."""
         missing = [node for node in nodes if self._running[node]]
         if missing:
             self.healthy_since[missing] = self.healthy_since[:, missing] = now
             self.fault_free_since = None if self.fault_free_since is None else now
 
-    def _note(self) -> None:
+    def _update_slots(self) -> None:
         self.running[:] = False
         for node in np.flatnonzero(self._running).tolist():
             self.running[self._slots[node][self._generation[node] - 1]] = True
         self.started |= self.running
 
-    def _happen(self, action: Action, when: int) -> None:
+    def _apply(self, action: Action, when: int) -> None:
         match action:
             case StopNode(node):
                 self._running[node] = False
-                self._frozen.discard(node)
+                self._paused.discard(node)
             case StartNode(node, generation):
                 self._running[node] = True
                 self._generation[node] = generation
             case PauseNode(node):
-                self._frozen.add(node)
+                self._paused.add(node)
             case ResumeNode(node):
-                self._frozen.discard(node)
+                self._paused.discard(node)
             case SkewClock(node):
                 self.healthy_since[node] = self.healthy_since[:, node] = when
             case CutLinks(cut):
@@ -233,18 +237,18 @@ class FaultState:
             case HealLinks(cut):
                 del self._cuts[cut]
             case DegradeLinks(change):
-                self._changes[change] = action
+                self._degradations[change] = action
             case RestoreLinks(change):
-                del self._changes[change]
+                del self._degradations[change]
 
-    def _disturbed(self) -> NDArray[np.bool_]:
-        """Which pairs of nodes do not run both, or not as usual."""
+    def _affected_pairs(self) -> NDArray[np.bool_]:
+        """Return the pairs of nodes that cannot communicate normally."""
         down = ~self._running
-        for nodes in (self._frozen, *(change.nodes for change in self._changes.values())):
+        for nodes in (self._paused, *(change.nodes for change in self._degradations.values())):
             down[list(nodes)] = True
         pairs = down[:, None] | down
         for cut in self._cuts.values():
             pairs[np.ix_(list(cut.sources), list(cut.targets))] = True
-        if pairs[self._in_the_open].any():
-            pairs |= self._apart
+        if pairs[self._is_public].any():
+            pairs |= self._needs_relay
         return pairs | pairs.T

@@ -1,8 +1,8 @@
-"""What must never happen: a class for each rule.
+"""The invariants of the protocol, one checker class each.
 
-What nodes know grows, is true, and never returns from the dead. The living refute what is said of
-them, and after calm everybody agrees with the truth. Bytes are counted as they are sent, datagrams
-fit, and memory stays bounded.
+Versions only grow and were really published, and an old generation never returns. Live nodes refute
+false accusations, slow nodes are not declared dead, and all nodes converge after the last fault.
+Traffic is counted correctly, datagrams fit, and memory is bounded.
 """
 
 from __future__ import annotations
@@ -24,99 +24,97 @@ from priomon_sim.runner.events import max_suspicion_time
 
 
 class VersionsGrow(Checker):
-    """Versions never go back at an observer, except that it drops whom a younger generation
-    replaced, or who departed and is forgotten.
+    """An observer's version of an origin never decreases.
+
+    The exceptions are a generation that a newer one has replaced, and a departed node that is
+    forgotten.
     """
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
         self._younger = np.array(cluster.generations.younger)
-        self._before: Snapshot | None = None
+        self._previous: Snapshot | None = None
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        before, self._before = self._before, moment
-        if before is None:
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        previous, self._previous = self._previous, snapshot
+        if previous is None:
             return
-        fell = moment.versions < before.versions
-        fell[~(moment.running & before.running)] = False
-        if not fell.any():
+        decreased = snapshot.versions < previous.versions
+        decreased[~(snapshot.running & previous.running)] = False
+        if not decreased.any():
             return
-        replaced = (self._younger >= 0) & moment.started[self._younger]
-        fell &= (moment.versions > 0) | ~(replaced | (before.states >= State.DEAD))
-        for observer, origin in np.argwhere(fell).tolist():
-            was, now = before.versions[observer, origin], moment.versions[observer, origin]
+        replaced = (self._younger >= 0) & snapshot.started[self._younger]
+        decreased &= (snapshot.versions > 0) | ~(replaced | (previous.states >= State.DEAD))
+        for observer, origin in np.argwhere(decreased).tolist():
+            old, new = previous.versions[observer, origin], snapshot.versions[observer, origin]
             yield (
                 f"at {self.cluster.name(observer)} the version of {self.cluster.name(origin)} "
-                f"went back from {was} to {now}"
+                f"went back from {old} to {new}"
             )
 
 
 class HeldWasPublished(Checker):
-    """What is held was once published: no version beyond the newest one, none of a life that has
-    not begun, all of one's own.
-    """
+    """A node stores only versions that were published, and all of its own."""
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        name, unborn = self.cluster.name, ~moment.started
-        for slot in np.flatnonzero(unborn & (moment.newest > 0)).tolist():
-            yield f"{name(slot)} has published before it lived"
-        for slot in np.flatnonzero(unborn & (moment.versions > 0).any(axis=1)).tolist():
-            yield f"{name(slot)} knows something before it lives"
-        for observer, origin in np.argwhere(moment.versions > moment.newest).tolist():
-            held, newest = moment.versions[observer, origin], moment.newest[origin]
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        name = self.cluster.name
+        versions = snapshot.versions
+        newest = snapshot.newest
+        for slot in np.flatnonzero(~snapshot.started & (newest > 0)).tolist():
+            yield f"{name(slot)} has published before it started"
+        for slot in np.flatnonzero(~snapshot.started & (versions > 0).any(axis=1)).tolist():
+            yield f"{name(slot)} has data before it started"
+        for observer, origin in np.argwhere(versions > newest).tolist():
             yield (
-                f"{name(observer)} holds version {held} of {name(origin)}, "
-                f"which has published {newest}"
+                f"{name(observer)} has version {versions[observer, origin]} of {name(origin)}, "
+                f"which has published {newest[origin]}"
             )
-        for slot in np.flatnonzero(
-            moment.running & (moment.versions.diagonal() < moment.newest)
-        ).tolist():
-            yield f"{name(slot)} lacks publications of its own"
+        for slot in np.flatnonzero(snapshot.running & (versions.diagonal() < newest)).tolist():
+            yield f"{name(slot)} lacks some of its own updates"
 
 
 class NoResurrection(Checker):
-    """Who has known a generation of a node never knows an older one again."""
+    """An observer that has known a generation of a node never stores an older one again."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
         self._generations = np.array(
             [identity.generation for identity in cluster.generations.origins], np.int64
         )
-        # That each life has known.
+        # The newest generation of each node that each slot has known.
         self._youngest: NDArray[np.int64] = np.zeros(
             (len(self._generations), cluster.nodes), np.int64
         )
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        known = np.where(moment.versions > 0, self._generations, 0)
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        known = np.where(snapshot.versions > 0, self._generations, 0)
         for node, slots in enumerate(self.cluster.generations.slots):
             self._youngest[:, node] = np.maximum(
                 self._youngest[:, node], known[:, slots].max(axis=1)
             )
-        older = (moment.versions > 0) & (
+        older = (snapshot.versions > 0) & (
             self._generations < self._youngest[:, self.cluster.generations.node]
         )
-        older[~moment.running] = False
+        older[~snapshot.running] = False
         for observer, origin in np.argwhere(older).tolist():
             known = self._youngest[observer, self.cluster.generations.node[origin]]
             yield (
-                f"{self.cluster.name(observer)} holds {self.cluster.name(origin)}, "
-                f"and has known generation {known} already"
+                f"{self.cluster.name(observer)} stores {self.cluster.name(origin)}, "
+                f"although it has known generation {known}"
             )
 
 
-TAIL_FACTOR = 15  # times the mean of a random wait: longer ones happen three times in ten million
-SKEW_FACTOR = 2  # a skewed node may take so much longer for all that it does
+TAIL_FACTOR = 15  # a random wait exceeds this many times its mean with probability 3e-7
+SKEW_FACTOR = 2  # a node with a skewed clock may be this much slower
 
 
 def refutation_time(
     nodes: int, gossip: GossipSettings, detection: DetectionSettings, loss: float
 ) -> int:
-    """How long (ns) a live and reachable node may be held dead in a cluster of `nodes` that loses a
-    share `loss` of all datagrams.
+    """Return how long (ns) a live, reachable node may be considered dead, at packet loss `loss`.
 
-    Whoever holds it dead alone tries it once in as many `reconnect` times as there are nodes, and
-    is told off if neither the ping nor the answer is lost.
+    In the worst case only one observer considers it dead. That observer pings it once in `nodes`
+    reconnect intervals, and learns the truth if neither the ping nor the answer is lost.
     """
     attempt = nodes * max(detection.reconnect, gossip.period)
     return round(SKEW_FACTOR * TAIL_FACTOR * attempt / (1 - loss) ** 2)
@@ -125,96 +123,95 @@ def refutation_time(
 def convergence_time(
     nodes: int, gossip: GossipSettings, detection: DetectionSettings, loss: float
 ) -> int:
-    """How long (ns) after the end of all faults a cluster may take until everybody knows and holds
-    everybody for what he is.
+    """Return how long (ns) after the last fault all nodes must have a correct view.
 
-    Every node has its turn to be probed, by a prober of the worst health; suspicions last as long
-    as they may; then everybody has to hear of it, and who was held dead refutes.
+    The bound adds up the worst case of each step: waiting for a probe, the probe itself at the
+    worst local health, the longest suspicion, and the refutation of any false verdict.
     """
-    turns = 2 * nodes * gossip.period
-    judged = (
-        max(gossip.period, 2 * detection.probe_timeout) * (1 + MAX_AWARENESS_SCORE)
-        + detection.failures * turns
-        + 4 * detection.heartbeat
-    )
-    suspected = max_suspicion_time(detection, nodes, gossip.period) * (1 + MAX_FLAP_PENALTY)
-    alone = refutation_time(nodes, gossip, detection, loss)
-    return round(SKEW_FACTOR * (turns / (1 - loss) ** 2 + judged + suspected)) + alone
+    rotation = 2 * nodes * gossip.period
+    probe = max(gossip.period, 2 * detection.probe_timeout) * (1 + MAX_AWARENESS_SCORE)
+    detection_time = probe + detection.failures * rotation + 4 * detection.heartbeat
+    suspicion = max_suspicion_time(detection, nodes, gossip.period) * (1 + MAX_FLAP_PENALTY)
+    verdict = round(SKEW_FACTOR * (rotation / (1 - loss) ** 2 + detection_time + suspicion))
+    return verdict + refutation_time(nodes, gossip, detection, loss)
 
 
 class DeathsRefuted(Checker):
-    """A live and reachable node is not held dead for longer than its refutation takes; and nobody
-    says goodbye in its name.
-    """
+    """A live, reachable node refutes its death in time, and is never marked as having left."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
         self._limit = refutation_time(
             cluster.nodes, cluster.gossip, cluster.detection, cluster.loss
         )
-        lives = len(cluster.generations.origins)
-        self._wronged: NDArray[np.bool_] = np.zeros((lives, lives), np.bool_)
-        # When a pair was first seen to be wronged.
-        self._since: NDArray[np.int64] = np.zeros((lives, lives), np.int64)
+        slots = len(cluster.generations.origins)
+        self._falsely_dead: NDArray[np.bool_] = np.zeros((slots, slots), np.bool_)
+        self._since: NDArray[np.int64] = np.zeros((slots, slots), np.int64)
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        node, name = self.cluster.generations.node, self.cluster.name
-        both = moment.running[:, None] & moment.running
-        for observer, origin in np.argwhere(both & (moment.states == State.LEFT)).tolist():
-            yield f"{name(observer)} holds {name(origin)} for gone, which has not said goodbye"
-        wronged = both & (moment.states == State.DEAD)
-        self._since[wronged & ~self._wronged] = moment.now
-        self._wronged = wronged
-        if wronged.any():
-            waited = moment.now - np.maximum(self._since, moment.healthy_since[np.ix_(node, node)])
-            for observer, origin in np.argwhere(wronged & (waited > self._limit)).tolist():
-                seconds = waited[observer, origin] / 1e9
-                yield (
-                    f"{name(observer)} has held {name(origin)} dead for {seconds:.1f} s in which "
-                    "it lived and could be reached"
-                )
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        node = self.cluster.generations.node
+        name = self.cluster.name
+        both_run = snapshot.running[:, None] & snapshot.running
+        for observer, origin in np.argwhere(both_run & (snapshot.states == State.LEFT)).tolist():
+            yield f"{name(observer)} thinks that {name(origin)} has left, but it has not"
+        falsely_dead = both_run & (snapshot.states == State.DEAD)
+        self._since[falsely_dead & ~self._falsely_dead] = snapshot.now
+        self._falsely_dead = falsely_dead
+        if not falsely_dead.any():
+            return
+        waited = snapshot.now - np.maximum(self._since, snapshot.healthy_since[np.ix_(node, node)])
+        for observer, origin in np.argwhere(falsely_dead & (waited > self._limit)).tolist():
+            seconds = waited[observer, origin] / 1e9
+            yield (
+                f"{name(observer)} has considered {name(origin)} dead for {seconds:.1f} s, "
+                "although it was running and reachable"
+            )
 
 
 class NobodyBuriedAlive(Checker):
-    """Who comes back from a partition makes nobody hold others dead that nothing was wrong with.
+    """A node that returns from a partition does not get unaffected nodes declared dead.
 
-    That may happen where datagrams are lost by chance, or after a fault that was over before all
-    had made up their minds. So this looks at clusters that lose none, and not for a while after a
-    short fault.
+    Random packet loss can cause a false death, and so can a fault that ends before all nodes have
+    reached a verdict. So this checks only clusters without loss, and pauses after a short fault.
     """
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
-        self._is_sure = not cluster.loss and cluster.detection.detector == "swim"
-        suspected = max_suspicion_time(cluster.detection, cluster.nodes, cluster.gossip.period)
-        self._settled = 2 * (suspected + 2 * cluster.nodes * cluster.gossip.period)
-        # The fault of each pair, -1 for none.
-        self._began: NDArray[np.int64] = np.full((cluster.nodes, cluster.nodes), -1, np.int64)
-        self._silent_until = 0
-        self._dead: NDArray[np.bool_] | None = None  # who held whom dead at the moment before
+        self._applies = not cluster.loss and cluster.detection.detector == "swim"
+        suspicion = max_suspicion_time(cluster.detection, cluster.nodes, cluster.gossip.period)
+        self._settle_time = 2 * (suspicion + 2 * cluster.nodes * cluster.gossip.period)
+        pairs = (cluster.nodes, cluster.nodes)
+        self._fault_began_at: NDArray[np.int64] = np.full(pairs, -1, np.int64)  # -1: no fault
+        self._paused_until = 0
+        self._dead: NDArray[np.bool_] | None = None  # the verdicts in the previous snapshot
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        if not self._is_sure:
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        if not self._applies:
             return
-        before, self._dead = self._dead, moment.states == State.DEAD
-        now, node, name = moment.now, self.cluster.generations.node, self.cluster.name
-        disturbed = (
-            moment.healthy_since == now if now else np.zeros_like(moment.healthy_since, np.bool_)
-        )
-        over = ~disturbed & (self._began >= 0)
-        if (now - self._began[over] < self._settled).any():
-            self._silent_until = now + self._settled
-        self._began[~disturbed] = -1
-        self._began[disturbed & (self._began < 0)] = now
-        if moment.fault_free_since is None or now < self._silent_until:
+        now = snapshot.now
+        previously_dead = self._dead
+        self._dead = snapshot.states == State.DEAD
+        self._pause_after_short_faults(snapshot)
+        if snapshot.fault_free_since is None or now < self._paused_until:
             return
-        undisturbed = moment.healthy_since[np.ix_(node, node)]
-        wronged = self._dead & moment.running[:, None] & moment.running
-        if before is not None:
-            wronged &= ~before  # others see to it that verdicts of earlier faults are refuted
-        wronged &= (undisturbed == 0) | (now - undisturbed > self._settled)
-        for observer, origin in np.argwhere(wronged).tolist():
-            yield f"{name(observer)} holds {name(origin)} dead, and nothing was wrong between them"
+        node = self.cluster.generations.node
+        name = self.cluster.name
+        healthy_since = snapshot.healthy_since[np.ix_(node, node)]
+        falsely_dead = self._dead & snapshot.running[:, None] & snapshot.running
+        if previously_dead is not None:
+            falsely_dead &= ~previously_dead  # `DeathsRefuted` checks the older verdicts
+        falsely_dead &= (healthy_since == 0) | (now - healthy_since > self._settle_time)
+        for observer, origin in np.argwhere(falsely_dead).tolist():
+            yield f"{name(observer)} declared {name(origin)} dead, although no fault affected them"
+
+    def _pause_after_short_faults(self, snapshot: Snapshot) -> None:
+        now = snapshot.now
+        is_faulty = (snapshot.healthy_since == now) & (now > 0)
+        has_ended = ~is_faulty & (self._fault_began_at >= 0)
+        if (now - self._fault_began_at[has_ended] < self._settle_time).any():
+            self._paused_until = now + self._settle_time
+        self._fault_began_at[~is_faulty] = -1
+        self._fault_began_at[is_faulty & (self._fault_began_at < 0)] = now
 
 
 class SlowIsNotDead(Checker):
@@ -223,20 +220,22 @@ class SlowIsNotDead(Checker):
     Crashes may happen as well. Recovery is checked by `Converges`.
     """
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
         if not self.cluster.is_only_slow:
             return
         name = self.cluster.name
-        both_running = moment.running[:, None] & moment.running
-        for observer, origin in np.argwhere(both_running & (moment.states == State.DEAD)).tolist():
+        both_running = snapshot.running[:, None] & snapshot.running
+        for observer, origin in np.argwhere(
+            both_running & (snapshot.states == State.DEAD)
+        ).tolist():
             yield f"{name(observer)} declared {name(origin)} dead, although its line is only slow"
 
 
 class Converges(Checker):
-    """After calm, the living that a path of living neighbours joins know and hold each other alive,
-    and the dead are not held alive.
+    """After the last fault, all connected live nodes get a correct view in time.
 
-    `converged_at` (ns) is when that was first so in the present calm, None before.
+    They know each other's updates, consider each other alive, and consider no dead node alive.
+    `converged_at` (ns) is when that first held since the last fault, or None.
     """
 
     def __init__(self, cluster: ClusterInfo) -> None:
@@ -248,156 +247,136 @@ class Converges(Checker):
         self._adjacent: NDArray[np.bool_] = np.zeros((cluster.nodes, cluster.nodes), np.bool_)
         for node, peers in enumerate(cluster.peers):
             self._adjacent[node, list(peers)] = True
-        self._calm_since: int | None = None
+        self._fault_free_since: int | None = None
         self._published: NDArray[np.int64] = np.zeros(len(cluster.generations.origins), np.int64)
         self.converged_at: int | None = None
 
     @property
     def convergence_seconds(self) -> float | None:
-        """Seconds from the beginning of the calm to convergence, None if it is not there yet."""
-        return (
-            None
-            if self.converged_at is None or self._calm_since is None
-            else (self.converged_at - self._calm_since) / 1e9
-        )
+        """The time from the last fault to convergence, or None before convergence."""
+        if self.converged_at is None or self._fault_free_since is None:
+            return None
+        return (self.converged_at - self._fault_free_since) / 1e9
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        if moment.fault_free_since is None or moment.fault_free_since != self._calm_since:
-            self._calm_since, self._published, self.converged_at = (
-                moment.fault_free_since,
-                moment.newest,
-                None,
-            )
-        if self._calm_since is None or self.converged_at is not None:
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        since = snapshot.fault_free_since
+        if since is None or since != self._fault_free_since:
+            self._fault_free_since = since
+            self._published = snapshot.newest
+            self.converged_at = None
+        if since is None or self.converged_at is not None:
             return
-        wrong = self._wrong(moment)
+        wrong = self._wrong_pairs(snapshot)
         if not wrong.any():
-            self.converged_at = moment.now
-        elif moment.now - self._calm_since > self._limit:
-            yield (
-                f"{(moment.now - self._calm_since) / 1e9:.1f} s after the last fault "
-                f"{self._told(moment, wrong)}"
-            )
+            self.converged_at = snapshot.now
+        elif snapshot.now - since > self._limit:
+            seconds = (snapshot.now - since) / 1e9
+            yield f"{seconds:.1f} s after the last fault, {self._describe(snapshot, wrong)}"
 
-    def _told(self, moment: Snapshot, wrong: NDArray[np.bool_]) -> str:
-        """The first of the wrong pairs in words, and how many there are."""
-        pairs, name = np.argwhere(wrong).tolist(), self.cluster.name
+    def _describe(self, snapshot: Snapshot, wrong: NDArray[np.bool_]) -> str:
+        """Describe the first wrong pair, and say how many there are."""
+        name = self.cluster.name
+        pairs = np.argwhere(wrong).tolist()
         observer, origin = pairs[0]
-        held, version = moment.states[observer, origin], moment.versions[observer, origin]
-        what = (
-            "does not know"
-            if held == UNKNOWN
-            else f"holds {State(held).name.lower()}, at version {version},"
-        )
-        truth = (
-            f"lives and had published {self._published[origin]} times by then"
-            if moment.running[origin]
-            else "is dead"
-        )
-        return (
-            f"{name(observer)} {what} {name(origin)}, which {truth} ({len(pairs)} pairs of lives "
-            "are wrong)"
-        )
+        state = snapshot.states[observer, origin]
+        view = f"does not know {name(origin)}"
+        if state != UNKNOWN:
+            version = snapshot.versions[observer, origin]
+            view = f"considers {name(origin)} {State(state).name.lower()} at version {version}"
+        truth = "it is dead"
+        if snapshot.running[origin]:
+            truth = f"it is running and had published version {self._published[origin]}"
+        return f"{name(observer)} {view}, but {truth} ({len(pairs)} wrong pairs)"
 
-    def _wrong(self, moment: Snapshot) -> NDArray[np.bool_]:
-        """Pairs in which the observer does not hold the origin for what it is, and could."""
-        node, present = self._node, moment.running
-        running = np.bincount(node[present], minlength=self.cluster.nodes) > 0
-        part = _parts(self._adjacent, running)
-        joined = part[node][:, None] == part[node]
-        lacks = (moment.versions < self._published) | (moment.versions == 0)
-        wrong: NDArray[np.bool_] = present & joined & (lacks | (moment.states != State.ALIVE))
+    def _wrong_pairs(self, snapshot: Snapshot) -> NDArray[np.bool_]:
+        """Return the pairs in which the observer's view is wrong although it could be right."""
+        node = self._node
+        running = snapshot.running
+        states = snapshot.states
+        node_runs = np.bincount(node[running], minlength=self.cluster.nodes) > 0
+        component = _components(self._adjacent, node_runs)
+        connected = component[node][:, None] == component[node]
+        is_behind = (snapshot.versions < self._published) | (snapshot.versions == 0)
+        wrong: NDArray[np.bool_] = running & connected & (is_behind | (states != State.ALIVE))
         np.fill_diagonal(wrong, False)
         if self.cluster.has_detector:
-            # Somebody in the observer's part must have been a neighbour of the dead node, or nobody
-            # there could notice.
-            together = (part[:, None] == part).astype(np.float32)
-            near: NDArray[np.bool_] = (together @ self._adjacent > 0)[node][:, node]
-            wrong |= (
-                ~present
-                & near
-                & ((moment.states == State.ALIVE) | (moment.states == State.SUSPECT))
-            )
-        wrong[~present] = False
+            # A component can notice a death only if it contains a neighbour of the dead node.
+            same_component = (component[:, None] == component).astype(np.float32)
+            can_notice: NDArray[np.bool_] = (same_component @ self._adjacent > 0)[node][:, node]
+            wrong |= ~running & can_notice & ((states == State.ALIVE) | (states == State.SUSPECT))
+        wrong[~running] = False
         return wrong
 
 
-def _parts(adjacent: NDArray[np.bool_], running: NDArray[np.bool_]) -> NDArray[np.int64]:
-    """A number per node, equal for those that a path of running nodes joins; those that do not run
-    are parts of their own below -1.
-    """
-    part = np.where(running, np.arange(len(running)), -2 - np.arange(len(running)))
-    joined = adjacent & running & running[:, None]
-    while True:
-        wider = np.maximum(part, np.where(joined, part, -len(running) - 2).max(axis=1))
-        if (wider == part).all():
-            return part
-        part = wider
+def _components(adjacent: NDArray[np.bool_], running: NDArray[np.bool_]) -> NDArray[np.int64]:
+    """Label the connected components of running nodes. Each stopped node has its own label."""
+    count = len(running)
+    labels = np.where(running, np.arange(count), -2 - np.arange(count))
+    edges = adjacent & running & running[:, None]
+    while True:  # spread the largest label until nothing changes
+        spread = np.maximum(labels, np.where(edges, labels, -count - 2).max(axis=1))
+        if (spread == labels).all():
+            return labels
+        labels = spread
 
 
 class BytesCounted(Checker):
-    """What a node counts as sent is what its datagrams weigh, by their encoding.
-
-    Nodes that speak over streams are left out.
-    """
+    """A node's traffic counter equals the encoded size of its datagrams. TCP is not checked."""
 
     def __init__(self, cluster: ClusterInfo) -> None:
         super().__init__(cluster)
         self._sent: Counter[int] = Counter()
         self._streaming: set[int] = set()
 
-    def check_message(self, sending: SentMessage) -> Iterator[str]:
-        if sending.encoded is None:
-            self._streaming.add(sending.source)
+    def check_message(self, message: SentMessage) -> Iterator[str]:
+        if message.encoded is None:
+            self._streaming.add(message.source)
         else:
-            self._sent[sending.source] += sending.encoded + self.cluster.overhead
+            self._sent[message.source] += message.encoded + self.cluster.overhead
         return iter(())
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        for node, counted in enumerate(moment.bytes_sent):
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        for node, counted in enumerate(snapshot.bytes_sent):
             if node not in self._streaming and counted != self._sent[node]:
                 name = self.cluster.name(self.cluster.generations.slots[node][0])
                 yield f"{name} has sent {self._sent[node]:,} B and counted {counted:,} B"
 
 
 class DatagramsFit(Checker):
-    """A datagram is as long as it claims, and no longer than the limit."""
+    """A datagram has the size that it reports, and does not exceed the limit."""
 
-    def check_message(self, sending: SentMessage) -> Iterator[str]:
+    def check_message(self, message: SentMessage) -> Iterator[str]:
         limit = self.cluster.gossip.datagram_limit
-        name = self.cluster.name(self.cluster.generations.slots[sending.source][0])
-        if sending.encoded is None:
+        name = self.cluster.name(self.cluster.generations.slots[message.source][0])
+        if message.encoded is None:
             return
-        if sending.encoded != sending.size:
-            yield f"{name} sent a datagram of {sending.encoded} B that claims {sending.size} B"
-        if sending.encoded > limit:
-            yield f"{name} sent a datagram of {sending.encoded} B, the limit is {limit} B"
+        if message.encoded != message.size:
+            yield f"{name} sent a datagram of {message.encoded} B that claims {message.size} B"
+        if message.encoded > limit:
+            yield f"{name} sent a datagram of {message.encoded} B, the limit is {limit} B"
 
 
 class MemoryBounded(Checker):
-    """What a node keeps for detection is bounded by the lives that it knows, and by the limits of
-    `Membership` and `Claims`.
-    """
+    """The tables of failure detection are bounded by the known nodes and by fixed limits."""
 
-    def check_snapshot(self, moment: Snapshot) -> Iterator[str]:
-        known = np.count_nonzero(moment.versions, axis=1).tolist()
-        begun = int(np.count_nonzero(moment.newest))
-        for slot in np.flatnonzero(moment.running).tolist():
-            kept = moment.table_sizes[slot]
-            if kept is None:
+    def check_snapshot(self, snapshot: Snapshot) -> Iterator[str]:
+        known_counts = np.count_nonzero(snapshot.versions, axis=1).tolist()
+        started = int(np.count_nonzero(snapshot.newest))
+        for slot in np.flatnonzero(snapshot.running).tolist():
+            sizes = snapshot.table_sizes[slot]
+            if sizes is None:
                 continue
-            bounds = {
-                "beliefs about strangers": (kept.unknown_members, 0),
-                "claims": (
-                    kept.claims,
-                    min(MAX_CLAIMS, (1 + MAX_CONFIRMATIONS) * (known[slot] + 1)),
-                ),
-                "tombstones": (kept.tombstones, min(MAX_DEPARTED, known[slot])),
-                "refusals": (kept.refusals, min(MAX_DEPARTED, begun)),
+            known = known_counts[slot]
+            max_claims = min(MAX_CLAIMS, (1 + MAX_CONFIRMATIONS) * (known + 1))
+            tables = {
+                "states of unknown nodes": (sizes.unknown_members, 0),
+                "claims": (sizes.claims, max_claims),
+                "tombstones": (sizes.tombstones, min(MAX_DEPARTED, known)),
+                "refusals": (sizes.refusals, min(MAX_DEPARTED, started)),
             }
-            for what, (found, most) in bounds.items():
-                if found > most:
+            for table, (size, limit) in tables.items():
+                if size > limit:
                     yield (
-                        f"{self.cluster.name(slot)} keeps {found} {what}, "
-                        f"expected at most {most} for the {known[slot]} lives it knows"
+                        f"{self.cluster.name(slot)} stores {size} {table}; "
+                        f"expected at most {limit} for {known} known nodes"
                     )
