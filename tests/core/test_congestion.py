@@ -1,4 +1,4 @@
-"""The states and the rate of congestion control, driven by made-up round trips."""
+"""Tests for the states and the rate of congestion control, with made-up round trips."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from priomon_core.congestion import (
 )
 from priomon_core.identity import Address, Identity
 from priomon_core.line_reports import (
-    FORWARDS,
+    FORWARD_COUNT,
     HEARSAY,
     REPORT_TTL_NS,
     LineReport,
@@ -91,7 +91,7 @@ def test_loss_alone_never_sets_a_limit():
     assert line.congestion.state is State.OPEN
 
 
-def test_echoes_that_were_under_way_during_a_stall_do_not_count():
+def test_echoes_in_flight_during_a_stall_are_ignored():
     line = Line()
     for _ in range(3):
         line.congestion.note_echo(line.now)
@@ -159,10 +159,10 @@ def test_newer_report_replaces_hearsay_and_older_ones():
     assert not reports.limited
 
 
-def test_report_is_passed_on_a_few_times_and_stays_expired():
+def test_report_is_forwarded_a_few_times_and_stays_expired():
     reports = LineReports()
     reports.add(report(1, 500), 0)
-    assert sum(len(reports.take_news(4)) for _ in range(20)) == FORWARDS
+    assert sum(len(reports.take_unforwarded(4)) for _ in range(20)) == FORWARD_COUNT
     reports.expire(REPORT_TTL_NS + 1)
     reports.add(report(1, 500), REPORT_TTL_NS + 1)
     assert not reports.limited

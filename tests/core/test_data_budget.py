@@ -1,4 +1,4 @@
-"""What a data budget allows."""
+"""Tests for send intervals and rate limiters."""
 
 import pytest
 from hypothesis import given
@@ -16,11 +16,13 @@ from priomon_core.data_budget import (
 )
 
 MB = 1_000_000
-PACE = 100 * SECOND
+INTERVAL = 100 * SECOND
 
 
 @given(st.integers(10_000, 10**12), st.integers(2, 1000), st.data())
-def test_a_budget_and_its_pace_say_the_same(budget: int, nodes: int, data: st.DataObject) -> None:
+def test_budget_for_is_the_inverse_of_send_interval(
+    budget: int, nodes: int, data: st.DataObject
+) -> None:
     metered = data.draw(st.integers(1, nodes))
     assert budget_for(send_interval(budget, nodes, metered), nodes, metered) == pytest.approx(
         budget, rel=1e-3
@@ -32,7 +34,7 @@ def test_a_budget_and_its_pace_say_the_same(budget: int, nodes: int, data: st.Da
     )
 
 
-def test_a_node_among_others_without_a_budget_is_told_more_often() -> None:
+def test_metered_leaf_has_a_shorter_interval() -> None:
     assert 3 * send_interval(10 * MB, 20, 19) == pytest.approx(send_interval(10 * MB, 20, 20))
 
 
@@ -49,34 +51,32 @@ def test_a_node_among_others_without_a_budget_is_told_more_often() -> None:
         (9.9, 10, 12),
     ],
 )
-def test_who_is_days_ahead_or_near_the_end_tells_less(
-    spent: float, share: float, expected: int
-) -> None:
+def test_overspending_node_skips_pulses(spent: float, share: float, expected: int) -> None:
     assert throttle_factor(spent * MB, share * MB, 10 * MB) == expected
 
 
-def test_alarms_leave_at_once_until_too_many_did() -> None:
+def test_token_bucket_allows_a_burst_and_refills_slowly() -> None:
     alarms, now = TokenBucket(3), 10**6 * SECOND
-    assert [alarms.take(PACE, now) for _ in range(5)] == [True, True, True, False, False]
-    assert not alarms.take(PACE, now + REFILL_INTERVALS * PACE - 1)
-    assert alarms.has_token(PACE, now + REFILL_INTERVALS * PACE) and alarms.take(
-        PACE, now + REFILL_INTERVALS * PACE
+    assert [alarms.take(INTERVAL, now) for _ in range(5)] == [True, True, True, False, False]
+    assert not alarms.take(INTERVAL, now + REFILL_INTERVALS * INTERVAL - 1)
+    assert alarms.has_token(INTERVAL, now + REFILL_INTERVALS * INTERVAL) and alarms.take(
+        INTERVAL, now + REFILL_INTERVALS * INTERVAL
     )
-    assert not alarms.has_token(PACE, now + REFILL_INTERVALS * PACE)
+    assert not alarms.has_token(INTERVAL, now + REFILL_INTERVALS * INTERVAL)
 
 
-def test_who_speaks_out_of_turn_waits_longer_each_time() -> None:
+def test_rate_limit_lengthens_each_pause() -> None:
     limit = RateLimit(4, 10)
     assert [now for now in range(1000, 1200) if limit.try_acquire(now)] == [1000, 1010, 1030, 1060]
     limit.reset(2)
     assert [now for now in range(1200, 1400) if limit.try_acquire(now)] == [1200, 1210]
 
 
-def test_what_fails_is_tried_ever_more_rarely() -> None:
+def test_backoff_grows_and_resets() -> None:
     retry = Backoff(8 * SECOND)
     tries = [second for second in range(1000, 1200) if retry.try_now(40 * SECOND, second * SECOND)]
     assert tries == [1000, 1008, 1020, 1038, 1065, 1105, 1145, 1185]
     assert [retry.try_now(40 * SECOND, second * SECOND) for second in (1300, 1308)] == [
         True,
         True,
-    ], "it begins anew after a rest"
+    ], "the backoff resets after an idle time"

@@ -1,6 +1,4 @@
-"""What rumor and tree promise: everything arrives, without gaps and within the limit, whatever the
-network does.
-"""
+"""Tests that `rumor` and `tree` deliver every update, without gaps and within the size limit."""
 
 from collections.abc import Callable, Sequence
 
@@ -12,8 +10,8 @@ from priomon_core import table
 from priomon_core.config import NO_LIMIT, SECOND, GossipSettings
 from priomon_core.filter import Change
 from priomon_core.identity import Address, Identity
-from priomon_core.links import Flow, Link
-from priomon_core.messages import State
+from priomon_core.links import Flow, Link, SyncState
+from priomon_core.messages import Delta, State
 from priomon_core.metrics import Metric, Priority
 from priomon_core.replica import AgentReplica
 from priomon_core.tree import Tree
@@ -47,14 +45,14 @@ TIGHT = GossipSettings(datagram_limit=256, burst=1)
 )
 @example(Tree, 9, TIGHT, 1, 0.4, True)
 @example(Rumor, 9, TIGHT, 1, 0.4, True)
-def test_a_flock_converges(
+def test_cluster_converges(
     strategy: Factory, count: int, gossip: GossipSettings, seed: int, loss: float, rough: bool
 ) -> None:
-    flock = LossyNetwork(count, strategy, gossip, seed, loss, rough)
+    network = LossyNetwork(count, strategy, gossip, seed, loss, rough)
     for _ in range(12):
-        flock.publish_some()
-        flock.run(0.7)
-    flock.seconds_to_converge(200)
+        network.publish_some()
+        network.run(0.7)
+    network.seconds_to_converge(200)
 
 
 @settings(max_examples=30, deadline=None)
@@ -66,17 +64,17 @@ def test_a_flock_converges(
     st.sampled_from([0.0, 0.2]),
     st.floats(0, 15),
 )
-def test_nodes_that_vanish_and_join_late_break_nothing(
+def test_cluster_converges_after_a_crash_and_a_late_join(
     strategy: Factory, count: int, gossip: GossipSettings, seed: int, loss: float, before: float
 ) -> None:
-    flock = LossyNetwork(count, strategy, gossip, seed, loss)
-    flock.run(before)
-    next(iter(flock.nodes.values())).alive = False
-    flock.publish_some()
-    flock.run(before)
-    flock.start(f"n{count}")
-    flock.publish_some()
-    flock.seconds_to_converge(200)
+    network = LossyNetwork(count, strategy, gossip, seed, loss)
+    network.run(before)
+    next(iter(network.nodes.values())).alive = False
+    network.publish_some()
+    network.run(before)
+    network.start(f"n{count}")
+    network.publish_some()
+    network.seconds_to_converge(200)
 
 
 @settings(max_examples=30, deadline=None)
@@ -87,139 +85,141 @@ def test_nodes_that_vanish_and_join_late_break_nothing(
     st.integers(0, 2**32),
     st.floats(0, 15),
 )
-def test_a_node_that_restarts_is_a_new_origin(
+def test_restarted_node_is_a_new_origin(
     strategy: Factory, count: int, gossip: GossipSettings, seed: int, before: float
 ) -> None:
-    flock = LossyNetwork(count, strategy, gossip, seed)
-    flock.run(before)
-    next(iter(flock.nodes.values())).alive = False
-    flock.start("n0", 2)
-    flock.publish_some()
-    flock.seconds_to_converge(200)
+    network = LossyNetwork(count, strategy, gossip, seed)
+    network.run(before)
+    next(iter(network.nodes.values())).alive = False
+    network.start("n0", 2)
+    network.publish_some()
+    network.seconds_to_converge(200)
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
-def test_a_quiet_flock_says_little(strategy: Factory) -> None:
-    flock = LossyNetwork(12, strategy, GossipSettings())
-    flock.run(40)
-    assert flock.converged()
-    flock.sent.clear()
-    flock.run(10)
-    kinds = {kind for kind, _ in flock.sent}
-    assert kinds <= {"Summary", "Push"}, "equal knowledge is found equal by its hash alone"
-    assert sum(size + 28 for _, size in flock.sent) / 12 / 10 < 150
+def test_idle_cluster_sends_little(strategy: Factory) -> None:
+    network = LossyNetwork(12, strategy, GossipSettings())
+    network.run(40)
+    assert network.converged()
+    network.sent.clear()
+    network.run(10)
+    kinds = {kind for kind, _ in network.sent}
+    assert kinds <= {"Summary", "Push"}, "equal replicas exchange only hashes"
+    assert sum(size + 28 for _, size in network.sent) / 12 / 10 < 150
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
-def test_a_critical_update_leaves_at_once_and_a_low_one_waits_for_the_round(
+def test_critical_update_is_sent_immediately_and_low_one_waits_for_the_round(
     strategy: Factory,
 ) -> None:
-    flock = LossyNetwork(8, strategy, GossipSettings())
-    flock.run(30)
-    bird = flock.living()[0]
-    flock.run((bird.node.round_due - flock.now) / SECOND + 0.01)  # just after a round
-    flock.sent.clear()
+    network = LossyNetwork(8, strategy, GossipSettings())
+    network.run(30)
+    member = network.living()[0]
+    network.run((member.node.round_due - network.now) / SECOND + 0.01)  # just after a round
+    network.sent.clear()
     low = next(i for i, metric in enumerate(METRICS) if metric.priority == Priority.LOW)
-    flock.publish(bird, [low])
-    assert not flock.sent
-    version = len(flock.history[bird.identity.key])
+    network.publish(member, [low])
+    assert not network.sent
+    version = len(network.history[member.identity.key])
 
     def holders() -> int:
         return sum(
-            other.replica.versions[other.replica.known(bird.identity.key) or 0] >= version
-            for other in flock.living()
+            other.replica.versions[other.replica.known(member.identity.key) or 0] >= version
+            for other in network.living()
         )
 
-    flock.run((bird.node.round_due - flock.now) / SECOND - 0.01)
-    assert "Push" not in {kind for kind, size in flock.sent if size > 40}, (
+    network.run((member.node.round_due - network.now) / SECOND - 0.01)
+    assert "Push" not in {kind for kind, size in network.sent if size > 40}, (
         "it was flushed before the round"
     )
-    flock.run(0.2)
+    network.run(0.2)
     assert holders() > 1
     version += 1
-    flock.publish(bird, [CRITICAL])
-    assert flock.sent[-1][0] == "Push"
-    flock.run(0.15)
+    network.publish(member, [CRITICAL])
+    assert network.sent[-1][0] == "Push"
+    network.run(0.15)
     assert holders() >= (8 if strategy is Tree else 2)
 
 
 def test_nodes_without_a_critical_metric_forward_a_critical_update_at_once() -> None:
-    flock = LossyNetwork(0, Tree, GossipSettings())
-    others = [flock.start(f"n{i}", metrics=METRICS[:CRITICAL]) for i in range(11)]
-    bird = flock.start("n11")
-    flock.run(30)
-    flock.run((bird.node.round_due - flock.now) / SECOND + 0.4)  # far from any pulse
-    flock.publish(bird, [CRITICAL])
-    flock.run(0.2)
-    version = len(flock.history[bird.identity.key])
+    network = LossyNetwork(0, Tree, GossipSettings())
+    others = [network.start(f"n{i}", metrics=METRICS[:CRITICAL]) for i in range(11)]
+    member = network.start("n11")
+    network.run(30)
+    network.run((member.node.round_due - network.now) / SECOND + 0.4)  # far from any pulse
+    network.publish(member, [CRITICAL])
+    network.run(0.2)
+    version = len(network.history[member.identity.key])
     assert {
-        other.replica.versions[other.replica.known(bird.identity.key) or 0] for other in others
+        other.replica.versions[other.replica.known(member.identity.key) or 0] for other in others
     } == {version}
 
 
-def test_in_a_tree_each_update_goes_over_each_link_once() -> None:
-    flock = LossyNetwork(30, Tree, GossipSettings(degree=4, repair=1000))
-    flock.run(60)
-    links = [len(bird.node.strategy.links) for bird in flock.living()]  # type: ignore[attr-defined]
+def test_tree_sends_each_update_over_each_link_once() -> None:
+    network = LossyNetwork(30, Tree, GossipSettings(degree=4, repair=1000))
+    network.run(60)
+    links = [len(member.node.strategy.links) for member in network.living()]  # type: ignore[attr-defined]
     assert sum(links) == 2 * 29
     assert max(links) <= 5
-    before = [bird.replica.delivered for bird in flock.living()]
-    flock.publish(flock.living()[7], [0])
-    flock.run(6)
+    before = [member.replica.delivered for member in network.living()]
+    network.publish(network.living()[7], [0])
+    network.run(6)
     delivered = [
-        bird.replica.delivered - past for bird, past in zip(flock.living(), before, strict=True)
+        member.replica.delivered - past
+        for member, past in zip(network.living(), before, strict=True)
     ]
     assert delivered.count(0) == 1 and delivered[7] == 0
-    assert sum(delivered) <= 29 + 3, "only a comparison at the wrong moment may bring it twice"
+    assert sum(delivered) <= 29 + 3, "only a concurrent comparison may deliver it twice"
 
 
-def test_nodes_know_the_hash_of_what_they_know_whatever_came_since_they_worked_it_out() -> None:
-    flock = LossyNetwork(40, Tree, GossipSettings(), 1, 0.2)
+def test_cached_checksum_stays_correct() -> None:
+    network = LossyNetwork(40, Tree, GossipSettings(), 1, 0.2)
     for _ in range(40):
-        flock.publish_some()
-        flock.run(0.2)
-        for replica in (bird.replica for bird in flock.living()):
+        network.publish_some()
+        network.run(0.2)
+        for replica in (member.replica for member in network.living()):
             assert replica.checksum() == table.compute_checksum(
                 replica.present(), replica.values.keys
             )
 
 
-def test_a_tree_grows_together_again_when_its_root_is_gone() -> None:
-    flock = LossyNetwork(15, Tree, GossipSettings())
-    flock.run(20)
-    root = min(flock.living(), key=lambda bird: bird.identity.key)
+def test_tree_reconnects_after_its_root_crashes() -> None:
+    network = LossyNetwork(15, Tree, GossipSettings())
+    network.run(20)
+    root = min(network.living(), key=lambda member: member.identity.key)
     root.alive = False
-    flock.run(40)
-    assert sum(len(bird.node.strategy.links) for bird in flock.living()) == 2 * 13  # type: ignore[attr-defined]
-    flock.publish(flock.living()[3], [0])
-    flock.run(3)
-    assert flock.converged()
+    network.run(40)
+    assert sum(len(member.node.strategy.links) for member in network.living()) == 2 * 13  # type: ignore[attr-defined]
+    network.publish(network.living()[3], [0])
+    network.run(3)
+    assert network.converged()
 
 
 @pytest.mark.parametrize("hot", [1, 3])
-def test_more_pushes_in_vain_leave_less_to_repair(hot: int) -> None:
-    flock = LossyNetwork(40, Rumor, GossipSettings(repair=1000, hot=hot))
-    flock.run(60)
-    assert flock.converged()
-    flock.publish(flock.living()[0], [0])
-    flock.run(0.9)  # less than a lull, in which hashes would be compared
-    flock.run(6)
+def test_higher_hot_setting_leaves_less_to_repair(hot: int) -> None:
+    network = LossyNetwork(40, Rumor, GossipSettings(repair=1000, hot=hot))
+    network.run(60)
+    assert network.converged()
+    network.publish(network.living()[0], [0])
+    network.run(0.9)  # less than a lull, in which hashes would be compared
+    network.run(6)
     key, version = (
-        flock.living()[0].identity.key,
-        len(flock.history[flock.living()[0].identity.key]),
+        network.living()[0].identity.key,
+        len(network.history[network.living()[0].identity.key]),
     )
     missing = sum(
-        bird.replica.versions[bird.replica.known(key) or 0] < version for bird in flock.living()
+        member.replica.versions[member.replica.known(key) or 0] < version
+        for member in network.living()
     )
     assert missing <= (20 if hot == 1 else 2)
 
 
-def stocked(
+def flow_with_updates(
     metrics: Sequence[Metric], gossip: GossipSettings, changes: Callable[[int, int], list[Change]]
 ) -> Flow:
-    """What a node has to tell that has heard version 2 of 40 others, and has told version 1.
+    """Return the flow of a node that has version 2 of 40 origins, and has sent version 1.
 
-    They published `changes(number, version)`.
+    Each origin published `changes(number, version)`.
     """
     replica = AgentReplica(Identity("n", 1, Address("10.0.0.1", 7946)), metrics)
     flow = Flow(replica, gossip)
@@ -237,8 +237,10 @@ def stocked(
     return flow
 
 
-def test_the_urgent_go_first_where_a_burst_is_too_small() -> None:
-    flow = stocked(METRICS, TIGHT, lambda number, version: [(0 if number % 2 else 2, version)])
+def test_oversized_flush_keeps_the_urgent_updates() -> None:
+    flow = flow_with_updates(
+        METRICS, TIGHT, lambda number, version: [(0 if number % 2 else 2, version)]
+    )
     assert METRICS[0].priority < METRICS[2].priority
     chosen = [
         slot
@@ -249,10 +251,10 @@ def test_the_urgent_go_first_where_a_burst_is_too_small() -> None:
     assert len(changed) == len(chosen) < 40 and changed.count(0) == 20
 
 
-def test_each_push_of_a_flush_has_its_own_number_however_large_the_entries_are() -> None:
-    """Else nobody notices that the last one was lost."""
+def test_each_push_of_a_flush_has_its_own_number() -> None:
+    """Otherwise the peer would not notice the loss of the last one."""
     metrics = [Metric(f"m{i}", "B", 1.0) for i in range(56)]
-    flow = stocked(
+    flow = flow_with_updates(
         metrics,
         GossipSettings(),
         lambda number, version: [(m, 9_000_000 + version) for m in range(56)],
@@ -267,10 +269,10 @@ def test_each_push_of_a_flush_has_its_own_number_however_large_the_entries_are()
     ]
 
 
-def test_only_what_was_lost_is_repeated() -> None:
-    flow = stocked(METRICS, GossipSettings(), lambda number, version: [(0, version)])
+def test_only_lost_pushes_are_retransmitted() -> None:
+    flow = flow_with_updates(METRICS, GossipSettings(), lambda number, version: [(0, version)])
     numbers = {}
-    for slot in (3, 5, 3, 7, 3):  # each time one more version, told in a push of its own
+    for slot in (3, 5, 3, 7, 3):  # each new version is sent in its own push
         flow.mark_all_sent()
         flow.replica.versions[slot] += 1
         flow.children.log_published(slot, flow.replica.versions[slot] - 1)
@@ -287,20 +289,18 @@ def test_only_what_was_lost_is_repeated() -> None:
         }
 
     assert repeated(first, first + 1) == {5}
-    assert repeated(first + 1, first + 2) == {3}, (
-        "though a later push tells it too: that may be lost as well"
-    )
+    assert repeated(first + 1, first + 2) == {3}, "a later push also has it, but may be lost too"
     assert repeated(first + 1, first + 3) == {3, 7}
 
 
-def test_a_link_knows_which_pushes_are_missing() -> None:
-    link = Link(1, "peer", 2, sent=0, now=0, got=11)
+def test_link_reports_missing_pushes() -> None:
+    link = Link(1, "peer", 2, sent=0, now=0, expected=11)
     assert link.mark_received(10, 11, 0) and link.missing() == 0
     assert not link.mark_received(12, 13, 0) and not link.mark_received(15, 17, 0)
     assert link.missing() == 0b1101  # 12, 14 and 15, counted from 12 on
     assert link.mark_received(11, 12, 0) and link.missing() == 0b11
     assert not link.mark_received(1 << 60, 1 << 62, 0) and link.missing().bit_length() <= 35
-    assert link.mark_received(13, 15, 0) and link.got == 18
+    assert link.mark_received(13, 15, 0) and link.expected == 18
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
@@ -317,55 +317,93 @@ def test_failures_are_detected_over_any_strategy(strategy: Factory) -> None:
 
 
 @pytest.mark.parametrize("root", [True, False])
-def test_a_tree_gives_up_whoever_is_held_dead_at_once(root: bool) -> None:
-    flock = LossyNetwork(9, Tree, GossipSettings(degree=3))
-    flock.run(30)
-    first, *others = sorted(flock.living(), key=lambda bird: bird.identity.key)
-    victim = first if root else max(others, key=lambda bird: len(links_of(bird)))
-    survivors = [bird for bird in flock.living() if bird is not victim]
+def test_tree_drops_a_dead_neighbour_immediately(root: bool) -> None:
+    network = LossyNetwork(9, Tree, GossipSettings(degree=3))
+    network.run(30)
+    first, *others = sorted(network.living(), key=lambda member: member.identity.key)
+    victim = first if root else max(others, key=lambda member: len(links_of(member)))
+    survivors = [member for member in network.living() if member is not victim]
     victim.alive = False
-    for bird in survivors:
-        bird.node.strategy.departed = {victim.identity.key}
-    flock.run(1.2)
-    assert all(victim.identity.address not in links_of(bird) for bird in survivors)
-    flock.run(4)
-    flock.publish(survivors[-1], [0])
-    flock.run(3)
+    for member in survivors:
+        member.node.strategy.departed = {victim.identity.key}
+    network.run(1.2)
+    assert all(victim.identity.address not in links_of(member) for member in survivors)
+    network.run(4)
+    network.publish(survivors[-1], [0])
+    network.run(3)
     key = survivors[-1].identity.key
-    version = len(flock.history[key])
+    version = len(network.history[key])
     assert all(
-        bird.replica.versions[bird.replica.known(key) or 0] == version for bird in survivors
-    ), "the tree has closed again"
+        member.replica.versions[member.replica.known(key) or 0] == version for member in survivors
+    ), "the tree has reconnected"
 
 
-def test_nodes_that_start_together_know_each_other_at_once() -> None:
-    flock = LossyNetwork(20, Tree, GossipSettings())
-    flock.run(0.5)
-    assert flock.converged()
+def test_nodes_that_start_together_converge_within_half_a_second() -> None:
+    network = LossyNetwork(20, Tree, GossipSettings())
+    network.run(0.5)
+    assert network.converged()
 
 
-def test_a_newcomer_asks_on_as_soon_as_an_answer_has_come() -> None:
-    """Each round trip brings 32 of 150 origins, so a newcomer that asks once a round needs several
-    rounds.
-    """
-    flock = LossyNetwork(150, Tree, GossipSettings(burst=2))
-    flock.run(20)
-    newcomer = flock.start("n150")
-    flock.run(0.6)
-    assert newcomer.replica.roster_size == 151
-    assert flock.converged(), "the others know the newcomer"
+def test_new_node_requests_the_next_batch_as_soon_as_one_arrives() -> None:
+    """A round trip fetches 16 of 70 origins, so one request per round would take five rounds."""
+    network = LossyNetwork(70, Tree, GossipSettings(burst=1))
+    network.run(10)
+    newcomer = network.start("n70")
+    network.run(0.6)
+    assert newcomer.replica.roster_size == 71
+    assert network.converged(), "the other nodes know the new one"
 
 
-def test_links_are_shared_out_after_trees_have_merged() -> None:
-    flock = LossyNetwork(1, Tree, GossipSettings())
-    (seed,) = flock.nodes
+@pytest.mark.parametrize(
+    ("events", "expected"),
+    [
+        ("delta", SyncState.NEEDS_DIGEST),
+        ("digest", SyncState.AWAITING_DELTA),
+        ("digest delta", SyncState.IN_SYNC),
+        ("digest introductions", SyncState.AWAITING_DELTA),
+        ("digest split delta", SyncState.NEEDS_DIGEST),
+        ("digest request delta", SyncState.NEEDS_DIGEST),
+        ("digest delta request", SyncState.AWAITING_DELTA),
+        ("digest delta request delta", SyncState.IN_SYNC),
+    ],
+)
+def test_only_the_answer_to_a_digest_completes_a_comparison(events, expected):
+    link = Link(1, "peer", 2, sent=0, now=0, expected=1)
+    actions = {
+        "digest": link.note_digest,
+        "delta": lambda: link.note_delta(has_introductions=False),
+        "introductions": lambda: link.note_delta(has_introductions=True),
+        "split": link.restart_sync,
+        "request": link.note_request,
+    }
+    for event in events.split():
+        actions[event]()
+    assert link.sync is expected
+
+
+def test_critical_updates_of_a_delta_are_queued_for_an_acknowledged_push():
+    flow = flow_with_updates(
+        METRICS, GossipSettings(), lambda number, version: [(0 if number else CRITICAL, version)]
+    )
+    flow.mark_all_sent()
+    versions = flow.replica.versions
+    since = table.row_of([1] * len(versions))
+    delta = Delta(flow.replica.key, 9, 0, len(versions), versions, since, 0, 40, 0, 0)
+    flow.requeue_critical(delta, flow.children, 0)
+    (part,) = flow.pending(flow.children, Priority.LOW, 0, keyed=True)
+    assert [flow.replica.values.identity(slot).name for slot, *_ in part] == ["n0"]
+
+
+def test_links_are_rebalanced_after_trees_merge() -> None:
+    network = LossyNetwork(1, Tree, GossipSettings())
+    (seed,) = network.nodes
     for number in range(1, 20):
-        flock.start(f"n{number}").node.peers = [seed]
-    flock.run(30)
-    assert flock.converged()
-    assert max(len(links_of(bird)) for bird in flock.living()) <= 3
+        network.start(f"n{number}").node.peers = [seed]
+    network.run(30)
+    assert network.converged()
+    assert max(len(links_of(member)) for member in network.living()) <= 3
 
 
-def links_of(bird: LossyNode) -> dict[Address, Link]:
-    links: dict[Address, Link] = bird.node.strategy.links  # type: ignore[attr-defined]
+def links_of(member: LossyNode) -> dict[Address, Link]:
+    links: dict[Address, Link] = member.node.strategy.links  # type: ignore[attr-defined]
     return links

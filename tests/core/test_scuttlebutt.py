@@ -1,6 +1,4 @@
-"""Anti-entropy between agents in memory: datagrams as bytes, in virtual time, lost, doubled and
-overtaken by a seeded generator.
-"""
+"""Tests for anti-entropy between in-memory agents, with loss, duplication and reordering."""
 
 from dataclasses import replace
 
@@ -29,12 +27,12 @@ TIGHT = GossipSettings(datagram_limit=256, burst=1)
 @settings(max_examples=40)
 @given(st.integers(2, 7), SETTINGS, st.integers(0, 2**32), st.sampled_from([0.0, 0.2, 0.5]))
 @example(7, TIGHT, 1, 0.5)
-def test_a_cluster_converges(count: int, gossip: GossipSettings, seed: int, loss: float) -> None:
-    flock = LossyNetwork(count, Scuttlebutt, gossip, seed, loss, rough=loss > 0)
+def test_cluster_converges(count: int, gossip: GossipSettings, seed: int, loss: float) -> None:
+    network = LossyNetwork(count, Scuttlebutt, gossip, seed, loss, rough=loss > 0)
     for _ in range(5):
-        flock.publish_some()
-        flock.run(1)
-    flock.seconds_to_converge(80)
+        network.publish_some()
+        network.run(1)
+    network.seconds_to_converge(80)
 
 
 @settings(max_examples=30)
@@ -45,66 +43,71 @@ def test_a_cluster_converges(count: int, gossip: GossipSettings, seed: int, loss
     st.sampled_from([0.0, 0.3]),
     st.integers(0, 8),
 )
-def test_a_restarted_node_is_a_new_origin(
+def test_restarted_node_is_a_new_origin(
     count: int, gossip: GossipSettings, seed: int, loss: float, before: int
 ) -> None:
-    flock = LossyNetwork(count, Scuttlebutt, gossip, seed, loss, rough=loss > 0)
+    network = LossyNetwork(count, Scuttlebutt, gossip, seed, loss, rough=loss > 0)
     for _ in range(before):
-        flock.publish_some()
-        flock.run(1)
-    restarted = flock.start("n0", 2).identity
+        network.publish_some()
+        network.run(1)
+    restarted = network.start("n0", 2).identity
     for _ in range(3):
-        flock.publish_some()
-        flock.run(1)
-    flock.seconds_to_converge(80)
-    for _ in range(5):  # what is still on its way changes nothing
-        flock.run(1)
-        assert flock.converged()
-    assert {bird.replica.latest.current("n0") for bird in flock.living()} == {restarted}
+        network.publish_some()
+        network.run(1)
+    network.seconds_to_converge(80)
+    for _ in range(5):  # datagrams that are still in flight change nothing
+        network.run(1)
+        assert network.converged()
+    assert {member.replica.latest.current("n0") for member in network.living()} == {restarted}
 
 
 @pytest.mark.parametrize("gossip", [TIGHT, replace(TIGHT, burst=3), GossipSettings()])
-def test_a_larger_cluster_converges_through_small_datagrams(gossip: GossipSettings) -> None:
-    flock = LossyNetwork(60, Scuttlebutt, gossip, seed=3)
+def test_large_cluster_converges_with_small_datagrams(gossip: GossipSettings) -> None:
+    network = LossyNetwork(60, Scuttlebutt, gossip, seed=3)
     for _ in range(3):
-        flock.publish_some()
-        flock.run(1)
-    flock.seconds_to_converge(120)
+        network.publish_some()
+        network.run(1)
+    network.seconds_to_converge(120)
 
 
-def test_a_settled_cluster_sends_digests_without_keys() -> None:
-    flock = LossyNetwork(6, Scuttlebutt, GossipSettings(settling=2), seed=5)
-    flock.seconds_to_converge(30)
-    flock.run(4)
-    strategy = flock.living()[0].node.strategy
-    strategy.round([flock.living()[1].identity.address], flock.now)
+def test_stable_cluster_sends_positional_digests() -> None:
+    network = LossyNetwork(6, Scuttlebutt, GossipSettings(settling=2), seed=5)
+    network.seconds_to_converge(30)
+    network.run(4)
+    strategy = network.living()[0].node.strategy
+    strategy.round([network.living()[1].identity.address], network.now)
     ((_, digest),) = strategy.outbox
     assert digest.roster is not None
     assert digest.size == 8 + 4 + 1 + 6  # header, roster, count, and a byte per version
 
 
-def test_a_delta_for_an_older_generation_is_dropped() -> None:
-    flock = LossyNetwork(2, Scuttlebutt, GossipSettings())
-    asking, telling = flock.living()
-    asking.node.strategy.round([telling.identity.address], 0)
-    question = CODEC.encode(asking.node.strategy.outbox[0][1], asking.replica, 0)
-    telling.node.strategy.receive(
-        CODEC.decode(question, telling.replica), asking.identity.address, 0
+def test_delta_for_an_older_generation_is_dropped() -> None:
+    network = LossyNetwork(2, Scuttlebutt, GossipSettings())
+    requester, responder = network.living()
+    requester.node.strategy.round([responder.identity.address], 0)
+    question = CODEC.encode(requester.node.strategy.outbox[0][1], requester.replica, 0)
+    responder.node.strategy.receive(
+        CODEC.decode(question, responder.replica), requester.identity.address, 0
     )
-    ((_, delta),) = telling.node.strategy.outbox
-    answer = CODEC.encode(delta, telling.replica, 0)
-    restarted = flock.start("n0", 2)
-    for bird in (restarted, asking):
-        bird.node.strategy.outbox.clear()
-        bird.node.strategy.receive(CODEC.decode(answer, bird.replica), telling.identity.address, 0)
+    ((_, delta),) = responder.node.strategy.outbox
+    answer = CODEC.encode(delta, responder.replica, 0)
+    restarted = network.start("n0", 2)
+    for member in (restarted, requester):
+        member.node.strategy.outbox.clear()
+        member.node.strategy.receive(
+            CODEC.decode(answer, member.replica), responder.identity.address, 0
+        )
     assert list(restarted.replica.versions).count(0) == len(restarted.replica.versions) - 1
     assert restarted.node.strategy.outbox == []
-    assert 0 not in asking.replica.versions
+    assert 0 not in requester.replica.versions
 
 
-def stocked(count: int, gossip: GossipSettings, published: int) -> tuple[Scuttlebutt, list[int]]:
-    """A node that has news of `count` origins, all heard at `published`, metric i % 5 of the i-th;
-    and their keys.
+def node_with_updates(
+    count: int, gossip: GossipSettings, published: int
+) -> tuple[Scuttlebutt, list[int]]:
+    """Return a node with updates of `count` origins, and their keys.
+
+    Origin i has changed metric i % 5 at the time `published`.
     """
     replica = AgentReplica(Identity("me", 1, Address("10.0.0.1", 7946)), METRICS)
     about = replica.identity.about
@@ -121,8 +124,8 @@ def stocked(count: int, gossip: GossipSettings, published: int) -> tuple[Scuttle
     return Scuttlebutt(replica, gossip), [other.key for other in others]
 
 
-def told(strategy: Scuttlebutt, now: int) -> set[int]:
-    """The keys of what the node tells one who knows nothing, within its burst."""
+def keys_sent(strategy: Scuttlebutt, now: int) -> set[int]:
+    """Return the keys of the origins that the node sends in answer to an empty digest."""
     assert isinstance(strategy.replica, AgentReplica)
     strategy.receive(
         Digest(1, 0, len(strategy.replica.versions), Row(len(strategy.replica.versions)), None, 0),
@@ -148,28 +151,28 @@ def told(strategy: Scuttlebutt, now: int) -> set[int]:
 
 
 @pytest.mark.parametrize("burst", [1, 2, 3])
-def test_where_not_all_fits_the_urgent_goes_first(burst: int) -> None:
-    strategy, keys = stocked(40, replace(TIGHT, burst=burst), published=0)
+def test_oversized_delta_keeps_the_urgent_updates(burst: int) -> None:
+    strategy, keys = node_with_updates(40, replace(TIGHT, burst=burst), published=0)
     urgency = {key: METRICS[i % len(METRICS)].priority for i, key in enumerate(keys)}
     for _ in range(6):
-        sent = sorted(urgency[key] for key in told(strategy, 0))
+        sent = sorted(urgency[key] for key in keys_sent(strategy, 0))
         assert len(sent) < 40
         assert sent == sorted(urgency.values())[: len(sent)]
 
 
 @pytest.mark.parametrize("burst", [1, 2, 3])
-def test_where_all_is_equally_urgent_each_has_its_turn(burst: int) -> None:
-    """Also when whoever asks never gets the answer."""
-    strategy, keys = stocked(40, replace(TIGHT, burst=burst), published=0)
+def test_equally_urgent_updates_take_turns(burst: int) -> None:
+    """This must hold even if the peer never receives the answers."""
+    strategy, keys = node_with_updates(40, replace(TIGHT, burst=burst), published=0)
     long_after = 100 * SECOND
-    heard = [told(strategy, long_after) for _ in range(80)]
-    assert all(len(once) < 40 for once in heard)
-    assert set().union(*heard) == set(keys)
+    answers = [keys_sent(strategy, long_after) for _ in range(80)]
+    assert all(len(once) < 40 for once in answers)
+    assert set().union(*answers) == set(keys)
 
 
-def test_an_exchange_is_three_messages() -> None:
-    flock = LossyNetwork(2, Scuttlebutt, GossipSettings())
-    a, b = flock.living()
+def test_exchange_takes_three_messages() -> None:
+    network = LossyNetwork(2, Scuttlebutt, GossipSettings())
+    a, b = network.living()
     sent = []
     a.node.strategy.round([b.identity.address], 0)
     for source, target in ((a, b), (b, a), (a, b)):
@@ -179,4 +182,4 @@ def test_an_exchange_is_three_messages() -> None:
         target.node.strategy.receive(CODEC.decode(data, target.replica), source.identity.address, 0)
         source.node.strategy.outbox.clear()
     assert sent == [Digest, Delta, Delta]
-    assert flock.converged() and not b.node.strategy.outbox
+    assert network.converged() and not b.node.strategy.outbox

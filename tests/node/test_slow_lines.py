@@ -82,7 +82,7 @@ def test_real_agent_on_a_slow_line_is_reported_to_its_peers(tmp_path):
         slow.run("tc qdisc add dev eth0 root tbf rate 2kbit burst 1600 limit 1600")
         options = f"--config {tmp_path}/agent.yaml --key-file {tmp_path}/key --seeds 10.0.0.1"
         for i, machine in enumerate(machines, start=1):
-            machine.start(f"priomon run {options} --bind 10.0.0.{i}:7946")
+            machine.start(f"priomon run {options} --bind 10.0.0.{i}:7946 2>{tmp_path}/agent{i}.log")
         until(first.node_states)
 
         def bottlenecks():
@@ -95,3 +95,7 @@ def test_real_agent_on_a_slow_line_is_reported_to_its_peers(tmp_path):
         until(lambda: "slow" in bottlenecks())
         until(lambda: "slow has a slow line" in first.run("priomon nodes"))
         until(lambda: first.node_states() == dict.fromkeys(names, "alive"))
+        for i in range(1, len(names) + 1):
+            log = (tmp_path / f"agent{i}.log").read_text()
+            assert "node joined" in log
+            assert "node died" not in log

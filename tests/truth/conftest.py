@@ -1,6 +1,4 @@
-"""What the checks against theory share: reference rows, textbook strategies, and a cluster in the
-product's own driver.
-"""
+"""Fixtures for checks against theory: reference tables, textbook strategies and clusters."""
 
 from __future__ import annotations
 
@@ -28,10 +26,11 @@ from priomon_sim.network.links import LinkModel, Links, Loss
 from tests.delays import constant
 
 REFERENCE = Path(__file__).parents[2] / "results" / "reference"
-# An answer is there before the next round, however often TCP has to repeat it.
+# Long enough for any answer to arrive before the next round, even after TCP retransmissions.
 PERIOD = 1_000 * SECOND
-ONCE = 1_000_000 * SECOND  # one sample per node and run, so one version: a rumour of its own
-HEADERS = 20
+# So long that each node publishes only once, which is its rumour.
+SAMPLE_INTERVAL = 1_000_000 * SECOND
+HEADER_BYTES = 20
 
 Cluster = Callable[..., Driver]
 Strategies = dict[str, StrategyFactory]
@@ -63,15 +62,13 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
 
 
 class Answer(Delta):
-    """News that come over TCP, so that a contact is lost as a whole, with its one datagram, or not
-    at all.
-    """
+    """A delta over TCP, so that only the first datagram of a contact can be lost."""
 
     stream = True
 
 
 class Textbook(Strategy):
-    """Contacts are judged on the state at the start of the round."""
+    """A gossip strategy whose contacts see the state at the start of the round."""
 
     asks = False
     tells = False
@@ -86,27 +83,27 @@ class Textbook(Strategy):
         contact = (
             self.news(Delta)
             if self.tells
-            else Digest(self.replica.key, 0, len(self.state), None, None, HEADERS)
+            else Digest(self.replica.key, 0, len(self.state), None, None, HEADER_BYTES)
         )
         self.outbox += [(peer, contact) for peer in peers]
 
     def receive(self, message: Digest | Delta, source: Peer, now: int) -> None:
-        """Take what is told, and answer a contact that asks."""
+        """Apply a delta, and answer a pull."""
         if isinstance(message, Delta):
             self.replica.learn(message, now)
         if self.asks and not message.stream:
             self.outbox.append((source, self.news(Answer)))
 
     def look(self) -> None:
-        """Take what is known now as the state that contacts are judged on."""
+        """Freeze the current versions as the state that contacts see."""
         self.state = Row(len(self.replica.versions))
         copy_versions(self.replica.versions, self.state)
 
     def news(self, kind: type[Delta]) -> Delta:
-        """All that the state holds."""
+        """Return a delta with the whole frozen state."""
         count = len(self.state)
         return kind(
-            self.replica.key, 0, 0, count, self.state, self.state, 0, count, 0, HEADERS + count
+            self.replica.key, 0, 0, count, self.state, self.state, 0, count, 0, HEADER_BYTES + count
         )
 
 
@@ -123,17 +120,17 @@ class PushPull(Textbook):
 
 
 class InTurn(PushPull):
-    """Contacts peers one after another, each with all that the contacts before it brought."""
+    """Push-pull with one peer after another, each seeing the result of the earlier contacts."""
 
     waiting: Sequence[Peer] = ()
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Contact the first peer; the answer leads to the next."""
+        """Contact the first peer. Its answer triggers the next contact."""
         self.waiting = peers[1:]
         super().round(peers[:1], now)
 
     def receive(self, message: Digest | Delta, source: Peer, now: int) -> None:
-        """Judge every contact on the state that it finds."""
+        """Handle a contact with the current state."""
         self.look()
         super().receive(message, source, now)
         if message.stream and self.waiting:
@@ -151,10 +148,8 @@ def strategies() -> Strategies:
     }
 
 
-class Spread(Driver):
-    """Theory lets every node begin at a phase of its own; nodes of ours would all contact somebody
-    as soon as they start.
-    """
+class RandomPhaseDriver(Driver):
+    """A driver that gives each node a random phase, as the theory assumes."""
 
     phases = Random()  # seeded anew for each cluster
 
@@ -171,11 +166,10 @@ def complete_graph(nodes: int) -> list[list[int]]:
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    """A function that makes a cluster on a complete graph in which every node knows its own rumour
-    and no other.
+    """Return a factory for fully connected clusters in which each node knows only its own rumour.
 
-    Rounds are synchronous (`together`), and a datagram takes a millisecond; or nodes act one after
-    another, and it takes no time.
+    With `together`, rounds are synchronous and a datagram takes 1 ms. Otherwise nodes act one after
+    another and datagrams take no time.
     """
 
     def build(
@@ -186,8 +180,8 @@ def cluster() -> Iterator[Cluster]:
         fanout: int = 1,
         loss: float = 0.0,
     ) -> Driver:
-        Spread.phases.seed(seed)
-        driver = Spread(
+        RandomPhaseDriver.phases.seed(seed)
+        driver = RandomPhaseDriver(
             Clock(),
             [Metric("rumour", "", 1.0)],
             GossipSettings(period=PERIOD, fanout=fanout, datagram_limit=NO_LIMIT),
@@ -195,7 +189,7 @@ def cluster() -> Iterator[Cluster]:
             complete_graph(nodes),
             Links(nodes, seed, LinkModel(constant(1_000_000 if together else 0), Loss(loss))),
             [np.zeros((1, 1))] * nodes,
-            ONCE,
+            SAMPLE_INTERVAL,
             seed,
             together,
         )
@@ -203,8 +197,7 @@ def cluster() -> Iterator[Cluster]:
             node.sample([0.0], 0)
         return driver
 
-    # As experiments do: a simulation makes no cycles, and looking for them takes a third of the
-    # time.
+    # A simulation creates no cycles, and searching for them would take a third of the time.
     gc.disable()
     yield build
     gc.enable()

@@ -1,7 +1,4 @@
-"""What the filter `bounded` promises: who lacks no publication is off by less than the bound.
-
-`schedule` promises no such thing.
-"""
+"""Tests that `bounded`, unlike `schedule`, keeps an up-to-date observer within the error bound."""
 
 from dataclasses import replace
 from typing import Any
@@ -25,22 +22,22 @@ SAMPLES = 60
 
 
 def walk(random: np.random.Generator, step: float) -> NDArray[np.float64]:
-    """Positions, in bounds, of a random walk."""
+    """Return the positions of a random walk, in units of the bound."""
     return np.asarray(np.abs(random.normal(0, step, SAMPLES).cumsum() + 50))
 
 
 def jumps(random: np.random.Generator, step: float) -> NDArray[np.float64]:
-    """Positions that rest and then jump."""
+    """Return positions that stay constant and then jump."""
     return np.asarray(random.choice([1.0, 1 + step, 20.0], SAMPLES).repeat(3)[:SAMPLES])
 
 
 def drift(random: np.random.Generator, step: float) -> NDArray[np.float64]:
-    """Positions that grow by less than a bound per sample."""
+    """Return positions that grow by less than one bound per sample."""
     return np.asarray(random.uniform(0, 10) + min(step, 0.9) * np.arange(SAMPLES))
 
 
 def values(metric: Metric, positions: NDArray[np.float64]) -> NDArray[np.float64]:
-    """What a sensor shows at these positions on the metric's scale."""
+    """Convert positions on a metric's scale to sensor values."""
     return (
         metric.floor * metric.bound**positions
         if metric.scale == "log"
@@ -51,7 +48,7 @@ def values(metric: Metric, positions: NDArray[np.float64]) -> NDArray[np.float64
 def worst_error(
     metrics: list[Metric], series: list[NDArray[np.float64]], loss: float, seed: int
 ) -> float:
-    """The largest error, in bounds, at any probe, over all pairs without lag."""
+    """Return the largest error, in bounds, of any observer without lag."""
     driver = Driver(
         Clock(),
         metrics,
@@ -107,8 +104,7 @@ def test_bounded_keeps_every_error_under_its_bound(
 
 @pytest.mark.parametrize("step", [0.2, 0.5, 0.9])
 def test_schedule_lets_a_slow_drift_grow_past_the_bound(step: float) -> None:
-    # storage is published at the latest with every tenth sample, so nine steps of drift can go
-    # unseen
+    # Storage is published with every tenth sample, so nine steps of drift can go unseen.
     assert worst_error(filtered("schedule"), series_of(drift, step, 1), 0.0, 1) == pytest.approx(
         9 * step, abs=0.05 + 1e-9
     )

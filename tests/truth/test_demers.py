@@ -1,11 +1,9 @@
-"""Rumour mongering as in Demers et al. (1987), tables 1 and 3: what the rule "feedback, counter"
-leaves, costs and takes.
+"""Rumour mongering with "feedback, counter" against tables 1 and 3 of Demers et al. (1987).
 
-Every node starts a rumour of its own, so a run gives as many samples as it has nodes; they share
-their contacts, so the standard error is taken over runs. Contacts are judged on the state at the
-start of their cycle, as in the paper; the strategy itself judges on what it finds. Repair by
-comparison rests. The paper does not say over how many rumours its figures are means; they are taken
-for a hundred.
+Every node starts its own rumour, so a run gives one sample per node. Those samples share their
+contacts, so the standard error is taken over runs. As in the paper, contacts see the state at the
+start of their cycle, and anti-entropy is off. The paper does not say how many rumours its means
+cover; these tests assume 100.
 """
 
 from __future__ import annotations
@@ -29,21 +27,21 @@ from priomon_sim.strategies.rumor import Rumor, reset_counters
 
 NODES = 1000
 RUNS = 3
-THEIR_RUMOURS = 100
-MOST_CYCLES = 60
+PAPER_RUMOURS = 100
+MAX_CYCLES = 60
 
 
 class Pushing(Rumor):
-    """Rumour mongering, with every contact judged on the state at the start of its cycle.
+    """Push rumour mongering on the state at the start of each cycle.
 
-    `told_of` counts the updates in its pushes.
+    `entries` counts sent updates.
     """
 
     state: Row
     entries = 0
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Push what is hot, and nothing else."""
+        """Push the hot updates and nothing else."""
         self._begin_cycle()
         self._spread(Priority.LOW, peers, now)
 
@@ -65,11 +63,11 @@ class Pushing(Rumor):
 
 
 class Pulling(Pushing):
-    """The same rule for pull: each node asks another for what is hot there at the start of the
-    cycle.
+    """Pull rumour mongering: each node asks a peer for the updates that were hot when the cycle
+    began.
 
-    Where several ask in one cycle, the counter of an update is reset if any of them needed it, else
-    raised by one.
+    If several nodes ask in one cycle, an update's counter is reset if any of them needed it, and
+    otherwise raised by one.
     """
 
     heard: list[Feedback]
@@ -77,7 +75,7 @@ class Pulling(Pushing):
     asked: int
 
     def round(self, peers: Sequence[Peer], now: int) -> None:
-        """Take the feedback of the cycle that is over, and ask each peer."""
+        """Apply the feedback of the last cycle, and ask each peer."""
         for number, reply in self._merged():
             self._awaiting[number] = reply[0]
             super()._judge(reply[1])
@@ -91,15 +89,15 @@ class Pulling(Pushing):
         self.outbox += [(peer, Summary(self.replica.key, None)) for peer in peers]
 
     def receive(self, message: Any, source: Peer, now: int) -> None:
-        """Tell who asks what was hot at the start of the cycle."""
+        """Collect feedback, apply a push, or answer a pull."""
         if isinstance(message, Feedback):
             self.heard.append(message)
         elif isinstance(message, Push):
             self._take(message, source, now)
         else:
-            self._tell(source)
+            self._answer_pull(source)
 
-    def _tell(self, peer: Peer) -> None:
+    def _answer_pull(self, peer: Peer) -> None:
         flow = self._flow
         for push in flow.build_pushes(self.hot, -1, self.since):
             self.asked += 1
@@ -111,26 +109,29 @@ class Pulling(Pushing):
             self.outbox.append((peer, push))
 
     def _merged(self) -> list[tuple[int, tuple[tuple[Push, Row], Feedback]]]:
-        """One feedback for all who asked: in vain is what no one of them needed."""
+        """Merge the cycle's feedback. An update is unneeded only if no node needed it."""
         if not self._awaiting:
             return []
         number, (push, before) = next(iter(self._awaiting.items()))
-        in_vain = np.full(push.entries.count, len(self.heard) == self.asked, np.int32)
+        unneeded = np.full(push.entries.count, len(self.heard) == self.asked, np.int32)
         for feedback in self.heard:
-            in_vain &= list(feedback.marks)
+            unneeded &= list(feedback.marks)
         return [
             (
                 number,
-                ((push, before), Feedback(0, number, row_of(in_vain.tolist()), push.entries.count)),
+                (
+                    (push, before),
+                    Feedback(0, number, row_of(unneeded.tolist()), push.entries.count),
+                ),
             )
         ]
 
 
 def spread(cluster: Callable[..., Driver], rule: type[Pushing], hot: int, seed: int) -> list[float]:
-    """Residue, traffic (updates sent per node) and cycle of the last delivery: means over the
-    rumours of a run.
+    """Return the mean residue, traffic per node and cycle of the last delivery over a run's
+    rumours.
 
-    Then the standard deviations of residue and last delivery over its rumours.
+    The standard deviations of the residue and of the last delivery follow.
     """
 
     def strategy(replica: Replica, settings: GossipSettings) -> Pushing:
@@ -140,21 +141,21 @@ def spread(cluster: Callable[..., Driver], rule: type[Pushing], hot: int, seed: 
     # Version 1; the rumour is version 2, which all publish in the first cycle.
     driver.introduce_all()
     last = np.zeros(NODES)
-    held = driver.versions == 2
-    for cycle in range(1, MOST_CYCLES):
+    reached = driver.versions == 2
+    for cycle in range(1, MAX_CYCLES):
         driver.clock.run_to(cycle * driver.settings.period + driver.settings.period // 2)
         now = driver.versions == 2
-        last[(now != held).any(axis=0)] = cycle
-        if (now == held).all() and cycle > 3:
+        last[(now != reached).any(axis=0)] = cycle
+        if (now == reached).all() and cycle > 3:
             break
-        held = now
+        reached = now
     entries = sum(node.strategy.entries for node in driver.nodes)  # type: ignore[attr-defined]
-    residue = 1 - held.mean(axis=0)
+    residue = 1 - reached.mean(axis=0)
     return [residue.mean(), entries / NODES**2, last.mean(), residue.std(), last.std()]
 
 
 @pytest.mark.reference("demers_1987.csv", sample=0)
-def test_the_rule_does_what_the_paper_says(
+def test_residue_traffic_and_delay_match_the_paper(
     row: dict[str, str], cluster: Callable[..., Driver]
 ) -> None:
     rule = Pulling if row["variant"].startswith("pull") else Pushing
@@ -163,7 +164,7 @@ def test_the_rule_does_what_the_paper_says(
     for name, found in zip(deviations, runs.T[:3], strict=True):
         published = row[name]
         rounding = 0.5 * 10.0 ** -len(published.partition(".")[2])
-        error = hypot(np.std(found, ddof=1) / sqrt(RUNS), deviations[name] / sqrt(THEIR_RUMOURS))
+        error = hypot(np.std(found, ddof=1) / sqrt(RUNS), deviations[name] / sqrt(PAPER_RUMOURS))
         print(
             (
                 f"\n{row['variant']:22} k={row['k']} {name:8}: {found.mean():.6f} +-{error:.6f}, "

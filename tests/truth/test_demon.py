@@ -1,6 +1,4 @@
-"""The strategy `demon` sends the bytes that the prototype was measured to send, at its cluster
-sizes and fan-outs.
-"""
+"""Tests that the `demon` strategy sends as many bytes as the real prototype did."""
 
 from pathlib import Path
 
@@ -20,7 +18,7 @@ start: known
 
 
 @pytest.mark.reference("seed_traffic.csv")
-def test_bytes_per_node_and_second(row: dict[str, str], tmp_path: Path) -> None:
+def test_traffic_matches_the_prototype(row: dict[str, str], tmp_path: Path) -> None:
     path = tmp_path / "demon.yaml"
     path.write_text(SCENARIO.format(**row))
     scenario = load(path)

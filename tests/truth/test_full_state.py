@@ -1,9 +1,8 @@
-"""Nodes that exchange all they know with `fanout` peers per round need as many rounds as theory
-says until everyone knows everyone.
+"""Tests that full-state gossip converges in as many rounds as theory predicts.
 
-The reference gives means of few runs, in steps of 0.05: they are taken to be off by 0.15 at most.
-Nearly all runs with one setting end in one of two neighbouring rounds, so a single run's standard
-deviation is at most 0.5.
+The reference gives means of a few runs in steps of 0.05, and is assumed to be off by at most 0.15.
+Nearly all runs of one setting end in one of two adjacent rounds, so the standard deviation of a run
+is at most 0.5.
 """
 
 from collections.abc import Callable
@@ -23,19 +22,19 @@ Strategies = dict[str, StrategyFactory]
 
 
 def rounds(driver: Driver, together: bool) -> int:
-    """The number of the round after which every node knows of every node."""
+    """Return the round after which every node knows every other."""
     period = driver.settings.period
     for number in range(1, 100):
         driver.clock.run_to(number * period + (period // 2 if together else -1))
         if driver.versions.all():
             return number
-    raise AssertionError("some node never heard of some other")
+    raise AssertionError("the cluster did not converge")
 
 
 def mean_rounds(
     cluster: Cluster, strategy: StrategyFactory, row: dict[str, str], together: bool
 ) -> tuple[float, float]:
-    """The mean number of rounds and how far it may be from the reference's."""
+    """Return the mean number of rounds, and the tolerance for comparing it."""
     nodes, fanout = int(row["n"]), int(row["fanout"])
     found = [
         rounds(cluster(strategy, nodes, seed, together, fanout=fanout), together)
@@ -49,7 +48,7 @@ def mean_rounds(
 
 
 @pytest.mark.reference("full_state_rounds.csv", sample=1)
-def test_in_synchronous_rounds(
+def test_synchronous_rounds_match_the_reference(
     row: dict[str, str], cluster: Cluster, strategies: Strategies
 ) -> None:
     mean, tolerance = mean_rounds(cluster, strategies["pushpull"], row, together=True)
@@ -57,17 +56,17 @@ def test_in_synchronous_rounds(
 
 
 @pytest.mark.reference("full_state_rounds.csv", sample=1)
-def test_one_after_another(row: dict[str, str], cluster: Cluster, strategies: Strategies) -> None:
+def test_sequential_contacts_match_the_reference(
+    row: dict[str, str], cluster: Cluster, strategies: Strategies
+) -> None:
     mean, tolerance = mean_rounds(cluster, strategies["in turn"], row, together=False)
     assert mean == pytest.approx(float(row["async_rounds"]), abs=tolerance)
 
 
 @pytest.mark.reference("full_state_rounds.csv", sample=1)
-def test_scuttlebutt_lies_between(
+def test_scuttlebutt_is_between_sequential_and_synchronous(
     row: dict[str, str], cluster: Cluster, strategies: Strategies
 ) -> None:
-    """Its nodes act one after another, but the contacts of one node's round are simultaneous: they
-    tell what it knew before them all.
-    """
+    """Its nodes act one after another, but the contacts of one node's round are simultaneous."""
     mean, tolerance = mean_rounds(cluster, strategies["scuttlebutt"], row, together=False)
     assert float(row["async_rounds"]) - tolerance <= mean <= float(row["sync_rounds"])

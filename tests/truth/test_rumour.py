@@ -1,9 +1,7 @@
-"""One rumour on a complete graph takes as many rounds as theory says: the driver, the links and the
-peer choice add no bias.
+"""Tests that a rumour on a complete graph takes as many rounds as theory predicts.
 
-Every node starts a rumour of its own, so one run gives as many samples as it has nodes. They share
-their contacts, so the standard error is taken over runs, each with the mean of its rumours as one
-number.
+This shows that the driver, the links and the choice of peers add no bias. Every node starts its own
+rumour. Those share their contacts, so the standard error is taken over the means of runs.
 """
 
 from collections.abc import Callable
@@ -15,7 +13,7 @@ import pytest
 from priomon_sim.engine.driver import Driver, StrategyFactory
 
 RUNS = {100: 40, 1000: 6}
-FEWEST_REFERENCE_RUNS = 800  # of all rows; see the table's README
+MIN_REFERENCE_RUNS = 800  # of all rows; see the table's README
 
 
 @pytest.mark.reference("rumor_rounds.csv", sample=1)
@@ -32,7 +30,7 @@ def test_mean_rounds_agree_with_theory(
         for seed in range(RUNS[nodes])
     ]
     ours = np.std(means, ddof=1) / sqrt(len(means))
-    theirs = float(row[f"{style}_sd"]) / sqrt(FEWEST_REFERENCE_RUNS)
+    theirs = float(row[f"{style}_sd"]) / sqrt(MIN_REFERENCE_RUNS)
     print(
         (
             f"\n{style:8} n={nodes:4} loss={loss:.1f}: {np.mean(means):5.2f} rounds +-{ours:.2f}, "
@@ -44,7 +42,7 @@ def test_mean_rounds_agree_with_theory(
 
 
 def mean_rounds(driver: Driver) -> float:
-    """The mean over all rumours of the rounds that each took to reach every node."""
+    """Return the mean number of rounds that a rumour took to reach every node."""
     rounds = np.zeros(len(driver.nodes), int)
     for number in range(1, 100):
         driver.clock.run_to(number * driver.settings.period + driver.settings.period // 2)

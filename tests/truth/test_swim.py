@@ -1,9 +1,8 @@
-"""Failure detection held to SWIM's theory (Das, Gupta, Motivala 2002): first detection, false
-positives, infection, load.
+"""Tests of failure detection against SWIM's theory (Das, Gupta and Motivala, 2002).
 
-SWIM counts protocol periods in which all members act together, and a crash that happens between two
-of them. `together` gives just that. Suspicions are what SWIM without its suspicion mechanism would
-call detections.
+They cover the time to first detection, false positives, dissemination and load. SWIM assumes
+synchronous protocol periods and a crash between two of them, which `together` provides. A suspicion
+here corresponds to a detection in SWIM without its suspicion mechanism.
 """
 
 from __future__ import annotations
@@ -30,6 +29,7 @@ from priomon_core.messages import Claim, State
 from priomon_core.metrics import Metric
 from priomon_core.repair import Scuttlebutt
 from priomon_core.swim import Means, Probe, Swim
+from priomon_core.tree import Tree
 from priomon_sim.engine.clock import Clock
 from priomon_sim.engine.driver import Driver
 from priomon_sim.network.links import LinkModel, Links, Loss
@@ -37,9 +37,9 @@ from tests.delays import constant
 
 PERIOD = SECOND
 MILLISECOND = SECOND // 1000
-LAST = 20  # rounds in which everybody is probed once more, but for one in a hundred million
+EXTRA_ROUNDS = 20  # in which every node is almost certain to be probed again
 EULER = 0.5772
-NOTED = f"{__name__}:Noted"
+RECORDING = f"{__name__}:RecordingSwim"
 
 long = partial(pytest.param, marks=pytest.mark.verify)
 
@@ -58,18 +58,20 @@ def members(
     together: bool = False,
     loss: float = 0.0,
     delay: int = MILLISECOND,
+    strategy: Any = Scuttlebutt,
+    is_busy: bool = False,
     **detection: Any,
 ) -> Driver:
-    """A cluster in which all know each other and nobody has anything to tell but who is alive."""
+    """Return a cluster whose nodes all know each other. Values change only if it `is_busy`."""
     driver = Driver(
         Clock(),
         [Metric("load", "", 1.0)],
         GossipSettings(period=PERIOD),
-        Scuttlebutt,
+        strategy,
         [[peer for peer in range(count) if peer != node] for node in range(count)],
         Links(count, seed, LinkModel(constant(delay), Loss(loss))),
-        [np.zeros((1, 1))] * count,
-        1_000_000 * SECOND,
+        [2.0 * np.arange(100).reshape(-1, 1) if is_busy else np.zeros((1, 1))] * count,
+        PERIOD if is_busy else 1_000_000 * SECOND,
         seed,
         together,
         detection=DetectionSettings(**{"detector": "swim"} | detection),
@@ -81,8 +83,8 @@ def members(
 # First detection
 
 
-class Noted(Swim):
-    """Notes when it probes whom, in `probed`, as (ns, key)."""
+class RecordingSwim(Swim):
+    """A detector that records each probe in `probed`, as (time in ns, key)."""
 
     def __init__(self, means: Means, settings: DetectionSettings, period: int) -> None:
         super().__init__(means, settings, period)
@@ -95,22 +97,22 @@ class Noted(Swim):
 
 
 def probes(driver: Driver) -> dict[int, list[int]]:
-    """When (ns) each node, given by its key, was probed by any other."""
+    """Return the times (ns) at which each node was probed, by its key."""
     found: dict[int, list[int]] = {}
     for node in driver.nodes:
-        assert node.detection is not None and isinstance(node.detection.detector, Noted)
+        assert node.detection is not None and isinstance(node.detection.detector, RecordingSwim)
         for at, key in node.detection.detector.probed:
             found.setdefault(key, []).append(at)
     return {key: sorted(times) for key, times in found.items()}
 
 
-def mean_wait(driver: Driver, moments: NDArray[np.int64]) -> float:
-    """Periods from these moments until a node is probed next, on average over all nodes."""
+def mean_wait(driver: Driver, start_times: NDArray[np.int64]) -> float:
+    """Return the mean number of periods from these times until a node's next probe."""
     return (
         float(
             np.mean(
                 [
-                    np.array(times)[np.searchsorted(times, moments)] - moments
+                    np.array(times)[np.searchsorted(times, start_times)] - start_times
                     for times in probes(driver).values()
                 ]
             )
@@ -120,24 +122,20 @@ def mean_wait(driver: Driver, moments: NDArray[np.int64]) -> float:
 
 
 @pytest.mark.parametrize(("nodes", "rounds"), [(50, 800), long(200, 200), long(1000, 50)])
-def test_a_node_is_probed_within_as_many_periods_as_swim_says(nodes: int, rounds: int) -> None:
-    """Somebody probes a given node after e / (e - 1) periods on average, that of the probe
-    included, whatever their number.
-    """
-    driver = members(nodes, 1, together=True, detector=NOTED)
-    driver.clock.run_to((rounds + LAST) * PERIOD)
+def test_time_to_first_probe_matches_swim(nodes: int, rounds: int) -> None:
+    """The mean is e / (e - 1) periods at any cluster size, including the probe's own period."""
+    driver = members(nodes, 1, together=True, detector=RECORDING)
+    driver.clock.run_to((rounds + EXTRA_ROUNDS) * PERIOD)
     wait = 1 + mean_wait(driver, np.arange(1, rounds) * PERIOD)
     print(f"\n{nodes} nodes, common rounds: {wait:.3f} periods, SWIM {e / (e - 1):.3f}", end="")
     assert wait == pytest.approx(e / (e - 1), rel=0.02)
 
 
 @pytest.mark.parametrize(("nodes", "rounds"), [(50, 800), long(200, 200), long(1000, 50)])
-def test_without_common_rounds_a_node_is_probed_within_a_period(nodes: int, rounds: int) -> None:
-    """Each of N - 1 others comes to it within t periods with a chance of t / (N - 1), so the first
-    of them after (N - 1) / N.
-    """
-    driver = members(nodes, 1, detector=NOTED)
-    driver.clock.run_to((rounds + LAST) * PERIOD)
+def test_time_to_first_probe_is_a_period_with_random_phases(nodes: int, rounds: int) -> None:
+    """Each of N - 1 nodes probes within t periods with chance t / (N - 1): a mean of 1 - 1/N."""
+    driver = members(nodes, 1, detector=RECORDING)
+    driver.clock.run_to((rounds + EXTRA_ROUNDS) * PERIOD)
     wait = mean_wait(driver, np.arange(PERIOD, rounds * PERIOD, PERIOD // 20))
     print(
         f"\n{nodes} nodes, rounds of their own: {wait:.3f} periods, expected {1 - 1 / nodes:.3f}",
@@ -147,12 +145,10 @@ def test_without_common_rounds_a_node_is_probed_within_a_period(nodes: int, roun
 
 
 @pytest.mark.parametrize("together", [True, False])
-def test_a_crash_is_suspected_a_period_after_the_next_probe_begins(together: bool) -> None:
-    """So with common rounds and a crash just before one, the first suspicion comes after as many
-    periods as SWIM counts.
-    """
+def test_crash_is_suspected_one_period_after_the_next_probe(together: bool) -> None:
+    """With synchronous rounds and a crash just before one, this gives SWIM's detection time."""
     for seed in range(20):
-        driver = members(50, seed, together=together, detector=NOTED)
+        driver = members(50, seed, together=together, detector=RECORDING)
         crash = 3 * PERIOD - 1 if together else 3 * PERIOD + seed * PERIOD // 20
         driver.clock.run_to(crash)
         driver.stop(0)
@@ -163,16 +159,36 @@ def test_a_crash_is_suspected_a_period_after_the_next_probe_begins(together: boo
             for at, _, event in driver.take_membership_events()
             if isinstance(event, Suspected) and event.key == key
         )
-        # One that is on its way fails as well.
+        # A probe that is in flight fails too.
         begun = next(at for at in probes(driver)[key] if at > crash - MILLISECOND)
         assert suspected == begun + PERIOD
+
+
+def periods_to_first_suspicion(strategy: Any, seed: int, is_busy: bool) -> float:
+    """Return how long a crash goes unsuspected in a settled cluster of 50 nodes."""
+    driver = members(50, seed, strategy=strategy, is_busy=is_busy)
+    crash = 20 * PERIOD + seed * PERIOD * 37 // 100 % (4 * PERIOD)
+    driver.clock.run_to(crash)
+    driver.stop(seed % 50)
+    driver.clock.run_to(crash + 10 * PERIOD)
+    events = driver.take_membership_events()
+    return (min(at for at, _, event in events if isinstance(event, Suspected)) - crash) / PERIOD
+
+
+@pytest.mark.verify
+@pytest.mark.parametrize(("is_busy", "low", "high"), [(False, 1.5, 2.5), (True, 2.3, 3.3)])
+def test_time_to_first_suspicion_with_the_default_strategy(is_busy, low, high):
+    """An idle `tree` probes in every round, like SWIM. A busy one waits for a silent neighbour."""
+    mean = np.mean([periods_to_first_suspicion(Tree, seed, is_busy) for seed in range(40)])
+    print(f"\ntree, {'busy' if is_busy else 'idle'}: {mean:.2f} periods", end="")
+    assert low < mean < high
 
 
 # False positives
 
 
-class Plain(Swim):
-    """Counts failed probes in `failed`, and does nothing about them: no suspicion, no local health."""
+class CountingSwim(Swim):
+    """A detector that only counts failed probes, without suspicions or local health."""
 
     failed = 0
 
@@ -180,10 +196,8 @@ class Plain(Swim):
         self.failed += 1
 
 
-class AsPublished(Plain):
-    """SWIM to the letter: others are asked once, the target is not pinged again, and it answers
-    nobody but them.
-    """
+class PublishedSwim(CountingSwim):
+    """SWIM exactly as published: one ping, one round of helpers, and answers only through them."""
 
     def __init__(self, means: FailureDetection, settings: DetectionSettings, period: int) -> None:
         super().__init__(means, settings, period)
@@ -202,10 +216,7 @@ class AsPublished(Plain):
             self.means.ask(helper, key)
 
     def heard(self, key: int, now: int) -> None:
-        """See `Detector.heard`.
-
-        The target also answers the node that asks, which SWIM does not know.
-        """
+        """Ignore the target's direct answer to an indirect probe, which SWIM does not have."""
         if key not in self.asked or self.means.indirect.get(key, (0, 0))[1] == now:
             self.asked.discard(key)
             super().heard(key, now)
@@ -216,9 +227,9 @@ class AsPublished(Plain):
 
 
 def failed_probes(
-    detector: type[Plain], helpers: int, loss: float, nodes: int, periods: int
+    detector: type[CountingSwim], helpers: int, loss: float, nodes: int, periods: int
 ) -> float:
-    """Failed probes per member and period."""
+    """Return the failed probes per member and period."""
     driver = members(
         nodes, 1, loss=loss, detector=f"{__name__}:{detector.__name__}", indirect_probes=helpers
     )
@@ -227,30 +238,24 @@ def failed_probes(
 
 
 @pytest.mark.parametrize(("helpers", "periods"), [(1, 400), long(3, 1500)])
-def test_false_positives_are_those_of_swims_formula(helpers: int, periods: int) -> None:
-    """In a period in which a live member is probed at all, (1 - p^2)(1 - q p^4)^k q e^q / (e^q - 1)
-    probes of it fail.
-    """
+def test_false_positives_match_swims_formula(helpers: int, periods: int) -> None:
+    """In a period in which a member is probed, (1 - p^2)(1 - p^4)^k e / (e - 1) probes fail."""
     nodes, p = 100, 0.95
     formula = (1 - p**2) * (1 - p**4) ** helpers * e / (e - 1)
-    probed = 1 - exp(-1)  # the chance that anybody probes a given member in a period
-    found = failed_probes(AsPublished, helpers, 1 - p, nodes, periods) / probed
+    probed = 1 - exp(-1)  # the chance that a given member is probed in a period
+    found = failed_probes(PublishedSwim, helpers, 1 - p, nodes, periods) / probed
     error = sqrt(formula / (nodes * periods * probed))
     print(f"\n{helpers} helpers: {found:.3e} +-{error:.1e}, SWIM {formula:.3e}", end="")
     assert found == pytest.approx(formula, abs=3 * error)
 
 
 @pytest.mark.parametrize(("helpers", "periods"), [(1, 100), long(3, 400)])
-def test_asking_three_times_and_answering_by_two_ways_fails_as_seldom_as_it_should(
-    helpers: int, periods: int
-) -> None:
-    """The product's own probe: twice direct; then three times direct or through helpers, to whom
-    the target also answers.
-    """
+def test_repeated_probes_fail_as_rarely_as_predicted(helpers: int, periods: int) -> None:
+    """PrioMon pings twice, then tries three times both directly and through helpers."""
     nodes, p = 100, 0.6
     through = p**2 * (1 - (1 - p) * (1 - p**2))
     formula = (1 - p**2) ** 2 * ((1 - p**2) * (1 - through) ** helpers) ** 3
-    found = failed_probes(Plain, helpers, 1 - p, nodes, periods)
+    found = failed_probes(CountingSwim, helpers, 1 - p, nodes, periods)
     error = sqrt(formula / (nodes * periods))
     swim = (1 - p**2) * (1 - p**4) ** helpers
     print(
@@ -267,20 +272,18 @@ def test_asking_three_times_and_answering_by_two_ways_fails_as_seldom_as_it_shou
 
 
 def infection(nodes: int, seed: int) -> list[float]:
-    """Periods until 10, 50 and 90 % of the nodes know a claim that one of them begins: it has
-    refuted what nobody else has heard.
-    """
+    """Return the periods until 10%, 50% and 90% of the nodes know of one node's refutation."""
     driver = members(nodes, seed)
     start = 3 * PERIOD
     driver.clock.run_to(start)
     accuser, key = (int(driver.publications.keys[driver.slots[index]]) for index in (1, 0))
-    watches = [node.detection for node in driver.nodes if node.detection is not None]
-    watches[0].membership.apply_claim(Claim(key, State.SUSPECT, 0, accuser), start)
+    detections = [node.detection for node in driver.nodes if node.detection is not None]
+    detections[0].membership.apply_claim(Claim(key, State.SUSPECT, 0, accuser), start)
     times, shares = [], iter((0.1, 0.5, 0.9))
     share = next(shares)
     while len(times) < 3:
         driver.clock.run_to(driver.now + PERIOD // 20)
-        know = 1 + sum(watch.membership.peer_state(key) is not None for watch in watches[1:])
+        know = 1 + sum(watch.membership.peer_state(key) is not None for watch in detections[1:])
         while len(times) < 3 and know >= share * nodes:
             times.append((driver.now - start) / PERIOD)
             share = next(shares, 1.0)
@@ -288,9 +291,7 @@ def infection(nodes: int, seed: int) -> list[float]:
 
 
 def model(nodes: int, seed: int) -> list[float]:
-    """The same in a cluster without a protocol: each member meets another once in a period, and
-    then both know.
-    """
+    """Return the same times for a model in which each member meets one other per period."""
     random = np.random.default_rng(seed)
     phases = np.sort(random.random(nodes))
     know = np.zeros(nodes, bool)
@@ -306,13 +307,11 @@ def model(nodes: int, seed: int) -> list[float]:
 
 
 @pytest.mark.parametrize(("nodes", "runs"), [(50, 40), long(200, 20), long(1000, 8)])
-def test_claims_infect_as_swim_says(nodes: int, runs: int) -> None:
-    """x(t) = n / (1 + (n - 1) exp(-(2 - 1/n) t)) takes meetings for random in time; the model lets
-    each member act once in a period.
+def test_claims_spread_as_swim_predicts(nodes: int, runs: int) -> None:
+    """SWIM predicts x(t) = n / (1 + (n - 1) exp(-(2 - 1/n) t)) for meetings at random times.
 
-    The formula is of means. While few know, chance delays, by Euler's constant over the rate: that
-    is the mean of -log W / rate, with W, exponential, the size of a branching process over its
-    mean.
+    That is a mean. Chance in the early phase adds a delay of Euler's constant divided by the rate,
+    which is the mean of -log(W) / rate for the exponential limit W of a branching process.
     """
     rate = 2 - 1 / nodes
     found = np.array([infection(nodes, seed) for seed in range(runs)])
@@ -323,7 +322,7 @@ def test_claims_infect_as_swim_says(nodes: int, runs: int) -> None:
     print(
         f"\n{nodes} nodes: half know after {half:.2f} +-{error:.2f} periods, "
         f"model {expected[:, 1].mean():.2f}, SWIM {late:.2f};"
-        f" from 10 to 90 % {middle:.2f}, model {(expected[:, 2] - expected[:, 0]).mean():.2f}, "
+        f" from 10% to 90% {middle:.2f}, model {(expected[:, 2] - expected[:, 0]).mean():.2f}, "
         f"SWIM {spread:.2f}",
         end="",
     )
@@ -337,9 +336,7 @@ def test_claims_infect_as_swim_says(nodes: int, runs: int) -> None:
 
 @pytest.mark.parametrize("nodes", [50, 200, long(1000)])
 def test_load_does_not_grow_with_the_cluster(nodes: int) -> None:
-    """Two messages per member and period, as in SWIM: the digest that there is anyway and an ack,
-    of 35 B with all headers.
-    """
+    """A member sends two messages per period, as in SWIM: the usual digest, and a 35 B ack."""
 
     def sent(detector: str) -> tuple[float, float]:
         driver = members(nodes, 1, detector=detector)
@@ -350,30 +347,26 @@ def test_load_does_not_grow_with_the_cluster(nodes: int) -> None:
             sum(driver.traffic.bytes_sent) - before[1]
         ) / nodes / 20
 
-    watched, alone = sent("swim"), sent("none")
+    with_swim, without_swim = sent("swim"), sent("none")
     print(
         (
-            f"\n{nodes} nodes: {watched[0]:.2f} messages per member and period; "
-            f"detection costs {watched[1] - alone[1]:.1f} B"
+            f"\n{nodes} nodes: {with_swim[0]:.2f} messages per member and period; "
+            f"detection costs {with_swim[1] - without_swim[1]:.1f} B"
         ),
         end="",
     )
-    assert watched[0] == pytest.approx(2, rel=0.03)
-    assert watched[1] - alone[1] == pytest.approx(35, rel=0.1)
+    assert with_swim[0] == pytest.approx(2, rel=0.03)
+    assert with_swim[1] - without_swim[1] == pytest.approx(35, rel=0.1)
 
 
 @pytest.mark.verify
 def test_lifeguards_rules_prevent_most_false_deaths_where_nodes_are_blocked() -> None:
-    """A small form of the experiment in results/README.md, which replaces parts of nodes and so
-    needs plain Python.
-    """
-    program = (
-        "import measure_detection as it; it.ANOMALIES = ((4, 8192, 256),); it.blocked(size=16)"
-    )
-    docs, plain = Path(__file__).parents[2] / "docs", os.environ | {"PRIOMON_PURE": "1"}
-    told = subprocess.run(
+    """Run a small version of benchmarks/detection.py, which patches uncompiled nodes."""
+    program = "import detection as it; it.ANOMALIES = ((4, 8192, 256),); it.blocked(size=16)"
+    plain = os.environ | {"PRIOMON_PURE": "1"}
+    output = subprocess.run(
         [sys.executable, "-c", program],
-        cwd=docs,
+        cwd=Path(__file__).parents[2] / "benchmarks",
         env=plain,
         capture_output=True,
         text=True,
@@ -381,6 +374,6 @@ def test_lifeguards_rules_prevent_most_false_deaths_where_nodes_are_blocked() ->
     ).stdout
     without, with_rules = (
         int(healthy) + int(blocked)
-        for healthy, blocked in re.findall(r"in all: +(\d+)\D+(\d+) at blocked", told)
+        for healthy, blocked in re.findall(r"in all: +(\d+)\D+(\d+) at blocked", output)
     )
     assert with_rules < without / 5

@@ -1,8 +1,7 @@
-"""The simulator against formulas and small programs that share no code with it: queues, losses,
-delays, epidemics, and steady states.
+"""Tests of the simulator against formulas and small independent models.
 
-Every seed is fixed. A mean passes if it lies within four standard errors of the theory, which
-chance alone exceeds once in 16,000 checks.
+They cover queues, loss, latency, epidemics and steady states, with fixed seeds. A mean passes if it
+is within four standard errors of the theory, which chance alone exceeds once in 16,000 checks.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ FREE = LinkModel(constant(0))
 pytestmark = pytest.mark.verify
 
 
-def holds(theory: float, values: Sequence[float]) -> None:
+def assert_mean_matches(theory: float, values: Sequence[float]) -> None:
     """Check a mean against theory."""
     error = stdev(values) / math.sqrt(len(values))
     assert abs(fmean(values) - theory) <= 4 * error, (
@@ -41,35 +40,33 @@ def holds(theory: float, values: Sequence[float]) -> None:
 
 
 def delays(
-    links: Links, load: float, way: Callable[[Random], tuple[int, int]], count: int, seed: int
+    links: Links, load: float, route: Callable[[Random], tuple[int, int]], count: int, seed: int
 ) -> list[float]:
-    """What datagrams of 1,000 B take (s) that come at random moments and take `way`; those that
-    arrive.
-    """
-    random, now, agenda = Random(seed), 0.0, []
+    """Return the latencies (s) of the delivered datagrams in a Poisson stream of 1,000 B each."""
+    random, now, events = Random(seed), 0.0, []
     for index in range(count):
         now += random.expovariate(load / 0.1)
-        source, target = way(random)
-        agenda.append((int(now * SECOND), index, source, source, target, int(now * SECOND)))
-    heapify(agenda)
-    taken = []
-    while agenda:
-        at, index, place, source, target, sent = heappop(agenda)
-        if place == target:
-            taken.append((at - sent) / 1e9)
+        source, target = route(random)
+        events.append((int(now * SECOND), index, source, source, target, int(now * SECOND)))
+    heapify(events)
+    latencies = []
+    while events:
+        at, index, position, source, target, sent = heappop(events)
+        if position == target:
+            latencies.append((at - sent) / 1e9)
             continue
-        for then, onward in links.cross(source, target, index, place, 1000, at):
-            heappush(agenda, (then, index, onward, source, target, sent))
-    return taken
+        for then, onward in links.cross(source, target, index, position, 1000, at):
+            heappush(events, (then, index, onward, source, target, sent))
+    return latencies
 
 
 def cable() -> Links:
-    """Six nodes in a row, where the cable in the middle is slow."""
+    """Return six nodes in a row, with a slow cable in the middle."""
     graph = Graph.from_edges(6, [(node, node + 1) for node in range(5)])
     return Links(6, 1, FREE, {(2, 3): SLOW}, hop_counts(graph).item, neighbours=graph.neighbours)
 
 
-WAYS: dict[str, tuple[Callable[[], Links], Callable[[Random], tuple[int, int]]]] = {
+ROUTES: dict[str, tuple[Callable[[], Links], Callable[[Random], tuple[int, int]]]] = {
     "out of a node": (
         lambda: Links(12, 1, FREE, lines={0: SLOW}),
         lambda random: (0, random.randrange(1, 12)),
@@ -83,54 +80,59 @@ WAYS: dict[str, tuple[Callable[[], Links], Callable[[Random], tuple[int, int]]]]
 
 
 @pytest.mark.parametrize("load", [0.5, 0.8])
-@pytest.mark.parametrize("line", WAYS)
+@pytest.mark.parametrize("line", ROUTES)
 def test_datagrams_wait_for_a_shared_line_as_in_an_m_d_1_queue(line: str, load: float) -> None:
-    make, way = WAYS[line]
-    waits = [fmean(delays(make(), load, way, 5_000, seed)[500:]) - 0.1 for seed in range(10)]
-    holds(load * 0.1 / (2 * (1 - load)), waits)  # Pollaczek and Khinchine
+    make, route = ROUTES[line]
+    waits = [fmean(delays(make(), load, route, 5_000, seed)[500:]) - 0.1 for seed in range(10)]
+    assert_mean_matches(load * 0.1 / (2 * (1 - load)), waits)  # Pollaczek and Khinchine
 
 
-def blocked(load: float, room: int) -> float:
-    """The share that an M/D/1 queue with room for so many drops, from the chain that is left behind
-    by those who leave.
-    """
-    come = [math.exp(-load) * load**count / math.factorial(count) for count in range(room)]
-    moves = np.zeros((room, room))
+def drop_probability(load: float, room: int) -> float:
+    """Return the drop probability of an M/D/1/K queue, from its embedded Markov chain."""
+    arrivals = [math.exp(-load) * load**count / math.factorial(count) for count in range(room)]
+    transitions = np.zeros((room, room))
     for left in range(room):
         for after in range(max(left - 1, 0), room - 1):
-            moves[left, after] = come[after - max(left - 1, 0)]
-        moves[left, room - 1] = 1 - moves[left].sum()
+            transitions[left, after] = arrivals[after - max(left - 1, 0)]
+        transitions[left, room - 1] = 1 - transitions[left].sum()
     shares = np.linalg.lstsq(
-        np.vstack([moves.T - np.eye(room), np.ones(room)]), np.append(np.zeros(room), 1), rcond=None
+        np.vstack([transitions.T - np.eye(room), np.ones(room)]),
+        np.append(np.zeros(room), 1),
+        rcond=None,
     )[0]
     return float(1 - 1 / (shares[0] + load))
 
 
-def test_a_full_queue_drops_the_share_of_an_m_d_1_k_queue() -> None:
+def test_full_queue_drops_as_much_as_an_m_d_1_k_queue() -> None:
     tight = LinkModel(constant(0), bandwidth=80_000, queue=5_000)
     arrived = [
         len(
-            delays(Links(12, 1, FREE, lines={0: tight}), 0.9, WAYS["out of a node"][1], 5_000, seed)
+            delays(
+                Links(12, 1, FREE, lines={0: tight}), 0.9, ROUTES["out of a node"][1], 5_000, seed
+            )
         )
         for seed in range(10)
     ]
-    holds(blocked(0.9, 5), [1 - count / 5_000 for count in arrived])
+    assert_mean_matches(drop_probability(0.9, 5), [1 - count / 5_000 for count in arrived])
 
 
 @pytest.mark.parametrize(("of", "lines"), [("link", 1), ("node", 2)])
-def test_bursts_lose_their_share_in_spells_of_their_length(of: Any, lines: int) -> None:
+def test_burst_loss_has_the_configured_share_and_length(of: Any, lines: int) -> None:
     step, model = SECOND // 50, Loss(lasts=SECOND // 2, apart=9 * SECOND // 2, of=of)
     lost, good = [], []
     for seed in range(20):
         links = Links(3, seed, LinkModel(constant(0), model))
-        fates = np.array([not links.arrivals(0, 1, 100, now * step) for now in range(15_000)])
-        lost.append(float(fates.mean()))
+        is_lost = np.array([not links.arrivals(0, 1, 100, now * step) for now in range(15_000)])
+        lost.append(float(is_lost.mean()))
         good.append(
-            float((~fates).sum() / max(1, np.count_nonzero(np.diff(fates.astype(int)) == 1)) / 50)
+            float(
+                (~is_lost).sum() / max(1, np.count_nonzero(np.diff(is_lost.astype(int)) == 1)) / 50
+            )
         )
-    holds(1 - 0.9**lines, lost)
-    stays = 0.9 + 0.1 * math.exp(-(1 / 0.5 + 1 / 4.5) / 50)  # of a line that was well a look ago
-    holds(1 / 50 / (1 - stays**lines), good)
+    assert_mean_matches(1 - 0.9**lines, lost)
+    # The chance that a good line stays good.
+    stays = 0.9 + 0.1 * math.exp(-(1 / 0.5 + 1 / 4.5) / 50)
+    assert_mean_matches(1 / 50 / (1 - stays**lines), good)
 
 
 NORMAL = NormalDist()
@@ -172,37 +174,37 @@ RUMOURS: dict[str, Any] = {
 
 
 class InfectAndDie(sim.Protocol):
-    """Tells `fanout` others of what is new, once."""
+    """A protocol that forwards each new update once, to `fanout` random peers."""
 
     fanout = 2
 
     def begin(self, peers: Sequence[int]) -> None:
-        """Nothing happens in rounds."""
+        """Do nothing in rounds."""
 
     def published(self, now: int) -> None:
-        """Tell what is new here."""
+        """Forward the node's own update."""
         self.pushed(self.me, (), [self.me], None)
 
     def pushed(self, peer: int, nodes: Sequence[int], news: Sequence[int], note: Any) -> None:
-        """Tell what was new."""
+        """Forward the updates that were new."""
         for other in self.random.sample(self.neighbours, self.fanout) if news else ():
             self.push(other, news)
 
 
 class Three(InfectAndDie):
-    """With three others."""
+    """The same protocol with a fan-out of three."""
 
     fanout = 3
 
 
 class Flood(InfectAndDie):
-    """Tells all neighbours."""
+    """A protocol that forwards to both neighbours in a ring."""
 
     fanout = 2
 
 
 @pytest.mark.parametrize("protocol", [InfectAndDie, Three])
-def test_an_epidemic_leaves_out_the_share_of_its_final_size_equation(
+def test_epidemic_matches_the_final_size_equation(
     protocol: type[InfectAndDie],
 ) -> None:
     left = 0.1
@@ -212,10 +214,10 @@ def test_an_epidemic_leaves_out_the_share_of_its_final_size_equation(
         sim.run(nodes=120, duration="5 s", seed=seed, gossip={"strategy": protocol}, **RUMOURS)
         for seed in range(8)
     ]
-    holds(left, [1 - run.coverage_final for run in runs])
+    assert_mean_matches(left, [1 - run.coverage_final for run in runs])
 
 
-def test_a_flood_takes_one_delay_per_hop() -> None:
+def test_flood_takes_one_delay_per_hop() -> None:
     run = sim.run(
         nodes=61,
         duration="5 s",
@@ -228,53 +230,54 @@ def test_a_flood_takes_one_delay_per_hop() -> None:
 
 
 class PushPull(sim.Protocol):
-    """Both sides tell what is new."""
+    """A protocol in which both sides send what the other lacks."""
 
     def begin(self, peers: Sequence[int]) -> None:
-        """Ask."""
+        """Ask each peer."""
         for peer in peers:
             self.ask(peer)
 
     def asked(self, peer: int, known: Any) -> None:
-        """Answer."""
+        """Send and fetch the differences."""
         self.tell(peer, known)
         self.fetch(peer, known)
 
 
 def rumour(nodes: int, loss: float, random: Random) -> tuple[float, float]:
-    """When half of the nodes and all know a rumour under push-pull, in rounds of 1 s with phases of
-    their own and delays of 20 ms.
+    """Return when half of the nodes and all of them know a rumour under push-pull.
+
+    Rounds last 1 s, each node has its own phase, and datagrams take 20 ms.
     """
-    knows, heard, numbers = [False] * nodes, [], iter(range(10**9))
-    agenda: list[tuple[float, int, str, int, int, bool]] = [
+    knows, learned_at, numbers = [False] * nodes, [], iter(range(10**9))
+    events: list[tuple[float, int, str, int, int, bool]] = [
         (random.random(), next(numbers), "round", node, 0, False) for node in range(nodes)
     ]
-    agenda[0] = (0.0, *agenda[0][1:])  # the origin publishes as its round begins
+    events[0] = (0.0, *events[0][1:])  # the origin publishes as its round begins
     knows[0] = True
-    heapify(agenda)
+    heapify(events)
 
-    def send(kind: str, source: int, target: int, told: bool) -> None:
+    def send(kind: str, source: int, target: int, has_rumour: bool) -> None:
         if random.random() >= loss:
-            heappush(agenda, (now + 0.02, next(numbers), kind, source, target, told))
+            heappush(events, (now + 0.02, next(numbers), kind, source, target, has_rumour))
 
-    while len(heard) < nodes - 1:
-        now, _, kind, one, other, told = heappop(agenda)
+    while len(learned_at) < nodes - 1:
+        now, _, kind, one, other, has_rumour = heappop(events)
         if kind == "round":
             other = (one + random.randrange(1, nodes)) % nodes
             send("digest", one, other, knows[one])
-            heappush(agenda, (now + 1, next(numbers), "round", one, 0, False))
-        elif kind == "digest" and told != knows[other]:
-            send("fetch" if told else "news", other, one, not told)
+            heappush(events, (now + 1, next(numbers), "round", one, 0, False))
+        elif kind == "digest" and has_rumour != knows[other]:
+            send("fetch" if has_rumour else "news", other, one, not has_rumour)
         elif kind == "fetch" and knows[other]:
             send("news", other, one, True)
         elif kind == "news" and not knows[other]:
             knows[other] = True
-            heard.append(now)
-    return heard[math.ceil((nodes - 1) / 2) - 1], heard[-1]
+            learned_at.append(now)
+    return learned_at[math.ceil((nodes - 1) / 2) - 1], learned_at[-1]
 
 
 @pytest.mark.parametrize("loss", [0.0, 0.2])
-def test_push_pull_spreads_as_a_small_program_says(loss: float) -> None:
+def test_push_pull_matches_an_independent_model(loss: float) -> None:
     random = Random(5)
     theory = np.array([rumour(100, loss, random) for _ in range(400)])
     again = RUMOURS | {"metrics": RUMOURS["metrics"] | {"cpu": {"silence": "30 s"}}}
@@ -304,7 +307,7 @@ def test_push_pull_spreads_as_a_small_program_says(loss: float) -> None:
         assert abs(found.mean() - theory[:, index].mean()) <= 4 * error
 
 
-def test_a_short_run_and_a_long_one_have_the_same_lag_and_bytes() -> None:
+def test_short_and_long_runs_have_the_same_lag_and_traffic() -> None:
     def medians(duration: str) -> tuple[float, float]:
         runs = [
             sim.run(ROOT / "scenarios/quick.yaml", duration=duration, seed=seed, quiet=True)

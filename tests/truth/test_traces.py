@@ -1,6 +1,4 @@
-"""A run is a function of scenario and seed: everything that is delivered is the same in any
-process, however closely it is watched.
-"""
+"""Tests that a run depends only on its scenario and seed, not on the process or on measuring."""
 
 import os
 import subprocess
@@ -28,11 +26,11 @@ HASH = """
 import sys
 from pathlib import Path
 from priomon_sim.scenario.document import load
-from priomon_sim.runner.build import build
+from priomon_sim.runner.build import build_simulation
 scenario = load(Path(sys.argv[1]), [("seed", sys.argv[2])])
-driver = build(scenario).driver
+driver = build_simulation(scenario).driver
 driver.clock.run_to(scenario.duration)
-print(driver.traffic.hash())
+print(driver.traffic.trace_hash())
 """
 
 
@@ -44,7 +42,7 @@ def scenario(tmp_path: Path) -> Path:
 
 
 def trace_hash(scenario: Path, seed: int, hash_seed: str) -> str:
-    """The trace hash of a run in a process of its own."""
+    """Return the trace hash of a run in a separate process."""
     command = [sys.executable, "-c", HASH, str(scenario), str(seed)]
     environment = os.environ | {
         "PYTHONHASHSEED": hash_seed,
@@ -55,7 +53,7 @@ def trace_hash(scenario: Path, seed: int, hash_seed: str) -> str:
     ).stdout.strip()
 
 
-def test_equal_in_two_processes_and_other_with_another_seed(scenario: Path) -> None:
+def test_trace_depends_on_the_seed_but_not_on_the_process(scenario: Path) -> None:
     first, again, other = (
         trace_hash(scenario, 1, "1"),
         trace_hash(scenario, 1, "2"),
@@ -66,11 +64,11 @@ def test_equal_in_two_processes_and_other_with_another_seed(scenario: Path) -> N
     assert first != other
 
 
-def test_watching_changes_nothing(scenario: Path, tmp_path: Path) -> None:
+def test_measuring_does_not_change_the_trace(scenario: Path, tmp_path: Path) -> None:
     hashes = set()
     with Store(tmp_path / "traced.db") as store:
         for every in ("100 ms", "1 s", "7 s"):
-            watched = load(scenario, [("measure.every", every), ("measure.spread_every", every)])
-            hashes.add(execute(watched, store, lambda world: None)[1]["trace_hash"])
+            measured = load(scenario, [("measure.every", every), ("measure.spread_every", every)])
+            hashes.add(execute(measured, store, lambda world: None)[1]["trace_hash"])
     assert len(hashes) == 1
     assert hashes == {trace_hash(scenario, 1, "0")}

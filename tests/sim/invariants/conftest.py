@@ -1,4 +1,4 @@
-"""A small cluster and moments of its history, for checkers to look at."""
+"""Fixtures for checker tests: a small cluster and snapshots of it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from priomon_sim.invariants.history import UNKNOWN, ClusterInfo, Snapshot, Table
 
 @pytest.fixture
 def cluster() -> ClusterInfo:
-    """Three nodes that all gossip with each other; the second one restarts once."""
+    """Return three fully connected nodes, of which the second restarts once."""
     peers = [[1, 2], [0, 2], [0, 1]]
     return ClusterInfo(
         Generations.of([1, 2, 1]),
@@ -30,11 +30,10 @@ def cluster() -> ClusterInfo:
 
 
 @pytest.fixture
-def moment(cluster: ClusterInfo) -> Callable[..., Snapshot]:
-    """Makes moments: the first lives of all nodes run, each knows what all have published (3 times
-    each), and nothing is wrong.
+def snapshot(cluster: ClusterInfo) -> Callable[..., Snapshot]:
+    """Return a factory for snapshots of a healthy cluster in which every node has version 3.
 
-    Keywords change fields; `versions` and `held` take {(observer, origin): value}.
+    Keyword arguments replace fields. `versions` and `states` take {(observer, origin): value}.
     """
     lives = len(cluster.generations.origins)
     first = np.zeros(lives, np.bool_)
@@ -42,22 +41,25 @@ def moment(cluster: ClusterInfo) -> Callable[..., Snapshot]:
     both = first[:, None] & first
 
     def make(now: float = 0.0, **changes: Any) -> Snapshot:
-        versions, held = np.where(both, 3, 0), np.where(both, State.ALIVE, UNKNOWN).astype(np.int8)
-        for table, name in ((versions, "versions"), (held, "held")):
+        versions, states = (
+            np.where(both, 3, 0),
+            np.where(both, State.ALIVE, UNKNOWN).astype(np.int8),
+        )
+        for table, name in ((versions, "versions"), (states, "states")):
             for pair, value in changes.pop(name, {}).items():
                 table[pair] = value
-        calm = Snapshot(
+        healthy = Snapshot(
             now=round(now * 1e9),
             running=first,
             started=first,
             newest=np.where(first, 3, 0),
             versions=versions,
-            states=held,
+            states=states,
             healthy_since=np.zeros((cluster.nodes, cluster.nodes), np.int64),
             fault_free_since=0,
             bytes_sent=[0] * cluster.nodes,
             table_sizes=[TableSizes(0, 0, 0, 0)] * lives,
         )
-        return replace(calm, **changes)
+        return replace(healthy, **changes)
 
     return make

@@ -1,4 +1,4 @@
-"""An examination says that a sound run is sound, and by which checker a broken one is found."""
+"""Tests that a correct run passes, and that each planted bug trips the right checker."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ CHAOS = (
 )
 
 
-def test_a_sound_run(scenario: Callable[..., Scenario]) -> None:
+def test_correct_run_passes(scenario: Callable[..., Scenario]) -> None:
     found = check_scenario(scenario(*CHAOS))
     assert found.finding is None
     assert found.converged_after is not None and 0 <= found.converged_after < 60
     assert found == check_scenario(scenario(*CHAOS))
 
 
-def test_a_run_that_ends_amid_faults_is_not_asked_to_converge(
+def test_run_that_ends_during_a_fault_need_not_converge(
     scenario: Callable[..., Scenario],
 ) -> None:
     found = check_scenario(
@@ -48,22 +48,24 @@ def test_a_run_that_ends_amid_faults_is_not_asked_to_converge(
     assert (found.finding, found.converged_after) == (None, None)
 
 
-def test_a_run_without_detection(scenario: Callable[..., Scenario]) -> None:
+def test_run_without_a_detector_passes(scenario: Callable[..., Scenario]) -> None:
     found = check_scenario(scenario("duration=30 s"))
     assert found.finding is None and found.converged_after is not None
 
 
-def forget_somebody(self: GossipNode, now: int, wake: Any = GossipNode.wake) -> None:
+def wake_and_forget_a_node(self: GossipNode, now: int, wake: Any = GossipNode.wake) -> None:
     wake(self, now)
     self.replica.versions[1 if self.replica.own == 0 else 0] = 0
 
 
-def overstate(self: Driver, index: int, announced: bool = False, stop: Any = Driver.stop) -> None:
+def stop_and_count_an_extra_byte(
+    self: Driver, index: int, announced: bool = False, stop: Any = Driver.stop
+) -> None:
     stop(self, index, announced)
     self.traffic.count_datagram(index, 1)
 
 
-def understate(
+def publish_without_recording(
     self: PublicationLog,
     slot: int,
     version: int,
@@ -75,65 +77,60 @@ def understate(
     self.newest[slot] = version - 1
 
 
-def stumble(
+def select_and_crash(
     self: Publisher, values: Any, now: int, early: bool, select: Any = Publisher.select
 ) -> Any:
     return select(self, values, now, early) if now < 3_000_000_000 else 1 // 0
 
 
-def weigh_nothing(self: Call, *arguments: Any, make: Any = Call.__init__, **named: Any) -> None:
+def init_with_wrong_size(
+    self: Call, *arguments: Any, make: Any = Call.__init__, **named: Any
+) -> None:
     make(self, *arguments, **named)
     self.size = 6
 
 
-BROKEN: dict[str, tuple[Any, str, Any]] = {
-    "VersionsGrow": (GossipNode, "wake", forget_somebody),
-    "HeldWasPublished": (PublicationLog, "publish", understate),
-    "NoResurrection": (Replica, "_sift", lambda self: None),
-    "DeathsRefuted": (Membership, "_defend", lambda self, claim, now: None),
+BUGS: dict[str, tuple[Any, str, Any]] = {
+    "VersionsGrow": (GossipNode, "wake", wake_and_forget_a_node),
+    "HeldWasPublished": (PublicationLog, "publish", publish_without_recording),
+    "NoResurrection": (Replica, "_drop_obsolete", lambda self: None),
+    "DeathsRefuted": (Membership, "_refute", lambda self, claim, now: None),
     "Converges": (Membership, "accuse", lambda self, key, now, rule: False),
     "MemoryBounded": (Membership, "_drop", lambda self, key: None),
-    "BytesCounted": (Driver, "stop", overstate),
-    "DatagramsFit": (Call, "__init__", weigh_nothing),
-    "ZeroDivisionError": (Publisher, "select", stumble),
-    "claims": (messages, "claims_size", lambda claims: 0),  # what a node takes its claims to weigh
+    "BytesCounted": (Driver, "stop", stop_and_count_an_extra_byte),
+    "DatagramsFit": (Call, "__init__", init_with_wrong_size),
+    "ZeroDivisionError": (Publisher, "select", select_and_crash),
+    "claims": (messages, "claims_size", lambda claims: 0),
 }
 
 
-def examine_broken(path: Path, how: str, *settings: str) -> Violation | None:
-    """What is found where a part of the protocol is broken; only plain Python lets us break it."""
+def check_with_bug(path: Path, bug: str, *settings: str) -> Violation | None:
+    """Return the violation that a planted bug causes. Only uncompiled code can be patched."""
+    overrides = [tuple(setting.split("=", 1)) for setting in settings]
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(*BROKEN[how])
-        return check_scenario(
-            load(
-                path,
-                [
-                    (name, value)
-                    for name, _, value in (setting.partition("=") for setting in settings)
-                ],
-            )
-        ).finding
+        patch.setattr(*BUGS[bug])
+        return check_scenario(load(path, overrides)).finding
 
 
-@pytest.mark.parametrize("checker", [name for name in BROKEN if name != "claims"])
-def test_a_broken_protocol_is_found(
+@pytest.mark.parametrize("checker", [name for name in BUGS if name != "claims"])
+def test_planted_bug_is_found(
     small: Path, in_plain_python: Callable[..., Violation | None], checker: str
 ) -> None:
-    found = in_plain_python(examine_broken, small, checker, *CHAOS)
+    found = in_plain_python(check_with_bug, small, checker, *CHAOS)
     assert found is not None
     assert found.checker == checker, str(found)
     assert found.at > 0 and found.what
 
 
-def test_a_claim_too_many_does_not_fit(
+def test_miscounted_claims_are_found(
     small: Path, in_plain_python: Callable[..., Violation | None]
 ) -> None:
-    found = in_plain_python(examine_broken, small, "claims", *CHAOS, "gossip.datagram_limit=256 B")
+    found = in_plain_python(check_with_bug, small, "claims", *CHAOS, "gossip.datagram_limit=256 B")
     assert found is not None
     assert "that claims" in found.what
 
 
-def test_the_usual_loss_is_that_of_the_longest_path(scenario: Callable[..., Scenario]) -> None:
+def test_baseline_loss_is_that_of_the_longest_path(scenario: Callable[..., Scenario]) -> None:
     ring = "topology={kind: ring, role: underlay}"
     assert baseline_loss(plan_cluster(scenario("network.loss=10 %"))) == pytest.approx(0.1)
     assert baseline_loss(plan_cluster(scenario("network.loss=10 %", ring))) == pytest.approx(

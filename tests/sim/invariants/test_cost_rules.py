@@ -1,6 +1,4 @@
-"""Checkers of costs notice bytes that are not counted, datagrams that do not fit, and memory that
-grows.
-"""
+"""Tests for the checkers of traffic counters, datagram sizes and memory."""
 
 from __future__ import annotations
 
@@ -12,11 +10,11 @@ import pytest
 from priomon_sim.invariants.history import ClusterInfo, SentMessage, Snapshot, TableSizes
 from priomon_sim.invariants.rules import BytesCounted, DatagramsFit, MemoryBounded
 
-Make = Callable[..., Snapshot]
+SnapshotFactory = Callable[..., Snapshot]
 
 
-def test_bytes_are_those_of_the_encoding_and_the_headers(
-    cluster: ClusterInfo, moment: Make
+def test_counter_must_equal_encoding_plus_headers(
+    cluster: ClusterInfo, snapshot: SnapshotFactory
 ) -> None:
     checker = BytesCounted(cluster)
     assert (
@@ -24,17 +22,17 @@ def test_bytes_are_those_of_the_encoding_and_the_headers(
         == list(checker.check_message(SentMessage(0, 0, 50, 50)))
         == []
     )
-    assert list(checker.check_snapshot(moment(1, bytes_sent=[146, 0, 0]))) == []
-    (found,) = checker.check_snapshot(moment(1, bytes_sent=[118, 0, 0]))
+    assert list(checker.check_snapshot(snapshot(1, bytes_sent=[146, 0, 0]))) == []
+    (found,) = checker.check_snapshot(snapshot(1, bytes_sent=[118, 0, 0]))
     assert "has sent 146 B and counted 118 B" in found
-    (found,) = checker.check_snapshot(moment(1, bytes_sent=[146, 10, 0]))
+    (found,) = checker.check_snapshot(snapshot(1, bytes_sent=[146, 10, 0]))
     assert cluster.generations.names[1] in found and "has sent 0 B and counted 10 B" in found
 
 
-def test_streams_are_not_weighed(cluster: ClusterInfo, moment: Make) -> None:
+def test_tcp_messages_are_not_checked(cluster: ClusterInfo, snapshot: SnapshotFactory) -> None:
     checker = BytesCounted(cluster)
     assert list(checker.check_message(SentMessage(0, 0, 3000, None))) == []
-    assert list(checker.check_snapshot(moment(1, bytes_sent=[3000, 0, 0]))) == []
+    assert list(checker.check_snapshot(snapshot(1, bytes_sent=[3000, 0, 0]))) == []
     assert list(DatagramsFit(cluster).check_message(SentMessage(0, 0, 3000, None))) == []
 
 
@@ -42,7 +40,7 @@ def test_streams_are_not_weighed(cluster: ClusterInfo, moment: Make) -> None:
     ("size", "encoded", "expected"),
     [(1200, 1200, 0), (40, 41, 1), (1201, 1201, 1), (1200, 1201, 2)],
 )
-def test_datagrams_are_as_long_as_they_claim_and_fit(
+def test_wrong_or_excessive_size_is_reported(
     cluster: ClusterInfo, size: int, encoded: int, expected: int
 ) -> None:
     assert (
@@ -51,35 +49,39 @@ def test_datagrams_are_as_long_as_they_claim_and_fit(
 
 
 @pytest.mark.parametrize(
-    ("kept", "found"),
+    ("sizes", "found"),
     [
         (TableSizes(0, 16, 3, 3), []),
-        (TableSizes(1, 0, 0, 0), ["1 beliefs about strangers"]),
+        (TableSizes(1, 0, 0, 0), ["1 states of unknown nodes"]),
         (TableSizes(0, 17, 0, 0), ["17 claims"]),
         (TableSizes(0, 0, 4, 0), ["4 tombstones"]),
         (TableSizes(0, 0, 0, 4), ["4 refusals"]),
         (
             TableSizes(9, 99, 10, 4),
-            ["9 beliefs about strangers", "99 claims", "10 tombstones", "4 refusals"],
+            ["9 states of unknown nodes", "99 claims", "10 tombstones", "4 refusals"],
         ),
     ],
 )
-def test_memory_goes_with_the_lives_that_are_known(
-    cluster: ClusterInfo, moment: Make, kept: TableSizes, found: list[str]
+def test_tables_are_bounded_by_the_known_nodes(
+    cluster: ClusterInfo, snapshot: SnapshotFactory, sizes: TableSizes, found: list[str]
 ) -> None:
     slot = cluster.generations.slots[0][0]
-    quiet = moment()
-    told = [kept if i == slot else each for i, each in enumerate(quiet.table_sizes)]
-    objections = list(MemoryBounded(cluster).check_snapshot(replace(quiet, table_sizes=told)))
-    assert len(objections) == len(found)
-    assert all(what in objection for what, objection in zip(found, objections, strict=True))
+    healthy = snapshot()
+    all_sizes = [sizes if i == slot else each for i, each in enumerate(healthy.table_sizes)]
+    violations = list(
+        MemoryBounded(cluster).check_snapshot(replace(healthy, table_sizes=all_sizes))
+    )
+    assert len(violations) == len(found)
+    assert all(what in violation for what, violation in zip(found, violations, strict=True))
 
 
-def test_memory_that_nobody_tells_of_is_not_judged(cluster: ClusterInfo, moment: Make) -> None:
+def test_unknown_table_sizes_are_not_checked(
+    cluster: ClusterInfo, snapshot: SnapshotFactory
+) -> None:
     assert (
         list(
             MemoryBounded(cluster).check_snapshot(
-                moment(kept=[None] * len(cluster.generations.origins))
+                snapshot(table_sizes=[None] * len(cluster.generations.origins))
             )
         )
         == []

@@ -1,6 +1,4 @@
-"""Checkers of verdicts notice that the living stay dead, that the dead live on, and that calm does
-not bring agreement.
-"""
+"""Tests for the checkers of false deaths and of convergence."""
 
 from __future__ import annotations
 
@@ -17,192 +15,277 @@ from priomon_sim.invariants.rules import (
     Converges,
     DeathsRefuted,
     NobodyBuriedAlive,
+    SlowIsNotDead,
     convergence_time,
     refutation_time,
 )
 
-Make = Callable[..., Snapshot]
+SnapshotFactory = Callable[..., Snapshot]
 
 
-def objections(checker: Checker, *moments: Snapshot) -> list[str]:
-    return [objection for moment in moments for objection in checker.check_snapshot(moment)]
+def violations(checker: Checker, *snapshots: Snapshot) -> list[str]:
+    return [violation for snapshot in snapshots for violation in checker.check_snapshot(snapshot)]
 
 
 @pytest.fixture
-def firsts(cluster: ClusterInfo) -> list[int]:
-    """The slots of the nodes' first lives."""
+def first_slots(cluster: ClusterInfo) -> list[int]:
+    """Return the slot of each node's first generation."""
     return [slots[0] for slots in cluster.generations.slots]
 
 
 @pytest.fixture
-def refuted(cluster: ClusterInfo) -> float:
-    """Seconds within which the living must have refuted."""
+def refutation_seconds(cluster: ClusterInfo) -> float:
+    """Return the deadline for refuting a false death."""
     return refutation_time(3, cluster.gossip, cluster.detection, cluster.loss) / 1e9
 
 
 @pytest.fixture
-def agreed(cluster: ClusterInfo) -> float:
-    """Seconds of calm within which all must agree."""
+def convergence_seconds(cluster: ClusterInfo) -> float:
+    """Return the deadline for converging after the last fault."""
     return convergence_time(3, cluster.gossip, cluster.detection, cluster.loss) / 1e9
 
 
-def test_the_living_are_not_held_dead_for_long(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], refuted: float
+def test_unrefuted_false_death_is_reported(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    refutation_seconds: float,
 ) -> None:
-    a, b, _ = firsts
+    a, b, _ = first_slots
     dead = {(a, b): State.DEAD}
-    moments = [moment(0), moment(1, held=dead), moment(refuted, held=dead)]
-    assert objections(DeathsRefuted(cluster), *moments) == []
-    (found,) = objections(DeathsRefuted(cluster), *moments, moment(refuted + 2, held=dead))
-    assert f"has held {cluster.name(b)} dead for" in found
+    snapshots = [snapshot(0), snapshot(1, states=dead), snapshot(refutation_seconds, states=dead)]
+    assert violations(DeathsRefuted(cluster), *snapshots) == []
+    (found,) = violations(
+        DeathsRefuted(cluster), *snapshots, snapshot(refutation_seconds + 2, states=dead)
+    )
+    assert f"has considered {cluster.name(b)} dead for" in found
 
 
-def test_a_refutation_begins_the_wait_again(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], refuted: float
+def test_refutation_restarts_the_deadline(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    refutation_seconds: float,
 ) -> None:
-    dead = {(firsts[0], firsts[1]): State.DEAD}
-    moments = [moment(0, held=dead), moment(1), moment(refuted + 2, held=dead)]
-    assert objections(DeathsRefuted(cluster), *moments) == []
+    dead = {(first_slots[0], first_slots[1]): State.DEAD}
+    snapshots = [
+        snapshot(0, states=dead),
+        snapshot(1),
+        snapshot(refutation_seconds + 2, states=dead),
+    ]
+    assert violations(DeathsRefuted(cluster), *snapshots) == []
 
 
-def test_who_cannot_be_reached_need_not_refute(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], refuted: float
+def test_unreachable_node_need_not_refute(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    refutation_seconds: float,
 ) -> None:
-    a, b, _ = firsts
+    a, b, _ = first_slots
     dead = {(a, b): State.DEAD}
-    lately = np.zeros((3, 3), np.int64)
-    lately[0, 1] = lately[1, 0] = round(refuted * 1e9)
-    late = moment(2 * refuted, held=dead, undisturbed=lately)
-    assert objections(DeathsRefuted(cluster), moment(0, held=dead), late) == []
-    down = moment().running.copy()
+    recently = np.zeros((3, 3), np.int64)
+    recently[0, 1] = recently[1, 0] = round(refutation_seconds * 1e9)
+    late = snapshot(2 * refutation_seconds, states=dead, healthy_since=recently)
+    assert violations(DeathsRefuted(cluster), snapshot(0, states=dead), late) == []
+    down = snapshot().running.copy()
     down[b] = False
     assert (
-        objections(
+        violations(
             DeathsRefuted(cluster),
-            moment(0, held=dead),
-            moment(2 * refuted, held=dead, present=down),
+            snapshot(0, states=dead),
+            snapshot(2 * refutation_seconds, states=dead, running=down),
         )
         == []
     )
     assert (
         len(
-            objections(DeathsRefuted(cluster), moment(0, held=dead), moment(2 * refuted, held=dead))
+            violations(
+                DeathsRefuted(cluster),
+                snapshot(0, states=dead),
+                snapshot(2 * refutation_seconds, states=dead),
+            )
         )
         == 1
     )
 
 
-def test_a_goodbye_that_nobody_said(cluster: ClusterInfo, moment: Make, firsts: list[int]) -> None:
-    a, b, _ = firsts
-    (found,) = objections(DeathsRefuted(cluster), moment(1, held={(a, b): State.LEFT}))
-    assert "has not said goodbye" in found
+def test_running_node_marked_as_left_is_reported(
+    cluster: ClusterInfo, snapshot: SnapshotFactory, first_slots: list[int]
+) -> None:
+    a, b, _ = first_slots
+    (found,) = violations(DeathsRefuted(cluster), snapshot(1, states={(a, b): State.LEFT}))
+    assert "has left, but it has not" in found
 
 
 @pytest.mark.parametrize(("lasts", "loss", "count"), [(600, 0.0, 1), (5, 0.0, 0), (600, 0.1, 0)])
-def test_nobody_is_buried_because_another_one_returns(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], lasts: int, loss: float, count: int
+def test_false_death_after_a_long_partition_is_reported(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    lasts: int,
+    loss: float,
+    count: int,
 ) -> None:
     checker = NobodyBuriedAlive(replace(cluster, loss=loss))
-    a, b, _ = firsts
+    a, b, _ = first_slots
 
     def cut(since: float) -> dict[str, object]:
         pairs = np.zeros((3, 3), np.int64)
         pairs[2, :2] = pairs[:2, 2] = round(since * 1e9)
-        return {"undisturbed": pairs}
+        return {"healthy_since": pairs}
 
-    away = [moment(at, calm_since=None, **cut(at)) for at in (10, 10 + lasts)]
-    assert objections(checker, moment(0), *away) == []
-    found = objections(checker, moment(11 + lasts, held={(a, b): State.DEAD}, **cut(10 + lasts)))
-    assert len(found) == count and all("nothing was wrong between them" in each for each in found)
+    away = [snapshot(at, fault_free_since=None, **cut(at)) for at in (10, 10 + lasts)]
+    assert violations(checker, snapshot(0), *away) == []
+    found = violations(
+        checker, snapshot(11 + lasts, states={(a, b): State.DEAD}, **cut(10 + lasts))
+    )
+    assert len(found) == count and all("no fault affected them" in each for each in found)
 
 
 @pytest.mark.parametrize("state", [State.SUSPECT, State.DEAD, State.LEFT])
-def test_the_living_are_held_alive_after_calm(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], agreed: float, state: State
+def test_running_node_must_be_alive_after_the_last_fault(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    convergence_seconds: float,
+    state: State,
 ) -> None:
-    wrong = {(firsts[0], firsts[1]): state}
+    wrong = {(first_slots[0], first_slots[1]): state}
     checker = Converges(cluster)
-    assert objections(checker, moment(0), moment(1, held=wrong)) == []
+    assert violations(checker, snapshot(0), snapshot(1, states=wrong)) == []
     assert checker.converged_at == 0
     checker = Converges(cluster)
-    assert objections(checker, moment(0, held=wrong), moment(agreed, held=wrong)) == []
-    assert checker.convergence_seconds is None
-    (found,) = objections(checker, moment(agreed + 1, held=wrong))
     assert (
-        f"holds {state.name.lower()}, at version 3, {cluster.name(firsts[1])}, which lives" in found
+        violations(checker, snapshot(0, states=wrong), snapshot(convergence_seconds, states=wrong))
+        == []
+    )
+    assert checker.convergence_seconds is None
+    (found,) = violations(checker, snapshot(convergence_seconds + 1, states=wrong))
+    assert (
+        f"{cluster.name(first_slots[1])} {state.name.lower()} at version 3, but it is running"
+        in found
     )
 
 
-def test_all_know_what_was_published_before_calm(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], agreed: float
+def test_updates_from_before_the_last_fault_must_arrive(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    convergence_seconds: float,
 ) -> None:
-    a, b, _ = firsts
-    for wrong in ({"versions": {(a, b): 2}}, {"versions": {(a, b): 0}, "held": {(a, b): UNKNOWN}}):
-        (found,) = objections(Converges(cluster), moment(0, **wrong), moment(agreed + 1, **wrong))
-        assert found.startswith(f"{agreed + 1:.1f} s after the last fault {cluster.name(a)}")
-    # What was published since is still on its way.
-    later = moment(agreed + 1, newest=moment().newest * 2)
-    assert objections(Converges(cluster), moment(0, versions={(a, b): 2}), later) == []
+    a, b, _ = first_slots
+    for wrong in (
+        {"versions": {(a, b): 2}},
+        {"versions": {(a, b): 0}, "states": {(a, b): UNKNOWN}},
+    ):
+        (found,) = violations(
+            Converges(cluster), snapshot(0, **wrong), snapshot(convergence_seconds + 1, **wrong)
+        )
+        assert found.startswith(
+            f"{convergence_seconds + 1:.1f} s after the last fault, {cluster.name(a)}"
+        )
+    # Later updates may still be in flight.
+    later = snapshot(convergence_seconds + 1, newest=snapshot().newest * 2)
+    assert violations(Converges(cluster), snapshot(0, versions={(a, b): 2}), later) == []
 
 
 @pytest.mark.parametrize(
-    ("held", "wrong"),
+    ("state", "wrong"),
     [(State.ALIVE, 1), (State.SUSPECT, 1), (State.DEAD, 0), (State.LEFT, 0), (UNKNOWN, 0)],
 )
-def test_the_dead_are_not_held_alive_after_calm(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], agreed: float, held: int, wrong: int
+def test_dead_node_must_not_be_alive_after_the_last_fault(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    convergence_seconds: float,
+    held: int,
+    wrong: int,
 ) -> None:
-    a, b, c = firsts
-    present = moment().running.copy()
-    present[b] = False
+    a, b, c = first_slots
+    running = snapshot().running.copy()
+    running[b] = False
     states = {(a, b): held, (c, b): State.DEAD}
-    found = objections(
-        Converges(cluster), *(moment(now, present=present, held=states) for now in (0, agreed + 1))
+    found = violations(
+        Converges(cluster),
+        *(snapshot(now, running=running, states=states) for now in (0, convergence_seconds + 1)),
     )
     assert len(found) == wrong
-    assert all("which is dead" in objection for objection in found)
-    unjudged = replace(cluster, detection=DetectionSettings(detector="none"))
+    assert all("but it is dead" in violation for violation in found)
+    without_detector = replace(cluster, detection=DetectionSettings(detector="none"))
     assert (
-        objections(
-            Converges(unjudged),
-            *(moment(now, present=present, held=states) for now in (0, 9 * agreed)),
+        violations(
+            Converges(without_detector),
+            *(
+                snapshot(now, running=running, states=states)
+                for now in (0, 9 * convergence_seconds)
+            ),
         )
         == []
     )
 
 
-def test_nobody_needs_to_know_whom_no_living_path_leads_to(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], agreed: float
+def test_disconnected_nodes_need_not_know_each_other(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    convergence_seconds: float,
 ) -> None:
-    a, b, c = firsts
+    a, b, c = first_slots
     line = replace(cluster, peers=[[1], [0, 2], [1]])
-    apart = {"versions": {(a, c): 0, (c, a): 0}, "held": {(a, c): UNKNOWN, (c, a): UNKNOWN}}
-    assert len(objections(Converges(line), moment(0, **apart), moment(agreed + 1, **apart))) == 1
-    present = moment().running.copy()
-    present[b] = False
-    apart["held"] |= {(a, b): State.DEAD, (c, b): State.DEAD}
+    apart = {"versions": {(a, c): 0, (c, a): 0}, "states": {(a, c): UNKNOWN, (c, a): UNKNOWN}}
     assert (
-        objections(
-            Converges(line), *(moment(now, present=present, **apart) for now in (0, agreed + 1))
+        len(
+            violations(
+                Converges(line), snapshot(0, **apart), snapshot(convergence_seconds + 1, **apart)
+            )
+        )
+        == 1
+    )
+    running = snapshot().running.copy()
+    running[b] = False
+    apart["states"] |= {(a, b): State.DEAD, (c, b): State.DEAD}
+    assert (
+        violations(
+            Converges(line),
+            *(snapshot(now, running=running, **apart) for now in (0, convergence_seconds + 1)),
         )
         == []
     )
 
 
-def test_nobody_is_judged_before_calm(
-    cluster: ClusterInfo, moment: Make, firsts: list[int], agreed: float
+def test_convergence_is_not_checked_during_a_fault(
+    cluster: ClusterInfo,
+    snapshot: SnapshotFactory,
+    first_slots: list[int],
+    convergence_seconds: float,
 ) -> None:
-    wrong = {(firsts[0], firsts[1]): State.DEAD}
+    wrong = {(first_slots[0], first_slots[1]): State.DEAD}
     checker = Converges(cluster)
     assert (
-        objections(checker, *(moment(now, held=wrong, calm_since=None) for now in (0, 2 * agreed)))
+        violations(
+            checker,
+            *(
+                snapshot(now, states=wrong, fault_free_since=None)
+                for now in (0, 2 * convergence_seconds)
+            ),
+        )
         == []
     )
-    calm_since = round(2 * agreed * 1e9)
-    assert objections(checker, moment(2.5 * agreed, held=wrong, calm_since=calm_since)) == []
-    assert objections(checker, moment(2.75 * agreed, calm_since=calm_since)) == []
-    assert checker.convergence_seconds == pytest.approx(0.75 * agreed)
-    assert objections(checker, moment(2.8 * agreed, calm_since=None)) == []
+    fault_free_since = round(2 * convergence_seconds * 1e9)
+    assert (
+        violations(
+            checker,
+            snapshot(2.5 * convergence_seconds, states=wrong, fault_free_since=fault_free_since),
+        )
+        == []
+    )
+    assert (
+        violations(checker, snapshot(2.75 * convergence_seconds, fault_free_since=fault_free_since))
+        == []
+    )
+    assert checker.convergence_seconds == pytest.approx(0.75 * convergence_seconds)
+    assert violations(checker, snapshot(2.8 * convergence_seconds, fault_free_since=None)) == []
     assert checker.convergence_seconds is None
 
 
@@ -219,3 +302,13 @@ def test_more_nodes_and_more_loss_take_longer() -> None:
         > convergence_time(20, gossip, detection, 0.0)
         > 200 * SECOND
     )
+
+
+@pytest.mark.parametrize(("is_only_slow", "count"), [(True, 1), (False, 0)])
+def test_any_false_death_on_slow_lines_is_reported(
+    cluster, snapshot, first_slots, is_only_slow, count
+):
+    checker = SlowIsNotDead(replace(cluster, is_only_slow=is_only_slow))
+    pair = (first_slots[0], first_slots[1])
+    assert violations(checker, snapshot(1, states={pair: State.SUSPECT})) == []
+    assert len(violations(checker, snapshot(2, states={pair: State.DEAD}))) == count

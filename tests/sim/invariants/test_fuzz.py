@@ -1,6 +1,4 @@
-"""The fuzz: its scenarios are sound and repeatable, runs of them are clean, and what fails is found
-again and shrunk.
-"""
+"""Tests that the fuzzer's scenarios are valid and repeatable, and that failures are shrunk."""
 
 from __future__ import annotations
 
@@ -14,7 +12,7 @@ import yaml
 
 from priomon_core.config import SECOND
 from priomon_core.replica import Replica
-from priomon_sim.invariants.check import CheckResult, Violation, check_scenario
+from priomon_sim.invariants.check import CheckResult, Violation, check_scenario, cluster_info
 from priomon_sim.invariants.fuzz import (
     MAX_SHRINK_RUNS,
     WARMUP_SECONDS,
@@ -33,44 +31,46 @@ from priomon_sim.scenario.document import load
 from priomon_sim.scenario.faults import Fault
 
 SEEDS = range(1, 61)
-SMALL = 12  # nodes: seconds for dozens
+SMALL = 12  # nodes; such scenarios run quickly
 
 
 @pytest.fixture(scope="module")
-def drawn() -> dict[int, dict[str, Any]]:
-    """Scenarios by their seed, as plain values."""
+def scenarios() -> dict[int, dict[str, Any]]:
+    """Return the scenario of each seed, as plain values."""
     return {seed: random_scenario(seed) for seed in SEEDS}
 
 
-def test_a_seed_always_gives_the_same_scenario(drawn: dict[int, dict[str, Any]]) -> None:
-    assert random_scenario(7) == drawn[7]
-    assert len({str(data) for data in drawn.values()}) == len(drawn)
+def test_seed_always_gives_the_same_scenario(scenarios: dict[int, dict[str, Any]]) -> None:
+    assert random_scenario(7) == scenarios[7]
+    assert len({str(data) for data in scenarios.values()}) == len(scenarios)
 
 
 def test_scenarios_can_be_written_and_read_again(
-    drawn: dict[int, dict[str, Any]], tmp_path: Path
+    scenarios: dict[int, dict[str, Any]], tmp_path: Path
 ) -> None:
-    for seed, data in drawn.items():
+    for seed, data in scenarios.items():
         path = tmp_path / f"{seed}.yaml"
         path.write_text(yaml.safe_dump(data), "utf-8")
         assert load(path).dump() == parse_scenario(data).dump()
 
 
-def test_faults_of_all_kinds_are_drawn(drawn: dict[int, dict[str, Any]]) -> None:
+def test_all_faults_detectors_and_strategies_are_generated(
+    scenarios: dict[int, dict[str, Any]],
+) -> None:
     kinds = {
         kind.model_fields["kind"].annotation.__args__[0]
-        for kind in every(Fault)
+        for kind in subclasses(Fault)
         if "kind" in kind.model_fields
     }  # type: ignore[union-attr]
     assert len(kinds) == 9
-    assert {fault["kind"] for data in drawn.values() for fault in data["faults"]} == kinds
-    assert {data["detection"]["detector"] for data in drawn.values()} == {
+    assert {fault["kind"] for data in scenarios.values() for fault in data["faults"]} == kinds
+    assert {data["detection"]["detector"] for data in scenarios.values()} == {
         "swim",
         "phi",
         "count",
         "none",
     }
-    assert {data["gossip"]["strategy"] for data in drawn.values()} == {
+    assert {data["gossip"]["strategy"] for data in scenarios.values()} == {
         "scuttlebutt",
         "rumor",
         "tree",
@@ -78,12 +78,14 @@ def test_faults_of_all_kinds_are_drawn(drawn: dict[int, dict[str, Any]]) -> None
     }
 
 
-def every(kind: type[Fault]) -> list[type[Fault]]:
-    return [one for child in kind.__subclasses__() for one in (child, *every(child))]
+def subclasses(kind: type[Fault]) -> list[type[Fault]]:
+    return [one for child in kind.__subclasses__() for one in (child, *subclasses(child))]
 
 
-def test_calm_lasts_until_all_must_agree(drawn: dict[int, dict[str, Any]]) -> None:
-    for data in drawn.values():
+def test_scenario_lasts_until_the_convergence_deadline(
+    scenarios: dict[int, dict[str, Any]],
+) -> None:
+    for data in scenarios.values():
         scenario = parse_scenario(data)
         last = max(
             (fault.at + (getattr(fault, "lasts", None) or 0) for fault in scenario.faults),
@@ -92,8 +94,8 @@ def test_calm_lasts_until_all_must_agree(drawn: dict[int, dict[str, Any]]) -> No
         assert scenario.duration / 1e9 >= last / 1e9 + recovery_seconds(scenario) - 0.01
 
 
-def test_lines_carry_what_the_prototype_sends() -> None:
-    """Else their queues grow for ever, and every probe fails."""
+def test_prototype_gets_lines_that_are_fast_enough() -> None:
+    """It has no congestion control, so on slower lines every probe would fail."""
     data = random_scenario(335)
     assert data["gossip"]["strategy"] == "demon" and "bandwidth" in data["network"]
     driver = build_simulation(parse_scenario(data)).driver
@@ -101,32 +103,33 @@ def test_lines_carry_what_the_prototype_sends() -> None:
     assert driver.links.lost["queue"] == 0
 
 
-@pytest.mark.parametrize("most", [6, pytest.param(len(SEEDS), marks=pytest.mark.verify)])
-def test_seeds_are_clean(drawn: dict[int, dict[str, Any]], most: int) -> None:
-    small = [seed for seed, data in drawn.items() if data["nodes"] <= SMALL]
+@pytest.mark.parametrize("count", [3, pytest.param(len(SEEDS), marks=pytest.mark.verify)])
+def test_seeds_are_clean(scenarios: dict[int, dict[str, Any]], count: int) -> None:
+    small = [seed for seed, data in scenarios.items() if data["nodes"] <= SMALL]
     assert len(small) >= 24
-    for outcome in fuzz(small[:most], 1):
+    for outcome in fuzz(small[:count], 1):
         assert outcome.smallest is None, f"seed {outcome.seed}: {outcome.result}"
         assert outcome.result.converged_after is not None
 
 
 def first_failure(seeds: list[int]) -> tuple[SeedResult, Violation | None]:
-    """The first seed that fails where nodes believe whatever they hear of former lives, and what
-    its shrunk scenario comes to.
+    """Plant a bug that accepts old generations, and fuzz until a seed fails.
+
+    Return that seed's result, and the violation of its shrunk scenario.
     """
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Replica, "_sift", lambda self: None)
+        patch.setattr(Replica, "_drop_obsolete", lambda self: None)
         outcome = next(one for one in map(check_seed, seeds) if one.smallest is not None)
         return outcome, check_scenario(parse_scenario(outcome.smallest[0])).finding
 
 
-def test_what_fails_is_shrunk_and_fails_still(
-    drawn: dict[int, dict[str, Any]], in_plain_python: Callable[..., Any]
+def test_failing_scenario_is_shrunk_and_still_fails(
+    scenarios: dict[int, dict[str, Any]], in_plain_python: Callable[..., Any]
 ) -> None:
     outcome, again = in_plain_python(
-        first_failure, [seed for seed, data in drawn.items() if data["nodes"] <= SMALL]
+        first_failure, [seed for seed, data in scenarios.items() if data["nodes"] <= SMALL]
     )
-    data, (smallest, found) = drawn[outcome.seed], outcome.smallest
+    data, (smallest, found) = scenarios[outcome.seed], outcome.smallest
     assert outcome.result.finding.checker == found.checker == "NoResurrection"
     assert (len(smallest["faults"]), smallest["topology"], smallest["gossip"]) == (
         1,
@@ -147,23 +150,21 @@ def test_what_fails_is_shrunk_and_fails_still(
     ],
 )
 def test_shrinking_ends(
-    drawn: dict[int, dict[str, Any]], monkeypatch: pytest.MonkeyPatch, found: Violation | None
+    scenarios: dict[int, dict[str, Any]], monkeypatch: pytest.MonkeyPatch, found: Violation | None
 ) -> None:
-    """Nothing is smaller where all smaller scenarios are clean or fail otherwise; and where all
-    fail alike there is a smallest one.
-    """
+    """Shrinking keeps the original if no smaller scenario fails the same checker."""
     runs: list[Any] = []
 
-    def examined(scenario: Any) -> CheckResult:
+    def fake_check(scenario: Any) -> CheckResult:
         runs.append(scenario)
         return CheckResult(found, None, 0)
 
-    monkeypatch.setattr("priomon_sim.invariants.fuzz.check_scenario", examined)
-    looked_for = Violation("Converges", 30.0, "somebody is missing")
-    smallest, last = shrink(drawn[7], looked_for)
+    monkeypatch.setattr("priomon_sim.invariants.fuzz.check_scenario", fake_check)
+    original = Violation("Converges", 30.0, "somebody is missing")
+    smallest, last = shrink(scenarios[7], original)
     assert 0 < len(runs) <= MAX_SHRINK_RUNS
-    if found is None or found.checker != looked_for.checker:
-        assert (smallest, last) == (drawn[7], looked_for)
+    if found is None or found.checker != original.checker:
+        assert (smallest, last) == (scenarios[7], original)
         assert len(runs) > 10
     else:
         assert last == found
@@ -184,17 +185,28 @@ def test_shrinking_ends(
         {"duration": "1 parsec"},
     ],
 )
-def test_a_scenario_that_cannot_be_run_is_not_sound(
-    drawn: dict[int, dict[str, Any]], change: dict[str, Any]
+def test_invalid_scenario_is_not_runnable(
+    scenarios: dict[int, dict[str, Any]], change: dict[str, Any]
 ) -> None:
-    assert runnable_scenario(drawn[7]) is not None
-    assert runnable_scenario({**drawn[7], **change}) is None
+    assert runnable_scenario(scenarios[7]) is not None
+    assert runnable_scenario({**scenarios[7], **change}) is None
 
 
-def test_processes_say_the_same_as_one() -> None:
+def test_parallel_results_equal_serial_ones() -> None:
     assert sorted(fuzz([3, 6], 2), key=lambda one: one.seed) == [check_seed(3), check_seed(6)]
 
 
-def test_a_process_that_dies_is_told() -> None:
+def test_dead_worker_is_reported() -> None:
     with pytest.raises(WorkerDiedError, match="fewer --jobs"):
         list(fuzz([1, 2], 2, os._exit))
+
+
+def test_slow_line_scenarios_are_checked_for_false_deaths(scenarios):
+    checked = []
+    for data in scenarios.values():
+        if "period" not in data["gossip"]:  # only slow-line scenarios keep the default
+            simulation = build_simulation(parse_scenario(data))
+            driver = simulation.driver
+            checked.append(cluster_info(simulation.plan, driver.generations, driver.detection))
+    assert len(checked) >= 3
+    assert all(cluster.is_only_slow for cluster in checked)

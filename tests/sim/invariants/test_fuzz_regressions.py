@@ -1,4 +1,4 @@
-"""What the fuzz has found, each as small as it gets."""
+"""Minimal regression tests for the bugs that the fuzzer has found."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from priomon_sim.scenario.timeline import Timeline
 from tests.delays import constant
 
 
-def test_who_hears_of_its_former_life_before_it_speaks_refuses_it(
+def test_restarted_node_rejects_its_old_generation_before_it_publishes(
     scenario: Callable[..., Scenario],
 ) -> None:
     driver = build_simulation(
@@ -42,7 +42,7 @@ def test_who_hears_of_its_former_life_before_it_speaks_refuses_it(
     assert (replica.own, driver.versions[new, new]) == (new, 0)
     everything = row_of(driver.publications.newest.tolist())
     count, others = len(everything), np.count_nonzero(driver.publications.newest) - 1
-    told = Delta(
+    delta = Delta(
         driver.publications.keys[old],
         replica.key,
         0,
@@ -54,13 +54,13 @@ def test_who_hears_of_its_former_life_before_it_speaks_refuses_it(
         0,
         900,
     )
-    replica.learn(told, driver.now)
+    replica.learn(delta, driver.now)
     assert driver.versions[new, old] == 0
     assert np.count_nonzero(driver.versions[new]) == others == 7
 
 
-def test_a_call_from_a_stranger_begins_an_exchange(scenario: Callable[..., Scenario]) -> None:
-    """Both may have restarted while they were apart, and each be nobody's peer but the other's."""
+def test_ping_from_an_unknown_node_starts_an_exchange(scenario: Callable[..., Scenario]) -> None:
+    """Both nodes may have restarted during a partition, and have no other peer."""
     fault = "faults=[{kind: crash, at: 3 s, nodes: node0, back_after: 1 s}]"
     driver = build_simulation(
         scenario("nodes=2", "gossip.strategy=scuttlebutt", "detection.detector=swim", fault)
@@ -80,33 +80,35 @@ def test_a_call_from_a_stranger_begins_an_exchange(scenario: Callable[..., Scena
     assert [type(message) for _, message in node.outbox] == [Call]
 
 
-def test_who_forgets_a_generation_does_not_take_an_older_one_for_new() -> None:
-    """A newcomer is told of the second one together with its departure, and then of the first by
-    somebody who has not heard.
-    """
-    lives = Generations.of([3, 1])
-    ledger = PublicationLog(lives.origins, BUILT_IN, lives.younger)
-    first, second, third = lives.slots[0]
-    assert (ledger.older[first], ledger.older[second], ledger.older[third]) == (-1, first, second)
-    replica = Replica(ledger, Row(4), lives.slots[1][0])
+def test_forgetting_a_generation_does_not_admit_an_older_one() -> None:
+    """A new node may learn that generation 2 has departed, and then receive generation 1."""
+    generations = Generations.of([3, 1])
+    publications = PublicationLog(generations.origins, BUILT_IN, generations.younger)
+    first, second, third = generations.slots[0]
+    assert (publications.older[first], publications.older[second], publications.older[third]) == (
+        -1,
+        first,
+        second,
+    )
+    replica = Replica(publications, Row(4), generations.slots[1][0])
 
-    def hear_of(slot: int) -> bool:
+    def accepts(slot: int) -> bool:
         row = Row(4)
         row[slot] = 2
         replica.learn(Delta(0, replica.key, 0, 4, row, Row(4), 1, 0, 0, 50), 0)
         return bool(replica.versions[slot])
 
-    replica.forget(ledger.keys[second])
-    assert not hear_of(first) and not hear_of(second)
-    replica.admit(ledger.keys[second])
-    assert not hear_of(first) and hear_of(second) and hear_of(third)
+    replica.forget(publications.keys[second])
+    assert not accepts(first) and not accepts(second)
+    replica.admit(publications.keys[second])
+    assert not accepts(first) and accepts(second) and accepts(third)
 
 
 @pytest.mark.parametrize("strategy", ["scuttlebutt", "rumor", "tree", "demon"])
-def test_newcomers_never_hear_of_those_who_are_long_dead(
+def test_new_nodes_never_learn_of_long_dead_ones(
     scenario: Callable[..., Scenario], strategy: str
 ) -> None:
-    """Full datagrams of introductions once left no room to say who of the introduced was dead."""
+    """A datagram full of introductions has no room to say which of them are dead."""
     faults = (
         "faults=[{kind: crash, at: 2 s, nodes: 'node0*'}, {kind: crash, at: 40 s, nodes: "
         "'node1[0-4]', back_after: 1 s}]"
@@ -122,16 +124,16 @@ def test_newcomers_never_hear_of_those_who_are_long_dead(
         for node, name in enumerate(driver.generations.names)
         if name < "node10"
     ]
-    reborn = [slots[1] for slots in driver.generations.slots if len(slots) > 1]
-    assert (len(dead), len(reborn)) == (10, 5)
+    restarted = [slots[1] for slots in driver.generations.slots if len(slots) > 1]
+    assert (len(dead), len(restarted)) == (10, 5)
     for second in range(39, 51):
         driver.clock.run_to(second * SECOND)
-        assert not driver.versions[np.ix_(reborn, dead)].any()
+        assert not driver.versions[np.ix_(restarted, dead)].any()
     assert driver.versions[np.ix_(driver.slots, dead)].any()
-    assert all(driver.versions[np.ix_(reborn, reborn)].all(axis=1))
+    assert all(driver.versions[np.ix_(restarted, restarted)].all(axis=1))
 
 
-def test_who_left_is_tried_for_its_next_life(scenario: Callable[..., Scenario]) -> None:
+def test_node_that_left_is_pinged_in_case_it_restarts(scenario: Callable[..., Scenario]) -> None:
     fault = "faults=[{kind: leave, at: 3 s, nodes: node0}]"
     driver = build_simulation(
         scenario("nodes=3", "duration=60 s", "detection={detector: swim, reconnect: 2 s}", fault)
@@ -145,7 +147,7 @@ def test_who_left_is_tried_for_its_next_life(scenario: Callable[..., Scenario]) 
 
 
 @pytest.mark.parametrize("seed", range(1, 13))
-def test_who_was_cut_off_buries_nobody_among_those_who_started_meanwhile(
+def test_isolated_node_does_not_declare_restarted_nodes_dead(
     scenario: Callable[..., Scenario], seed: int
 ) -> None:
     leave = "{kind: leave, at: 10 s, nodes: 'node[1-3]', back_after: 25 s}"
@@ -173,13 +175,13 @@ def test_who_was_cut_off_buries_nobody_among_those_who_started_meanwhile(
     } <= {"node0"}
 
 
-def test_a_ledger_takes_heartbeats_that_change_nothing() -> None:
-    ledger = PublicationLog(node_identities(2), BUILT_IN)
-    ledger.publish(0, 1, [(0, 7), (3, 9)], SECOND)
-    ledger.publish(0, 2, [], 2 * SECOND)
-    assert ledger.changes(0, 0, 2) == ((0, 7), (3, 9))
-    assert ledger.changes(0, 1, 2) == ()
-    assert ledger.age(0, 2, 5 * SECOND) == 3 * SECOND
+def test_publication_log_accepts_heartbeats_without_changes() -> None:
+    publications = PublicationLog(node_identities(2), BUILT_IN)
+    publications.publish(0, 1, [(0, 7), (3, 9)], SECOND)
+    publications.publish(0, 2, [], 2 * SECOND)
+    assert publications.changes(0, 0, 2) == ((0, 7), (3, 9))
+    assert publications.changes(0, 1, 2) == ()
+    assert publications.age(0, 2, 5 * SECOND) == 3 * SECOND
 
 
 @pytest.mark.parametrize(
@@ -197,7 +199,7 @@ def test_a_ledger_takes_heartbeats_that_change_nothing() -> None:
         ([(0, 5), (0, 7)], [(0, PauseNode(0)), (7, ResumeNode(0))]),
     ],
 )
-def test_pauses_that_meet_are_one(
+def test_overlapping_pauses_are_merged(
     spans: list[tuple[int, int]], expected: list[TimedAction]
 ) -> None:
     faults: list[Fault] = [
@@ -209,8 +211,8 @@ def test_pauses_that_meet_are_one(
     assert [(when // SECOND, action) for when, action in timeline.actions] == expected
 
 
-class Attentive(Tree):
-    """Notes how many messages wait to be sent whenever it hears something."""
+class RecordingTree(Tree):
+    """A tree that records the length of its outbox whenever a message arrives."""
 
     unsent: ClassVar[list[int]] = []
 
@@ -219,43 +221,43 @@ class Attentive(Tree):
         super().receive(message, source, now)
 
 
-def test_who_stood_still_sends_each_answer_before_it_hears_more(
+def test_resumed_node_sends_each_answer_before_the_next_message(
     scenario: Callable[..., Scenario],
 ) -> None:
-    """What an answer names by order would else mean others by the time it is encoded."""
+    """Otherwise the ranks in an answer could refer to other origins when it is encoded."""
     driver = build_simulation(
-        scenario(f"gossip.strategy={__name__}:Attentive", "detection.detector=swim")
+        scenario(f"gossip.strategy={__name__}:RecordingTree", "detection.detector=swim")
     ).driver
     driver.clock.run_to(3 * SECOND)
     driver.pause(0)
     driver.clock.run_to(6 * SECOND)
     sent = driver.traffic.datagrams_sent[0]
-    Attentive.unsent.clear()
+    RecordingTree.unsent.clear()
     driver.resume(0)
-    assert len(Attentive.unsent) > 5 and driver.traffic.datagrams_sent[0] > sent
-    assert not any(Attentive.unsent)
+    assert len(RecordingTree.unsent) > 5 and driver.traffic.datagrams_sent[0] > sent
+    assert not any(RecordingTree.unsent)
 
 
-def test_demon_takes_the_record_of_a_life_not_of_the_place_with_that_number(
+def test_demon_indexes_records_by_slot(
     scenario: Callable[..., Scenario],
 ) -> None:
-    """With several lives per node the slots of origins are not the numbers of nodes."""
+    """After a restart, slots and node numbers differ."""
     fault = "faults=[{kind: crash, at: 2 s, nodes: 4, back_after: 1 s}]"
-    world = build_simulation(scenario("gossip.strategy=demon", "duration=8 s", fault))
-    driver = world.driver
+    simulation = build_simulation(scenario("gossip.strategy=demon", "duration=8 s", fault))
+    driver = simulation.driver
     driver.clock.run_to(8 * SECOND)
     assert len(driver.generations.origins) == 12
     assert (driver.versions <= np.array(driver.publications.newest)).all()
     assert (driver.versions[np.ix_(driver.slots, driver.slots)] > 0).all()
 
 
-def test_what_was_told_of_a_former_life_is_not_told_again(
+def test_replaced_generation_is_not_retransmitted(
     scenario: Callable[..., Scenario],
 ) -> None:
-    """Its version is 0 from then on, and there are no values of that."""
+    """Its version is reset to 0, for which there are no values."""
     fault = "faults=[{kind: crash, at: 6 s, nodes: node0, back_after: 1 s}]"
     driver = build_simulation(scenario("gossip.strategy=tree", "duration=12 s", fault)).driver
-    former, _ = driver.generations.slots[driver.generations.names.index("node0")]
+    old_slot, _ = driver.generations.slots[driver.generations.names.index("node0")]
     driver.clock.run_to(6 * SECOND)
     flow = Flow(driver.nodes[-1].replica, driver.settings)
     children, count = flow.start_child_log(), len(driver.nodes)
@@ -269,5 +271,5 @@ def test_what_was_told_of_a_former_life_is_not_told_again(
         for part in flow.retransmission(children, 0, 0, flow.number, keyed=False)
         for slot, *_ in part
     ]
-    assert driver.versions[driver.slots[-1], former] == 0
-    assert former not in listed and len(listed) == count - 1
+    assert driver.versions[driver.slots[-1], old_slot] == 0
+    assert old_slot not in listed and len(listed) == count - 1

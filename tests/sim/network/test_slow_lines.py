@@ -1,6 +1,4 @@
-"""Whole clusters on slow lines: nobody is declared dead, the queues empty, and critical updates go
-first.
-"""
+"""Tests that clusters on slow lines declare no node dead, and send critical updates first."""
 
 from __future__ import annotations
 
@@ -61,7 +59,7 @@ def test_slow_nodes_become_leaves_and_are_known_to_be_slow():
     assert len(informed) >= 38
 
 
-def test_random_loss_limits_nobody():
+def test_random_loss_sets_no_rate_limit():
     driver = cluster(
         nodes=30,
         network={"latency": {"kind": "uniform", "low": "10 ms", "high": "100 ms"}, "loss": "20 %"},
