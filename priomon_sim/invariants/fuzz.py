@@ -243,7 +243,7 @@ def _slow_line_scenario(seed: int) -> ScenarioData:
             "lasts": _duration(SLOW_LINE_SECONDS),
             "nodes": slow_nodes,
         }
-        faults.append({**fault, "conditions": line})
+        faults.append({**fault, "conditions": network | line})
     if random.random() < 0.5:
         at = _duration(WARMUP_SECONDS + random.random() * SLOW_LINE_SECONDS)
         faults.append({"kind": "crash", "at": at, "nodes": "1"})
