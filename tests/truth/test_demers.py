@@ -43,7 +43,7 @@ class Pushing(Rumor):
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Push the hot updates and nothing else."""
         self._begin_cycle()
-        self._spread(Priority.LOW, peers, now)
+        self._push_periodic(Priority.LOW, peers, now)
 
     def _begin_cycle(self) -> None:
         self.state = Row(len(self.replica.versions))
@@ -52,9 +52,9 @@ class Pushing(Rumor):
     def _state(self) -> Row:
         return self.state
 
-    def _push(self, worst: Priority, peers: Sequence[Peer], now: int) -> None:
+    def _push(self, lowest: Priority, peers: Sequence[Peer], now: int) -> None:
         before = len(self.outbox)
-        super()._push(worst, peers, now)
+        super()._push(lowest, peers, now)
         self.entries += sum(
             message.entries.count
             for _, message in self.outbox[before:]
@@ -77,13 +77,13 @@ class Pulling(Pushing):
     def round(self, peers: Sequence[Peer], now: int) -> None:
         """Apply the feedback of the last cycle, and ask each peer."""
         for number, reply in self._merged():
-            self._awaiting[number] = reply[0]
-            super()._judge(reply[1])
-        self._awaiting.clear()
+            self._pending_pushes[number] = reply[0]
+            super()._receive_feedback(reply[1])
+        self._pending_pushes.clear()
         self.heard = []
         self._begin_cycle()
         self.since, self.asked = self._flow.number, 0
-        self.hot = self._flow.pending(self._flow.children, Priority.LOW, now, keyed=True)
+        self.hot = self._flow.pending(self._hot_log, Priority.LOW, now, keyed=True)
         self.before: Row | None = None
         self.deadline = now + self._interval
         self.outbox += [(peer, Summary(self.replica.key, None)) for peer in peers]
@@ -93,7 +93,7 @@ class Pulling(Pushing):
         if isinstance(message, Feedback):
             self.heard.append(message)
         elif isinstance(message, Push):
-            self._take(message, source, now)
+            self._receive_push(message, source, now)
         else:
             self._answer_pull(source)
 
@@ -104,15 +104,15 @@ class Pulling(Pushing):
             if self.before is None:
                 self.before = Row(push.entries.count)
                 reset_counters(push.entries, self._counters, self.before)
-            self._awaiting[push.number] = push, self.before
+            self._pending_pushes[push.number] = push, self.before
             self.entries += push.entries.count
             self.outbox.append((peer, push))
 
     def _merged(self) -> list[tuple[int, tuple[tuple[Push, Row], Feedback]]]:
         """Merge the cycle's feedback. An update is unneeded only if no node needed it."""
-        if not self._awaiting:
+        if not self._pending_pushes:
             return []
-        number, (push, before) = next(iter(self._awaiting.items()))
+        number, (push, before) = next(iter(self._pending_pushes.items()))
         unneeded = np.full(push.entries.count, len(self.heard) == self.asked, np.int32)
         for feedback in self.heard:
             unneeded &= list(feedback.marks)

@@ -192,7 +192,7 @@ class CountingSwim(Swim):
 
     failed = 0
 
-    def _judge(self, key: int, probe: Probe, now: int) -> None:
+    def _fail(self, key: int, probe: Probe, now: int) -> None:
         self.failed += 1
 
 
@@ -205,7 +205,7 @@ class PublishedSwim(CountingSwim):
         self.count = settings.indirect_probes
         self.asked: set[int] = set()  # nodes that others were asked about
 
-    def _repeat(self, key: int, probe: Probe, now: int) -> None:
+    def _retry(self, key: int, probe: Probe, now: int) -> None:
         if now < probe.ask_at:
             probe.ping_at = probe.ask_at
             return
@@ -221,9 +221,9 @@ class PublishedSwim(CountingSwim):
             self.asked.discard(key)
             super().heard(key, now)
 
-    def _judge(self, key: int, probe: Probe, now: int) -> None:
+    def _fail(self, key: int, probe: Probe, now: int) -> None:
         self.asked.discard(key)
-        super()._judge(key, probe, now)
+        super()._fail(key, probe, now)
 
 
 def failed_probes(

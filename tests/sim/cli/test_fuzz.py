@@ -34,9 +34,9 @@ CRASH = (
 def test_check_passes_a_correct_run(small: Path) -> None:
     result = invoke("check", str(small), *CRASH)
     assert result.exit_code == 0
-    assert f"{small}: ok: " in result.output and "s of calm" in result.output
+    assert f"{small}: ok: " in result.output and "s after the last fault" in result.output
     short = invoke("check", str(small), "--set", "faults=[{kind: partition, at: 1 s, nodes: 50%}]")
-    assert short.exit_code == 0 and "it did not converge before its end" in short.output
+    assert short.exit_code == 0 and "the run ended before it converged" in short.output
     document = json.loads(invoke("check", str(small), "--json").output)
     assert document["finding"] is None and document["messages"] > 0
 

@@ -191,7 +191,7 @@ def test_updates_from_before_the_last_fault_must_arrive(
 
 
 @pytest.mark.parametrize(
-    ("state", "wrong"),
+    ("verdict", "wrong"),
     [(State.ALIVE, 1), (State.SUSPECT, 1), (State.DEAD, 0), (State.LEFT, 0), (UNKNOWN, 0)],
 )
 def test_dead_node_must_not_be_alive_after_the_last_fault(
@@ -199,13 +199,13 @@ def test_dead_node_must_not_be_alive_after_the_last_fault(
     snapshot: SnapshotFactory,
     first_slots: list[int],
     convergence_seconds: float,
-    held: int,
+    verdict: int,
     wrong: int,
 ) -> None:
     a, b, c = first_slots
     running = snapshot().running.copy()
     running[b] = False
-    states = {(a, b): held, (c, b): State.DEAD}
+    states = {(a, b): verdict, (c, b): State.DEAD}
     found = violations(
         Converges(cluster),
         *(snapshot(now, running=running, states=states) for now in (0, convergence_seconds + 1)),
