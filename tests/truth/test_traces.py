@@ -18,8 +18,8 @@ gossip: {fanout: 2}
 topology: {kind: random-regular, degree: 6}
 network:
   latency: {kind: lognormal, median: 40 ms, sigma: 0.7}
-  loss: 20 %
-  duplicate: 5 %
+  loss: 20%
+  duplicate: 5%
 workload: {kind: synthetic}
 """
 HASH = """
