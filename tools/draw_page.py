@@ -2,7 +2,7 @@
 
     PYTHONPATH=. python tools/draw_page.py
 
-This needs Chromium. The picture in the repository was made with Inter as the system font.
+This needs Chromium. The picture uses the system font.
 """
 
 from __future__ import annotations

@@ -104,7 +104,7 @@ def names(client: Client) -> list[str]:
         "traefik",
     ],
 )
-def test_the_page_works_through_a_proxy(
+def test_page_works_through_a_proxy(
     visitor: Visitor, start: Start, tmp_path: Path, proxy: Proxy, block: str, path: str, scheme: str
 ) -> None:
     port, http, gossip = free_port(), free_port(), free_port()
