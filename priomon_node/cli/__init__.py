@@ -37,6 +37,7 @@ SECTIONS: dict[str, Section] = {
     },
     "Maintain": {
         "doctor": "priomon_node.cli.doctor:doctor",
+        "inspect": "priomon_node.cli.inspect:inspect",
         "status": "priomon_node.cli.status:status",
         "keys": "priomon_node.cli.keys:keys",
         "keygen": "priomon_node.cli.keys:keygen",

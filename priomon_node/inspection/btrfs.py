@@ -1,0 +1,95 @@
+"""Checks mounted btrfs file systems for missing devices and new errors, from sysfs.
+
+`btrfs device stats --check` is no substitute: it succeeds when half of a mirror is missing. The
+error counters survive reboots and repairs, so only their growth indicates a problem.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from priomon_core.formatting import format_duration
+from priomon_node.inspection.host import Host, list_directory, read_optional
+from priomon_node.inspection.items import Reading, Report, State, Verdict, format_count, make_item
+
+KIND = "btrfs"
+ERROR_WARNING_SECONDS = 24 * 3600.0
+
+
+class Device(NamedTuple):
+    """A device of a file system. A field is None if the kernel does not report it."""
+
+    is_missing: bool | None
+    errors: int | None
+
+
+class ErrorHistory(NamedTuple):
+    """Error counts by device ID, and the Unix time at which one was last seen to grow."""
+
+    counts: dict[str, int]
+    grew_at: float | None = None
+
+
+def parse_device(missing: str, error_stats: str) -> Device:
+    """Parse the files `missing` and `error_stats` of a device."""
+    counters = re.findall(r"^\w+_errs (\d+)$", error_stats, re.MULTILINE)
+    return Device(
+        is_missing={"0": False, "1": True}.get(missing),
+        errors=sum(map(int, counters)) if counters else None,
+    )
+
+
+def track_errors(
+    previous: ErrorHistory | None, devices: Mapping[str, Device], now: float
+) -> ErrorHistory:
+    """Return the updated history. The first reading is only a baseline."""
+    counts = {key: device.errors for key, device in devices.items() if device.errors is not None}
+    if previous is None:
+        return ErrorHistory(counts)
+    if any(count > previous.counts.get(key, count) for key, count in counts.items()):
+        return ErrorHistory(counts, now)
+    return ErrorHistory(counts, previous.grew_at if any(counts.values()) else None)
+
+
+def judge_filesystem(devices: Mapping[str, Device], history: ErrorHistory, now: float) -> Verdict:
+    """Return the health of a file system."""
+    total = format_count(len(devices), "device")
+    missing = sum(bool(device.is_missing) for device in devices.values())
+    if missing:
+        return State.WARNING, f"is degraded: {len(devices) - missing} of {total}"
+    errors = sum(history.counts.values())
+    if history.grew_at is not None and now - history.grew_at < ERROR_WARNING_SECONDS:
+        age = format_duration(now - history.grew_at)
+        return State.WARNING, f"has new device errors: {errors:,} in total, last noticed {age} ago"
+    if not devices or any(None in device for device in devices.values()):
+        return State.UNKNOWN, "does not report its error counters, which requires Linux 5.14"
+    if errors:
+        return State.OK, f"has {total} and {format_count(errors, 'earlier error')}"
+    return State.OK, f"has {total} and no errors"
+
+
+def collect(host: Host, previous: Reading) -> Report:
+    """Check all mounted file systems. Each is named by its label if that is unique, or its UUID."""
+    report = Report([], {})
+    now = host.unix_time()
+    labels = {
+        directory: read_optional(directory / "label")
+        for directory in list_directory(host.root / "sys/fs/btrfs")
+        if directory.name not in ("features", "debug")
+    }
+    for directory, label in labels.items():
+        uuid = directory.name
+        devices = {
+            device.name: parse_device(
+                read_optional(device / "missing"), read_optional(device / "error_stats")
+            )
+            for device in list_directory(directory / "devinfo")
+        }
+        saved = ErrorHistory(*previous[uuid]) if uuid in previous else None
+        history = track_errors(saved, devices, now)
+        name = label if label and [*labels.values()].count(label) == 1 else uuid
+        report.items.append(make_item(KIND, name, judge_filesystem(devices, history, now)))
+        report.reading[uuid] = history
+    return report

@@ -1,0 +1,57 @@
+"""The results that collectors return."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Any, NamedTuple
+
+Reading = dict[str, Any]
+"""The counters that a collector needs in its next run. They must be serializable as JSON."""
+
+
+class State(StrEnum):
+    """The health of an item, from worst to best. An item that cannot be read is never `OK`."""
+
+    FAILING = "failing"
+    WARNING = "warning"
+    UNKNOWN = "unknown"
+    OK = "ok"
+
+
+Verdict = tuple[State, str]
+"""A state, and its reason as a sentence without the subject, such as "is degraded"."""
+
+
+class Item(NamedTuple):
+    """The health of one container, unit, array, pool, file system or disk.
+
+    `name` and `reason` contain untrusted text, which must be escaped for display.
+    """
+
+    kind: str
+    name: str
+    state: State
+    reason: str
+
+
+class Report(NamedTuple):
+    """A collector's items, and the reading to pass to its next run."""
+
+    items: list[Item]
+    reading: Reading
+
+
+def make_item(kind: str, name: str, verdict: Verdict) -> Item:
+    """Return an item whose reason is a complete sentence that starts with its name."""
+    state, predicate = verdict
+    return Item(kind, name, state, f"{name} {predicate.rstrip('.')}.")
+
+
+def unreadable(cause: object) -> Verdict:
+    """Return the verdict for an item or a source that cannot be read."""
+    return State.UNKNOWN, f"cannot be read: {cause}"
+
+
+def format_count(count: int, noun: str) -> str:
+    """Format a count with a regular noun: 1 error, 1,975 errors."""
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"

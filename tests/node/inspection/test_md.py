@@ -1,0 +1,40 @@
+"""md RAID arrays."""
+
+import pytest
+
+MIRROR = "active raid1 sdb[1] sda[0]"
+
+
+@pytest.mark.parametrize(
+    ("heading", "details", "expected", "reason"),
+    [
+        (MIRROR, "[2/2] [UU]", "ok", "md0 is active: 2 of 2 disks."),
+        (MIRROR, "[2/2] [UU]\n  [>..]  check =  1.5% (1/64)", "ok", "check at 1.5%"),
+        (MIRROR, "[2/2] [UU]\n  \tresync=DELAYED", "ok", "is active"),
+        (MIRROR, "[2/2] [UU]\n  [>..]  resync = 20.0% (1/5)", "warning", "resync at 20.0%"),
+        (MIRROR, "[2/1] [U_]\n  [>..]  recovery = 25.0% (1/4)", "warning", "recovery at 25.0%"),
+        ("active raid1 sda[0]", "[2/1] [U_]", "warning", "md0 is degraded: 1 of 2 disks."),
+        (f"{MIRROR} sdc[2](W)(F)", "[2/2] [UU]", "warning", "sdc failed"),
+        ("active raid6 sda[0] sdb[1]", "[4/2] [UU__]", "warning", "2 of 4"),
+        ("active raid5 sda[0] sdb[1]", "[4/2] [UU__]", "failing", "2 of 4"),
+        ("active (read-only) raid0 sda[0] sdb[1]", "64k chunks", "ok", "without redundancy"),
+        ("active raid0 sda[0] sdb[1](F)", "64k chunks", "failing", "lost sdb"),
+        ("broken raid0 sda[0]", "64k chunks", "failing", "is broken"),
+        ("inactive sda[0](S)", "super 1.2", "failing", "is inactive"),
+        ("inactive sda[0](S)", "super external:imsm", "ok", "container"),
+        (MIRROR, "", "unknown", "does not report"),
+    ],
+)
+def test_array_verdict(host, heading, details, expected, reason):
+    neighbour = "md1 : active raid1 sdx[0] sdy[1]\n  64 blocks [2/2] [UU]\n"
+    array = f"md0 : {heading}\n  64 blocks {details}\n"
+    host.write("proc/mdstat", f"Personalities : [raid1]\n{array}  \n{neighbour}")
+    items = host.inspect()
+    assert items["md0"][0] == expected
+    assert reason in items["md0"][1]
+    assert items["md1"][0] == "ok"
+
+
+def test_unreadable_mdstat_is_unknown(host):
+    (host.root / "proc/mdstat").mkdir(parents=True)
+    assert host.inspect()["md RAID"][0] == "unknown"

@@ -1,0 +1,153 @@
+"""SMART verdicts, and the rules that let disks sleep."""
+
+import json
+
+import pytest
+
+from priomon_node.inspection.host import Output
+from priomon_node.inspection.smart_data import judge_disk
+
+DAY = 86400
+GUARDED = "smartctl -n standby,3,5 --json --all -d sat /dev/sda"
+
+
+def smart(status=0, passed=True, **sections):
+    health = {} if passed is None else {"smart_status": {"passed": passed}}
+    return {"smartctl": {"exit_status": status}} | health | sections
+
+
+def ata(number, name, raw, when_failed="", **options):
+    attribute = {"id": number, "name": name, "raw": {"string": str(raw)}}
+    table = [attribute | {"when_failed": when_failed}]
+    return smart(ata_smart_attributes={"table": table}, **options)
+
+
+def nvme(**log):
+    return smart(nvme_smart_health_information_log=log)
+
+
+@pytest.mark.parametrize(
+    ("data", "expected", "reason"),
+    [
+        (smart(4 | 32 | 64), "ok", "passes"),
+        (smart(2), "unknown", "status 2"),
+        (smart(passed=None), "unknown", "no SMART health status"),
+        (smart(passed=False), "failing", "is failing"),
+        (smart(128), "warning", "self-test"),
+        (ata(10, "Spin_Retry_Count", 9, "now", status=16), "failing", "Spin_Retry_Count"),
+        (ata(190, "Airflow_Temperature_Cel", 40, "past"), "ok", "passes"),
+        (ata(5, "Reallocated_Sector_Ct", "99 (2000 0)"), "ok", "99 reallocated sectors"),
+        (ata(5, "Reallocated_Sector_Ct", 100), "warning", "100 reallocated sectors"),
+        (ata(187, "Reported_Uncorrect", 1), "warning", "1 uncorrected error"),
+        (ata(187, "Vendor_Specific", 7), "ok", "passes"),
+        (ata(188, "Command_Timeout", 500), "ok", "passes"),
+        (ata(199, "UDMA_CRC_Error_Count", 500), "ok", "passes"),
+        (nvme(num_err_log_entries=900, percentage_used=89), "ok", "passes"),
+        (nvme(percentage_used=90), "warning", "90%"),
+        (nvme(media_errors=2), "warning", "2 media errors"),
+        (nvme(critical_warning=8), "failing", "read-only"),
+        (smart(scsi_grown_defect_list=100), "warning", "100 reallocated"),
+        (smart(scsi_error_counter_log={"read": {"total_uncorrected_errors": 3}}), "warning", "3"),
+    ],
+)
+def test_disk_verdict(data, expected, reason):
+    state, text = judge_disk(data, {}, 0)
+    assert state == expected
+    assert reason in text
+
+
+def add_disk(host, vendor="ATA", rotational=1, bus="ata1"):
+    directory = f"sys/devices/{bus}/sda"
+    host.write(f"{directory}/device/vendor", vendor)
+    host.write(f"{directory}/device/wwid", "naa.1")
+    host.write(f"{directory}/queue/rotational", str(rotational))
+    (host.root / "sys/block").mkdir()
+    (host.root / "sys/block/sda").symlink_to(host.root / directory)
+    respond(host, smart())
+
+
+def respond(host, *responses):
+    """Make smartctl print the responses in order, and then repeat the last one."""
+    remaining = list(responses)
+
+    def smartctl(*arguments):
+        data = remaining.pop(0) if len(remaining) > 1 else remaining[0]
+        return Output(data["smartctl"]["exit_status"], json.dumps(data))
+
+    host.programs["smartctl"] = smartctl
+
+
+def write_sectors(host, count):
+    host.write("proc/diskstats", f"8 0 sda 1 0 0 0 1 0 {count} 0 0 0 0\n")
+
+
+def test_growth_is_a_warning_only_after_it_has_lasted_a_day(host):
+    add_disk(host, rotational=0)
+    steps = [(2, 0, "ok"), (3, DAY, "ok"), (2, DAY, "ok"), (3, DAY, "ok"), (4, DAY - 1, "ok")]
+    for pending, delay, expected in steps:
+        respond(host, ata(197, "Current_Pending_Sector", pending))
+        assert host.inspect(after=delay)["sda"][0] == expected
+    assert host.inspect(after=1)["sda"] == ("warning", "sda has 4 pending sectors (up from 2).")
+
+
+def test_idle_sata_disk_keeps_its_verdict_and_is_tried_daily(host):
+    add_disk(host)
+    respond(host, smart(8, passed=False), smart(3))
+    assert (host.inspect()["sda"][0], host.commands) == ("failing", [GUARDED])
+    reason = "sda reports that it is failing (checked 2 h ago; now idle)."
+    assert (host.inspect(after=7200)["sda"], host.commands) == (("failing", reason), [])
+    assert (host.inspect(after=DAY)["sda"][0], host.commands) == ("failing", [GUARDED])
+
+
+def test_replacement_disk_does_not_inherit_a_verdict(host):
+    add_disk(host)
+    respond(host, smart(), smart(3))
+    assert host.inspect()["sda"][0] == "ok"
+    host.write("sys/block/sda/device/wwid", "naa.2")
+    assert host.inspect()["sda"][0] == "unknown"
+
+
+def test_usb_disk_is_queried_only_right_after_io(host):
+    add_disk(host, bus="usb1")
+    for sectors, delay in [(8, 0), (8, 60), (16, 3600)]:
+        write_sectors(host, sectors)
+        assert (host.inspect(after=delay)["sda"][0], host.commands) == ("unknown", [])
+    write_sectors(host, 24)
+    assert host.inspect(after=60)["sda"][0] == "ok"
+
+
+def test_runtime_suspended_disk_is_not_queried(host):
+    add_disk(host)
+    host.write("sys/block/sda/device/power/runtime_status", "suspended")
+    assert (host.inspect()["sda"][0], host.commands) == ("unknown", [])
+
+
+def test_disk_without_a_power_mode_is_queried_only_after_io(host):
+    add_disk(host)
+    respond(host, smart(5), smart(5), smart())
+    assert (host.inspect()["sda"][0], host.commands) == ("unknown", [GUARDED])
+    write_sectors(host, 8)
+    assert host.inspect(after=60)["sda"][0] == "ok"
+    assert host.commands == [GUARDED, "smartctl --json --all -d sat /dev/sda"]
+
+
+def test_old_smartctl_gets_the_short_standby_option(host):
+    add_disk(host)
+    respond(host, smart(1), smart())
+    assert host.inspect()["sda"][0] == "ok"
+    assert host.commands[1].startswith("smartctl -n standby,3 --json")
+
+
+def test_virtual_disk_is_skipped(host):
+    add_disk(host, vendor="QEMU")
+    assert host.inspect() == {}
+
+
+def test_nvme_disk_is_unknown_until_smartctl_is_installed(host):
+    host.write("sys/class/nvme/nvme0/model", "Example SSD")
+    state, reason = host.inspect()["nvme0"]
+    assert state == "unknown"
+    assert "install smartmontools" in reason
+    respond(host, nvme())
+    assert host.inspect()["nvme0"][0] == "ok"
+    assert host.commands == ["smartctl --json --all -d nvme /dev/nvme0"]

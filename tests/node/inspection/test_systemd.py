@@ -1,0 +1,70 @@
+"""Failed and restarting systemd units."""
+
+import pytest
+
+from priomon_node.inspection.host import Output
+
+
+def serve(host, name="app.service", active="active", sub="running", uptime=9000, **properties):
+    started = int((host.monotonic_time() - uptime) * 1e6)
+    unit = {"Id": name, "ActiveState": active, "SubState": sub, "Result": "success"}
+    unit |= {"InactiveExitTimestampMonotonic": started} | properties
+
+    def systemctl(command, *arguments):
+        if command == "list-units":
+            others = "-.mount loaded active mounted /\ncron.service loaded active running Cron\n"
+            return Output(0, f"{others}* {name} loaded {active} {sub} An example\n")
+        assert arguments[-3:] == ("--", "cron.service", name)
+        cron = "Id=cron.service\nActiveState=active\nSubState=running\n\n"
+        return Output(0, cron + "".join(f"{key}={value}\n" for key, value in unit.items()))
+
+    host.write("run/systemd/system/marker")
+    host.programs["systemctl"] = systemctl
+
+
+def test_failed_service_reports_its_exit_status(host):
+    serve(host, active="failed", sub="failed", Result="exit-code", ExecMainStatus=3)
+    assert host.inspect() == {
+        "app.service": ("failing", "app.service has failed: it exited with status 3."),
+        "cron.service": ("ok", "cron.service is active."),
+    }
+
+
+def test_failed_mount_is_reported(host):
+    serve(host, "srv.mount", "failed", "failed", Result="timeout")
+    assert host.inspect()["srv.mount"] == ("failing", "srv.mount has failed: it timed out.")
+
+
+@pytest.mark.parametrize(("result", "expected"), [("signal", "warning"), ("success", "ok")])
+def test_pending_restart_is_a_warning_only_after_a_crash(host, result, expected):
+    serve(host, active="activating", sub="auto-restart", Result=result)
+    assert host.inspect()["app.service"][0] == expected
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"), [("app.service", "failing"), ("getty@tty1.service", "ok")]
+)
+def test_slow_restart_loop_fails_except_for_login_prompts(host, name, expected):
+    serve(host, name, uptime=100, NRestarts=7)
+    assert host.inspect()[name][0] == "ok"
+    host.now += 300
+    serve(host, name, uptime=100, NRestarts=8)
+    assert host.inspect()[name][0] == expected
+
+
+def test_unreachable_bus_is_unknown(host):
+    serve(host)
+    host.programs["systemctl"] = lambda *_: Output(1, "", "Failed to connect to bus\nMore\n")
+    reason = "systemd cannot be read: Failed to connect to bus."
+    assert host.inspect() == {"systemd": ("unknown", reason)}
+
+
+def test_rare_crash_seen_during_the_restart_delay_is_not_a_loop(host):
+    serve(host, NRestarts=7)
+    host.inspect()
+    serve(host, active="activating", sub="auto-restart", uptime=1, NRestarts=7, Result="signal")
+    host.inspect()
+    host.now += 10
+    serve(host, uptime=1, NRestarts=8)
+    assert host.inspect()["app.service"][0] == "warning"
+    assert host.inspect(after=60)["app.service"][0] == "ok"

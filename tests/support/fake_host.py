@@ -1,0 +1,61 @@
+"""A machine for the health collectors, with files in a directory and scripted commands."""
+
+from pathlib import Path
+
+from priomon_node.inspection.host import Host
+from priomon_node.inspection.runner import READINGS, inspect_host
+
+BOOTED = 1_800_000_000.0
+
+
+class FakeHost(Host):
+    """A host with virtual time.
+
+    `programs` maps names to functions of the arguments, and `responses` maps the name of a socket
+    file and a request target to parsed JSON or an exception.
+    """
+
+    def __init__(self, root):
+        super().__init__({}, root)
+        self.now = BOOTED + 30 * 86400
+        self.programs = {}
+        self.responses = {}
+        self.commands = []
+        self._readings = {}
+
+    def write(self, path, text=""):
+        file = self.root / path
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text, "utf-8")
+
+    def inspect(self, after=0):
+        """Advance the clock, run all collectors, and return states and reasons by item name."""
+        self.now += after
+        self.commands.clear()
+        items, readings = inspect_host(self, self._readings)
+        self._readings = READINGS.read(READINGS.write({"readings": readings}).encode())
+        return {item.name: (item.state, item.reason) for item in items}
+
+    def unix_time(self):
+        return self.now
+
+    def monotonic_time(self):
+        return self.now - BOOTED
+
+    def sleep(self, seconds):
+        self.now += seconds
+
+    def find_program(self, name):
+        return Path("/usr/bin", name) if name in self.programs else None
+
+    def run(self, name, *arguments):
+        if name not in self.programs:
+            return super().run(name, *arguments)  # raises "not installed"
+        self.commands.append(" ".join([name, *arguments]))
+        return self.programs[name](*arguments)
+
+    def get_json(self, socket_path, target):
+        response = self.responses[socket_path.name, target]
+        if isinstance(response, Exception):
+            raise response
+        return response
