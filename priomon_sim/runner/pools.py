@@ -15,7 +15,7 @@ from multiprocessing import get_all_start_methods, get_context
 from multiprocessing.connection import Connection
 from multiprocessing.process import BaseProcess
 from queue import SimpleQueue
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Generic, TypeVar
 
 from priomon_core.errors import PriomonError
 
@@ -91,9 +91,9 @@ class WorkerPool(Pool[T, R]):
         )
 
 
-def _start_method() -> Literal["forkserver", "spawn"]:
-    """Return the fastest safe way to start workers. Windows cannot fork."""
-    return "forkserver" if "forkserver" in get_all_start_methods() else "spawn"
+def _has_fork_server() -> bool:
+    """Return whether workers can be forked from a server, which is impossible on Windows."""
+    return "forkserver" in get_all_start_methods()
 
 
 def start_fork_server() -> None:
@@ -104,7 +104,7 @@ def start_fork_server() -> None:
     """
     for name in THREAD_COUNT_VARIABLES:
         os.environ.setdefault(name, "1")
-    if _start_method() == "forkserver":
+    if _has_fork_server():
         from multiprocessing import forkserver
 
         forkserver.set_forkserver_preload(PRELOADED_MODULES)
@@ -124,7 +124,7 @@ class ProcessPool(WorkerPool[T, R]):
             self._idle.put(None)
 
     def _start_worker(self) -> tuple[BaseProcess, Connection]:
-        context = get_context(_start_method())
+        context = get_context("forkserver") if _has_fork_server() else get_context("spawn")
         parent_end, child_end = context.Pipe()
         process = context.Process(target=_serve_tasks, args=(child_end, self.work), daemon=True)
         process.start()
