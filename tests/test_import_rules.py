@@ -1,6 +1,6 @@
 """Imports follow the layers in setup.cfg, and an agent loads no heavy library.
 
-Each rule is also run against code that breaks it, to show that it can fail.
+Each rule between packages is also run against code that breaks it, to show that it can fail.
 """
 
 import ast
@@ -29,10 +29,12 @@ PACKAGES = (
     "priomon_results",
     "priomon_lab",
 )
-LINT = (
-    "import sys; from importlinter.cli import lint_imports; sys.exit(lint_imports(no_cache=True, "
-    "no_logo=True))"
-)
+LINT = """
+import sys
+from importlinter.cli import lint_imports
+sys.exit(lint_imports(limit_to_contracts=tuple(sys.argv[1:]), no_cache=True, no_logo=True))
+"""
+PACKAGE_CONTRACTS = ("core", "results", "sim", "node")  # the others need the real modules
 IMPORT_ALL = """
 import importlib, pkgutil, sys
 for name in sys.argv[1:]:
@@ -79,9 +81,9 @@ def test_forbidden_import_is_reported(
     for name in PACKAGES:
         (tmp_path / name).mkdir()
         (tmp_path / name / "__init__.py").touch()
-    assert python(LINT, folder=tmp_path).returncode == 0
+    assert python(LINT, *PACKAGE_CONTRACTS, folder=tmp_path).returncode == 0
     (tmp_path / package / "hole.py").write_text(line)
-    done = python(LINT, folder=tmp_path)
+    done = python(LINT, *PACKAGE_CONTRACTS, folder=tmp_path)
     assert done.returncode == 1
     assert f"{contract}" in done.stdout.split("Broken contracts")[1]
 
