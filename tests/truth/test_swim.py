@@ -176,12 +176,12 @@ def periods_to_first_suspicion(strategy: Any, seed: int, is_busy: bool) -> float
 
 
 @pytest.mark.verify
-@pytest.mark.parametrize(("is_busy", "low", "high"), [(False, 1.5, 2.5), (True, 2.3, 3.3)])
-def test_time_to_first_suspicion_with_the_default_strategy(is_busy, low, high):
-    """An idle `tree` probes in every round, like SWIM. A busy one waits for a silent neighbour."""
+@pytest.mark.parametrize(("is_busy", "documented"), [(False, 4), (True, 3)])
+def test_time_to_first_suspicion_with_the_default_strategy(is_busy, documented):
+    """`tree` probes only silent neighbours, so it is slower than SWIM. See docs/algorithm.md."""
     mean = np.mean([periods_to_first_suspicion(Tree, seed, is_busy) for seed in range(40)])
     print(f"\ntree, {'busy' if is_busy else 'idle'}: {mean:.2f} periods", end="")
-    assert low < mean < high
+    assert round(mean) == documented
 
 
 # False positives
